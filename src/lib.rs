@@ -1,31 +1,53 @@
 //! raftlog recognises the Raft logs of many programs. It shows what is in a log, verifies it, backs
 //! it up, repairs it and converts it to another format, without losing anything silently.
 //!
-//! [`fastlog`] is a log engine for many Raft groups. `docs/architecture.md` describes the crates,
-//! and what happens to an entry.
+//! This converts the log of a stopped program to FastLog, as `raftlog migrate` does:
+//!
+//! ```
+//! use std::path::Path;
+//! use std::sync::Arc;
+//!
+//! use raftlog::event::Unobserved;
+//! use raftlog::migrate::Request;
+//! use raftlog::store::Format;
+//! use raftlog::vfs::Fs;
+//! use raftlog::vfs::os::{OsClock, OsFs};
+//!
+//! # let temp = tempfile::tempdir()?;
+//! # let target = &temp.path().join("raft.fastlog");
+//! let fs: Arc<dyn Fs> = Arc::new(OsFs);
+//! let source = Path::new("fixtures/dkron/raft.redb");
+//! let done = Request::to(Format::FastLog).convert(&fs, &OsClock, source, target, &mut Unobserved)?;
+//! assert_eq!(done.migration.copied.map(|copied| copied.entries), Some(613));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
+//! | to | use | or, without the command line, the crate |
+//! |---|---|---|
+//! | do what a command does | [`inspect`], [`verify`], [`migrate`], [`repair`], [`compare`], [`backup`] | `raftlog-jobs` |
+//! | read and write the entries of any format | [`store`] | `raftlog-store` |
+//! | keep the log of your own Raft node | [`fastlog`] | `raftlog-openraft`, `raftlog-raft-rs`, `raftlog-fastlog` |
 
-pub mod archive;
-pub mod backup;
 pub mod bench;
-pub mod cli;
-pub mod compare;
-mod copy;
-pub mod decode;
-mod deprecated;
-pub mod dual;
-mod histogram;
-pub mod inspect;
-pub mod migrate;
-pub mod node;
-pub mod repair;
-pub mod report;
-pub mod runbook;
-pub mod verify;
+mod commands;
+mod compat;
+mod ui;
 
 pub use raftlog_fastlog as fastlog;
+use raftlog_jobs::histogram;
+pub use raftlog_jobs::{
+    archive, backup, compact, compare, decode, dual, inspect, migrate, node, repair, runbook,
+    verify,
+};
 pub use raftlog_model::{self as model, bytes, event, rules};
 pub use raftlog_simulate as simulate;
 pub use raftlog_vfs as vfs;
+pub use ui::report;
+
+/// The command line.
+pub mod cli {
+    pub use crate::commands::{command, run};
+}
 
 /// Readers and writers of all formats.
 pub mod store {
@@ -33,9 +55,8 @@ pub mod store {
 
     /// etcd's write-ahead log.
     pub mod etcd_wal {
-        // Release 0.1.0 had this type here.
         #[doc(hidden)]
-        pub use crate::bench::SegmentWriter;
+        pub use crate::compat::etcd_wal::*;
         pub use raftlog_store::etcd_wal::*;
     }
 }

@@ -20,7 +20,7 @@ fn is_root() -> bool {
     let probe = tempfile::NamedTempFile::new().unwrap();
     let is_root = chown(probe.path(), Some(SERVER.0), None).is_ok();
     if !is_root {
-        println!("skipped: only root can change the owner of a file");
+        skipped_tests::skip("only root can change the owner of a file");
     }
     is_root
 }

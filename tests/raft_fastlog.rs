@@ -520,7 +520,7 @@ fn the_in_use_error_names_the_server_rather_than_its_child() {
     let done = output.ok().map(|output| result_of(&output));
     match done.filter(|(code, _, err)| *code != 99 && !err.contains("unshare")) {
         Some((_, _, err)) => assert!(err.contains("in use by sh (pid 501)"), "{err}"),
-        None => println!("skipped: process ids cannot be chosen here"),
+        None => skipped_tests::skip("process ids cannot be chosen here"),
     }
 }
 

@@ -1,7 +1,4 @@
-//! Checks source tree rules that Cargo cannot enforce. A module of the root package may use only
-//! the modules below it in `docs/architecture.md`. The oracle, which checks simulation results, may
-//! not use the FastLog engine. Every source file must be compiled, every function named in the
-//! developer docs must exist, and every fixture must be listed.
+//! Checks the rules of `docs/architecture.md` that Cargo cannot enforce.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -9,13 +6,35 @@ use std::path::{Path, PathBuf};
 
 use sha2::{Digest, Sha256};
 
-/// The root package's modules, lowest layer first. A module may use only those in earlier rows.
-const LEVELS: &[&[&str]] = &[
-    &["archive", "copy", "decode", "histogram"],
-    &["node"],
-    &["backup", "bench", "compare", "dual", "inspect", "migrate", "repair", "runbook", "verify"],
-    &["report"],
-    &["cli", "deprecated"],
+/// The floors of a crate, lowest first. A module may use only those on lower floors. `compat` is
+/// outside the house: it may use everything, and others re-export from it.
+type Floors = &'static [&'static [&'static str]];
+
+const HOUSES: [(&str, Floors); 3] = [
+    (
+        "crates/store/src",
+        &[
+            &["codec"],
+            &["api"],
+            &["io"],
+            &["target"],
+            &["salvage"],
+            &["containers"],
+            &["formats"],
+            &["servers"],
+            &["open"],
+        ],
+    ),
+    (
+        "crates/jobs/src",
+        &[
+            &["archive", "copy", "decode", "histogram"],
+            &["node"],
+            &["compact", "compare", "dual", "inspect", "migrate", "repair", "runbook", "verify"],
+            &["backup"],
+        ],
+    ),
+    ("src", &[&["bench"], &["ui"], &["commands"]]),
 ];
 
 fn root() -> &'static Path {
@@ -60,26 +79,117 @@ fn used_modules(text: &str) -> BTreeSet<&str> {
         .collect()
 }
 
-/// The forbidden modules that the file `path` uses: other modules in its own row of [`LEVELS`], and
-/// modules in later rows.
-fn forbidden_modules<'t>(path: &str, text: &'t str) -> Vec<&'t str> {
+/// The lines of every file below `dir` that are neither comments nor tests, with the file's path.
+fn code(dir: &str) -> Vec<(String, String)> {
+    let is_test =
+        |path: &str| path.split(['/', '.']).any(|part| matches!(part, "tests" | "selfcheck"));
+    let files = sources(dir).into_iter().filter(|(path, _)| !is_test(path) && path != "compat.rs");
+    let code = files.map(|(path, text)| {
+        let text = text.split("#[cfg(test)]\nmod tests {").next().expect("code");
+        let lines = text.lines().filter(|line| !line.trim_start().starts_with("//"));
+        (path, lines.collect::<Vec<_>>().join("\n"))
+    });
+    code.collect()
+}
+
+/// The modules that the file `path` uses although they are not below it.
+fn forbidden_modules<'t>(floors: Floors, path: &str, text: &'t str) -> Vec<&'t str> {
     let module = path.split(['/', '.']).next().expect("a name");
-    let level_of = |name: &str| LEVELS.iter().position(|level| level.contains(&name));
+    let floor_of = |name: &str| floors.iter().position(|floor| floor.contains(&name));
     if matches!(module, "lib" | "main") {
         return Vec::new();
     }
-    let level = level_of(module).unwrap_or_else(|| panic!("{path}: `{module}` has no level"));
-    let used = used_modules(text).into_iter();
-    used.filter(|name| *name != module && level_of(name).is_some_and(|at| at >= level)).collect()
+    let floor = floor_of(module).unwrap_or_else(|| panic!("{path}: `{module}` has no floor"));
+    let used = used_modules(text).into_iter().filter(|name| *name != module);
+    used.filter(|name| floor_of(name).is_some_and(|at| at >= floor)).collect()
 }
 
 #[test]
-fn modules_use_only_those_below_them() {
-    for (path, text) in sources("src") {
-        assert_eq!(forbidden_modules(&path, &text), Vec::<&str>::new(), "src/{path}");
+fn no_import_runs_upwards() {
+    for (dir, floors) in HOUSES {
+        for (path, text) in code(dir) {
+            assert_eq!(forbidden_modules(floors, &path, &text), [""; 0], "{dir}/{path}");
+        }
     }
-    assert_eq!(forbidden_modules("verify/mod.rs", "use crate::report::table;"), ["report"]);
-    assert_eq!(forbidden_modules("inspect.rs", "let x = crate::migrate::plan(y);"), ["migrate"]);
+    let [(_, store), (_, jobs), _] = HOUSES;
+    assert_eq!(forbidden_modules(store, "io/mod.rs", "use crate::formats::redb;"), ["formats"]);
+    assert_eq!(
+        forbidden_modules(jobs, "inspect.rs", "let x = crate::migrate::plan(y);"),
+        ["migrate"]
+    );
+}
+
+/// A name from the crate's root could come from any floor.
+#[test]
+fn the_store_has_at_most_a_dozen_rooms_and_every_import_names_one() {
+    let rooms = fs::read_dir(root().join("crates/store/src")).expect("the store").count();
+    assert!(rooms <= 12, "{rooms}");
+    let [(dir, floors), ..] = HOUSES;
+    for (path, text) in code(dir).into_iter().filter(|(path, _)| path != "lib.rs") {
+        let is_room = |name: &&str| *name == "compat" || floors.concat().contains(name);
+        assert_eq!(used_modules(&text).into_iter().find(|name| !is_room(name)), None, "{path}");
+    }
+}
+
+/// The source directories of the library crates.
+fn libraries() -> Vec<String> {
+    let members = fs::read_dir(root().join("crates")).expect("crates");
+    let name = |member: std::io::Result<fs::DirEntry>| member.expect("a name").file_name();
+    members.map(|member| format!("crates/{}/src", name(member).to_string_lossy())).collect()
+}
+
+#[test]
+fn the_libraries_name_no_command_and_do_not_need_clap() {
+    let tool = raftlog::cli::command();
+    for dir in libraries() {
+        let manifest =
+            fs::read_to_string(root().join(&dir).join("../Cargo.toml")).expect("a crate");
+        assert!(!manifest.contains("clap"), "{dir}");
+        // A runbook is a script that calls the tool.
+        for (path, text) in code(&dir).iter().filter(|(path, _)| !path.starts_with("runbook/")) {
+            // "A raftlog backup" is a file.
+            let text =
+                text.replace("a raftlog backup", "").replace("decompressed raftlog backup", "");
+            for command in tool.get_subcommands().map(|command| command.get_name()) {
+                let names = |end| text.contains(&format!("raftlog {command}{end}"));
+                assert!(![" ", "`", "\""].into_iter().any(names), "{dir}/{path} names {command}");
+            }
+        }
+    }
+}
+
+#[test]
+fn no_code_searches_a_message() {
+    for dir in libraries().into_iter().chain(["src".to_owned()]) {
+        for (path, text) in code(&dir) {
+            let text: String = text.split_whitespace().collect();
+            for words in ["to_string()", "message", "hint", "reason", "way_out", "what", "why"] {
+                for search in ["contains(", "starts_with(", "ends_with(", "find("] {
+                    assert!(
+                        !text.contains(&format!("{words}.{search}")),
+                        "{dir}/{path}: {words}.{search}"
+                    );
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn each_command_has_its_file() {
+    for command in raftlog::cli::command().get_subcommands().map(|command| command.get_name()) {
+        assert!(root().join(format!("src/commands/{command}.rs")).is_file(), "{command}");
+    }
+}
+
+#[test]
+fn old_names_stand_in_one_file_of_each_crate() {
+    for dir in libraries().into_iter().chain(["src".to_owned()]) {
+        // A method of a trait cannot stand anywhere else.
+        for (path, text) in code(&dir).iter().filter(|(path, _)| path != "api/store.rs") {
+            assert!(!text.contains("#[deprecated"), "{dir}/{path}");
+        }
+    }
 }
 
 /// The oracle checks what the engine did in a simulation. If it used the engine's code, it would
@@ -93,7 +203,7 @@ fn the_oracle_does_not_use_the_engine() {
         let text = text.split("#[cfg(test)]").next().expect("code");
         // Most other modules of the simulator use the engine.
         let mut used = used_modules(text);
-        used.retain(|name| !["oracle", "check", "mode"].contains(name));
+        used.retain(|name| !["oracle", "check", "mode", "compat"].contains(name));
         assert!(used.is_empty(), "oracle/{path} uses {used:?}");
         assert!(!text.contains("raftlog_fastlog"), "oracle/{path} uses the engine");
         assert!(!text.contains("raftlog_store"), "oracle/{path} uses the readers");
@@ -102,11 +212,7 @@ fn the_oracle_does_not_use_the_engine() {
 
 #[test]
 fn every_source_file_is_compiled() {
-    let members = fs::read_dir(root().join("crates")).expect("crates");
-    let members = members.map(|member| {
-        format!("crates/{}/src", member.expect("a name").file_name().to_string_lossy())
-    });
-    for dir in members.chain(["src".to_owned()]) {
+    for dir in libraries().into_iter().chain(["src".to_owned()]) {
         let sources = sources(&dir);
         let declared: BTreeSet<String> = sources
             .iter()

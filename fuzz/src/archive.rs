@@ -1,5 +1,5 @@
 //! Builds an archive, as `raftlog backup` writes it, from a mutated manifest and mutated files.
-//! `src/backup/MANIFEST.md` describes the archive format.
+//! `crates/jobs/src/backup/MANIFEST.md` describes the archive format.
 //!
 //! The manifest's own digest is recomputed. With [`Input::fix_checksums`], the file digests are
 //! recomputed too, so that the fuzzer reaches the code that runs after they are verified.

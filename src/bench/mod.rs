@@ -35,9 +35,8 @@ pub use jobs::{CommandCost, JobsOptions, Launch, run_jobs};
 pub use logs::LogShape;
 pub use row::{FlushNote, Latency, Row};
 
-// Earlier releases exported this name.
 #[doc(hidden)]
-pub use self::CommandCost as Launched;
+pub use crate::compat::bench::*;
 
 /// The machine on which the figures were measured.
 #[derive(Clone, Debug, Default, Serialize, schemars::JsonSchema)]

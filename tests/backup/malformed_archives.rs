@@ -119,7 +119,7 @@ fn manifest_json(directories: Vec<Value>, files: Vec<Value>) -> Value {
     })
 }
 
-/// The manifest's bytes, with the checksum that `src/backup/MANIFEST.md` describes.
+/// The manifest's bytes, with the checksum that `crates/jobs/src/backup/MANIFEST.md` describes.
 fn manifest_bytes(json: &Value) -> Vec<u8> {
     let text = serde_json::to_string_pretty(json).unwrap();
     let rest = text.strip_prefix("{\n").unwrap();

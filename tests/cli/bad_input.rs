@@ -236,7 +236,7 @@ fn inspect_without_root(
     match command.arg("inspect").arg(path).output() {
         Ok(output) => Some(result_of(&output)),
         Err(error) => {
-            println!("skipped: setpriv is needed to drop root privileges ({error})");
+            skipped_tests::skip(&format!("setpriv is needed to drop root privileges ({error})"));
             None
         }
     }

@@ -192,7 +192,7 @@ fn a_symlinked_log_is_backed_up_before_it_is_overwritten() {
         text(&before)
     );
     let Some((code, out, err)) = run_with_tmpfs(&disk, "64m", &script) else {
-        return println!("skipped: nothing can be mounted here");
+        return skipped_tests::skip("nothing can be mounted here");
     };
     assert!(code == 0 && size(&real) < 200_000, "{out}{err}");
     // The real log and the new log are on the same disk, and the link is on another disk.
@@ -218,7 +218,7 @@ fn the_printed_commands_move_a_log_safely_between_disks() {
     // synced.
     let script = format!("\"$RAFTLOG\" compact {} --out \"$1/x.db\"", text(&dir));
     let Some((code, out, err)) = run_with_tmpfs(&disk, "64m", &script) else {
-        return println!("skipped: nothing can be mounted here");
+        return skipped_tests::skip("nothing can be mounted here");
     };
     let (log, disk) = (text(&log), text(&disk));
     let next = format!(
@@ -256,7 +256,7 @@ fn the_printed_commands_replace_a_log_that_is_a_mount_point() {
         text(&dir)
     );
     let Some((code, out, err)) = run_with_tmpfs(&disk, "64m", &script) else {
-        return println!("skipped: nothing can be mounted here");
+        return skipped_tests::skip("nothing can be mounted here");
     };
     assert_eq!(code, 0, "{out}{err}");
     // The log is a directory that is reached through a symlink.

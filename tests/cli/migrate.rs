@@ -195,7 +195,7 @@ fn a_mount_point_is_refused_before_anything_is_copied() {
         let done = output.ok().map(|output| result_of(&output));
         let mounted = done.filter(|(code, _, err)| *code != 99 && !err.starts_with("unshare:"));
         let Some((code, _, stderr)) = mounted else {
-            return println!("skipped: nothing can be mounted here");
+            return skipped_tests::skip("nothing can be mounted here");
         };
         assert_eq!(code, 12, "{stderr}");
         assert!(stderr.contains("is a mount point"), "{stderr}");

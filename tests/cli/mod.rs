@@ -7,5 +7,6 @@ mod conventions;
 mod generated;
 mod json;
 mod migrate;
+mod remedies;
 mod signals;
 mod simulate;

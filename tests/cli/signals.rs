@@ -2,7 +2,6 @@
 //! 130 after SIGINT or 143 after the other two, and leave no unfinished files.
 
 use std::fs;
-use std::io::Write as _;
 use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
@@ -51,7 +50,7 @@ fn ignores_hangups() -> bool {
     let ignored = u64::from_str_radix(&status(std::process::id(), "SigIgn:"), 16).expect("a mask");
     let ignores = ignored & (1 << (Signal::HUP.as_raw() - 1)) != 0;
     if ignores {
-        writeln!(std::io::stdout(), "skipped: SIGHUP is ignored here").expect("stdout");
+        skipped_tests::skip("SIGHUP is ignored here");
     }
     ignores
 }

@@ -287,7 +287,7 @@ fn shell_words(line: &str) -> Vec<String> {
 #[test]
 fn every_command_in_the_pages_and_in_help_parses() {
     let mut pages = pages();
-    let examples = "src/cli/examples.txt";
+    let examples = "src/commands/examples.txt";
     pages.push((examples.into(), page(examples)));
     let mut commands = 0;
     for (path, text) in pages {

@@ -39,7 +39,7 @@ fn agrees_with(release: &str) {
     let jars = PathBuf::from(std::env::var_os("RAFTLOG_ROCKSDB").unwrap_or_default());
     let jar = jars.join(format!("rocksdbjni-{release}-linux64.jar"));
     if !jar.is_file() {
-        eprintln!("skipped: RocksDB {release} is missing; `. .ci/rocksdb` fetches it");
+        skipped_tests::skip(&format!("RocksDB {release} is missing; `. .ci/rocksdb` fetches it"));
         return;
     }
     let temp = tempfile::tempdir().unwrap();

@@ -6,6 +6,8 @@ mod deprecated_names;
 mod guide;
 #[allow(unused_imports)]
 mod paths;
+#[allow(unused_imports)]
+mod paths_2f32ddd;
 mod stores;
 
 use std::path::Path;

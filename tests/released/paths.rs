@@ -1,5 +1,5 @@
-//! Imports every public path of every release of the library. A program may use any of them, so
-//! this file must always compile: lines are added for later releases and never removed.
+//! Imports every public path of commit 42087ab. A program may use any of them, so this file must
+//! always compile. Each later release gets a file of its own.
 
 use raftlog::archive::{
     BLOCK_BYTES as _, Content as _, Digest as _, Digester as _, End as _, Error as _,

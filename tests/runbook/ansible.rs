@@ -72,7 +72,7 @@ fn can_run_playbooks() -> bool {
     }
     let has_ansible = Command::new("ansible-playbook").arg("--version").output().is_ok();
     if !has_ansible {
-        eprintln!("skipped: there is no ansible-playbook");
+        skipped_tests::skip("there is no ansible-playbook");
     }
     has_ansible
 }

@@ -52,7 +52,7 @@ fn an_old_log_is_synced_on_another_disk_before_it_is_removed() {
     let temp = cluster.temp.path();
     let disk = match tempfile::tempdir_in("/dev/shm") {
         Ok(disk) if device(disk.path()) != device(temp) => disk,
-        _ => return eprintln!("skipped: there is no other disk at /dev/shm"),
+        _ => return skipped_tests::skip("there is no other disk at /dev/shm"),
     };
     cluster.succeed("dkron-fastlog", &["convert", "switch"]);
     // This `sync` succeeds only if its file is a complete copy of a log that still exists.

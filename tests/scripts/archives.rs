@@ -13,7 +13,8 @@ fn other_compressions_are_read_and_their_damage_is_found() {
     let shell = Shell::new();
     shell.run(0, "raftlog backup -q d b.tgz");
     let tar = inflated(&shell.path("b.tgz"));
-    let encoders: [fn(&[u8]) -> Box<dyn Read + '_>; 3] = [
+    type Encoder = fn(&[u8]) -> Box<dyn Read + '_>;
+    let encoders: [Encoder; 3] = [
         |bytes| Box::new(zstd::stream::read::Encoder::new(bytes, 1).unwrap()),
         |bytes| Box::new(liblzma::read::XzEncoder::new(bytes, 0)),
         |bytes| Box::new(bzip2::read::BzEncoder::new(bytes, bzip2::Compression::fast())),

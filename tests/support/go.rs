@@ -32,7 +32,7 @@ fn build_once(built: &'static OnceLock<Option<PathBuf>>, name: &str) -> Option<&
     }
     let built = built.get_or_init(|| build(name));
     if built.is_none() {
-        eprintln!("skipped: Go is missing or too old, or its modules are missing");
+        skipped_tests::skip("Go is missing or too old, or its modules are missing");
     }
     built.as_deref()
 }

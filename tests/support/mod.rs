@@ -2,7 +2,7 @@
 //! other programs. A fixture's dump lists what the format's own library reads from it.
 
 use std::fs;
-use std::io::{Read, Write as _};
+use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::Mutex;
@@ -74,7 +74,7 @@ pub fn level() -> Level {
 pub fn skip_if_quick() -> bool {
     let skip = level() == Level::Quick;
     if skip {
-        writeln!(std::io::stderr(), "skipped: needs RAFTLOG_TESTS=ci or deep").expect("stderr");
+        skipped_tests::skip("needs RAFTLOG_TESTS=ci or deep");
     }
     skip
 }

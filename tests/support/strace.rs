@@ -38,7 +38,7 @@ pub fn with_failing_sync(path: &Path, nth: u32, arguments: &[&str]) -> Option<Ou
 fn skip_if_unavailable() -> bool {
     let works = Command::new("strace").arg("true").output().is_ok_and(|it| it.status.success());
     if !works {
-        println!("skipped: strace is not installed, or may not trace a process");
+        skipped_tests::skip("strace is not installed, or may not trace a process");
     }
     !works
 }

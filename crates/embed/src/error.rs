@@ -19,7 +19,7 @@ pub enum Error {
     /// The log was written in another codec, or with other types.
     #[error(
         "{}: expected a log in {expected}, found {found}. Open it with the codec and the types that \
-         wrote it; `raftlog inspect -v` shows the codec",
+         wrote it; an inspection of the log shows the codec",
         path.display()
     )]
     OtherCodec {

@@ -87,7 +87,7 @@ impl Log {
         {
             let what = format!(
                 "{missing}. The redb log may have had it under a key that raftlog does not know; \
-                 `raftlog inspect --state` shows the keys"
+                 an inspection of its state shows the keys"
             );
             return Err(Error::Import { path: path.clone(), what });
         }

@@ -239,7 +239,7 @@ impl<'f> Walk<'f> {
                     true => "from another segment",
                     false => {
                         "from another log. This file or anchor.fastlog was replaced: put the right \
-                         one back. If only anchor.fastlog is wrong, move it away: `raftlog repair` \
+                         one back. If only anchor.fastlog is wrong, move it away: a repair \
                          then creates a new one"
                     }
                 };

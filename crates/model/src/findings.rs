@@ -3,6 +3,7 @@
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::remedy::{Advice, Wording};
 use crate::{Code, Fault, Place, Severity};
 
 /// The faults that a job found. All are counted, but at most [`Findings::KEPT_PER_CODE`] of each
@@ -15,7 +16,7 @@ pub struct Findings {
 /// The faults with the same code.
 #[derive(Clone, Debug, Default)]
 struct FaultsOfCode {
-    kept: Vec<Fault>,
+    kept: Vec<(Fault, Option<Advice>)>,
     /// How many faults there are of each [`Severity`], including those that are not kept.
     counts: [u64; 3],
 }
@@ -32,17 +33,17 @@ impl FaultsOfCode {
     /// Keeps `fault` if there is room. If there is none, `fault` takes the place of the newest kept
     /// fault of a lower severity, so that harmless faults cannot hide an error. If no kept fault
     /// has a lower severity, `fault` is dropped.
-    fn keep(&mut self, fault: Fault) {
+    fn keep(&mut self, (fault, advice): (Fault, Option<Advice>)) {
         if self.kept.len() == Findings::KEPT_PER_CODE {
             // Usually all faults of a code have the same severity, and no search is needed.
             if self.counts.iter().take(fault.severity as usize).all(|count| *count == 0) {
                 return;
             }
-            let lesser = self.kept.iter().rposition(|kept| kept.severity < fault.severity);
+            let lesser = self.kept.iter().rposition(|(kept, _)| kept.severity < fault.severity);
             let Some(lesser) = lesser else { return };
             self.kept.remove(lesser);
         }
-        self.kept.push(fault);
+        self.kept.push((fault, advice));
     }
 }
 
@@ -52,9 +53,37 @@ impl Findings {
 
     /// Adds a fault.
     pub fn add(&mut self, fault: Fault) {
+        self.add_advised(fault, None);
+    }
+
+    /// Adds a fault with its remedy.
+    pub fn add_advised(&mut self, fault: Fault, advice: Option<Advice>) {
         let faults = self.by_code.entry(fault.code).or_default();
         faults.counts[fault.severity as usize] += 1;
-        faults.keep(fault);
+        faults.keep((fault, advice));
+    }
+
+    /// Asks for the remedy of every kept fault that has none yet.
+    pub fn advise(&mut self, advice_for: impl Fn(&Fault) -> Option<Advice>) {
+        for (fault, advice) in self.by_code.values_mut().flat_map(|faults| &mut faults.kept) {
+            *advice = advice.take().or_else(|| advice_for(fault));
+        }
+    }
+
+    /// Like [`Findings::kept`], with the remedies.
+    pub fn advised(&self) -> impl Iterator<Item = (&Fault, Option<&Advice>)> {
+        let kept = self.by_code.values().flat_map(|faults| &faults.kept);
+        kept.map(|(fault, advice)| (fault, advice.as_ref()))
+    }
+
+    /// Adds the specific remedies to the messages. A second call changes nothing.
+    pub fn worded(mut self, wording: Wording) -> Findings {
+        for (fault, advice) in self.by_code.values_mut().flat_map(|faults| &mut faults.kept) {
+            if let Some(advice) = advice {
+                advice.tell(fault, wording);
+            }
+        }
+        self
     }
 
     /// Finds the kept faults that have the same code and location as `fault`. If they lack a group,
@@ -63,6 +92,7 @@ impl Findings {
     pub fn fill_in_entry_details(&mut self, fault: &Fault) {
         let faults = self.by_code.get_mut(&fault.code);
         let kept = faults.map(|faults| faults.kept.iter_mut()).into_iter().flatten();
+        let kept = kept.map(|(known, _)| known);
         for known in kept.filter(|known| known.place.is_some() && known.place == fault.place) {
             known.index = known.index.or(fault.index);
             known.term = known.term.or(fault.term);
@@ -122,7 +152,7 @@ impl Findings {
 
     /// The kept faults, by code and then in the order in which they were added.
     pub fn kept(&self) -> impl Iterator<Item = &Fault> {
-        self.by_code.values().flat_map(|faults| &faults.kept)
+        self.advised().map(|(fault, _)| fault)
     }
 
     /// Adds the findings of another job.
@@ -138,7 +168,7 @@ impl Findings {
     pub fn without_infos(mut self) -> Findings {
         self.by_code.retain(|_, faults| {
             faults.counts[Severity::Info as usize] = 0;
-            faults.kept.retain(|fault| fault.severity > Severity::Info);
+            faults.kept.retain(|(fault, _)| fault.severity > Severity::Info);
             faults.count() > 0
         });
         self
@@ -146,9 +176,13 @@ impl Findings {
 
     /// The kept faults, sorted by file, offset and index. Those without a location come last.
     pub fn into_sorted(self) -> Vec<Fault> {
-        let mut kept: Vec<Fault> =
-            self.by_code.into_values().flat_map(|faults| faults.kept).collect();
-        kept.sort_by(compare_places);
+        self.into_sorted_advised().into_iter().map(|(fault, _)| fault).collect()
+    }
+
+    /// Like [`Findings::into_sorted`], with the remedies.
+    pub fn into_sorted_advised(self) -> Vec<(Fault, Option<Advice>)> {
+        let mut kept: Vec<_> = self.by_code.into_values().flat_map(|faults| faults.kept).collect();
+        kept.sort_by(|(a, _), (b, _)| compare_places(a, b));
         kept
     }
 }

@@ -4,7 +4,7 @@
 
 pub mod bytes;
 mod code;
-mod deprecated;
+mod compat;
 mod difference;
 mod durability;
 mod entry;
@@ -15,6 +15,7 @@ mod ids;
 #[cfg(feature = "json")]
 mod json;
 mod membership;
+pub mod remedy;
 pub mod rules;
 mod selection;
 mod shared;
@@ -32,6 +33,7 @@ pub use ids::{GroupId, IndexRange, LogId, LogIndex, Term};
 #[cfg(feature = "json")]
 pub use json::{HardStateView, SnapshotView, VoteView};
 pub use membership::{Dialect, Memberships, NodeIds, Server, Suffrage};
+pub use remedy::Remedy;
 pub use selection::{Selection, SelectionError};
 pub use shared::SharedBytes;
 pub use state::{

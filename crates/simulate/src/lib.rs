@@ -13,7 +13,7 @@
 mod case;
 mod check;
 mod cluster;
-mod deprecated;
+mod compat;
 mod describe;
 mod driver;
 mod engine;
@@ -44,9 +44,6 @@ mod workload;
 pub use case::Case;
 pub use check::Check;
 pub use cluster::ClusterResult;
-/// The former name of [`JobPaths`].
-#[doc(hidden)]
-pub use jobs::JobPaths as About;
 pub use jobs::{
     Cuts, FileTree, JobMoment, JobPaths, JobResult, TargetJob, copy_file_tree,
     cut_power_at_every_moment, moments_of_job, replay_job, save_image,
@@ -63,9 +60,5 @@ pub use run::simulate;
 pub use shape::{Shape, ShapeText, StepList, busiest_second, shape_of};
 pub use throughput::CALLERS;
 
-// Earlier releases exported these names.
 #[doc(hidden)]
-pub use self::{
-    FileTree as Picture, copy_file_tree as picture, cut_power_at_every_moment as cut_everywhere,
-    measure_disk as measured, save_image as keep,
-};
+pub use crate::compat::root::*;

@@ -378,7 +378,7 @@ impl Finding {
     ) -> Finding {
         Finding {
             case: Some(case.to_string()),
-            command: Some(format!("raftlog simulate --replay {case} {mode}{flags}")),
+            command: Some(crate::compat::replay_command(case, &mode, flags)),
             ..Finding::new(failed_check, severity, mode)
         }
     }

@@ -23,9 +23,8 @@ use raftlog_model::Severity;
 use raftlog_vfs::sim::{Dice, Seed};
 use raftlog_vfs::{Clock, Vfs};
 
-// Earlier releases exported this name.
 #[doc(hidden)]
-pub use self::ChildMessage as Told;
+pub use crate::compat::process::*;
 
 /// The longest a child runs before it is killed, in milliseconds.
 const LIFE_MS_MAX: u64 = 70;

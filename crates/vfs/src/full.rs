@@ -35,12 +35,6 @@ impl FullDisk {
         FullDisk { reports_free_space: true, ..self }
     }
 
-    /// The former name of [`FullDisk::reporting_free_space`].
-    #[deprecated = "use `reporting_free_space`"]
-    pub fn telling(self) -> FullDisk {
-        self.reporting_free_space()
-    }
-
     /// Bytes by which files may still grow.
     pub fn left_bytes(&self) -> u64 {
         self.left_bytes.load(Ordering::SeqCst)

@@ -10,6 +10,7 @@
 
 #[cfg(any(feature = "sim", test))]
 #[doc(hidden)]
+mod compat;
 pub mod full;
 mod locks;
 pub mod os;
@@ -258,6 +259,10 @@ pub enum Writers {
     Unknown,
 }
 
+fn too_many_names(dir: &Path, limit: usize) -> io::Error {
+    io::Error::other(format!("more than {limit} names below {}", dir.display()))
+}
+
 /// Calls that tools need beyond [`Vfs`]. FastLog does not use them.
 pub trait Fs: Vfs {
     /// This file system as a plain [`Vfs`].
@@ -283,8 +288,7 @@ pub trait Fs: Vfs {
                 Err(error) => return Err(error),
             };
             if walked.len() + paths.len() > limit {
-                let message = format!("more than {limit} names below {}", dir.display());
-                return Err(io::Error::other(message));
+                return Err(too_many_names(dir, limit));
             }
             for path in paths {
                 let found = self.symlink_metadata(&path)?;

@@ -26,6 +26,7 @@ use crate::{
     Clock, FileKind, Fs, Held, Holder, LockError, LockMode, LockState, Metadata, OpenMode, Owner,
     PRIVATE_DIR_MODE, Vfs, VfsFile, Writers, check_same_directory,
 };
+use walkdir::WalkDir;
 
 pub use file::open_direct;
 pub use machine::{
@@ -109,6 +110,33 @@ impl Vfs for OsFs {
 impl Fs for OsFs {
     fn as_vfs(&self) -> &dyn Vfs {
         self
+    }
+
+    fn walk(&self, dir: &Path, limit: usize) -> io::Result<Vec<(PathBuf, Metadata)>> {
+        // walkdir would take a file for a tree without names.
+        fs::read_dir(dir)?;
+        // The last error is that of the system call, with its number.
+        let cause =
+            |error: walkdir::Error| error.into_io_error().unwrap_or(io::ErrorKind::Other.into());
+        let mut walked = Vec::new();
+        for name in WalkDir::new(dir).min_depth(1).same_file_system(true) {
+            let name = match name {
+                Ok(name) => name,
+                // Only root can read `lost+found`, where fsck puts orphaned files.
+                Err(error) if error.path().is_some_and(|path| path.ends_with("lost+found")) => {
+                    continue;
+                }
+                Err(error) => return Err(cause(error)),
+            };
+            if walked.len() == limit {
+                return Err(crate::too_many_names(dir, limit));
+            }
+            let found = metadata(&name.metadata().map_err(cause)?);
+            walked.push((name.into_path(), found));
+        }
+        // Sorting while walking would hold a whole directory in memory before the limit is checked.
+        walked.sort_unstable_by(|(a, _), (b, _)| a.cmp(b));
+        Ok(walked)
     }
 
     fn symlink_metadata(&self, path: &Path) -> io::Result<Metadata> {

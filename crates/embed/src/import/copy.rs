@@ -50,7 +50,7 @@ impl<'s> Source<'s> {
     ) -> Result<Source<'s>, Error> {
         if !settings.fs.symlink_metadata(path).is_ok_and(|found| found.kind == FileKind::File) {
             let what = "expected a redb file, found a link or a directory. Name the file itself, or \
-                        convert the log with `raftlog migrate`";
+                        convert the log with the raftlog tool";
             return Err(Error::Import { path: path.to_owned(), what: what.to_owned() });
         }
         let source =
@@ -85,10 +85,9 @@ impl<'s> Source<'s> {
 
     fn refuse_damage<'f>(&self, faults: impl IntoIterator<Item = &'f Fault>) -> Result<(), Error> {
         match faults.into_iter().find(|fault| fault.severity == Severity::Error) {
-            Some(fault) => {
-                Err(self
-                    .refused(format!("expected a sound log, found: {fault}. See `raftlog verify`")))
-            }
+            Some(fault) => Err(self.refused(format!(
+                "expected a sound log, found: {fault}. Verify and repair it with the raftlog tool"
+            ))),
             None => Ok(()),
         }
     }
@@ -105,7 +104,7 @@ impl<'s> Source<'s> {
             .flatten();
         if let Some(missing) = missing_record(&state, &layout, (vote.as_ref(), purged)) {
             return Err(self.refused(format!(
-                "{missing}. Name its table with `redb_tables`; `raftlog inspect --state` shows the \
+                "{missing}. Name its table with `redb_tables`; an inspection of its state shows the \
                  keys that raftlog finds"
             )));
         }

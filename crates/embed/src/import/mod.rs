@@ -82,7 +82,7 @@ fn import(settings: &Settings, program: &Program, old: &Path) -> Result<(), Erro
             old,
             format!(
                 "expected one log, but {} is another, and they differ in {difference}. Move away the one \
-             that the node did not use last; `raftlog inspect` shows the term and last entry of each",
+             that the node did not use last; compare the term and last entry of each",
                 new.display()
             ),
         );

@@ -31,6 +31,5 @@ pub use protobuf::{Field, Fields, InvalidMessage, fields};
 pub use varint::{Overlong, VARINT_LEN_MAX, put_varint, split_varint, varint_len_bytes};
 pub use zeros::first_nonzero;
 
-// Earlier releases exported these names.
 #[doc(hidden)]
-pub use self::{InvalidMessage as NoMessage, crc32_forcing_bytes as crc32_four_bytes};
+pub use crate::compat::bytes::*;

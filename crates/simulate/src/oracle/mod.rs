@@ -22,9 +22,5 @@ pub use promise::{
     AckStage, Age, MayLose, ModePromise, SYNC_INTERVAL, promise_of, raft_fastlog_row,
 };
 
-// Earlier releases exported these names.
 #[doc(hidden)]
-pub use self::{
-    AckStage as Waits, FailedCheck as Wrong, GroupContents as Held, ModePromise as Row,
-    Promises as Standing, promise_of as row,
-};
+pub use crate::compat::oracle::*;

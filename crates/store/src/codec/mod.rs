@@ -4,6 +4,7 @@
 
 mod append_time;
 mod bincode2;
+pub(crate) mod d_engine;
 mod decoded;
 mod framed;
 mod json;
@@ -28,9 +29,6 @@ pub use raft_log::{HASHICORP_KINDS, INDEX_USUAL_MIN, decode, decode_in, kind_of,
 pub use raft_log_write::{encode, kind_code};
 pub use raft_protobuf::{Flavor, hard_state_of as raft_hard_state, kind_of as raft_kind_of};
 pub use sofa::raft_meta;
-/// The former name of [`integer_fault`].
-#[doc(hidden)]
-pub use stable::integer_fault as odd_integer;
 pub use stable::{hard_state, integer_fault, stable_to_store, stable_value};
 pub use value::ValueCodec;
 pub use wal_log::{
@@ -38,13 +36,8 @@ pub use wal_log::{
     read_wal_leading_fields, usual_wal_head, wal_head, wal_time,
 };
 
-// Earlier releases exported these names.
 #[doc(hidden)]
-pub use self::{
-    DecodedVote as VoteRead, LeaderIdForm as Leader, WalLeadingFields as WalBegin,
-    convert_append_time as in_time_form, read_wal_extensions_len as wal_extensions,
-    read_wal_leading_fields as wal_begin,
-};
+pub use crate::compat::codec::*;
 
 #[cfg(test)]
 mod tests;

@@ -1,10 +1,10 @@
 //! Reads entries and hard states in the encodings that only one project uses: nodedb, sorock,
 //! blixard and d-engine. A hard state is the term, the vote and the commit index of a node.
 
+use crate::codec::d_engine::{Head, SavedState};
 use crate::codec::framed::ParsedEntry;
 use crate::codec::msgpack::{Reader, Token};
 use crate::codec::raft_protobuf::{hard_state_of, kind_of};
-use crate::d_engine::format::{Head, SavedState};
 use raftlog_model::bytes::{BytesError, Cursor, Field, fields};
 use raftlog_model::{
     Candidate, EntryKind, FaultKind, HardState, LogId, LogIndex, SharedBytes, Term, Vote,

@@ -6,10 +6,9 @@
 
 use std::ops::Range;
 
-use crate::codec::DecodedLog;
-use crate::codec::append_time;
 use crate::codec::msgpack::{Reader, Token};
 use crate::codec::note::{Fields, Note};
+use crate::codec::{DecodedLog, append_time};
 use raftlog_model::{
     AppendTime, Entry, EntryExtra, EntryKind, FaultKind, LogIndex, SharedBytes, Term,
 };

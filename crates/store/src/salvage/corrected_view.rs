@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::{StoreError, io_error};
+use crate::api::{StoreError, io_error};
 use raftlog_model::Place;
 use raftlog_vfs::overlay::Overlay;
 use raftlog_vfs::{Fs, OpenMode};

@@ -1,7 +1,7 @@
 //! Tests specific to the real file system: special files, locks, owners, holes, direct I/O.
 
 use std::fs;
-use std::io::{ErrorKind, Write};
+use std::io::ErrorKind;
 use std::os::unix::fs::{MetadataExt, symlink};
 use std::process::Command;
 
@@ -210,7 +210,7 @@ fn a_direct_write_may_be_larger_than_its_buffer() {
         // If even a small write is refused, the cause is the file system and not the size.
         Err(error) if error.kind() == ErrorKind::Unsupported => {
             file.write_past_cache(100, &[b"small"]).expect_err("a small write is refused too");
-            writeln!(io::stderr(), "skipped: this file system has no direct I/O").expect("stderr");
+            skipped_tests::skip("this file system has no direct I/O");
             return;
         }
         written => written.expect("written"),

@@ -68,6 +68,5 @@ pub use profile::{Profile, Torn};
 pub use random::{Dice, Seed};
 pub use trace::{Moment, Operation, TracedCall};
 
-// Earlier releases exported this name.
 #[doc(hidden)]
-pub use self::ImageSampling as Tries;
+pub use crate::compat::sim::*;

@@ -5,7 +5,8 @@ use fjall::{Database, Keyspace, KeyspaceCreateOptions, PersistMode};
 
 use crate::bench::Error;
 use crate::bench::cell::Engine;
-use crate::bench::engines::{Setup, SyncSchedule, peers::find_by_group};
+use crate::bench::engines::peers::find_by_group;
+use crate::bench::engines::{Setup, SyncSchedule};
 use crate::model::{Entry, IndexRange};
 
 pub(super) struct Log {

@@ -6,9 +6,9 @@ use std::sync::{Mutex, PoisonError};
 use protobuf::well_known_types::BytesValue;
 use raft_engine::{Config, Engine, LogBatch, MessageExt, ReadableSize};
 
-use crate::bench::Error;
-use crate::bench::cell;
-use crate::bench::engines::{Setup, SyncSchedule, peers::find_by_group};
+use crate::bench::engines::peers::find_by_group;
+use crate::bench::engines::{Setup, SyncSchedule};
+use crate::bench::{Error, cell};
 use crate::model::{Entry, IndexRange, LogIndex};
 
 /// Approximate total size of the prefilled files.

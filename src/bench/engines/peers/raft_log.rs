@@ -10,7 +10,8 @@ use raft_log::{Config, RaftLog, Types};
 
 use crate::bench::Error;
 use crate::bench::cell::Engine;
-use crate::bench::engines::{Setup, SyncSchedule, peers::find_by_group};
+use crate::bench::engines::peers::find_by_group;
+use crate::bench::engines::{Setup, SyncSchedule};
 use crate::model::{Entry, IndexRange};
 
 /// One log for each group, because raft-log has no groups.

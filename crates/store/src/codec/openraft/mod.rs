@@ -475,7 +475,7 @@ pub(crate) fn node_of_entry(
     let read = Input::new(encoding, value).fields("entry", [b"log_id", b"payload"], |input, at| {
         match at {
             0 => node = input.log_id_and_node(leader)?.1,
-            _ => drop(input.payload()?),
+            _ => _ = input.payload()?,
         }
         Ok(())
     });

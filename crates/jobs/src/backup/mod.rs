@@ -1,0 +1,332 @@
+//! Backs up a store or a whole data directory, restores it, and verifies archives.
+//!
+//! [`backup`] writes a `.tar.gz` or `.tar.zst`. Its first member, `MANIFEST.json`, lists every file with its
+//! digests; see [`manifest`]. [`restore()`] verifies the whole archive before it writes the first
+//! byte. [`verify`] verifies an archive without unpacking it. All three work on streams and need a
+//! few MiB of memory, plus a small record per file.
+
+#![deny(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::indexing_slicing,
+    clippy::cast_possible_truncation,
+    clippy::host_endian_bytes
+)]
+#![cfg_attr(
+    test,
+    allow(
+        clippy::unwrap_used,
+        clippy::expect_used,
+        clippy::indexing_slicing,
+        clippy::cast_possible_truncation
+    )
+)]
+
+mod as_directory;
+mod check;
+mod codec;
+mod content;
+mod etcd;
+mod file_list;
+mod foreign;
+pub mod manifest;
+mod pack;
+mod progress;
+mod read;
+mod restore;
+mod source;
+mod state;
+mod unpacked_backup;
+mod verdict;
+
+use std::io::{self, Read, Write};
+use std::ops::ControlFlow;
+use std::path::{Path, PathBuf};
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::event::Observer;
+use crate::model::{Fault, Findings, IoError};
+use crate::store::{Description, OpenOptions, Opened, StoreError};
+use crate::vfs::Owner;
+
+pub use as_directory::{UNPACKED_BYTES_MAX, unpacked, unpacked_observed};
+pub use check::{begins_as_backup, verify, verify_stream};
+pub use foreign::Foreign;
+pub use manifest::{
+    GroupNote, HardStateNote, Manifest, Verdict, VerdictFinding, VerdictPlace, VoteNote,
+};
+pub use pack::{backup, plan};
+pub use restore::restore;
+pub use unpacked_backup::check_unpacked;
+pub use verdict::full_verdict;
+
+/// The compression level: 0 (fastest) to 9.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Compression(u8);
+
+impl Compression {
+    /// `None` for a level above 9.
+    pub fn new(level: u8) -> Option<Compression> {
+        (level <= 9).then_some(Compression(level))
+    }
+
+    /// The level as a number.
+    pub fn level(self) -> u8 {
+        self.0
+    }
+}
+
+impl Default for Compression {
+    fn default() -> Self {
+        Compression(6)
+    }
+}
+
+/// Where an archive goes.
+pub enum Destination<'w> {
+    /// A file that does not exist yet. It is written under a temporary name, read back, compared
+    /// and renamed. It is compressed with zstd if its name ends with `.zst`, and otherwise with gzip.
+    File(PathBuf),
+    /// A stream (`-`). It cannot be read back, so its receiver should compare the digest. A closed
+    /// pipe is an error, because the receiver did not get the whole backup.
+    Stream(&'w mut dyn Write),
+}
+
+/// Where an archive comes from.
+pub enum Source {
+    /// A file.
+    File(PathBuf),
+    /// A stream (`-`). It is first written to a temporary file and verified there.
+    Stream(Box<dyn Read + Send>),
+}
+
+/// Backup options.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BackupOptions {
+    /// How the store is recognised and opened, and how long to wait for a lock.
+    pub open: OpenOptions,
+    /// The compression level.
+    pub compression: Compression,
+    /// Creation time for the manifest, in seconds since 1970: now, or `SOURCE_DATE_EPOCH`. The same
+    /// input and the same time produce identical archives.
+    pub created_unix_s: u64,
+    /// Whether to replace the unfinished archive left by an interrupted run.
+    pub replace_partial: bool,
+}
+
+/// Restore options.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct RestoreOptions {
+    /// Only verify the archive and report what would be written.
+    pub dry_run: bool,
+    /// Whether to replace the unfinished directory left by an interrupted run.
+    pub replace_partial: bool,
+}
+
+/// Verifies an opened store. Returns `Break` if the operator stopped the job. A store that cannot
+/// be verified gets the verdict [`Verdict::not_judged`], and is backed up anyway.
+pub type Judge<'j> = dyn FnMut(&Opened, &mut dyn Observer) -> ControlFlow<(), Verdict> + 'j;
+
+/// The result of a backup, as printed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct BackupResult {
+    /// The archive, as given by the operator; `-` for a stream.
+    pub archive: String,
+    /// Its size; null for a dry run.
+    pub archive_bytes: Option<u64>,
+    /// Its SHA-256, as `sha256sum` prints it; null for a dry run.
+    pub sha256: Option<String>,
+    /// Number of packed files, without directories and the manifest.
+    pub files: u64,
+    /// Total size of these files.
+    pub bytes: u64,
+    /// The store's readable Raft groups.
+    pub groups: Vec<GroupNote>,
+}
+
+/// A finished backup.
+#[derive(Clone, Debug)]
+pub struct Backup {
+    /// The printed result.
+    pub result: BackupResult,
+    /// How the store was recognised.
+    pub description: Description,
+    /// The verdict on the store, which is also in the manifest.
+    pub verdict: Verdict,
+    /// Links, sockets and devices that were not packed (R117). Faults in the store are reported in
+    /// the verdict.
+    pub findings: Findings,
+}
+
+/// What a backup would pack.
+#[derive(Clone, Debug)]
+pub struct BackupPlan {
+    /// The printed result.
+    pub result: BackupResult,
+    /// How the store was recognised.
+    pub description: Description,
+    /// Why the store cannot be verified; `None` if it can.
+    pub not_judged: Option<String>,
+    /// Every file that would be packed, with its name in the archive and its size.
+    pub files: Vec<(String, u64)>,
+    /// Links, sockets and devices that would not be packed (R117).
+    pub findings: Findings,
+}
+
+/// The result of a restore, as printed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct RestoreResult {
+    /// The directory, as given by the operator.
+    pub target: String,
+    /// Number of files that were written, or would be.
+    pub files: u64,
+    /// Total size of these files.
+    pub bytes: u64,
+}
+
+/// A finished restore or dry run.
+#[derive(Clone, Debug)]
+pub struct Restored {
+    /// The printed result.
+    pub result: RestoreResult,
+    /// The manifest of the archive.
+    pub manifest: Manifest,
+    /// Whether this was a dry run.
+    pub dry: bool,
+    /// Notes and warnings about the archive.
+    pub findings: Findings,
+    /// The owner that the files should have, if this process was not allowed to set it.
+    pub owner: Option<Owner>,
+}
+
+/// The result of verifying an archive.
+#[derive(Clone, Debug)]
+pub struct Checked {
+    /// What is wrong with the archive.
+    pub findings: Findings,
+    /// What the archive is, if it is not a raftlog backup.
+    pub foreign: Option<Foreign>,
+    /// The manifest, if it is undamaged. It contains the verdict on the store at the time of the
+    /// backup.
+    pub manifest: Option<Manifest>,
+    /// Size of the archive.
+    pub archive_bytes: u64,
+    /// SHA-256 of the archive, if it was read to its end.
+    pub sha256: Option<String>,
+    /// Number of undamaged files.
+    pub files: u64,
+    /// Total size of these files.
+    pub checked_bytes: u64,
+}
+
+/// Why a backup, restore or archive verification failed.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// The source or the target is locked, not found, refused or ambiguous.
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    /// The operating system reported an error.
+    #[error(transparent)]
+    Io(#[from] IoError),
+    /// An archive cannot hold this name.
+    #[error("{}: {reason}", path.display())]
+    Name {
+        /// The file.
+        path: PathBuf,
+        /// The reason, in one line.
+        reason: String,
+    },
+    /// A file changed during the backup, because another process is using it without a lock.
+    #[error("{} changed during the backup: {what}", path.display())]
+    Changed {
+        /// The file.
+        path: PathBuf,
+        /// What changed, in one line.
+        what: String,
+    },
+    /// There are too many files, or the manifest is too large.
+    #[error("{}: {what} is {value}, but an archive can hold at most {limit}", path.display())]
+    TooLarge {
+        /// The source.
+        path: PathBuf,
+        /// What is too large.
+        what: &'static str,
+        /// How large it is.
+        value: u64,
+        /// How large it may be.
+        limit: u64,
+    },
+    /// The file system has too little free space.
+    #[error("{}: {needed_bytes} bytes are needed, {free_bytes} are free", path.display())]
+    NoSpace {
+        /// The target.
+        path: PathBuf,
+        /// Bytes needed.
+        needed_bytes: u64,
+        /// Bytes free.
+        free_bytes: u64,
+    },
+    /// The archive is damaged. Nothing was written.
+    #[error("{}: {}", path.display(), summary(findings))]
+    Damaged {
+        /// The archive.
+        path: PathBuf,
+        /// What is wrong with it; never empty.
+        findings: Findings,
+    },
+    /// A newer version of raftlog wrote the archive.
+    #[error(
+        "{}: the archive has version {found}, but this raftlog reads versions 1 to {known}",
+        path.display()
+    )]
+    Unsupported {
+        /// The archive.
+        path: PathBuf,
+        /// Its version.
+        found: u64,
+        /// The newest version that this raftlog reads.
+        known: u32,
+    },
+    /// The archive is not a raftlog backup.
+    #[error("{}: {}", path.display(), foreign.words())]
+    Foreign {
+        /// The archive.
+        path: PathBuf,
+        /// What it is.
+        foreign: Foreign,
+    },
+    /// The files read back differ from what was written. They were set aside for inspection.
+    #[error("{} differs from what raftlog wrote: {}", path.display(), summary(findings))]
+    Mismatch {
+        /// Where the files are now.
+        path: PathBuf,
+        /// What differs; never empty.
+        findings: Findings,
+    },
+    /// The operator stopped the job. Its unfinished files were removed.
+    #[error("stopped")]
+    Cancelled,
+}
+
+/// The first finding, and how many more there are.
+fn summary(findings: &Findings) -> String {
+    let more = findings.total().saturating_sub(1);
+    match findings.kept().next() {
+        Some(fault) if more > 0 => format!("{fault} (and {more} more)"),
+        Some(fault) => fault.to_string(),
+        None => "damaged".to_owned(),
+    }
+}
+
+fn findings_of(fault: Fault) -> Findings {
+    let mut findings = Findings::default();
+    findings.add(fault);
+    findings
+}
+
+/// Wraps an I/O error. `action` is what raftlog tried to do with `path`.
+fn io_error(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> IoError {
+    move |source| IoError::new(action, path, source)
+}

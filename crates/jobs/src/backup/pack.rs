@@ -1,0 +1,497 @@
+//! Packs a store or a data directory: lists its files, reads them to compute their digests, writes
+//! the archive under a temporary name, reads it back and renames it.
+//!
+//! An extent is a range of a sparse file that is stored on disk. Between the extents are holes,
+//! which read as zeros.
+
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::archive::{
+    self, BLOCK_BYTES, ContentDigester, Digest, Digester, End, Extent, FileReader, FileSink,
+    HashingWriter, Member, MemberKind, Method, Packer,
+};
+use crate::backup::codec::{Line, MemberOrder};
+use crate::backup::content::{Part, extents_if_sparse, read_parts};
+use crate::backup::file_list::ListedFile;
+use crate::backup::manifest::{
+    DirectoryLine, END_NAME, FileLine, LayoutNote, MANIFEST_BYTES_MAX, MANIFEST_NAME,
+    MANIFEST_VERSION, Manifest, NotPacked, PLAIN_VERSION, Tool,
+};
+use crate::backup::progress::Progress;
+use crate::backup::read::{Input, read_through};
+use crate::backup::source::{self, LockedSource};
+use crate::backup::{
+    Backup, BackupOptions, BackupPlan, BackupResult, Destination, Error, Judge, codec, findings_of,
+    io_error,
+};
+use crate::event::{Observer, Phase};
+use crate::model::{Code, Fault, FaultKind, Findings, IoError, Place};
+use crate::store::target::{Sealed, Target};
+use crate::store::{Level, StoreError};
+use crate::vfs::{Clock, FileKind, Fs, OpenMode, Owner};
+
+/// Packs the store or data directory at `path` into `destination`.
+///
+/// A shared lock on the store is held until the archive is complete. A directory is packed with
+/// everything in it, including snapshots and peer lists; a file is packed alone. `judge` verifies
+/// the opened store once. A damaged or unsupported store is packed even if it cannot be opened.
+///
+/// # Errors
+/// [`Error::Store`] if the store is locked, not found or refused, as in
+/// [`crate::store::open::open`]. [`Error::Changed`] if the source changes during the backup.
+/// [`Error::Name`] if a file name cannot be stored in an archive. [`Error::TooLarge`] if the source
+/// exceeds a limit of the archive. [`Error::Mismatch`] if the archive differs when it is read back.
+/// Also [`Error::Io`] and [`Error::Cancelled`]. After an error there is no new file at
+/// `destination`. A file that was already there is left unchanged.
+pub fn backup(
+    fs: &Arc<dyn Fs>,
+    clock: &dyn Clock,
+    path: &Path,
+    destination: Destination<'_>,
+    options: &BackupOptions,
+    judge: &mut Judge<'_>,
+    observer: &mut dyn Observer,
+) -> Result<Backup, Error> {
+    let dest = match &destination {
+        Destination::File(dest) => Some(dest.as_path()),
+        Destination::Stream(_) => None,
+    };
+    let (target, source) = prepare(fs, clock, path, dest, options)?;
+    let ending = dest.and_then(Path::extension).unwrap_or_default().to_ascii_lowercase();
+    let method = if ending == "zst" || ending == "tzst" { Method::Zstd } else { Method::Gzip };
+    let method = method(options.compression.level());
+    let mut job = Job { fs: fs.as_ref(), source, method, observer };
+    let verdict = job.source.verdict(fs.as_ref(), judge, job.observer)?;
+    let (mut manifest, extents) = job.read_files(path, options.created_unix_s)?;
+    manifest.verdict = verdict;
+    let manifest_bytes = encode(&mut manifest, path)?;
+    let second_pass_level = if target.is_some() { Level::Quick } else { Level::Full };
+    let (extents, manifest_bytes) = (extents.as_slice(), manifest_bytes.as_slice());
+    let contents = Contents { manifest: &manifest, manifest_bytes, extents, second_pass_level };
+    let (name, end) = match (destination, target) {
+        (Destination::File(dest), Some(target)) => {
+            let end = job.write_file(target, &contents)?;
+            (dest.display().to_string(), end)
+        }
+        (Destination::Stream(stream), _) => {
+            ("-".to_owned(), job.write(stream, Path::new("-"), &contents)?.1)
+        }
+        // Never happens: `prepare` returns a target for every file.
+        (Destination::File(_), None) => return Err(Error::Cancelled),
+    };
+    let LockedSource { description, findings, .. } = job.source;
+    let result = BackupResult {
+        archive: name,
+        archive_bytes: Some(end.archive_bytes),
+        sha256: Some(end.sha256.to_string()),
+        files: manifest.files.len() as u64,
+        bytes: manifest.total_bytes(),
+        groups: manifest.groups,
+    };
+    Ok(Backup { result, description, verdict: manifest.verdict, findings })
+}
+
+/// Reports what [`backup`] would pack into `dest` (`None` for a stream), and writes nothing.
+///
+/// This makes the same checks and takes the same locks as a real backup, and opens every file, so
+/// it fails if one of these steps would fail in a real backup. It does not read the files or verify
+/// the store, because the contents of the files never prevent a backup.
+///
+/// # Errors
+/// As [`backup`] before its first write.
+pub fn plan(
+    fs: &Arc<dyn Fs>,
+    clock: &dyn Clock,
+    path: &Path,
+    dest: Option<&Path>,
+    options: &BackupOptions,
+) -> Result<BackupPlan, Error> {
+    let (_, source) = prepare(fs, clock, path, dest, options)?;
+    for file in &source.list.files {
+        fs.open(&file.path, OpenMode::Read).map_err(io_error("open", &file.path))?;
+    }
+    let groups = source.groups()?;
+    let not_judged = source.not_judged().map(str::to_owned);
+    let LockedSource { description, list, findings, .. } = source;
+    let bytes = list.bytes();
+    let name_and_size = |file: ListedFile| (file.name, file.metadata.size_bytes);
+    let files: Vec<(String, u64)> = list.files.into_iter().map(name_and_size).collect();
+    let result = BackupResult {
+        archive: dest.map_or_else(|| "-".to_owned(), |dest| dest.display().to_string()),
+        archive_bytes: None,
+        sha256: None,
+        files: files.len() as u64,
+        bytes,
+        groups,
+    };
+    Ok(BackupPlan { result, description, not_judged, files, findings })
+}
+
+/// Checks the target and locks the source. For a stream, `dest` and the returned target are `None`.
+fn prepare(
+    fs: &Arc<dyn Fs>,
+    clock: &dyn Clock,
+    path: &Path,
+    dest: Option<&Path>,
+    options: &BackupOptions,
+) -> Result<(Option<Target>, LockedSource), Error> {
+    let description = source::describe(fs, path, &options.open)?;
+    let mut target = None;
+    if let Some(dest) = dest {
+        refuse_existing(fs.as_ref(), dest)?;
+        let checked = Target::check(Arc::clone(fs), dest, options.replace_partial)?;
+        checked.refuse_overlap(path)?;
+        target = Some(checked);
+    }
+    Ok((target, source::lock(fs, clock, path, description, &options.open)?))
+}
+
+/// Refuses a path that exists, even if it is an empty file.
+fn refuse_existing(fs: &dyn Fs, path: &Path) -> Result<(), Error> {
+    match fs.symlink_metadata(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        Err(error) => Err(IoError::new("access", path, error).into()),
+        Ok(_) => Err(Error::Store(StoreError::Refused {
+            path: path.to_owned(),
+            what: "it already exists".to_owned(),
+            way_out: "name another archive, or move this one away".to_owned(),
+        })),
+    }
+}
+
+fn encode(manifest: &mut Manifest, path: &Path) -> Result<Vec<u8>, Error> {
+    let bytes = codec::encode(manifest).map_err(|kind| internal_error(path, kind))?;
+    let value = bytes.len() as u64;
+    if value > MANIFEST_BYTES_MAX {
+        let (path, limit) = (path.to_owned(), MANIFEST_BYTES_MAX);
+        let what = "the size of the manifest in bytes";
+        return Err(Error::TooLarge { path, what, value, limit });
+    }
+    Ok(bytes)
+}
+
+fn internal_error(path: &Path, kind: FaultKind) -> Error {
+    Error::Mismatch { path: path.to_owned(), findings: findings_of(Fault::new(Code::R115, kind)) }
+}
+
+/// The extents of a file whose holes are left out of the archive. `None` if the archive stores the
+/// whole file.
+type Extents = Option<Vec<Extent>>;
+
+/// What an archive will contain.
+struct Contents<'p> {
+    manifest: &'p Manifest,
+    manifest_bytes: &'p [u8],
+    /// One element for each file of the manifest.
+    extents: &'p [Extents],
+    /// Which digests to compare in the second pass, which packs the files. `Quick` (CRC-32 only) is
+    /// enough if the archive is read back afterwards, because that checks every file's SHA-256.
+    second_pass_level: Level,
+}
+
+/// A running backup.
+struct Job<'j> {
+    fs: &'j dyn Fs,
+    source: LockedSource,
+    method: Method,
+    observer: &'j mut dyn Observer,
+}
+
+impl Job<'_> {
+    /// Reads every file to compute its digests. Returns the manifest, still without a verdict, and
+    /// the extents of each file.
+    fn read_files(
+        &mut self,
+        path: &Path,
+        created_unix_s: u64,
+    ) -> Result<(Manifest, Vec<Extents>), Error> {
+        let list = &self.source.list;
+        let mut progress = Progress::new(self.observer, Phase::Reading);
+        progress.begin(Some(list.bytes()))?;
+        let mut buffer = vec![0; BLOCK_BYTES];
+        let (mut files, mut all_extents) = (Vec::new(), Vec::new());
+        for file in &list.files {
+            let extents = extents(self.fs, file)?;
+            let is_sparse = extents.is_some();
+            // The digest of a sparse file covers only its stored blocks. The digest of any other
+            // file covers its whole content.
+            let (whole, stored) = (!is_sparse, is_sparse);
+            let mut digests = ContentDigester::new(Digester::full, whole, stored);
+            read_file(self.fs, file, extents.as_deref(), &mut buffer, &mut |part| {
+                progress.advance(part.add_to(&mut digests))
+            })?;
+            let (whole, stored) = digests.finish();
+            files.push(file_line(file, whole.or(stored), extents.as_deref())?);
+            all_extents.push(extents);
+        }
+        progress.finish()?;
+        let LockedSource { description, root, .. } = &self.source;
+        let resolved = self.fs.canonicalize(path).map_err(io_error("resolve", path))?;
+        let has_holes = all_extents.iter().any(Option::is_some);
+        let manifest = Manifest {
+            manifest_sha256: String::new(),
+            manifest_version: if has_holes { MANIFEST_VERSION } else { PLAIN_VERSION },
+            tool: Tool {
+                name: "raftlog".to_owned(),
+                version: env!("CARGO_PKG_VERSION").to_owned(),
+            },
+            created_at: rfc3339(created_unix_s),
+            created_unix_s,
+            source: resolved.file_name().unwrap_or_default().to_string_lossy().into_owned(),
+            format: description.format.as_str().to_owned(),
+            evidence: description.evidence.clone(),
+            layout: description.layout.as_ref().map(|layout| LayoutNote {
+                product: layout.product.as_str().to_owned(),
+                node: layout.node.clone(),
+            }),
+            groups: self.source.groups()?,
+            verdict: Default::default(),
+            not_packed: list.others.iter().map(|other| not_packed(root, other)).collect(),
+            directories: list.directories.iter().map(directory_line).collect(),
+            files,
+        };
+        Ok((manifest, all_extents))
+    }
+
+    /// Writes the archive under a temporary name, reads it back and renames it.
+    fn write_file(&mut self, target: Target, contents: &Contents<'_>) -> Result<End, Error> {
+        let partial = target.begin()?;
+        let file =
+            self.fs.open(&partial, OpenMode::CreateNew).map_err(io_error("create", &partial))?;
+        // From here on, an error drops `sealed`, which removes the unfinished file. The arguments
+        // (file and byte counts) are unused in a backup.
+        let sealed = target.clone().sealed(1, 0);
+        self.restrict(&partial)?;
+        let (_, written) = self.write(FileSink::new(file.as_ref()), target.path(), contents)?;
+        file.sync().map_err(io_error("sync", &partial))?;
+        drop(file);
+        let findings = self.read_back(&sealed, written, contents)?;
+        if findings.total() > 0 {
+            return Err(Error::Mismatch { path: sealed.set_aside()?, findings });
+        }
+        sealed.publish()?;
+        Ok(written)
+    }
+
+    /// Restricts the archive's permissions to users who could read every file in it.
+    fn restrict(&self, partial: &Path) -> Result<(), Error> {
+        let found = self.fs.symlink_metadata(partial).map_err(io_error("access", partial))?;
+        let mode = found.mode & (self.source.list.common_mode() | 0o600);
+        if mode != found.mode {
+            self.fs
+                .set_attributes(partial, mode, found.modified_unix_ns)
+                .map_err(io_error("set the mode of", partial))?;
+        }
+        Ok(())
+    }
+
+    /// Reads every file for the second time, packs it and compares its digest with the first pass.
+    /// `path` is used in error messages.
+    fn write<W: Write>(
+        &mut self,
+        sink: W,
+        path: &Path,
+        contents: &Contents<'_>,
+    ) -> Result<(W, End), Error> {
+        let Contents { manifest, manifest_bytes, .. } = contents;
+        let mut progress = Progress::new(self.observer, Phase::Packing);
+        progress.begin(Some(manifest.total_bytes()))?;
+        let mut packer = Packer::with_method(HashingWriter::new(sink), path, self.method)
+            .map_err(packing_error)?;
+        let own_member = |name: &str, bytes: &[u8]| Member {
+            name: name.to_owned(),
+            kind: MemberKind::File,
+            size_bytes: bytes.len() as u64,
+            mode: 0o644,
+            mtime_s: manifest.created_unix_s.min(archive::MTIME_S_MAX),
+        };
+        packer.begin(&own_member(MANIFEST_NAME, manifest_bytes)).map_err(packing_error)?;
+        packer.content(manifest_bytes).map_err(packing_error)?;
+        let mut order = MemberOrder::default();
+        let (mut buffer, zeros) = (vec![0; BLOCK_BYTES], vec![0; BLOCK_BYTES]);
+        while let Some(line) = order.next(manifest) {
+            let member = line.member().map_err(|kind| internal_error(path, kind))?;
+            let Line::File(position, line) = line else {
+                packer.begin(&member).map_err(packing_error)?;
+                continue;
+            };
+            let Some(file) = self.source.list.files.get(position) else { continue };
+            let extents = contents.extents.get(position).and_then(Option::as_deref);
+            match extents {
+                Some(extents) => packer.begin_sparse(&member, extents).map_err(packing_error)?,
+                None => packer.begin(&member).map_err(packing_error)?,
+            }
+            let digester = match contents.second_pass_level {
+                Level::Quick => Digester::quick,
+                Level::Full => Digester::full,
+            };
+            let (whole, stored) = (extents.is_none(), extents.is_some());
+            let mut digests = ContentDigester::new(digester, whole, stored);
+            read_file(self.fs, file, extents, &mut buffer, &mut |part| {
+                let mut bytes_left = part.add_to(&mut digests);
+                if let Part::Stored(bytes) = part {
+                    packer.content(bytes).map_err(packing_error)?;
+                } else if extents.is_none() {
+                    // The archive stores the zeros of this hole.
+                    while bytes_left > 0 {
+                        let count = bytes_left.min(BLOCK_BYTES as u64);
+                        let block =
+                            usize::try_from(count).ok().and_then(|count| zeros.get(..count));
+                        packer.content(block.unwrap_or_default()).map_err(packing_error)?;
+                        progress.advance(count)?;
+                        bytes_left -= count;
+                    }
+                }
+                progress.advance(bytes_left)
+            })?;
+            let (whole, stored) = digests.finish();
+            if !whole.or(stored).is_some_and(|digest| matches_digest(line, digest)) {
+                return Err(changed(&file.path, "its contents changed"));
+            }
+        }
+        self.source.check_unchanged(self.fs)?;
+        let end_bytes = codec::encode_end(manifest_bytes, manifest)
+            .map_err(|kind| internal_error(path, kind))?;
+        packer.begin(&own_member(END_NAME, &end_bytes)).map_err(packing_error)?;
+        packer.content(&end_bytes).map_err(packing_error)?;
+        let (mut sink, archive_bytes, sha256) = packer.finish().map_err(packing_error)?.finish();
+        sink.flush().map_err(io_error("write", path))?;
+        progress.finish()?;
+        Ok((sink, End { archive_bytes, sha256 }))
+    }
+
+    /// Reads the archive from disk and compares it with `written` and `contents`.
+    fn read_back(
+        &mut self,
+        sealed: &Sealed,
+        written: End,
+        contents: &Contents<'_>,
+    ) -> Result<Findings, Error> {
+        let partial = sealed.partial();
+        let file = self.fs.open(&partial, OpenMode::Read).map_err(io_error("open", &partial))?;
+        let input = Input {
+            source: Box::new(FileReader::new(file)),
+            path: &partial,
+            archive_bytes: Some(written.archive_bytes),
+            database: None,
+        };
+        let progress = Progress::new(self.observer, Phase::ReadingBack);
+        let mut read = read_through(input, Level::Full, progress)?;
+        if read.manifest.as_ref().is_some_and(|found| !found.not_packed.is_empty()) {
+            // The links that were left out are no difference.
+            let mut others = Findings::default();
+            others.extend(read.findings.kept().filter(|fault| fault.code != Code::R117).cloned());
+            read.findings = others;
+        }
+        let is_same =
+            read.end == Some(written) && read.manifest.as_ref() == Some(contents.manifest);
+        if !is_same && read.findings.total() == 0 {
+            let found = "the archive on the disk differs from what raftlog wrote".to_owned();
+            let place =
+                Place { file: partial.into(), offset_bytes: 0, len_bytes: written.archive_bytes };
+            read.findings.add(Fault::new(Code::R115, FaultKind::Note { found }).at(place));
+        }
+        Ok(read.findings)
+    }
+}
+
+fn packing_error(error: archive::Error) -> Error {
+    match error {
+        archive::Error::Io(error) => Error::Io(error),
+        archive::Error::Fault(fault) => internal_error(Path::new("-"), fault.kind),
+        archive::Error::Name { ref name, .. } => {
+            Error::Name { path: PathBuf::from(name), reason: error.to_string() }
+        }
+        archive::Error::Length { ref name, .. } => {
+            Error::Changed { path: PathBuf::from(name), what: error.to_string() }
+        }
+        archive::Error::NoArchive { .. } => changed(Path::new("-"), &error.to_string()),
+    }
+}
+
+fn changed(path: &Path, what: &str) -> Error {
+    Error::Changed { path: path.to_owned(), what: what.to_owned() }
+}
+
+/// The extents of `file`, if its holes are left out of the archive.
+fn extents(fs: &dyn Fs, file: &ListedFile) -> Result<Extents, Error> {
+    if !archive::fits_sparse_header(&file.name) {
+        return Ok(None);
+    }
+    let opened =
+        fs.open(&file.path, OpenMode::Read).map_err(io_error("look for holes in", &file.path))?;
+    Ok(extents_if_sparse(opened.as_ref(), file.metadata.size_bytes)
+        .map_err(io_error("look for holes in", &file.path))?)
+}
+
+/// Reads all of `file`. Fails if its size has changed since it was listed.
+fn read_file(
+    fs: &dyn Fs,
+    file: &ListedFile,
+    extents: Option<&[Extent]>,
+    buffer: &mut [u8],
+    visit: &mut dyn FnMut(Part<'_>) -> Result<(), Error>,
+) -> Result<(), Error> {
+    let (path, expected) = (&file.path, file.metadata.size_bytes);
+    let opened = fs.open(path, OpenMode::Read).map_err(io_error("open", path))?;
+    let read = read_parts(opened.as_ref(), path, (expected, extents), buffer, visit)?;
+    match opened.size().map_err(io_error("access", path))? {
+        size if size > expected => Err(changed(path, "it grew")),
+        _ if read < expected => Err(changed(path, "it shrank")),
+        _ => Ok(()),
+    }
+}
+
+fn directory_line(found: &ListedFile) -> DirectoryLine {
+    let (mtime_s, mtime_ns) = codec::split_timestamp(found.metadata.modified_unix_ns);
+    let mode = format!("{:04o}", found.metadata.mode & 0o7777);
+    let Owner { uid, gid } = found.metadata.owner;
+    let path = found.name.clone();
+    DirectoryLine { path, mode, mtime_s, mtime_ns, uid: Some(uid), gid: Some(gid) }
+}
+
+fn file_line(
+    found: &ListedFile,
+    digest: Option<Digest>,
+    extents: Option<&[Extent]>,
+) -> Result<FileLine, Error> {
+    let (mtime_s, mtime_ns) = codec::split_timestamp(found.metadata.modified_unix_ns);
+    let digest = digest.and_then(|digest| Some((digest.crc32, digest.sha256?)));
+    // Never fails: both digests were computed for every file.
+    let (crc32, sha256) = digest.ok_or_else(|| changed(&found.path, "it has no digests"))?;
+    let Owner { uid, gid } = found.metadata.owner;
+    Ok(FileLine {
+        path: found.name.clone(),
+        size_bytes: found.metadata.size_bytes,
+        mode: format!("{:04o}", found.metadata.mode & 0o7777),
+        mtime_s,
+        mtime_ns,
+        uid: Some(uid),
+        gid: Some(gid),
+        stored_bytes: extents.map(|extents| extents.iter().map(|extent| extent.len_bytes).sum()),
+        crc32: format!("{crc32:08x}"),
+        sha256: sha256.to_string(),
+    })
+}
+
+/// Whether the manifest line matches `digest`. If `digest` has no SHA-256, only the CRC-32 is
+/// compared.
+fn matches_digest(line: &FileLine, digest: Digest) -> bool {
+    line.crc32 == format!("{:08x}", digest.crc32)
+        && digest.sha256.is_none_or(|sha| line.sha256 == sha.to_string())
+}
+
+fn not_packed(root: &Path, (path, kind): &(PathBuf, FileKind)) -> NotPacked {
+    let path = path.strip_prefix(root).unwrap_or(path);
+    let kind = if *kind == FileKind::Link { "link" } else { "other" };
+    NotPacked { path: path.display().to_string(), kind: kind.to_owned() }
+}
+
+fn rfc3339(unix_s: u64) -> String {
+    i64::try_from(unix_s)
+        .ok()
+        .and_then(|seconds| jiff::Timestamp::from_second(seconds).ok())
+        .map_or_else(|| format!("{unix_s} s after 1970"), |time| time.to_string())
+}

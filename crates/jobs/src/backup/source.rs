@@ -1,0 +1,369 @@
+//! Recognises, opens and locks the source of a backup, and detects changes to it.
+
+use std::collections::HashSet;
+use std::ffi::OsStr;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::backup::file_list::FileList;
+use crate::backup::manifest::{GroupNote, Verdict};
+use crate::backup::state::left_out_fault;
+use crate::backup::{Error, Judge, findings_of, io_error};
+use crate::event::Observer;
+use crate::model::{Code, Fault, FaultKind, Findings, GroupId, IndexRange, Place, Severity, Term};
+use crate::store::detect::candidates;
+use crate::store::detect::detect;
+use crate::store::etcd_wal::store_without_log;
+use crate::store::open::{lock_shared, open_with_archive};
+use crate::store::{
+    Description, Detected, Format, Level, OpenOptions, Opened, Store, StoreError, unwatched,
+};
+use crate::vfs::{Clock, FileKind, Fs, Held, LockState};
+
+/// A locked source. While this value exists, no process that respects the locks changes the source.
+pub(super) struct LockedSource {
+    /// How the store was recognised.
+    pub description: Description,
+    /// All files and directories that are packed.
+    pub list: FileList,
+    /// What is not packed: links, sockets, devices, and state outside the source.
+    pub findings: Findings,
+    /// The path to pack, resolved if it was a symbolic link.
+    pub root: PathBuf,
+    /// Path of the log, which is below `root`.
+    log: PathBuf,
+    /// Every store in the source, starting with the one in `description`. An opened store holds its
+    /// own locks. A store that failed to open is represented by its verdict.
+    stores: Vec<Result<Opened, Verdict>>,
+    /// What the log needs, but is not packed.
+    left_out: Option<Fault>,
+    /// Locks on the files of stores that failed to open.
+    _locks: Vec<Box<dyn Held>>,
+}
+
+/// Recognises the store at `path`.
+pub(super) fn describe(
+    fs: &Arc<dyn Fs>,
+    path: &Path,
+    options: &OpenOptions,
+) -> Result<Description, Error> {
+    let detected = match detect(fs, path, options) {
+        // A directory with several stores is packed as a whole. Use the first store's description.
+        Err(StoreError::Ambiguous { .. }) if is_directory(fs.as_ref(), path) => {
+            let first = candidates(fs, path, options).into_iter().next();
+            detect(fs, &first.unwrap_or_else(|| path.to_owned()), options)?
+        }
+        Err(StoreError::Fault(fault)) if is_directory(fs.as_ref(), path) => {
+            return Ok(describe_without_log(path, &fault));
+        }
+        // Without a log, etcd's key-value store may be the only copy of the data.
+        Err(StoreError::NotFound { .. }) if store_without_log(fs.as_ref(), path)?.is_some() => {
+            let log = path.join("member/wal");
+            let description = Description::of(&log, Format::EtcdWal);
+            return Ok(Description { path: path.to_owned(), ..description });
+        }
+        detected => detected?,
+    };
+    match detected {
+        Detected::Store(description) => Ok(Description { path: path.to_owned(), ..*description }),
+        Detected::Archive { .. } => Err(Error::Store(StoreError::Refused {
+            path: path.to_owned(),
+            what: "this is already a backup".to_owned(),
+            way_out: "copy the file, or verify it".to_owned(),
+        })),
+    }
+}
+
+/// The description of a data directory whose log is empty or missing. The other files may be the
+/// only copy of the data, so they are packed.
+fn describe_without_log(path: &Path, fault: &Fault) -> Description {
+    // `fault` holds the path where the log should be.
+    let log = fault.place.as_ref().map_or(path, |place| &place.file);
+    let format = match log.file_name().and_then(OsStr::to_str) {
+        Some("wal") => Format::RaftWal,
+        Some("w") => Format::Dgraph,
+        _ => Format::BoltDb,
+    };
+    Description {
+        path: path.to_owned(),
+        evidence: vec![format!("the log should be at {}", log.display())],
+        data_dir: Some(path.to_owned()),
+        ..Description::of(log, format)
+    }
+}
+
+fn is_directory(fs: &dyn Fs, path: &Path) -> bool {
+    fs.metadata(path).is_ok_and(|found| found.kind == FileKind::Dir)
+}
+
+/// Opens and locks the source, and lists its files.
+pub(super) fn lock(
+    fs: &Arc<dyn Fs>,
+    clock: &dyn Clock,
+    path: &Path,
+    description: Description,
+    options: &OpenOptions,
+) -> Result<LockedSource, Error> {
+    let mut findings = Findings::default();
+    let mut locks = Vec::new();
+    let mut description = description;
+    let mut stores = Vec::new();
+    for (store, opened) in open_stores(fs, clock, path, options) {
+        match opened {
+            Ok(opened) => {
+                if stores.is_empty() {
+                    // Opening the store can add to the evidence for its format.
+                    description =
+                        Description { path: path.to_owned(), ..opened.description.clone() };
+                }
+                stores.push(Ok(opened));
+            }
+            Err(error) => {
+                stores.push(Err(verdict_without_opening(error)?));
+                let files = match store == path {
+                    true => description.lock_files(),
+                    false => lock_files_of(fs, &store, options),
+                };
+                for file in files {
+                    let lock = lock_shared(fs.as_ref(), clock, &file, options.lock_timeout)?;
+                    locks.extend(lock);
+                }
+            }
+        }
+    }
+    let root = follow_link(fs.as_ref(), path)?;
+    let log = root.join(description.store.strip_prefix(path).unwrap_or(Path::new("")));
+    let list = list_files(fs.as_ref(), &root, &log, &stores)?;
+    check_complete(fs.as_ref(), &list, &description)?;
+    refuse_running_server(fs.as_ref(), &list)?;
+    for (path, kind) in &list.others {
+        findings.add(not_packed(path, *kind));
+    }
+    let opened = stores.first().and_then(|store| store.as_ref().ok()).filter(|_| !options.alone);
+    let left_out = opened.and_then(|opened| left_out_fault(fs.as_ref(), &root, opened));
+    // As with damage, the archive is still made.
+    findings.extend(left_out.clone().map(|fault| fault.as_severity(Severity::Warning)));
+    Ok(LockedSource { description, list, findings, root, log, stores, left_out, _locks: locks })
+}
+
+/// Lists everything below `root`. FastLog can move files that it no longer needs to a separate
+/// archive directory; those files are listed too.
+fn list_files(
+    fs: &dyn Fs,
+    root: &Path,
+    log: &Path,
+    stores: &[Result<Opened, Verdict>],
+) -> Result<FileList, Error> {
+    let mut list = FileList::of(fs, root, log)?;
+    if let Some(Ok(Opened { store, description, .. })) = stores.first()
+        && description.format == Format::FastLog
+    {
+        let files = store.files().iter().map(|file| file.path.as_path());
+        let archived: Vec<&Path> =
+            files.filter(|path| !path.starts_with(&description.store)).collect();
+        list.add_fastlog_archive(fs, (root, log), &archived)?;
+    }
+    Ok(list)
+}
+
+/// The files to lock when `store`, one of several in the source, fails to open.
+fn lock_files_of(fs: &Arc<dyn Fs>, store: &Path, options: &OpenOptions) -> Vec<PathBuf> {
+    match describe(fs, store, options) {
+        Ok(description) => description.lock_files(),
+        // The verdict already says what is wrong with the store.
+        Err(_) if is_directory(fs.as_ref(), store) => Vec::new(),
+        Err(_) => vec![store.to_owned()],
+    }
+}
+
+/// Opens the store at `path`, or all stores if there are several. Returns each with its path.
+fn open_stores(
+    fs: &Arc<dyn Fs>,
+    clock: &dyn Clock,
+    path: &Path,
+    options: &OpenOptions,
+) -> Vec<(PathBuf, Result<Opened, StoreError>)> {
+    let open = |path: &Path| open_with_archive(fs, clock, path, options, &mut unwatched);
+    let opened = open(path);
+    let paths: Vec<PathBuf> = match &opened {
+        Err(StoreError::Ambiguous { .. }) => candidates(fs, path, options),
+        _ => Vec::new(),
+    };
+    match paths.is_empty() {
+        true => vec![(path.to_owned(), opened)],
+        false => paths.iter().map(|path| (path.clone(), open(path))).collect(),
+    }
+}
+
+impl LockedSource {
+    /// Verifies all stores and combines their verdicts. File paths in the result are relative to
+    /// the packed directory.
+    pub fn verdict(
+        &self,
+        fs: &dyn Fs,
+        judge: &mut Judge<'_>,
+        observer: &mut dyn Observer,
+    ) -> Result<Verdict, Error> {
+        let mut verdicts = Vec::new();
+        for store in &self.stores {
+            verdicts.push(match store {
+                Ok(opened) => judge(opened, observer).continue_value().ok_or(Error::Cancelled)?,
+                Err(verdict) => verdict.clone(),
+            });
+        }
+        verdicts.extend(
+            self.left_out.clone().map(|fault| Verdict::of(Level::Full, &findings_of(fault))),
+        );
+        let mut verdict = verdicts.into_iter().reduce(Verdict::combine).unwrap_or_default();
+        let resolved = fs.canonicalize(&self.root).ok();
+        for place in verdict.findings.iter_mut().filter_map(|line| line.place.as_mut()) {
+            place.file = self.relative_path(resolved.as_deref(), Path::new(&place.file));
+        }
+        Ok(verdict)
+    }
+
+    /// Why a store cannot be verified; `None` if all stores can be verified.
+    pub fn not_judged(&self) -> Option<&str> {
+        self.stores.iter().find_map(|store| store.as_ref().err()?.not_judged.as_deref())
+    }
+
+    /// The path of `file` relative to the root. If `file` is the root itself or is outside it,
+    /// returns only the file name. `resolved` is the canonical root path.
+    fn relative_path(&self, resolved: Option<&Path>, file: &Path) -> String {
+        let roots = [Some(self.root.as_path()), resolved];
+        let below = roots.into_iter().flatten().find_map(|root| file.strip_prefix(root).ok());
+        let below = below.filter(|below| !below.as_os_str().is_empty());
+        let name = || file.file_name().map(Path::new).unwrap_or(file);
+        below.unwrap_or_else(name).to_string_lossy().into_owned()
+    }
+
+    /// A summary of each group. Damaged groups are left out, and the verdict says why.
+    ///
+    /// # Errors
+    /// When the store cannot be read.
+    pub fn groups(&self) -> Result<Vec<GroupNote>, Error> {
+        let Some(Ok(opened)) = self.stores.first() else { return Ok(Vec::new()) };
+        let store = opened.store.as_ref();
+        let mut notes = Vec::new();
+        for group in unless_damaged(store.groups())?.unwrap_or_default() {
+            let Some(state) = unless_damaged(store.state(&group))? else { continue };
+            let term = match state.bounds {
+                Some(bounds) => last_term(store, &group, bounds)?,
+                None => None,
+            };
+            notes.push(GroupNote::new(&group, &state, term));
+        }
+        Ok(notes)
+    }
+
+    /// Checks that no file was created, removed or changed since the source was listed.
+    pub fn check_unchanged(&self, fs: &dyn Fs) -> Result<(), Error> {
+        match self.list.difference(&list_files(fs, &self.root, &self.log, &self.stores)?) {
+            None => Ok(()),
+            Some((path, what)) => Err(Error::Changed { path, what }),
+        }
+    }
+}
+
+/// The term of the last entry within `bounds`, if it can be read.
+fn last_term(
+    store: &dyn Store,
+    group: &GroupId,
+    bounds: IndexRange,
+) -> Result<Option<Term>, Error> {
+    let last = IndexRange::single(bounds.last());
+    let Some(mut heads) = unless_damaged(store.heads(group, last))? else { return Ok(None) };
+    let head = heads.next().transpose();
+    Ok(unless_damaged(head)?.flatten().map(|located| located.head.term))
+}
+
+/// Returns `None` if the store is damaged, or has something that raftlog cannot read.
+fn unless_damaged<T>(read: Result<T, StoreError>) -> Result<Option<T>, Error> {
+    match read {
+        Ok(read) => Ok(Some(read)),
+        Err(StoreError::Fault(_) | StoreError::Unsupported { .. }) => Ok(None),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// The verdict on a store that failed to open. Damaged stores and formats that raftlog cannot read
+/// are backed up too. Every other error is returned.
+fn verdict_without_opening(error: StoreError) -> Result<Verdict, Error> {
+    let error = error.without_candidates();
+    match error {
+        StoreError::Fault(fault) => {
+            let reason = fault.to_string();
+            Ok(Verdict {
+                not_judged: Some(reason),
+                ..Verdict::of(Level::Full, &findings_of(*fault))
+            })
+        }
+        StoreError::NotFound { reason, .. } => verdict_without_opening(
+            Fault::new(Code::R119, FaultKind::Note { found: reason }).into(),
+        ),
+        StoreError::Unsupported { .. } | StoreError::Ambiguous { .. } => {
+            Ok(Verdict::not_judged(&error.to_string()))
+        }
+        error => Err(Error::Store(error)),
+    }
+}
+
+/// Resolves `path` if it is a symbolic link, and otherwise returns it unchanged.
+fn follow_link(fs: &dyn Fs, path: &Path) -> Result<PathBuf, Error> {
+    if fs.symlink_metadata(path).map_err(io_error("access", path))?.kind == FileKind::Link {
+        return Ok(fs.canonicalize(path).map_err(io_error("access", path))?);
+    }
+    Ok(path.to_owned())
+}
+
+/// Checks that every file of the store is packed under its own name. A file that is reached through
+/// a symbolic link would be missing from the archive, or be packed only under the name of the
+/// link's target.
+fn check_complete(fs: &dyn Fs, list: &FileList, description: &Description) -> Result<(), Error> {
+    let packed: HashSet<(u64, u64)> =
+        list.files.iter().map(|file| file.metadata.identity).collect();
+    let links = list.others.iter().filter_map(|(path, _)| fs.symlink_metadata(path).ok());
+    let links: HashSet<(u64, u64)> = links.map(|link| link.identity).collect();
+    for file in &description.files {
+        let link = fs.symlink_metadata(&file.path).map_err(io_error("access", &file.path))?;
+        let metadata = fs.metadata(&file.path).map_err(io_error("access", &file.path))?;
+        let is_left_out = !packed.contains(&metadata.identity) || links.contains(&link.identity);
+        if metadata.kind == FileKind::File && is_left_out {
+            return Err(Error::Store(StoreError::Refused {
+                path: file.path.clone(),
+                what: "this file belongs to the store, but is reached through a symbolic link, \
+                       which backup does not follow"
+                    .to_owned(),
+                way_out: "copy the source with cp -aL, which replaces each link with its target, \
+                          and back up the copy"
+                    .to_owned(),
+            }));
+        }
+    }
+    Ok(())
+}
+
+/// Refuses a data directory in which another process holds a lock, because that means the server is
+/// running.
+fn refuse_running_server(fs: &dyn Fs, list: &FileList) -> Result<(), Error> {
+    for file in &list.files {
+        if let LockState::Held(holder) =
+            fs.probe_lock(&file.path).map_err(io_error("check the locks of", &file.path))?
+            && holder.pid != Some(std::process::id())
+        {
+            return Err(StoreError::Locked { path: file.path.clone(), holder }.into());
+        }
+    }
+    Ok(())
+}
+
+/// The finding about a link or special file that is not packed.
+fn not_packed(path: &Path, kind: FileKind) -> Fault {
+    let what = match kind {
+        FileKind::Link => "a symbolic link",
+        _ => "a socket, pipe or device",
+    };
+    let found = format!("{what} is not in the archive");
+    let place = Place { file: path.into(), offset_bytes: 0, len_bytes: 0 };
+    Fault::new(Code::R117, FaultKind::Note { found }).at(place)
+}

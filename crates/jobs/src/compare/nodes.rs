@@ -1,0 +1,535 @@
+//! Compares the logs of the stopped nodes of a cluster: how far they agree, where they differ,
+//! which nodes could lead, and what may be committed.
+//!
+//! Each node is read twice. The first pass reads its membership and state, which show whether it
+//! belongs to the same cluster as the others. The second pass compares the entries: all logs are
+//! read side by side in index order, each by its own thread, so memory does not grow with the
+//! length of the logs.
+//!
+//! A node with a snapshot, or with a log that begins after index 1, is treated as having all
+//! earlier entries: only committed entries are compacted, and those are the same on every node.
+
+mod comparison;
+mod left_out;
+mod merge;
+mod twins;
+mod verdict;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+pub use comparison::{Comparison, Obstacles, Standing};
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::compare::group::Side;
+use crate::compare::nodes::merge::LogMerge;
+use crate::compare::nodes::verdict::judge;
+use crate::compare::{Error, chosen_groups};
+use crate::event::{EntryCount, Meter, Observer, Phase, Stopped};
+use crate::model::remedy::{Wording, facts_only};
+use crate::model::{
+    Code, Fault, FaultKind, Findings, GroupId, HardStateView, IndexRange, LogIndex, SnapshotView,
+    Term,
+};
+use crate::node::advice::advise;
+use crate::node::{self, Source};
+use crate::store::{Format, Level, Opened, Snapshots, Store, StoreError};
+
+pub use left_out::{IncompatiblePair, find_incompatible_pair};
+
+#[doc(hidden)]
+pub use crate::compat::compare_nodes::*;
+
+/// A stopped node.
+#[derive(Clone, Copy)]
+pub struct Node<'s> {
+    /// Its path, as the operator gave it.
+    pub path: &'s str,
+    /// Its store.
+    pub store: &'s dyn Store,
+    /// The snapshots next to the store.
+    pub snapshots: Option<&'s Snapshots>,
+}
+
+impl<'s> Node<'s> {
+    /// The node whose store was opened at `path`.
+    pub fn new(path: &'s str, opened: &'s Opened) -> Node<'s> {
+        Node { path, store: opened.store.as_ref(), snapshots: opened.snapshots.as_ref() }
+    }
+}
+
+/// A node named by the operator, with its opened store or the reason why it cannot be read.
+#[derive(Clone, Copy)]
+pub struct Given<'s> {
+    /// Its path, as the operator gave it.
+    pub path: &'s str,
+    /// Its store, or why it cannot be read.
+    pub opened: Result<Source<'s>, &'s str>,
+    /// The position of an earlier node whose store has the same bytes.
+    pub same_as: Option<usize>,
+    /// Whether this node is certainly a copy of the `same_as` node. That is so if the format never
+    /// produces identical bytes on two nodes. It is also so if a server has written to the store
+    /// and all other files in the two data directories match too.
+    pub is_clone: bool,
+}
+
+/// The result of comparing nodes.
+#[derive(Clone, Debug)]
+pub struct Outcome {
+    /// The state of each node, and the verdict on each group.
+    pub cluster: Cluster,
+    /// Damage found in any of the stores.
+    pub findings: Findings,
+    /// Whether a part of a log could not be read. If so, the nodes may differ in that part.
+    pub unreadable: bool,
+}
+
+/// The `result` object in the JSON output of `compare`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, JsonSchema)]
+pub struct Cluster {
+    /// A row for each group and node: groups ascending, nodes in the given order. Nodes that were
+    /// left out come last.
+    pub nodes: Vec<NodeView>,
+    /// A verdict for each group.
+    pub groups: Vec<GroupVerdict>,
+    /// `majority_through` of the only group. Null if there are several groups.
+    pub majority_through: Option<LogIndex>,
+    /// The most serious conflict of any group: the first `impossible` one, or else the first
+    /// `forked` one, or else the first one.
+    pub conflict: Option<Conflict>,
+    /// Entry fields that were not compared, because some node's format cannot hold them.
+    pub not_comparable: Vec<String>,
+}
+
+/// The log of one group on one node.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, JsonSchema)]
+pub struct NodeView {
+    /// The group.
+    pub group: GroupId,
+    /// The node, as the operator named it.
+    pub path: String,
+    /// The store format; `unknown` if the store cannot be read.
+    pub format: String,
+    /// The node's member id, if known.
+    pub member: Option<String>,
+    /// First index present.
+    pub first_index: Option<LogIndex>,
+    /// Last index present.
+    pub last_index: Option<LogIndex>,
+    /// Term of the last entry.
+    pub last_term: Option<Term>,
+    /// Term, vote and commit index.
+    pub hard_state: HardStateView,
+    /// Whether this is an etcd log. etcd writes member ids in hexadecimal.
+    #[serde(skip)]
+    pub is_etcds: bool,
+    /// The newest known snapshot, in the store or next to it.
+    pub snapshot: Option<SnapshotView>,
+    /// The last index through which this log has the same entries as most nodes. Null if nothing
+    /// could be compared, because the others have these entries only in a snapshot.
+    pub agrees_through: Option<LogIndex>,
+    /// The first index at which this log and another one both have an entry. Below it, nothing
+    /// could be compared.
+    pub compared_from: Option<LogIndex>,
+    /// The first index at which this node's entry differs from the entry that most nodes have at
+    /// that index. If two entries are equally common, the one with the higher term counts as the
+    /// entry of most nodes.
+    pub differs_from: Option<LogIndex>,
+    /// Term of this node's entry at `differs_from`.
+    pub differs_term: Option<Term>,
+    /// Whether this node could be elected by the voters among the compared nodes. For that, these
+    /// voters must be a majority, and the node's log must be at least as up to date as theirs, have
+    /// no gaps, and contain every entry known to be committed. Null if a store does not record
+    /// terms.
+    pub may_lead: Option<bool>,
+    /// Whether the node is a voter. If the node's member id is unknown, this is true only if every
+    /// member that the node could be is a voter.
+    pub votes: bool,
+    /// If the newest membership does not include this node, the index of that membership. Such a
+    /// node was removed, or never joined.
+    pub no_member_since: Option<LogIndex>,
+    /// Other logs in the node's directory. The server may be using one of them instead.
+    #[serde(skip)]
+    pub other_logs: Vec<PathBuf>,
+    /// Whether the membership that excludes this node comes from a `peers.json` that no node has
+    /// applied yet.
+    #[serde(skip)]
+    pub is_left_out_by_file: bool,
+    /// Why the node cannot lead, even if all others vote for it. Null if it can lead or was left
+    /// out. There is one exception: a node that lost its stored vote has a reason here, but may
+    /// still lead if no other node can.
+    pub why_not: Option<WhyNot>,
+    /// What the server will do with its `peers.json` at the next start; null if there is no such
+    /// file.
+    pub recovery: Option<String>,
+    /// Possibly committed entries that the node lacks.
+    pub lacks: Vec<IndexRange>,
+    /// For a non-voter: entries at the end of its log that no given voter has. Otherwise null.
+    pub alone: Option<IndexRange>,
+    /// Why the node was left out of the comparison; null if it was compared.
+    pub left_out: Option<LeftOut>,
+    /// Another compared node whose log is byte-identical to this one. Set only if a server may have
+    /// written to this log.
+    #[serde(skip)]
+    pub same_as: Option<String>,
+}
+
+/// Why a node cannot lead.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct WhyNot {
+    /// The category of the reason.
+    pub kind: WhyNotKind,
+    /// The reason as a sentence.
+    pub reason: String,
+}
+
+/// The kinds of reasons why a node cannot lead.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum WhyNotKind {
+    /// The server cannot start with these files, or cannot append to the log.
+    Fault,
+    /// A `peers.json` gives the node a membership that the other nodes do not have.
+    OtherMembers,
+    /// The node is not a voter.
+    NoVote,
+    /// The node's identity is unknown, so it could be a non-voter or a copy of another node.
+    UnknownMember,
+    /// The log is empty. If it ever had entries, the node has forgotten what it acknowledged.
+    Empty,
+    /// The node is an old copy, and lacks what it acknowledged after the copy was made.
+    Outdated,
+    /// The log lacks entries.
+    Incomplete,
+    /// The node lost its stored term and vote, so it could vote twice in one term.
+    LostVote,
+}
+
+/// Why a node was left out of the comparison.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct LeftOut {
+    /// The category of the reason.
+    pub kind: LeftOutKind,
+    /// The reason as a sentence.
+    pub reason: String,
+}
+
+/// The kinds of reasons why a node was left out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum LeftOutKind {
+    /// The node cannot be read.
+    Unreadable,
+    /// The node belongs to a different cluster from most of the others.
+    OtherCluster,
+    /// The node is a copy, possibly an older one, of a node that was compared.
+    Copy,
+}
+
+/// The conclusions about one group, drawn from all nodes.
+#[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
+pub struct GroupVerdict {
+    /// The group.
+    pub group: GroupId,
+    /// The cluster size used to compute a majority: the voters of the newest membership, or the
+    /// given nodes if no voter is known.
+    pub servers: u64,
+    /// How many of those servers are among the given nodes.
+    pub given: u64,
+    /// The fewest servers that can commit an entry. During joint consensus they have to be a
+    /// majority of the old voters and of the new ones.
+    pub majority: u64,
+    /// Number of voters in the newest membership of all logs and snapshots.
+    pub voters: Option<u64>,
+    /// The last index through which all nodes have the same entries.
+    pub common_through: Option<LogIndex>,
+    /// The last index through which a majority has the same entries, or is known to have had them.
+    pub majority_through: Option<LogIndex>,
+    /// The last index that may be committed, assuming that the servers whose logs were not given
+    /// also have that entry.
+    pub may_be_committed_through: Option<LogIndex>,
+    /// The last index that a snapshot, a compaction or a recorded commit index proves to be
+    /// committed.
+    pub committed_through: Option<LogIndex>,
+    /// Paths of the nodes that lack the fewest possibly committed entries. If a majority was given,
+    /// they lack none. Empty if logs contradict each other in a way that Raft never does.
+    pub most_complete: Vec<String>,
+    /// Paths of the nodes that could lead.
+    pub may_lead: Vec<String>,
+    /// The first conflict between nodes. A conflict that Raft cannot resolve takes precedence.
+    pub conflict: Option<Conflict>,
+}
+
+/// A group in joint consensus. The counts in a [`GroupVerdict`] cannot show whether the given nodes
+/// are a majority of such a group, because that depends on which members they are.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Joint {
+    /// The ids of the old voters, and those of the new ones.
+    pub voters: [Vec<String>; 2],
+    /// Whether the given nodes are certainly a majority of both sets.
+    pub is_majority_given: bool,
+}
+
+/// The groups that are in joint consensus.
+pub type JointGroups = BTreeMap<GroupId, Joint>;
+
+impl GroupVerdict {
+    /// Whether the given nodes are certainly a majority. `joint` is the joint consensus of this
+    /// group, if it is in one.
+    pub fn is_majority_given(&self, joint: Option<&Joint>) -> bool {
+        joint.map_or(self.given >= self.majority, |joint| joint.is_majority_given)
+    }
+}
+
+/// Two nodes with different entries at one index.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct Conflict {
+    /// The group.
+    pub group: GroupId,
+    /// The index.
+    pub index: LogIndex,
+    /// The kind of conflict.
+    pub kind: ConflictKind,
+    /// One of the two nodes.
+    pub a: ConflictSide,
+    /// The other node.
+    pub b: ConflictSide,
+}
+
+/// One side of a conflict.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct ConflictSide {
+    /// The node.
+    pub path: String,
+    /// Term of its entry.
+    pub term: Term,
+}
+
+/// What a conflict means.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum ConflictKind {
+    /// Entries of different terms. At least one was never committed, and its node drops it when it
+    /// meets a leader.
+    Diverged,
+    /// Entries of different terms that may both have been committed. This happens after somebody
+    /// replaced the membership by force, or started nodes without their logs.
+    Forked,
+    /// Two entries have the same index and term but different contents, or two logs have an entry
+    /// with the same index and term although they differ at an earlier index. A single leader
+    /// writes all entries of a term, so Raft cannot produce either case.
+    Impossible,
+}
+
+/// Compares the logs of stopped nodes.
+///
+/// # Errors
+/// As [`compare_given`].
+pub fn compare(
+    nodes: &[Node<'_>],
+    group: Option<&GroupId>,
+    observer: &mut dyn Observer,
+) -> Result<Outcome, Error> {
+    let given = nodes.iter().map(|Node { path, store, snapshots }| {
+        let source = Source { store: *store, description: None, snapshots: *snapshots };
+        Given { path, opened: Ok(source), same_as: None, is_clone: false }
+    });
+    compare_given(&given.collect::<Vec<_>>(), group, observer)
+}
+
+/// Compares the logs of stopped nodes. A node is left out, with the reason, if it cannot be read,
+/// belongs to another cluster or is a copy of another node.
+///
+/// # Errors
+/// When no node can be read, no node has `group`, or the observer cancels the comparison.
+pub fn compare_given(
+    nodes: &[Given<'_>],
+    group: Option<&GroupId>,
+    observer: &mut dyn Observer,
+) -> Result<Outcome, Error> {
+    compare_nodes(nodes, group, facts_only, observer).map(|comparison| comparison.outcome)
+}
+
+fn compare_nodes(
+    nodes: &[Given<'_>],
+    group: Option<&GroupId>,
+    wording: Wording,
+    observer: &mut dyn Observer,
+) -> Result<Comparison, Error> {
+    let mut contents: Vec<Option<node::Node>> = Vec::new();
+    let mut left_out = Vec::new();
+    let mut failure = None;
+    for node in nodes {
+        let read = node
+            .opened
+            .map(|source| node::Node::read(source, (Level::Quick, None), None, observer));
+        let (content, reason) = match read {
+            Ok(Ok(content)) => {
+                let (damage, broken) =
+                    (content.damage.worded(wording), content.broken.worded(wording));
+                (Some(node::Node { damage, broken, ..content }), None)
+            }
+            Ok(Err(StoreError::Stopped)) => return Err(Error::Cancelled),
+            Ok(Err(error)) => {
+                let reason = unreadable(&error.to_string());
+                failure = Some(error);
+                (None, Some(reason))
+            }
+            Err(reason) => (None, Some(unreadable(reason))),
+        };
+        contents.push(content);
+        left_out.push(reason);
+    }
+    for (reason, found) in left_out.iter_mut().zip(left_out::left_out(&contents, nodes)) {
+        *reason = reason.take().or(found);
+    }
+    let mut comparison = loop {
+        let all = nodes.iter().zip(&contents).zip(&left_out).enumerate();
+        let compared = all.filter(|(_, (_, reason))| reason.is_none());
+        let (positions, compared): (Vec<usize>, Vec<ComparedNode<'_>>) = compared
+            .filter_map(|(at, ((node, content), _))| {
+                let (source, content) = (node.opened.ok()?, content.as_ref()?);
+                Some((at, ComparedNode { path: node.path, source, content }))
+            })
+            .unzip();
+        if let (true, Some(error)) = (compared.is_empty(), failure.take()) {
+            return Err(error.into());
+        }
+        match compare_logs(&compared, group, observer) {
+            Ok(result) => break result,
+            // The entries of one node cannot be read. Compare the other nodes again without it.
+            Err(Failure { node: Some(at), error: Error::Store(error) }) => {
+                let reason = positions.get(at).and_then(|position| left_out.get_mut(*position));
+                if let Some(reason) = reason {
+                    *reason = Some(unreadable(&error.to_string()));
+                }
+                failure = Some(error);
+            }
+            Err(Failure { error, .. }) => return Err(error),
+        }
+    };
+    let outcome = &mut comparison.outcome;
+    for view in &mut outcome.cluster.nodes {
+        let node = nodes.iter().find(|node| node.path == view.path);
+        // A raft-fastlog store does not show whether a server has written to it.
+        let may_be_in_use = |source: Source<'_>| {
+            source.store.is_in_use() || source.store.format() == Format::RaftFastlog
+        };
+        let in_use = node.filter(|node| node.opened.is_ok_and(may_be_in_use));
+        let same = in_use.and_then(|node| node.same_as);
+        let same = same.filter(|same| left_out.get(*same).is_some_and(Option::is_none));
+        view.same_as = same.and_then(|same| Some(nodes.get(same)?.path.to_owned()));
+    }
+    let left_out = nodes.iter().zip(left_out).zip(&contents);
+    outcome.cluster.nodes.extend(left_out.filter_map(|((node, reason), content)| {
+        Some(NodeView::left_out(node, content.as_ref(), reason?))
+    }));
+    Ok(comparison)
+}
+
+/// The reason to leave out a node that cannot be read.
+fn unreadable(reason: &str) -> LeftOut {
+    LeftOut { kind: LeftOutKind::Unreadable, reason: reason.to_owned() }
+}
+
+/// A node that takes part in the comparison.
+struct ComparedNode<'s> {
+    path: &'s str,
+    source: Source<'s>,
+    /// What was read from its store.
+    content: &'s node::Node,
+}
+
+/// Why comparing the logs failed.
+struct Failure {
+    /// The node that could not be read, if that is the reason.
+    node: Option<usize>,
+    error: Error,
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Failure {
+        Failure { node: None, error }
+    }
+}
+
+impl From<Stopped> for Failure {
+    fn from(stopped: Stopped) -> Failure {
+        Error::from(stopped).into()
+    }
+}
+
+fn compare_logs(
+    nodes: &[ComparedNode<'_>],
+    group: Option<&GroupId>,
+    observer: &mut dyn Observer,
+) -> Result<Comparison, Failure> {
+    let logs = nodes.iter().flat_map(|node| &node.content.logs);
+    let groups = chosen_groups(logs.map(|log| log.group.clone()).collect(), group)?;
+    let mut sides: Vec<Side<'_>> = nodes.iter().map(|node| Side::new(node.source.store)).collect();
+    let longest = groups.iter().map(|group| {
+        let entries =
+            |node: &ComparedNode<'_>| node.content.log(group).map_or(0, |log| log.entries);
+        nodes.iter().map(entries).max().unwrap_or(0)
+    });
+    let total = longest.fold(0u64, u64::saturating_add);
+    let mut meter = Meter::start(Phase::Comparing, None, Some(EntryCount(total)), observer)?;
+    let fields = merge::fields(nodes);
+    let mut cluster = Cluster { not_comparable: fields.not_comparable(), ..Cluster::default() };
+    let mut joint_groups = JointGroups::new();
+    for group in &groups {
+        let mut merge = LogMerge::new(nodes, group, fields);
+        merge.run(&mut sides, &mut meter, observer)?;
+        let (views, verdict, joint) = judge(nodes, group, merge);
+        joint_groups.extend(joint.map(|joint| (group.clone(), joint)));
+        cluster.nodes.extend(views);
+        cluster.groups.push(verdict);
+    }
+    meter.finish(observer)?;
+    if let [only] = cluster.groups.as_slice() {
+        cluster.majority_through = only.majority_through;
+    }
+    let conflicts = || cluster.groups.iter().filter_map(|verdict| verdict.conflict.as_ref());
+    let first_of = |kind: ConflictKind| conflicts().find(|one| one.kind == kind);
+    let worst = first_of(ConflictKind::Impossible).or_else(|| first_of(ConflictKind::Forked));
+    cluster.conflict = worst.or_else(|| conflicts().next()).cloned();
+    let unreadable = sides.iter().any(|side| side.unreadable);
+    let mut findings = Findings::default();
+    for (node, mut side) in nodes.iter().zip(sides) {
+        advise(node.source, &mut side.findings);
+        findings.merge(side.findings);
+    }
+    let mut obstacles = Obstacles::new();
+    for (node, group) in nodes.iter().flat_map(|node| groups.iter().map(move |group| (node, group)))
+    {
+        let Some((fault, advice)) = node.content.advised_obstacle(group) else { continue };
+        obstacles.insert((node.path.to_owned(), group.clone()), fault.clone());
+        let is_same = |known: &Fault| (known.code, &known.place) == (fault.code, &fault.place);
+        // R104 is a deleted entry that the server restores when it starts. It concerns only this
+        // node, and the node's row in the report explains it.
+        if fault.code != Code::R104 && !findings.kept().any(is_same) {
+            findings.add_advised(fault.clone(), advice.cloned());
+        }
+    }
+    for node in nodes {
+        let logs = groups.iter().filter_map(|group| node.content.log(group));
+        findings.extend(logs.filter_map(|log| outdated_voters_warning(node.path, log)));
+    }
+    Ok(Comparison { outcome: Outcome { cluster, findings, unreadable }, joint_groups, obstacles })
+}
+
+/// The warning for a log whose membership changes cannot all be applied.
+fn outdated_voters_warning(path: &str, log: &node::Log) -> Option<Fault> {
+    let known = log.last_known_membership().filter(|_| log.membership.is_none())?;
+    let found = format!(
+        "{path}: raftlog cannot follow the membership changes after entry {}, so the list of \
+         voters may be outdated",
+        known.since.index
+    );
+    Some(Fault::new(Code::R110, FaultKind::Note { found }).in_group(&log.group))
+}
+
+#[cfg(test)]
+mod tests;

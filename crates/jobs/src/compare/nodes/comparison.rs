@@ -1,0 +1,126 @@
+//! The whole comparison of a cluster's nodes, and what follows from it.
+
+use std::collections::BTreeMap;
+
+use crate::compare::Error;
+use crate::compare::nodes::twins::{are_equal_stores, is_clone};
+use crate::compare::nodes::{
+    Conflict, ConflictKind, Given, GroupVerdict, JointGroups, LeftOutKind, NodeView, Outcome,
+    WhyNotKind, compare_nodes,
+};
+use crate::compare::recover::{self, Refusal};
+use crate::event::Observer;
+use crate::model::remedy::Wording;
+use crate::model::{Fault, GroupId, Severity};
+use crate::store::Opened;
+use crate::vfs::Fs;
+
+/// For the path of a node and a group, the error that keeps its server from starting.
+pub type Obstacles = BTreeMap<(String, GroupId), Fault>;
+
+/// The compared nodes of a cluster.
+#[non_exhaustive]
+pub struct Comparison {
+    /// What agrees, who can lead, and the findings.
+    pub outcome: Outcome,
+    /// The groups that need a majority of two sets of voters.
+    pub joint_groups: JointGroups,
+    /// Why nodes do not start.
+    pub obstacles: Obstacles,
+}
+
+/// How a cluster stands, from best to worst.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Standing {
+    /// The nodes can start and elect a leader.
+    Sound,
+    /// No leader can be elected; or a node is a copy of another, is not a member, cannot be
+    /// identified, cannot start, or has lost its term and vote.
+    Doubtful,
+    /// A node is unreadable or from another cluster.
+    Partial,
+    /// Committed entries may differ, or something is damaged.
+    Damaged,
+}
+
+impl Comparison {
+    /// Compares `nodes`: each has a name, and a store or the reason why it cannot be opened.
+    ///
+    /// # Errors
+    /// When no node can be read, no node has `group`, or the observer cancels the comparison.
+    pub fn of(
+        fs: &dyn Fs,
+        nodes: &[(&str, Result<&Opened, &str>)],
+        group: Option<&GroupId>,
+        wording: Wording,
+        observer: &mut dyn Observer,
+    ) -> Result<Comparison, Error> {
+        let given = nodes.iter().enumerate().map(|(position, (path, opened))| {
+            let mut earlier = nodes.iter().take(position).enumerate();
+            let twin = opened.ok().and_then(|this| {
+                earlier.find_map(|(at, (_, other))| {
+                    let other = other.ok()?;
+                    are_equal_stores(fs, other, this).then(|| (at, is_clone(fs, this, other)))
+                })
+            });
+            Given {
+                path,
+                opened: opened.map(Into::into),
+                same_as: twin.map(|(at, _)| at),
+                is_clone: twin.is_some_and(|(_, is_clone)| is_clone),
+            }
+        });
+        compare_nodes(&given.collect::<Vec<_>>(), group, wording, observer)
+    }
+
+    /// The conflict that the operator must resolve. Uncommitted entries from an old leader are
+    /// none, because the next leader removes them.
+    pub fn serious_conflict(&self) -> Option<&Conflict> {
+        self.outcome.cluster.conflict.as_ref().filter(|one| one.kind != ConflictKind::Diverged)
+    }
+
+    /// Whether, in any group, the voters among the nodes may be too few to elect a leader.
+    pub fn lacks_majority(&self) -> bool {
+        let mut groups = self.outcome.cluster.groups.iter();
+        groups.any(|group| !group.is_majority_given(self.joint_groups.get(&group.group)))
+    }
+
+    /// The node from which the cluster should be recovered.
+    ///
+    /// # Errors
+    /// See [`Refusal`].
+    pub fn node_to_keep(&self) -> Result<(&GroupVerdict, &NodeView), Refusal> {
+        recover::choice_with_joint_groups(&self.outcome.cluster, &self.joint_groups)
+    }
+
+    /// The verdict.
+    pub fn standing(&self) -> Standing {
+        use WhyNotKind::{Fault, LostVote, OtherMembers, UnknownMember};
+        let Outcome { cluster, findings, unreadable } = &self.outcome;
+        if *unreadable || self.serious_conflict().is_some() || findings.errors() > 0 {
+            return Standing::Damaged;
+        }
+        let left_out = cluster.nodes.iter().filter_map(|node| node.left_out.as_ref());
+        let left_out = left_out.map(|left_out| match left_out.kind {
+            LeftOutKind::Unreadable | LeftOutKind::OtherCluster => Standing::Partial,
+            LeftOutKind::Copy => Standing::Doubtful,
+        });
+        let has_nonmember = cluster.nodes.iter().any(|node| node.no_member_since.is_some());
+        let mut obstacles = cluster.nodes.iter().filter_map(|node| node.why_not.as_ref());
+        let has_obstacle = obstacles
+            .any(|why| matches!(why.kind, Fault | OtherMembers | LostVote | UnknownMember));
+        // An empty `may_lead` is normal in two cases: the logs record no terms, so eligibility is
+        // unknown, or all logs are empty, so any node can lead.
+        let has_no_leader = cluster.groups.iter().any(|group| {
+            let nodes = || cluster.nodes.iter().filter(|node| node.group == group.group);
+            group.may_lead.is_empty()
+                && nodes().any(|node| node.last_index.is_some())
+                && nodes().all(|node| node.may_lead.is_some() || node.left_out.is_some())
+        });
+        let has_warning = findings.worst() == Some(Severity::Warning);
+        let is_doubtful =
+            has_warning || self.lacks_majority() || has_nonmember || has_obstacle || has_no_leader;
+        left_out.chain(is_doubtful.then_some(Standing::Doubtful)).max().unwrap_or(Standing::Sound)
+    }
+}

@@ -1,0 +1,254 @@
+//! Finds nodes that must not be compared: they belong to another cluster, or are copies of other
+//! nodes.
+
+use std::cmp::Reverse;
+
+use crate::compare::Error;
+use crate::compare::nodes::{Given, LeftOut, LeftOutKind};
+use crate::model::{LogIndex, Server, Term};
+use crate::node::{Evidence, Identity, Log, Membership, Node};
+use crate::store::{MemberAndCluster, Product};
+
+/// For each node, the reason why it is left out of the comparison; `None` if it is compared. A node
+/// is left out if it belongs to a different cluster from most nodes, or if it is a copy of another
+/// node, because a copy must not count towards a majority. Most logs do not record their node's id.
+/// Such a log counts as a copy if it contains a membership and has the same bytes as another log.
+pub(super) fn left_out(nodes: &[Option<Node>], given: &[Given<'_>]) -> Vec<Option<LeftOut>> {
+    let mut clusters: Vec<Vec<usize>> = Vec::new();
+    for (at, node) in nodes.iter().enumerate() {
+        let Some(node) = node else { continue };
+        let belongs_to = |cluster: &&mut Vec<usize>| {
+            let mut others = cluster.iter().filter_map(|other| nodes.get(*other)?.as_ref());
+            others.all(|other| !are_in_different_clusters(other, node))
+        };
+        match clusters.iter_mut().find(belongs_to) {
+            Some(cluster) => cluster.push(at),
+            None => clusters.push(vec![at]),
+        }
+    }
+    // Keep the largest cluster. If several have the same size, keep the first of them: `max_by_key`
+    // returns the last, so reverse the order.
+    let chosen = clusters.into_iter().rev().max_by_key(Vec::len).unwrap_or_default();
+    let path = |at: &usize| given.get(*at).map(|node| node.path).unwrap_or_default();
+    let reason = |at: usize| {
+        let node = nodes.get(at)?.as_ref()?;
+        if !chosen.contains(&at) {
+            let first = nodes.get(*chosen.first()?)?.as_ref()?;
+            let first_path = chosen.first().map(path).unwrap_or_default();
+            let reason = other_cluster_reason(node, first, first_path);
+            return Some(LeftOut { kind: LeftOutKind::OtherCluster, reason });
+        }
+        let newer_copy_reason = |other: &usize| {
+            let known = nodes.get(*other)?.as_ref()?;
+            let is_newer = *other != at && rank(known, *other) > rank(node, at);
+            let pair = [(node, given.get(at)?), (known, given.get(*other)?)];
+            let why = same_node_evidence(pair).filter(|_| is_newer)?;
+            let is_equal = given.get(at)?.same_as == Some(*other);
+            Some(copy_reason((node, is_equal), known, path(other), &why))
+        };
+        if let Some(reason) = chosen.iter().find_map(newer_copy_reason) {
+            return Some(LeftOut { kind: LeftOutKind::Copy, reason });
+        }
+        let equal = given.get(at)?.same_as?;
+        // The other one may be the copy that is left out.
+        let twin = nodes.get(equal)?.as_ref()?;
+        let pair = [(twin, given.get(equal)?), (node, given.get(at)?)];
+        if rank(node, at) > rank(twin, equal) && same_node_evidence(pair).is_some() {
+            return None;
+        }
+        let has_members = node.logs.iter().any(|log| log.last_known_membership().is_some());
+        let are_two_nodes = have_different_ids(node, twin);
+        let is_copy = has_members && (given.get(at)?.is_clone || !are_two_nodes);
+        if !is_copy || !chosen.contains(&equal) {
+            return None;
+        }
+        let path = path(&equal);
+        let reason = match given.get(at)?.is_clone {
+            true => format!("all files of the log are the same as in {path}: counted as a copy"),
+            false => format!(
+                "the same bytes as {path}: counted as a copy. If they are two nodes, give their \
+                 data directories"
+            ),
+        };
+        Some(LeftOut { kind: LeftOutKind::Copy, reason })
+    };
+    (0..nodes.len()).map(reason).collect()
+}
+
+/// Of several copies of a node, the one with the highest rank is kept. The newest copy ranks first.
+/// Among equally new copies, one without errors ranks higher, and then the one that was given
+/// first.
+fn rank(node: &Node, at: usize) -> impl Ord + use<> {
+    let is_sound = node.logs.iter().all(|log| node.obstacle(&log.group).is_none());
+    (term_and_log_end(node), is_sound, Reverse(at))
+}
+
+/// A node's current term, and the term and index at which its log ends. If there are two copies of
+/// a node, the result is higher for the more recent copy.
+fn term_and_log_end(node: &Node) -> (Option<Term>, Option<(Term, LogIndex)>) {
+    node.logs.iter().map(|log| (log.state.hard.term, log.recency())).max().unwrap_or_default()
+}
+
+/// The id of a node, if its files or the name of its directory reveal it.
+fn member_id(node: &Node) -> Option<&str> {
+    let identity = node.identity.as_ref()?;
+    (identity.evidence != Evidence::OnlyMember).then_some(&identity.id)
+}
+
+/// The message for a `node` that is left out as a copy of `known`, which is at `path`. `why` is the
+/// evidence, and `is_equal` is set if both logs have the same bytes.
+fn copy_reason((node, is_equal): (&Node, bool), known: &Node, path: &str, why: &str) -> String {
+    if is_equal {
+        return format!("a copy of node {path}");
+    }
+    let end = |node: &Node| match node.logs.iter().filter_map(Log::recency).max() {
+        Some((term, index)) => format!("ends with entry {index} of term {term}"),
+        None => "is empty".to_owned(),
+    };
+    let which = if end(node) == end(known) { "a" } else { "an older" };
+    format!(
+        "{which} copy of node {path}: {why}; this log {}, the other {}. If they are two servers, \
+         each needs a directory with its own name",
+        end(node),
+        end(known)
+    )
+}
+
+/// Describes the evidence, if any, that `a` and `b` are the same node: their ids, or the paths of
+/// their logs.
+fn same_node_evidence([(a, given_a), (b, given_b)]: [(&Node, &Given<'_>); 2]) -> Option<String> {
+    if let Some((id, _)) = member_id(a).zip(member_id(b)).filter(|(a, b)| a == b) {
+        let is_proven = a.identity.as_ref().is_some_and(Identity::is_proven);
+        let who = if is_proven { "both are" } else { "both directories are named" };
+        return Some(format!("{who} {id}"));
+    }
+    let [description_a, description_b] = [given_a, given_b].map(|one| one.opened.ok()?.description);
+    let by_path = description_a.zip(description_b).filter(|_| !have_different_ids(a, b));
+    let why = by_path.and_then(|(a, b)| a.why_same_node_as(b).or(b.why_same_node_as(a)));
+    why.map(ToOwned::to_owned)
+}
+
+fn have_different_ids(a: &Node, b: &Node) -> bool {
+    member_id(a).zip(member_id(b)).is_some_and(|(a, b)| a != b)
+}
+
+/// Whether two nodes cannot belong to one cluster.
+fn are_in_different_clusters(a: &Node, b: &Node) -> bool {
+    if incompatible_products(a, b).is_some() {
+        return true;
+    }
+    if let (Some(a), Some(b)) = (a.cluster, b.cluster) {
+        return a != b;
+    }
+    a.logs.iter().any(|log_a| {
+        b.log(&log_a.group).is_some_and(|log_b| have_incompatible_members(log_a, log_b))
+    })
+}
+
+/// Whether the memberships of two logs show that the logs belong to different clusters.
+fn have_incompatible_members(a: &Log, b: &Log) -> bool {
+    // The first entry lists the initial members (the founders), and is the same on all nodes of a
+    // cluster.
+    if let (Some(a), Some(b)) = (&a.founders, &b.founders) {
+        return a.since.index == b.since.index && !a.means_same(b);
+    }
+    // A compacted log no longer has the first entry. But its snapshot still lists the founders if
+    // nobody joined or left. After a recovery with `peers.json`, the snapshot lists the members in
+    // that file, a subset of the founders.
+    let snapshot_founders = |log: &Log| {
+        let is_first = |known: &Membership| known.since.index <= LogIndex(1);
+        log.membership.clone().filter(is_first).filter(|_| log.founders.is_none())
+    };
+    let is_subset = |some: &Option<Membership>, all: &Membership| {
+        let is_there = |one: &Server| all.servers.iter().any(|other| is_same_server(one, other));
+        some.as_ref().is_some_and(|some| some.servers.iter().all(is_there))
+    };
+    let (snapshot_a, snapshot_b) = (snapshot_founders(a), snapshot_founders(b));
+    let founders =
+        |log: &Log, in_snapshot: &Option<Membership>| log.founders.clone().or(in_snapshot.clone());
+    if let (Some(a), Some(b)) = (founders(a, &snapshot_a), founders(b, &snapshot_b)) {
+        return !a.means_same(&b) && !is_subset(&snapshot_a, &b) && !is_subset(&snapshot_b, &a);
+    }
+    let (Some(a), Some(b)) = (&a.membership, &b.membership) else { return false };
+    !a.servers.iter().any(|one| b.servers.iter().any(|other| is_same_server(one, other)))
+}
+
+/// Whether `a` and `b` are the same server. Servers are compared by id. If one of them has only its
+/// address as id, they are also compared by address.
+fn is_same_server(a: &Server, b: &Server) -> bool {
+    let has_no_id = a.id == a.address || b.id == b.address;
+    a.id == b.id || (has_no_id && a.address == b.address)
+}
+
+/// The names of the programs that two nodes run, if those programs cannot share a cluster.
+fn incompatible_products(a: &Node, b: &Node) -> Option<[&'static str; 2]> {
+    let is_known = |product: &Product| product.rules().is_known();
+    let (product_a, product_b) = (a.product.filter(is_known)?, b.product.filter(is_known)?);
+    // A cluster can be migrated to a fork of its server node by node.
+    let origin = |product: Product| product.rules().fork_of().unwrap_or(product);
+    let can_share_cluster = origin(product_a) == origin(product_b);
+    (!can_share_cluster).then(|| [product_a, product_b].map(|product| product.server().name))
+}
+
+fn other_cluster_reason(node: &Node, chosen: &Node, chosen_path: &str) -> String {
+    if let Some([own, other]) = incompatible_products(node, chosen) {
+        return format!("a node of {own}, but {chosen_path} belongs to {other}");
+    }
+    if let (Some(own), Some(other)) = (node.cluster, chosen.cluster) {
+        return format!(
+            "a node of cluster {own:x}, but {chosen_path} belongs to cluster {other:x}"
+        );
+    }
+    let members = |node: &Node| {
+        let membership = node.logs.iter().find_map(|log| log.membership.as_ref());
+        let ids = membership.map(|known| known.servers.iter().map(|one| one.id.as_str()).collect());
+        let ids: Vec<&str> = ids.unwrap_or_default();
+        ids.join(", ")
+    };
+    format!(
+        "a node of another cluster: its members are {}, those of {chosen_path} are {}",
+        members(node),
+        members(chosen)
+    )
+}
+
+/// Why two stores cannot be distinct nodes of one cluster. The first two fields of each variant are
+/// the stores' positions in the input.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum IncompatiblePair {
+    /// Both are logs of the same member, whose id is the third field. A copy must not count towards
+    /// a majority.
+    OneMember(usize, usize, u64),
+    /// The stores belong to different clusters, whose ids are the third field.
+    OtherClusters(usize, usize, [u64; 2]),
+}
+
+/// Finds the first pair of stores that cannot be distinct nodes of one cluster. Returns `None` if
+/// it finds no such pair. That does not prove that the stores fit together, because most logs do
+/// not record which node they belong to.
+///
+/// # Errors
+/// When a store cannot be read.
+pub fn find_incompatible_pair(
+    nodes: &[super::Node<'_>],
+) -> Result<Option<IncompatiblePair>, Error> {
+    let mut known = Vec::new();
+    for (at, node) in nodes.iter().enumerate() {
+        for group in node.store.groups()? {
+            let Some(ids) = MemberAndCluster::of(&node.store.state(&group)?) else { continue };
+            let earlier = known.iter().find(|(_, of, other): &&(usize, _, MemberAndCluster)| {
+                *of == group && (*other == ids || other.cluster != ids.cluster)
+            });
+            if let Some((other, _, before)) = earlier {
+                return Ok(Some(match before.cluster == ids.cluster {
+                    true => IncompatiblePair::OneMember(*other, at, ids.member),
+                    false => {
+                        IncompatiblePair::OtherClusters(*other, at, [before.cluster, ids.cluster])
+                    }
+                }));
+            }
+            known.push((at, group, ids));
+        }
+    }
+    Ok(None)
+}

@@ -1,0 +1,324 @@
+//! Plans the recovery of a cluster that has permanently lost a majority of its voters: which node
+//! is kept, which members its server starts with, and which entries are lost.
+
+use std::path::PathBuf;
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::compare::nodes::{
+    Cluster, ConflictKind, GroupVerdict, JointGroups, LeftOut, LeftOutKind, NodeView, WhyNotKind,
+};
+use crate::model::{IndexRange, LogIndex, Server, Term};
+use crate::node::{Evidence, Node};
+use crate::store::servers;
+use crate::store::{Description, Product, rejoin};
+use crate::vfs::Fs;
+use std::path::Path;
+
+/// The `result` object in the JSON output of `recover`.
+#[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
+pub struct Recovery {
+    /// Path of the node to keep, as the operator gave it.
+    pub keep: String,
+    /// Last index in the log of the node to keep.
+    pub last_index: Option<LogIndex>,
+    /// Term of the entry at `last_index`.
+    pub last_term: Option<Term>,
+    /// Entries that are lost, because the node to keep lacks them.
+    pub lost: Vec<IndexRange>,
+    /// Number of voters whose directories were not given. They may have committed more entries.
+    pub missing_voters: u64,
+    /// The file that gives the server its new members; null for etcd, which has a flag for that.
+    pub peers: Option<Peers>,
+    /// The steps for the operator to follow, in order.
+    pub steps: Vec<String>,
+}
+
+/// A `peers.json` for the next start.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct Peers {
+    /// Where the server looks for the file.
+    pub path: PathBuf,
+    /// The file's contents.
+    pub text: String,
+    /// Another file that must exist, with any content: otherwise the server ignores `peers.json`.
+    pub beside: Option<PathBuf>,
+    /// Whether the file was written.
+    pub written: bool,
+}
+
+/// Why raftlog refuses to plan a recovery.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Refusal {
+    /// The nodes can elect a leader.
+    #[error("no recovery is needed: {} can lead. Start the servers as they are", .0.join(" or "))]
+    CanLead(Vec<String>),
+    /// A node has a `peers.json` already.
+    #[error("{path} already has a peers.json: {told}. Remove the file, or start the node with it")]
+    Prepared {
+        /// The node.
+        path: String,
+        /// What the server will do with the file at its next start.
+        told: String,
+    },
+    /// The nodes have two histories, or logs that contradict each other.
+    #[error(
+        "the nodes hold different entries, and each side may have committed its own. Name only the \
+         nodes whose history you want to keep"
+    )]
+    TwoHistories,
+    /// No node has a log with entries.
+    #[error("none of these nodes has a usable log")]
+    NoLog,
+    /// A node cannot be read, and may have more entries than the others.
+    #[error(
+        "{path} cannot be read and may hold newer entries. Repair it first, or give it up and \
+         leave it out of the command"
+    )]
+    Unreadable {
+        /// The node.
+        path: String,
+    },
+    /// A node is a copy or belongs to another cluster. Also used if raftlog cannot determine the
+    /// voters, a node's member id, or which of two logs a server uses.
+    #[error("{path}: {why}")]
+    Doubtful {
+        /// The node.
+        path: String,
+        /// What is wrong or unknown.
+        why: String,
+    },
+    /// The node to keep cannot start with its log. Also used if the given nodes are a majority of
+    /// the voters, and one of these voters cannot start. Once that voter is repaired, the given
+    /// nodes may be able to elect a leader without a recovery.
+    #[error("{path} would not start: {why}. Correct that first")]
+    DoesNotStart {
+        /// The node.
+        path: String,
+        /// Why the server would not start.
+        why: String,
+    },
+    /// The program is unknown, or raftlog does not know how its clusters are recovered.
+    #[error(
+        "raftlog can recover clusters of Dkron, Consul, Nomad, Vault, OpenBao and etcd; the \
+         log comes from another program, or an unknown one"
+    )]
+    UnknownProgram,
+    /// The node's id, which the new membership must contain, is unknown.
+    #[error("no file in {path} says which member it is. The members are {}", .members.join(", "))]
+    UnknownMember {
+        /// The node.
+        path: String,
+        /// Ids of the members.
+        members: Vec<String>,
+    },
+    /// The operator named a member that does not exist.
+    #[error("{member} is not a member; the members are {}", .members.join(", "))]
+    NoSuchMember {
+        /// The id that the operator gave.
+        member: String,
+        /// Ids of the members.
+        members: Vec<String>,
+    },
+    /// The id in the node's files is not the one that the operator gave, or is not a member. With a
+    /// wrong id in `peers.json`, the node would never vote.
+    #[error("the files of {path} say that it is {id}. The members are {}", .members.join(", "))]
+    OtherMember {
+        /// The node.
+        path: String,
+        /// The id in the node's files.
+        id: String,
+        /// Ids of the members.
+        members: Vec<String>,
+    },
+}
+
+/// Whether raftlog can recover clusters of this program.
+pub fn is_supported(product: Product) -> bool {
+    product.rules().recovery().is_some()
+}
+
+/// Whether no node's program is one that can be recovered.
+pub fn are_unsupported<'o>(mut nodes: impl Iterator<Item = &'o Description>) -> bool {
+    nodes.all(|node| node.product().is_some_and(|product| !is_supported(product)))
+}
+
+impl Peers {
+    /// The files to write with their text, in this order. Some servers delete `peers.json` unless
+    /// there is a `peers.info` next to it.
+    pub fn files(&self, fs: &dyn Fs) -> Vec<(&Path, &str)> {
+        let beside = self.beside.as_deref().filter(|path| fs.symlink_metadata(path).is_err());
+        let beside = beside.map(|path| (path, "made for peers.json\n"));
+        beside.into_iter().chain([(self.path.as_path(), self.text.as_str())]).collect()
+    }
+}
+
+/// Chooses the node to keep: the one that lacks the fewest possibly committed entries. The first
+/// node wins a tie. During joint consensus, a majority of each of two voter sets is needed. A
+/// [`Cluster`] does not list these sets, so this function only counts the voters to decide whether
+/// a majority was given.
+///
+/// # Errors
+/// See [`Refusal`].
+pub fn choice(cluster: &Cluster) -> Result<(&GroupVerdict, &NodeView), Refusal> {
+    choice_with_joint_groups(cluster, &JointGroups::new())
+}
+
+/// Like [`choice`], but a group in `joint_groups` needs a majority of both voter sets.
+pub(crate) fn choice_with_joint_groups<'c>(
+    cluster: &'c Cluster,
+    joint_groups: &JointGroups,
+) -> Result<(&'c GroupVerdict, &'c NodeView), Refusal> {
+    let unreadable = cluster.nodes.iter().find(|node| {
+        node.left_out.as_ref().is_some_and(|left_out| left_out.kind == LeftOutKind::Unreadable)
+    });
+    if let Some(node) = unreadable {
+        return Err(Refusal::Unreadable { path: node.path.clone() });
+    }
+    let prepared = cluster.nodes.iter().find_map(|node| Some((node, node.recovery.clone()?)));
+    if let Some((node, told)) = prepared {
+        return Err(Refusal::Prepared { path: node.path.clone(), told });
+    }
+    // The steps tell the operator to move away the data of all other nodes, so a node of another
+    // cluster must not be among them.
+    let left_out = cluster.nodes.iter().find_map(|node| Some((node, node.left_out.as_ref()?)));
+    if let Some((node, LeftOut { kind, reason })) = left_out {
+        let advice = match kind {
+            LeftOutKind::Copy => "If it is a copy, leave it out of the command",
+            _ => "Leave it out of the command, and keep its directory",
+        };
+        let why = format!("{reason}. {advice}");
+        return Err(Refusal::Doubtful { path: node.path.clone(), why });
+    }
+    let verdict = cluster.groups.first().ok_or(Refusal::NoLog)?;
+    if verdict.conflict.as_ref().is_some_and(|one| one.kind != ConflictKind::Diverged) {
+        return Err(Refusal::TwoHistories);
+    }
+    if let Some(path) = verdict.may_lead.first().filter(|_| verdict.voters.is_none()) {
+        let why = "no log or snapshot says who the voters are, so raftlog cannot tell whether the \
+                   cluster needs a recovery. Start all its nodes first";
+        return Err(Refusal::Doubtful { path: path.clone(), why: why.to_owned() });
+    }
+    if !verdict.may_lead.is_empty() {
+        return Err(Refusal::CanLead(verdict.may_lead.clone()));
+    }
+    let is_best = |node: &&NodeView| verdict.most_complete.contains(&node.path);
+    let best = cluster.nodes.iter().find(is_best).ok_or(Refusal::NoLog)?;
+    let is_majority_given = verdict.is_majority_given(joint_groups.get(&verdict.group));
+    let judged = cluster.nodes.iter().filter(|node| node.left_out.is_none());
+    let unknown = judged.clone().filter(|node| node.path != best.path).find_map(|node| {
+        let why = node.why_not.as_ref().filter(|why| why.kind == WhyNotKind::UnknownMember)?;
+        Some((node.path.clone(), &why.reason))
+    });
+    if let Some((path, reason)) = unknown {
+        let why = format!("{reason}. If it has no vote or is a copy, leave it out of the command");
+        return Err(Refusal::Doubtful { path, why });
+    }
+    if !best.other_logs.is_empty() {
+        let why = rejoin(None, &best.other_logs);
+        return Err(Refusal::Doubtful { path: best.path.clone(), why });
+    }
+    let voters = judged.filter(|node| is_majority_given && node.votes);
+    for node in [best].into_iter().chain(voters) {
+        if let Some(why) = &node.why_not
+            && matches!(why.kind, WhyNotKind::Fault | WhyNotKind::Incomplete)
+        {
+            let (path, why) = (node.path.clone(), why.reason.clone());
+            return Err(Refusal::DoesNotStart { path, why });
+        }
+    }
+    Ok((verdict, best))
+}
+
+/// Plans how to restart `node` as a single-node cluster. `description` describes its store, and
+/// `member` is the id that the operator gave.
+///
+/// # Errors
+/// If the program or the id of the node is not known.
+pub fn plan(
+    (verdict, best): (&GroupVerdict, &NodeView),
+    (node, description): (&Node, &Description),
+    member: Option<&str>,
+) -> Result<Recovery, Refusal> {
+    let product = node.product.ok_or(Refusal::UnknownProgram)?;
+    let (name, keep) = (product.server().name, &best.path);
+    let is_forced = product.rules().recovery() == Some(servers::Recovery::ForceNewCluster);
+    let (peers, start) = match product.server().peers {
+        Some(rules) => {
+            let server = own_server((node, best), member)?;
+            let raft_dir = description.store.parent().unwrap_or(&description.store);
+            let peers = Peers {
+                path: raft_dir.join("peers.json"),
+                text: peers_json(&server),
+                beside: rules.needs_info.then(|| raft_dir.join("peers.info")),
+                written: false,
+            };
+            (Some(peers), format!("start {name} on {keep}, alone, and wait until it leads"))
+        }
+        None if is_forced => (
+            None,
+            format!(
+                "start etcd on {keep} with its usual flags and --force-new-cluster; when it \
+                 answers, restart it without that flag"
+            ),
+        ),
+        None => return Err(Refusal::UnknownProgram),
+    };
+    let join = match is_forced {
+        true => {
+            "for each other node: run etcdctl member add, move its data directory away, and start \
+             it with --initial-cluster-state existing"
+        }
+        false => {
+            "move the data directories of the other nodes away and start them: they join and \
+             receive everything"
+        }
+    };
+    Ok(Recovery {
+        keep: keep.clone(),
+        last_index: best.last_index,
+        last_term: best.last_term,
+        lost: best.lacks.clone(),
+        missing_voters: verdict.servers.saturating_sub(verdict.given),
+        peers,
+        steps: vec![
+            "back up every node that is left, before you start one".to_owned(),
+            start,
+            join.to_owned(),
+        ],
+    })
+}
+
+/// Looks up the node in its own membership, by the id in its files. Falls back to `member`, the id
+/// that the operator gave.
+fn own_server((node, best): (&Node, &NodeView), member: Option<&str>) -> Result<Server, Refusal> {
+    let log = node.log(&best.group);
+    let membership = log.and_then(|log| log.last_known_membership());
+    let servers = membership.map(|known| known.servers.as_slice()).unwrap_or_default();
+    let mut members: Vec<String> = servers.iter().map(|one| one.id.clone()).collect();
+    members.sort();
+    let path = best.path.clone();
+    let by_files = node.identity.as_ref().filter(|one| one.evidence == Evidence::Files);
+    let id = match (by_files.map(|one| one.id.as_str()), member) {
+        (Some(id), Some(other)) if id != other => {
+            return Err(Refusal::OtherMember { path, id: id.to_owned(), members });
+        }
+        (id, member) => id.or(member),
+    };
+    let found = servers.iter().find(|server| Some(server.id.as_str()) == id);
+    match (found, by_files) {
+        (Some(server), _) => Ok(server.clone()),
+        (None, Some(one)) => Err(Refusal::OtherMember { path, id: one.id.clone(), members }),
+        (None, None) => Err(match member.filter(|_| !members.is_empty()) {
+            Some(member) => Refusal::NoSuchMember { member: member.to_owned(), members },
+            None => Refusal::UnknownMember { path, members },
+        }),
+    }
+}
+
+/// A `peers.json` with one voter.
+fn peers_json(server: &Server) -> String {
+    let [id, address] = [&server.id, &server.address].map(|text| serde_json::Value::from(&**text));
+    format!("[\n  {{\"id\": {id}, \"address\": {address}, \"non_voter\": false}}\n]\n")
+}

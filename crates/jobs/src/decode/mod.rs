@@ -1,0 +1,298 @@
+//! Decodes the payloads of known programs into JSON: commands, memberships, and membership changes.
+//!
+//! The entry kind selects the decoder, which must consume the whole payload. A log's `Dialect`
+//! identifies the Raft library that encoded its memberships.
+
+mod d_engine;
+mod etcd;
+mod hashicorp;
+mod msgpack;
+mod openraft;
+mod program;
+mod readable;
+mod sofa;
+
+use std::collections::{BTreeSet, HashSet};
+
+use serde::de::IgnoredAny;
+use serde_json::Value;
+
+use crate::model::{Dialect, Entry, EntryKind, Server};
+
+pub(crate) use etcd::{IdNotation, JointStep, apply_change, joint_step};
+pub use program::{Program, RequestType, request_type};
+
+#[doc(hidden)]
+pub use crate::compat::decode::*;
+
+/// The servers of a cluster, in the order in which the entry lists them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Membership {
+    /// Every server.
+    pub servers: Vec<Server>,
+    /// During joint consensus, the ids of the old and the new voters: a majority of each set must
+    /// agree. Otherwise empty.
+    pub joint: Vec<Vec<String>>,
+    /// The name of the decoder.
+    pub decoder: &'static str,
+}
+
+impl Membership {
+    /// During joint consensus, the smallest number of servers that can be a majority of both sets
+    /// of voters. A server in both sets counts in each. `None` if the cluster is not in joint
+    /// consensus.
+    pub fn joint_majority(&self) -> Option<usize> {
+        joint_majority(&self.joint)
+    }
+}
+
+/// As [`Membership::joint_majority`], for the two sets of `joint`.
+pub fn joint_majority(joint: &[Vec<String>]) -> Option<usize> {
+    let [old, new] = joint else { return None };
+    let [old, new]: [HashSet<&String>; 2] = [old, new].map(|set| set.iter().collect());
+    let (old_majority, new_majority) = (old.len() / 2 + 1, new.len() / 2 + 1);
+    let in_both = old.intersection(&new).count();
+    Some(old_majority + new_majority - in_both.min(old_majority).min(new_majority))
+}
+
+/// Whether the payloads of two entries of `kind` hold the same membership or membership change,
+/// even if their bytes differ.
+pub fn same_meaning(dialect: Dialect, kind: EntryKind, a: &[u8], b: &[u8]) -> bool {
+    let sets = |membership: &Membership| -> Vec<BTreeSet<String>> {
+        membership.joint.iter().map(|set| set.iter().cloned().collect()).collect()
+    };
+    match (membership(dialect, kind, a), membership(dialect, kind, b)) {
+        (Some(a), Some(b)) => same_servers(&a.servers, &b.servers) && sets(&a) == sets(&b),
+        (None, None) => {
+            let change = etcd::conf_change(dialect, kind, a);
+            change.is_some() && change == etcd::conf_change(dialect, kind, b)
+        }
+        _ => false,
+    }
+}
+
+/// Whether two lists hold the same servers, in any order.
+pub fn same_servers(a: &[Server], b: &[Server]) -> bool {
+    // A damaged entry may name a million servers. Comparing every pair would take too long.
+    fn set(servers: &[Server]) -> BTreeSet<(&str, &str, &str)> {
+        servers.iter().map(|one| (&*one.id, &*one.address, one.suffrage.as_str())).collect()
+    }
+    a.len() == b.len() && set(a) == set(b)
+}
+
+/// A decoded payload.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Decoded {
+    /// The decoder's name.
+    pub decoder: &'static str,
+    /// The contents of the payload.
+    pub value: Value,
+}
+
+/// How values in decoded requests are shown.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Values {
+    /// Only their size.
+    Sizes,
+    /// In full, except passwords.
+    Shown,
+}
+
+/// Decodes the payload of an entry of `kind`. Commands are only decoded if their `program` is known
+/// or the dialect is d-engine's. Returns `None` if no decoder recognises the payload. The exception
+/// is a non-empty payload that [may hold passwords](may_hold_passwords): for such a payload, a
+/// placeholder is returned.
+pub fn decode(
+    program: Option<Program>,
+    dialect: Dialect,
+    kind: EntryKind,
+    payload: &[u8],
+    values: Values,
+) -> Option<Decoded> {
+    let decoded = match kind {
+        EntryKind::Command if dialect == Dialect::DEngine => {
+            let value = d_engine::command(payload, values);
+            value.map(|value| Decoded { decoder: "d-engine", value })
+        }
+        EntryKind::Command => {
+            program.and_then(|program| program::command(program, payload, values))
+        }
+        _ => change_or_membership(dialect, kind, payload),
+    };
+    let must_hide = may_hold_passwords(program) && !payload.is_empty();
+    decoded
+        .or_else(|| must_hide.then(|| Decoded { decoder: "etcd", value: etcd::hidden_request() }))
+}
+
+/// As [`decode`], for human-readable output and searches: values in full, and nothing in base64.
+/// If the program is not known, only JSON and msgpack are decoded.
+pub fn readable(
+    program: Option<Program>,
+    dialect: Dialect,
+    kind: EntryKind,
+    payload: &[u8],
+) -> Option<Decoded> {
+    let decoded = decode(program, dialect, kind, payload, Values::Shown);
+    let decoded = decoded
+        .map(|decoded| Decoded { value: readable::without_base64(decoded.value), ..decoded });
+    decoded.or_else(|| readable::self_describing(payload).filter(|_| !may_hold_secrets(program)))
+}
+
+/// The fallback for a payload that [`readable()`] does not decode: its text, or only its size if it
+/// may hold a secret.
+pub fn readable_text(program: Option<Program>, payload: &[u8]) -> String {
+    if may_hold_secrets(program) { readable::size_text(payload) } else { readable::text(payload) }
+}
+
+/// Whether requests of `program` may hold tokens, passwords or keys that only its decoder can find
+/// and hide.
+fn may_hold_secrets(program: Option<Program>) -> bool {
+    use Program::{Consul, DgraphAlpha, Etcd, Nomad};
+    matches!(program, Some(Consul | DgraphAlpha | Etcd | Nomad))
+}
+
+/// Whether a command, as [`readable()`] returns it, writes or deletes the job, key or variable
+/// `key`. `None` if this cannot be known.
+pub fn writes_key(program: Option<Program>, command: &Value, key: &str) -> Option<bool> {
+    match program {
+        Some(program) => program::writes(program, command, key),
+        None => Some(program::contains_key(command, key)),
+    }
+}
+
+fn change_or_membership(dialect: Dialect, kind: EntryKind, payload: &[u8]) -> Option<Decoded> {
+    if dialect == Dialect::DEngine {
+        let value = d_engine::change(payload).filter(|_| kind == EntryKind::ConfChange)?;
+        return Some(Decoded { decoder: "d-engine", value });
+    }
+    if let Some(value) = etcd::conf_change(dialect, kind, payload) {
+        return Some(Decoded { decoder: "raft-conf-change", value });
+    }
+    let membership = membership(dialect, kind, payload)?;
+    let mut value =
+        serde_json::json!({ "servers": serde_json::to_value(&membership.servers).ok()? });
+    if let (false, Value::Object(fields)) = (membership.joint.is_empty(), &mut value) {
+        fields.insert("joint".to_owned(), serde_json::json!(membership.joint));
+    }
+    Some(Decoded { decoder: membership.decoder, value })
+}
+
+/// Whether payloads of `program` may hold passwords. Unless the user asks for the raw bytes, such
+/// payloads must be shown through [`decode`], which hides the passwords and returns `Some` for
+/// every non-empty payload.
+pub fn may_hold_passwords(program: Option<Program>) -> bool {
+    program == Some(Program::Etcd)
+}
+
+/// hashicorp/raft's type code for an entry with a complete membership.
+const CONFIGURATION_CODE: u32 = 5;
+
+/// Whether an entry carries a membership, and whether raftlog must be able to decode it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MembershipPayload {
+    /// No membership.
+    None,
+    /// A membership or membership change, in an encoding chosen by the application.
+    Any,
+    /// A membership or membership change, in an encoding that raftlog must be able to decode.
+    Known,
+}
+
+/// Whether an entry carries a membership, and whether raftlog must be able to decode it.
+///
+/// `memberships` lists the entry kinds whose encoding is known, because it is not up to the
+/// application: the Raft library or server that defines the store format also defines the encoding.
+///
+/// `kind_code` is the number that stands for the entry's kind on disk. It matters because a store
+/// can also hold configurations that another library wrote. Configurations of hashicorp/raft have
+/// code 5, while those of other libraries have a different code or none.
+pub fn carries(
+    kind: EntryKind,
+    kind_code: Option<u32>,
+    memberships: &[EntryKind],
+) -> MembershipPayload {
+    match kind {
+        EntryKind::Configuration if kind_code != Some(CONFIGURATION_CODE) => MembershipPayload::Any,
+        _ if memberships.contains(&kind) => MembershipPayload::Known,
+        EntryKind::Configuration
+        | EntryKind::AddPeer
+        | EntryKind::RemovePeer
+        | EntryKind::ConfChange
+        | EntryKind::ConfChangeV2 => MembershipPayload::Any,
+        _ => MembershipPayload::None,
+    }
+}
+
+/// Whether the payload of an entry of `kind` decodes as a membership or membership change.
+///
+/// A hashicorp/raft store may hold the log of another library, whose configurations may be JSON or
+/// empty. If such a configuration does not decode, that is no sign of damage, so the result is
+/// `None` instead of `Some(false)`.
+pub fn decodes_as_membership(dialect: Dialect, kind: EntryKind, payload: &[u8]) -> Option<bool> {
+    let dialect = if dialect == Dialect::Hashicorp { Dialect::Any } else { dialect };
+    let is_change = || etcd::conf_change(dialect, kind, payload).is_some();
+    if membership(dialect, kind, payload).is_some() || is_change() {
+        return Some(true);
+    }
+    let is_json = || serde_json::from_slice::<IgnoredAny>(payload).is_ok();
+    let must_decode = kind != EntryKind::Configuration || !payload.is_empty() && !is_json();
+    must_decode.then_some(false)
+}
+
+/// Applies the membership change in an entry of `kind` to `servers`. Returns false if raftlog does
+/// not recognise the change.
+pub fn apply_membership_change(kind: EntryKind, payload: &[u8], servers: &mut Vec<Server>) -> bool {
+    apply_membership_change_in_dialect(Dialect::Any, kind, payload, servers)
+}
+
+/// As [`apply_membership_change`], for a log of `dialect`.
+pub fn apply_membership_change_in_dialect(
+    dialect: Dialect,
+    kind: EntryKind,
+    payload: &[u8],
+    servers: &mut Vec<Server>,
+) -> bool {
+    apply_change((dialect, IdNotation::Hexadecimal), kind, payload, servers)
+}
+
+/// The bytes of an entry that hold its membership in a log of `dialect`.
+pub fn membership_bytes(dialect: Dialect, entry: &Entry) -> &[u8] {
+    match dialect {
+        Dialect::Sofa => &entry.extra.note,
+        _ => entry.payload_bytes(),
+    }
+}
+
+/// Decodes the membership that an entry of `kind` carries. `None` if there is no membership, or if
+/// the decoder for `dialect` does not recognise the encoding.
+pub fn membership(dialect: Dialect, kind: EntryKind, payload: &[u8]) -> Option<Membership> {
+    match (kind, dialect) {
+        (EntryKind::Configuration, Dialect::Any) => {
+            hashicorp::configuration(payload).or_else(|| openraft::membership(dialect, payload))
+        }
+        (EntryKind::Configuration, Dialect::Hashicorp) => hashicorp::configuration(payload),
+        (EntryKind::Configuration, Dialect::Sofa) => sofa::membership(payload),
+        (EntryKind::Configuration, _) => openraft::membership(dialect, payload),
+        (EntryKind::AddPeer | EntryKind::RemovePeer, _) => hashicorp::peers(payload),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::Suffrage;
+
+    #[test]
+    fn long_server_lists_are_compared_regardless_of_order() {
+        let server = |id: u32| Server {
+            id: id.to_string(),
+            address: "a:1".to_owned(),
+            suffrage: Suffrage::Voter,
+        };
+        let all: Vec<Server> = (0..200_000).map(server).collect();
+        let reversed: Vec<Server> = all.iter().rev().cloned().collect();
+        assert!(same_servers(&all, &reversed) && !same_servers(&all, &reversed[1..]));
+        assert!(!same_servers(&[server(1), server(1)], &[server(1), server(2)]));
+    }
+}

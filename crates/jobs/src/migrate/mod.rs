@@ -1,0 +1,315 @@
+//! Converts the logs of a store to another format, in four steps: plan, copy, compare, publish. To
+//! publish a target is to give it its final name.
+//!
+//! [`Request`] makes the choices that depend on the source. [`run`] does exactly as it is told.
+
+mod append_times;
+mod copy;
+mod fit;
+mod formats;
+mod group;
+mod joined;
+mod other_tables;
+mod plan;
+mod prepare;
+mod request;
+mod state_machine;
+
+use std::path::{Path, PathBuf};
+
+use crate::copy::Rejection;
+use crate::event::{Observer, Stopped};
+use crate::migrate::other_tables::Sharing;
+use crate::migrate::prepare::{Prepared, prepare};
+use crate::model::{Code, Findings, GroupId, TimeForm};
+use crate::node::describe_group;
+use crate::store::embedded::WayBack;
+use crate::store::target::Target;
+use crate::store::{Format, Opened, Product, SinkOptions, Snapshots, Store, StoreError};
+use crate::vfs::{Clock, Metadata};
+
+pub use formats::{RealTargets, TargetMaker};
+pub use joined::Joined;
+pub use other_tables::{OtherTables, run_with_other_tables};
+pub use plan::{Compared, Copied, GroupPlan, Loss, LossName, Migration, NoSuchLoss, Plan};
+pub use request::Request;
+
+#[doc(hidden)]
+pub use crate::compat::migrate::*;
+
+/// The findings that an operator may accept: violations of Raft's invariants, and damaged snapshots
+/// (R109). Damage to the log itself can never be accepted. `raftlog explain` describes each code.
+pub const ACCEPTABLE: [Code; 8] = [
+    Code::R102,
+    Code::R105,
+    Code::R106,
+    Code::R107,
+    Code::R108,
+    Code::R109,
+    Code::R113,
+    Code::R118,
+];
+
+/// What is migrated, and what the operator accepts.
+#[derive(Clone, Debug)]
+pub struct Options {
+    /// Format of the target.
+    pub to: Format,
+    /// How the target is written.
+    pub sink: SinkOptions,
+    /// Only this group.
+    pub group: Option<GroupId>,
+    /// Losses that are accepted.
+    pub allow_loss: Vec<LossName>,
+    /// Codes of findings that are accepted; codes outside [`ACCEPTABLE`] are ignored.
+    pub accept: Vec<Code>,
+    /// Only plan; write nothing.
+    pub dry_run: bool,
+    /// The form in which append times are written. `None` keeps the form of each time.
+    pub time_form: Option<TimeForm>,
+    /// The program that owns the source, if it is known. It must be able to read the append times.
+    pub product: Option<Product>,
+}
+
+impl Options {
+    /// Migrates every group into the format `to` and accepts no loss.
+    pub fn to(to: Format) -> Options {
+        Options {
+            to,
+            sink: SinkOptions::default(),
+            group: None,
+            allow_loss: Vec::new(),
+            accept: Vec::new(),
+            dry_run: false,
+            time_form: None,
+            product: None,
+        }
+    }
+}
+
+/// An opened source.
+#[derive(Clone, Copy)]
+pub struct Source<'s> {
+    /// The store.
+    pub store: &'s dyn Store,
+    /// The store's file or directory.
+    pub path: &'s Path,
+    /// The snapshots next to the store. They are not migrated.
+    pub snapshots: Option<&'s Snapshots>,
+}
+
+impl<'s> From<&'s Opened> for Source<'s> {
+    fn from(opened: &'s Opened) -> Source<'s> {
+        Source {
+            store: opened.store.as_ref(),
+            path: &opened.description.store,
+            snapshots: opened.snapshots.as_ref(),
+        }
+    }
+}
+
+/// A one-line note that the snapshots next to a log are not migrated. `None` without snapshots.
+pub fn unmigrated_snapshots_note(snapshots: &Snapshots) -> Option<String> {
+    let newest = snapshots.list().first()?;
+    let count = match snapshots.list().len() {
+        1 => "1 snapshot stays".to_owned(),
+        count => format!("{count} snapshots stay"),
+    };
+    let (dir, index) = (snapshots.dir().display(), newest.index);
+    Some(format!("{count} in {dir} (newest: {index}); only the log is converted"))
+}
+
+/// What a migration did.
+#[derive(Debug)]
+pub struct Outcome {
+    /// What `migrate` prints in JSON as `result`.
+    pub migration: Migration,
+    /// Findings in the source.
+    pub findings: Findings,
+}
+
+/// Why a migration failed. A failed migration publishes no target.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// A store could not be read or written.
+    #[error(transparent)]
+    Store(StoreError),
+    /// The source has no such group.
+    #[error("the source has no {}", describe_group(group))]
+    NoSuchGroup {
+        /// The group that the operator chose.
+        group: GroupId,
+        /// The groups of the source.
+        present: Vec<GroupId>,
+    },
+    /// The source is damaged, or breaks a rule that was not accepted.
+    #[error("the source is damaged or breaks a rule: {}", error_count(outcome))]
+    Findings {
+        /// The plan and the findings.
+        outcome: Box<Outcome>,
+    },
+    /// The target cannot hold the log, even if every loss is accepted.
+    #[error("{what}")]
+    Unfit {
+        /// Why, one line.
+        what: String,
+        /// The plan with its losses, and the findings.
+        outcome: Box<Outcome>,
+    },
+    /// A loss was not accepted.
+    #[error("{what}")]
+    Refused {
+        /// Why, one line.
+        what: String,
+        /// The plan with its losses, and the findings.
+        outcome: Box<Outcome>,
+    },
+    /// The program that owns the source cannot read the append times in the form that would be
+    /// written.
+    #[error("{what}")]
+    TimeForm {
+        /// Why, one line.
+        what: String,
+        /// The form that the program can read.
+        wanted: TimeForm,
+        /// The plan and the findings.
+        outcome: Box<Outcome>,
+    },
+    /// The target's file system does not have enough free space.
+    #[error("{} needs up to {needed_bytes} bytes, {free_bytes} are free", path.display())]
+    Space {
+        /// The target.
+        path: PathBuf,
+        /// The plan and the findings.
+        outcome: Box<Outcome>,
+        /// Bytes needed.
+        needed_bytes: u64,
+        /// Bytes free.
+        free_bytes: u64,
+    },
+    /// The source's files changed while they were read.
+    #[error("{} changed while it was read", path.display())]
+    SourceChanged {
+        /// The file.
+        path: PathBuf,
+    },
+    /// The written target differs from its source.
+    #[error("the target differs from its source: {difference}")]
+    Mismatch {
+        /// Where and how, one line.
+        difference: String,
+        /// Where the target was moved, so that it can be examined.
+        set_aside: PathBuf,
+    },
+    /// The operator stopped the migration.
+    #[error("cancelled")]
+    Cancelled,
+}
+
+fn error_count(outcome: &Outcome) -> String {
+    match outcome.findings.errors() {
+        1 => "1 error".to_owned(),
+        count => format!("{count} errors"),
+    }
+}
+
+impl From<StoreError> for Error {
+    fn from(error: StoreError) -> Error {
+        match error {
+            StoreError::Stopped => Error::Cancelled,
+            error => Error::Store(error),
+        }
+    }
+}
+
+impl From<Stopped> for Error {
+    fn from(_: Stopped) -> Error {
+        Error::Cancelled
+    }
+}
+
+/// Migrates an opened source. The plan, with all losses, is made before a target is created. A dry
+/// run stops there. `maker` creates the target, and reopens it for the comparison.
+///
+/// # Errors
+/// See [`Error`]. A target that is inside its source, or contains it, is refused. On any error
+/// except `Mismatch`, the partial target is removed. The source is never changed.
+pub fn run(
+    source: Source<'_>,
+    target: Target,
+    options: &Options,
+    maker: &dyn TargetMaker,
+    clock: &dyn Clock,
+    observer: &mut dyn Observer,
+) -> Result<Outcome, Error> {
+    let way_back = way_back(source, options);
+    let source = way_back.as_ref().map_or(source, |store| Source { store, ..source });
+    run_job(source, (target, source.path), &Sharing::Nothing, options, (maker, clock), observer)
+}
+
+/// A FastLog that goes to redb is copied as its program would hold it there.
+fn way_back<'s>(source: Source<'s>, options: &Options) -> Option<WayBack<'s>> {
+    let is_way_back = source.store.format() == Format::FastLog && options.to == Format::Redb;
+    is_way_back.then(|| WayBack::new(source.store, &options.sink))
+}
+
+/// The steps of every migration. The target gets the owner and mode of the file at `owner`.
+fn run_job(
+    source: Source<'_>,
+    (target, owner): (Target, &Path),
+    sharing: &Sharing,
+    options: &Options,
+    (maker, clock): (&dyn TargetMaker, &dyn Clock),
+    observer: &mut dyn Observer,
+) -> Result<Outcome, Error> {
+    target.refuse_overlap(source.path)?;
+    target.refuse_placeholder_of_other(source.path)?;
+    let target = target.with_permissions_of(owner)?;
+    let files = source.store.files().iter().map(|file| file.path.as_path());
+    let source_files = SourceFiles::read(files.chain(sharing.second_source()), &target);
+    let Prepared { groups, outcome, .. } =
+        prepare((source, sharing), &target, options, maker, observer)?;
+    let mut outcome = sharing.check_space(outcome)?;
+    if options.dry_run {
+        return Ok(outcome);
+    }
+    let start = clock.monotonic();
+    let sink = sharing.create((options, maker), target.clone(), observer)?;
+    let sealed = copy::copy(source.store, &groups, sink, observer)?;
+    let elapsed = clock.monotonic().saturating_sub(start);
+    outcome.migration.copied = Some(Copied::new(&outcome.migration.plan, &sealed, elapsed));
+    match copy::compare(source.store, &groups, &sealed, (options, maker), observer) {
+        Ok(compared) => outcome.migration.compared = Some(compared),
+        Err(Rejection::Failed(error)) => return Err(error.into()),
+        Err(Rejection::Different(difference)) => {
+            source_files.refuse_changed(&target)?;
+            return Err(Error::Mismatch { difference, set_aside: sealed.set_aside()? });
+        }
+    }
+    let written = sharing.complete(sealed, observer);
+    source_files.refuse_changed(&target)?;
+    written?.publish(&target)?;
+    Ok(outcome)
+}
+
+/// The size, time and other metadata of the source's files, read before and after the copy. A
+/// difference means that something wrote to the source in between, and the copy may be a mixture of
+/// old and new entries.
+struct SourceFiles(Vec<(PathBuf, Option<Metadata>)>);
+
+impl SourceFiles {
+    fn read<'p>(paths: impl Iterator<Item = &'p Path>, target: &Target) -> SourceFiles {
+        SourceFiles(paths.map(|path| (path.to_owned(), target.fs().metadata(path).ok())).collect())
+    }
+
+    fn refuse_changed(&self, target: &Target) -> Result<(), Error> {
+        let now = SourceFiles::read(self.0.iter().map(|(path, _)| path.as_path()), target);
+        match now.0.into_iter().zip(&self.0).find(|(now, before)| now != *before) {
+            Some(((path, _), _)) => Err(Error::SourceChanged { path }),
+            None => Ok(()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,273 @@
+//! What a caller asks of a migration, and everything that is chosen for them from the source.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use crate::event::Observer;
+use crate::migrate::{
+    Error, LossName, Options, OtherTables, Outcome, RealTargets, run, run_with_other_tables,
+};
+use crate::model::remedy::{Wording, facts_only};
+use crate::model::{Code, Durability, Fault, Findings, GroupId, Severity, TimeForm};
+use crate::node::advice::advise;
+use crate::store::detect::product_of_commands;
+use crate::store::embedded::WayBack;
+use crate::store::open::{open, with_newest_commit};
+use crate::store::redb::origin;
+use crate::store::target::Target;
+use crate::store::{
+    Description, Format, OpenOptions, Opened, Product, RedbFormat, RedbSchema, SinkOptions,
+    StoreError,
+};
+use crate::vfs::{Clock, Fs};
+
+/// A migration as an operator asks for it. What is left open follows from the source: the form of
+/// append times, and the schema, tables and file format of a redb target.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Request {
+    /// Format of the target.
+    pub to: Format,
+    /// Only this group.
+    pub group: Option<GroupId>,
+    /// Losses that are accepted.
+    pub allow_loss: Vec<LossName>,
+    /// Codes of findings that are accepted.
+    pub accept: Vec<Code>,
+    /// Only plan; write nothing.
+    pub dry_run: bool,
+    /// The durability that a FastLog target opens with.
+    pub durability: Option<Durability>,
+    /// The form of append times in a BoltDB target.
+    pub time_form: Option<TimeForm>,
+    /// Where the log is in a redb source. For any other source, its schema is that of the target.
+    pub redb: RedbSchema,
+    /// The schema of a redb target.
+    pub to_redb_schema: Option<String>,
+    /// The file format of a redb target.
+    pub redb_format: Option<RedbFormat>,
+    /// How the notes of the plan quote findings.
+    pub wording: Wording,
+}
+
+impl Request {
+    /// Migrates every group into the format `to`, and accepts no loss.
+    pub fn to(to: Format) -> Request {
+        Request {
+            to,
+            group: None,
+            allow_loss: Vec::new(),
+            accept: Vec::new(),
+            dry_run: false,
+            durability: None,
+            time_form: None,
+            redb: RedbSchema::default(),
+            to_redb_schema: None,
+            redb_format: None,
+            wording: facts_only,
+        }
+    }
+
+    /// Migrates the store at `source` to the new store `target`.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub fn convert(
+        &self,
+        fs: &Arc<dyn Fs>,
+        clock: &dyn Clock,
+        source: &Path,
+        target: &Path,
+        observer: &mut dyn Observer,
+    ) -> Result<Outcome, Error> {
+        let options = OpenOptions { redb: self.redb.clone(), ..OpenOptions::default() };
+        let opened = with_newest_commit(fs, clock, open(fs, clock, source, &options)?)?;
+        let check = if self.to == Format::Redb { Target::check_for_redb } else { Target::check };
+        let replace_partial = false;
+        let target = check(Arc::clone(fs), target, replace_partial)?;
+        self.run(&opened, target, None, &RealTargets { fs, clock }, observer)
+    }
+
+    /// Migrates a store that was opened [`with_newest_commit`]. `other_tables` is the file for
+    /// everything in a redb file that is not the log.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub fn run(
+        &self,
+        opened: &Opened,
+        target: Target,
+        other_tables: Option<OtherTables<'_>>,
+        targets: &RealTargets<'_>,
+        observer: &mut dyn Observer,
+    ) -> Result<Outcome, Error> {
+        if let Some(what) = self.missing_backend(&opened.description) {
+            let way_out = "leave the log as it is, or convert a copy of it".to_owned();
+            return Err(StoreError::Refused {
+                path: opened.description.store.clone(),
+                what,
+                way_out,
+            }
+            .into());
+        }
+        let (source, options, clock) = (opened.into(), self.options(opened)?, targets.clock);
+        let mut migrated = match other_tables {
+            None => run(source, target, &options, targets, clock, observer),
+            Some(file) => {
+                run_with_other_tables(source, (target, file), &options, targets, clock, observer)
+            }
+        };
+        if let Some(outcome) = outcome_of(&mut migrated) {
+            advise(opened.into(), &mut outcome.findings);
+        }
+        let mut outcome = migrated?;
+        outcome.migration.plan.notes.extend(self.notes(opened));
+        Ok(outcome)
+    }
+
+    /// Why the server of this data directory would not open the target, if it would not.
+    pub fn missing_backend(&self, source: &Description) -> Option<String> {
+        source.layout.as_ref()?.product.server().missing_backend(self.to)
+    }
+
+    /// Whether the copy is meant to replace its source: both have the same format, and the copy
+    /// either re-encodes the append times of a server's log or is free of one of the `findings`.
+    pub fn replaces(&self, source: &Description, findings: &Findings) -> bool {
+        let changes_times = self.time_form.is_some() && source.data_dir.is_some();
+        let removes_fault =
+            || findings.kept().any(|fault| source.format.is_cured_by_copy(fault.code));
+        self.to == source.format && (changes_times || removes_fault())
+    }
+
+    /// Whether `findings` has a warning or an error that was not accepted.
+    pub fn has_warning(&self, findings: &Findings) -> bool {
+        findings
+            .kept()
+            .any(|fault| fault.severity > Severity::Info && !self.accept.contains(&fault.code))
+    }
+
+    /// The request with every choice made for this source.
+    ///
+    /// # Errors
+    /// If the source cannot be read, or a FastLog does not say which tables its program uses.
+    pub fn options(&self, opened: &Opened) -> Result<Options, StoreError> {
+        let product = match opened.description.product() {
+            None | Some(Product::Hashicorp) => {
+                product_of_commands(opened.store.as_ref(), &GroupId::Unnamed)
+            }
+            known => known,
+        };
+        // raft-wal always stores append times in the old form, but some servers cannot read that form
+        // from boltdb.
+        let reads_new_only =
+            product.is_some_and(|one| one.reads_times(TimeForm::Old) == Some(false));
+        let needs_new_form =
+            opened.store.format() == Format::RaftWal && self.to == Format::BoltDb && reads_new_only;
+        let time_form = self.time_form.or(needs_new_form.then_some(TimeForm::New));
+        Ok(Options { time_form, product, ..self.as_given(self.sink_options(opened)?) })
+    }
+
+    pub(super) fn as_given(&self, sink: SinkOptions) -> Options {
+        Options {
+            to: self.to,
+            sink,
+            group: self.group.clone(),
+            allow_loss: self.allow_loss.clone(),
+            accept: self.accept.clone(),
+            dry_run: self.dry_run,
+            time_form: self.time_form,
+            product: None,
+        }
+    }
+
+    /// By default a redb target inherits the schema, tables, file format and file names of its source.
+    fn sink_options(&self, opened: &Opened) -> Result<SinkOptions, StoreError> {
+        let (store, group) = (opened.store.as_ref(), self.group.as_ref());
+        let is_from_redb = store.format() == Format::Redb;
+        let schema = self.target_schema(is_from_redb);
+        let origin = match (store.format(), self.to) {
+            (Format::FastLog, Format::Redb) => {
+                let (redb_schema, redb) = (schema.clone(), self.redb.clone());
+                let given = SinkOptions { redb_schema, redb, ..SinkOptions::default() };
+                let way_back = WayBack::new(store, &given);
+                way_back.refuse_unknown_tables(group)?;
+                origin(&way_back, group)?
+            }
+            (_, Format::Redb) => origin(store, group)?,
+            _ => None,
+        };
+        let schema = schema.or(origin.as_ref().map(|origin| origin.schema.clone()));
+        // Inherit the source's tables, file format and file names only if the schema stays the same.
+        let origin = origin.filter(|origin| Some(&origin.schema) == schema.as_ref());
+        Ok(SinkOptions {
+            redb_format: self.redb_format.or(origin.as_ref().and_then(|origin| origin.format)),
+            redb_schema: schema,
+            redb_files: origin.as_ref().and_then(|origin| origin.files.clone()),
+            redb: match origin {
+                Some(_) if is_from_redb && self.redb != RedbSchema::default() => self.redb.clone(),
+                Some(origin) => origin.tables,
+                None => RedbSchema::default(),
+            },
+            durability: self.durability,
+            page_bytes: store.page_bytes(),
+            segment_bytes: store.segment_bytes(),
+        })
+    }
+
+    pub(super) fn target_schema(&self, is_from_redb: bool) -> Option<String> {
+        self.to_redb_schema.clone().or(self.redb.schema.clone().filter(|_| !is_from_redb))
+    }
+
+    fn notes(&self, opened: &Opened) -> Vec<String> {
+        // Errors outside this log count too, because the server may use another log in the same
+        // data directory.
+        let Description { faults, store, .. } = &opened.description;
+        let is_elsewhere = |fault: &&Fault| {
+            let place = fault.place.as_ref().map(|place| &*place.file);
+            fault.severity == Severity::Error && place != Some(store.as_path())
+        };
+        let mut elsewhere = Findings::default();
+        elsewhere.extend(faults.iter().filter(is_elsewhere).cloned());
+        advise(opened.into(), &mut elsewhere);
+        let elsewhere = elsewhere.worded(self.wording);
+        let notes =
+            self.note_about_fastlog(opened).into_iter().chain(opened.store.encoding_doubt());
+        notes.chain(elsewhere.kept().map(|fault| fault.kind.to_string())).collect()
+    }
+
+    /// A note that the server that wrote this log cannot read `fastlog`. Dkron Pro reads a format with
+    /// a similar name.
+    fn note_about_fastlog(&self, opened: &Opened) -> Option<String> {
+        let is_hashicorp_format =
+            Product::Hashicorp.server().store(opened.store.format()).is_some();
+        let product = opened.description.product();
+        let product = product.or(is_hashicorp_format.then_some(Product::Hashicorp))?;
+        if self.to != Format::FastLog || product.server().stores.is_empty() {
+            return None;
+        }
+        let who_cannot = match product {
+            Product::Hashicorp => "No hashicorp/raft server can",
+            Product::Dkron => "Dkron cannot",
+            _ => return Some(format!("{} cannot read fastlog", product.server().name)),
+        };
+        Some(format!(
+            "{who_cannot} read fastlog. Dkron Pro reads raft-fastlog, which is a different format: --to \
+             raft-fastlog"
+        ))
+    }
+}
+
+/// The plan and the findings, which a refusal has too.
+pub(super) fn outcome_of(migrated: &mut Result<Outcome, Error>) -> Option<&mut Outcome> {
+    match migrated {
+        Ok(outcome) => Some(outcome),
+        Err(
+            Error::Findings { outcome }
+            | Error::Unfit { outcome, .. }
+            | Error::Refused { outcome, .. }
+            | Error::TimeForm { outcome, .. }
+            | Error::Space { outcome, .. },
+        ) => Some(outcome),
+        Err(_) => None,
+    }
+}

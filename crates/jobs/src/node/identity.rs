@@ -1,0 +1,154 @@
+//! Finds out which member of its cluster a node is, from its log, its files and the name of its
+//! directory.
+
+use crate::model::{Candidate, Server, Vote};
+use crate::node::{Log, Membership, Node};
+use crate::store::raft_engine::{is_peer, peer_address};
+use crate::store::{Description, MemberAndCluster, Product};
+
+/// Which member of its cluster a node is.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Identity {
+    /// The member id, as written in the memberships.
+    pub id: String,
+    /// A one-line explanation of how the id was determined.
+    pub why: String,
+    /// The evidence for the id.
+    pub evidence: Evidence,
+}
+
+/// The evidence for a node's identity.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Evidence {
+    /// The log or the `node-id` file records the id.
+    Files,
+    /// The node's last vote went to the member that its directory is named after, or to the only
+    /// member.
+    Vote,
+    /// Only the directory name matches a member. This proves nothing, because directories are
+    /// copied and renamed.
+    Directory,
+    /// The log lists only one member. Other members may have joined after the end of the log.
+    OnlyMember,
+}
+
+impl Identity {
+    /// Whether files or a vote prove the identity.
+    pub fn is_proven(&self) -> bool {
+        matches!(self.evidence, Evidence::Files | Evidence::Vote)
+    }
+}
+
+/// Looks up a node's member id in one group's `memberships`, which are ordered newest first.
+///
+/// TiKV calls a node a store. A store has a different member id in each group, and the address of a
+/// member names its store, as in "store 4". If a store is known not to be a member of the group,
+/// this name of the store is returned instead of a member id.
+///
+/// Returns `None` if the node's identity is unknown, or if the memberships do not show whether a
+/// TiKV store is a member.
+pub(super) fn member_id<'m>(
+    node: &Node,
+    memberships: impl Iterator<Item = &'m Membership>,
+) -> Option<String> {
+    let id = &node.identity.as_ref()?.id;
+    if node.product != Some(Product::Tikv) {
+        return Some(id.clone());
+    }
+    let store = peer_address(id);
+    let mut has_all_stores = false;
+    for (at, membership) in memberships.enumerate() {
+        if let Some(server) = membership.servers.iter().find(|server| server.address == store) {
+            return Some(server.id.clone());
+        }
+        has_all_stores |= at == 0 && membership.servers.iter().all(is_peer);
+    }
+    // No membership lists this store. That proves that it is not a member only if the newest
+    // membership names the store of every member.
+    has_all_stores.then_some(store)
+}
+
+/// Returns the node's identity and its cluster id. The log or the `node-id` file may record the
+/// member id. If neither does, the node is assumed to be the only member, or the member whose id
+/// matches the name of the data directory or its parent.
+pub(super) fn find(
+    description: Option<&Description>,
+    logs: &[Log],
+) -> (Option<Identity>, Option<u64>) {
+    let proven = |id: String, why: &str| {
+        Some(Identity { why: format!("node {id}: {why}"), id, evidence: Evidence::Files })
+    };
+    if let [log] = logs
+        && let Some(ids) = MemberAndCluster::of(&log.state)
+    {
+        return (proven(format!("{:x}", ids.member), "recorded in its log"), Some(ids.cluster));
+    }
+    let id_in_file = description.and_then(|description| description.layout.as_ref()?.node.clone());
+    if let Some(id) = id_in_file {
+        return (proven(id, "recorded in the node-id file"), None);
+    }
+    let Some(dir) = description.and_then(|description| description.data_dir.as_deref()) else {
+        return (None, None);
+    };
+    let absolute = std::path::absolute(dir).unwrap_or_default();
+    let dir_names: Vec<&str> =
+        absolute.iter().rev().take(2).filter_map(|name| name.to_str()).collect();
+    (infer_identity(logs, &dir_names), None)
+}
+
+/// Infers which member a node is from its log and from `dir_names`: the names of the data directory
+/// and its parent. If both names are member ids, the name of the data directory is used.
+///
+/// The node must have exactly one log, and its membership must be known. Also, the log must have
+/// only one member, or a directory name must match a current or earlier member. Otherwise the
+/// result is `None`.
+fn infer_identity(logs: &[Log], dir_names: &[&str]) -> Option<Identity> {
+    let [log] = logs else { return None };
+    let servers = &log.membership.as_ref()?.servers;
+    let earlier = log.earlier.iter().flat_map(|membership| &membership.servers);
+    let all: Vec<&Server> = servers.iter().chain(earlier).collect();
+    let named = |name: &&str| all.iter().find(|server| server.id == **name).copied();
+    let vote = log.state.hard.vote.as_ref();
+    let got_vote =
+        |server: &Server| vote.is_some_and(|vote| is_vote_for(vote, server, log.has_hex_ids()));
+    // The log records the members only up to its last entry. If the vote is from a later term, more
+    // members may have joined in between.
+    let knows_members_at_vote =
+        vote.and_then(|vote| vote.term) <= log.recency().map(|(term, _)| term);
+    let (server, evidence, why) = match (servers.as_slice(), dir_names.iter().find_map(named)) {
+        (_, Some(server)) if got_vote(server) => {
+            (server, Evidence::Vote, "matches the directory name, and it voted for itself".into())
+        }
+        ([only], _) if got_vote(only) && knows_members_at_vote => {
+            (only, Evidence::Vote, "the only member of its cluster, and it voted for itself".into())
+        }
+        ([only], _) => (only, Evidence::OnlyMember, "the only member of its cluster".into()),
+        (_, Some(server)) => {
+            let count = servers.len();
+            let why = format!("guessed from the directory name; the cluster has {count} members");
+            (server, Evidence::Directory, why)
+        }
+        (_, None) => return None,
+    };
+    let id = server.id.clone();
+    Some(Identity { why: format!("node {id}: {why}"), id, evidence })
+}
+
+/// The id or address of a vote's candidate, formatted as in the memberships. A numeric id is
+/// hexadecimal if [`has_hex_ids`](Log::has_hex_ids), and decimal otherwise. `None` for a vote
+/// without a candidate.
+pub(super) fn candidate_name(vote: &Vote, has_hex_ids: bool) -> Option<String> {
+    match vote.candidate.as_ref()? {
+        Candidate::Id(0) => None,
+        Candidate::Id(id) if has_hex_ids => Some(format!("{id:x}")),
+        Candidate::Id(id) => Some(id.to_string()),
+        Candidate::Bytes(bytes) if bytes.is_empty() => None,
+        Candidate::Bytes(bytes) => std::str::from_utf8(bytes).ok().map(str::to_owned),
+    }
+}
+
+/// Whether a vote went to this server.
+pub(super) fn is_vote_for(vote: &Vote, server: &Server, has_hex_ids: bool) -> bool {
+    candidate_name(vote, has_hex_ids)
+        .is_some_and(|name| name == server.id || name == server.address)
+}

@@ -1,0 +1,285 @@
+//! Reconstructs the members of a cluster from one log.
+//!
+//! Some programs write the full membership into an entry whenever it changes. Others, such as etcd,
+//! only write the change.
+
+use std::collections::BTreeSet;
+
+use crate::decode::{self, IdNotation, JointStep, joint_majority};
+use crate::model::{
+    Dialect, EntryKind, GroupId, HeadRun, IndexRange, LogId, LogIndex, LogState, Server, Suffrage,
+};
+use crate::store::raft_engine::is_peer;
+use crate::store::snapshots::etcd;
+use crate::store::{Snapshot, Store, StoreError};
+
+/// Maximum number of membership changes to track. If a log has more, its membership is unknown.
+/// Real clusters see a few changes a year.
+const CHANGES_MAX: usize = 4_096;
+/// Maximum number of full-membership entries to track. The newest are kept.
+const FULL_MEMBERSHIPS_MAX: usize = 16;
+
+/// The members of a cluster from some entry on.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Membership {
+    /// The entry that introduced this membership. For a membership from a snapshot, the term is the
+    /// snapshot's term.
+    pub since: LogId,
+    /// Every server.
+    pub servers: Vec<Server>,
+    /// During joint consensus, the ids of the old voters and of the new ones: a majority of each
+    /// set must agree. Otherwise empty.
+    pub joint: Vec<Vec<String>>,
+}
+
+impl Membership {
+    /// The membership in a snapshot; `None` if the snapshot lists no servers.
+    pub fn of_snapshot(snapshot: &Snapshot) -> Option<Membership> {
+        let since = LogId { index: snapshot.membership_index, term: snapshot.term };
+        let servers = snapshot.servers.clone();
+        (!servers.is_empty()).then_some(Membership { since, servers, joint: Vec::new() })
+    }
+
+    /// Like [`Membership::of_snapshot`], but keeps both voter sets during joint consensus. `state`
+    /// is the state of the log that the snapshot belongs to.
+    pub(super) fn of_snapshot_with_joint(
+        snapshot: &Snapshot,
+        state: &LogState,
+    ) -> Option<Membership> {
+        let since = Membership::of_snapshot(snapshot)?.since;
+        Some(Members::of_snapshot(snapshot, state).into_membership(since))
+    }
+
+    /// The ids of the voters. There are two sets during joint consensus, and a majority of each
+    /// must agree.
+    pub fn voter_sets(&self) -> Vec<BTreeSet<&str>> {
+        if !self.joint.is_empty() {
+            return self.joint.iter().map(|set| set.iter().map(String::as_str).collect()).collect();
+        }
+        let voters = self.servers.iter().filter(|server| server.suffrage == Suffrage::Voter);
+        vec![voters.map(|server| server.id.as_str()).collect()]
+    }
+
+    /// Whether any server has an id other than its address. Before version 3 of its protocol,
+    /// hashicorp/raft uses addresses as ids.
+    pub fn has_ids(&self) -> bool {
+        self.servers.iter().any(|server| server.id != server.address)
+    }
+
+    /// The smallest number of servers that can be a majority of both the old and the new voters.
+    /// `None` if the cluster is not in joint consensus.
+    pub fn joint_majority(&self) -> Option<usize> {
+        joint_majority(&self.joint)
+    }
+
+    /// Whether both memberships have the same servers and voters, in any order.
+    pub fn means_same(&self, other: &Membership) -> bool {
+        decode::same_servers(&self.servers, &other.servers)
+            && self.voter_sets() == other.voter_sets()
+    }
+}
+
+/// The members of a cluster while its membership changes are being applied, one after another.
+#[derive(Clone, Debug, Default)]
+struct Members {
+    /// The members. During joint consensus, only those that will remain afterwards.
+    servers: Vec<Server>,
+    /// The old voters during joint consensus. They still vote, even if they are learners in
+    /// `servers`, or missing there.
+    outgoing: Vec<Server>,
+}
+
+impl Members {
+    /// The members in a snapshot, which lists old and new voters together. For an etcd snapshot,
+    /// the log's `state` holds the ConfState, which separates the two sets.
+    fn of_snapshot(snapshot: &Snapshot, state: &LogState) -> Members {
+        let known = state.snapshot.as_ref().filter(|known| known.index == snapshot.index);
+        let (outgoing, servers) = match known {
+            Some(known) if etcd::members(&known.note) == snapshot.servers => {
+                etcd::old_voters_and_new_members(&known.note)
+            }
+            _ => (Vec::new(), snapshot.servers.clone()),
+        };
+        Members { servers, outgoing }
+    }
+
+    /// The members recorded in a database next to the log.
+    fn of_database(store: &dyn Store, group: &GroupId) -> Members {
+        let mut members = Members { servers: store.members_in(group), outgoing: Vec::new() };
+        let Some(joint) = store.joint_voters_in(group) else { return members };
+        let [old, new] = joint.map(BTreeSet::from_iter);
+        for server in &mut members.servers {
+            members.outgoing.extend(old.contains(&server.id).then(|| server.clone()));
+            if !new.contains(&server.id) {
+                server.suffrage = Suffrage::Nonvoter;
+            }
+        }
+        members
+    }
+
+    fn into_membership(self, since: LogId) -> Membership {
+        let Members { servers, outgoing } = self;
+        if outgoing.is_empty() {
+            return Membership { since, servers, joint: Vec::new() };
+        }
+        let ids = |all: &[Server]| all.iter().map(|one| one.id.clone()).collect::<Vec<_>>();
+        let joint = vec![ids(&outgoing), ids(&voters(&servers))];
+        let old_ids: BTreeSet<&String> = outgoing.iter().map(|one| &one.id).collect();
+        let others = servers.into_iter().filter(|one| !old_ids.contains(&one.id));
+        Membership { since, servers: outgoing.iter().cloned().chain(others).collect(), joint }
+    }
+}
+
+fn voters(servers: &[Server]) -> Vec<Server> {
+    servers.iter().filter(|server| server.suffrage == Suffrage::Voter).cloned().collect()
+}
+
+/// A log, and how its memberships are encoded.
+pub(super) type EncodedLog<'s> = (&'s dyn Store, &'s GroupId, Dialect);
+
+/// The entries of a log that set or change its membership.
+#[derive(Debug, Default)]
+pub(super) struct MembershipEntries {
+    /// The newest entries that hold a full membership.
+    full: Vec<LogIndex>,
+    /// Entries that change a membership.
+    changes: Vec<LogIndex>,
+    /// Whether the log has more than [`CHANGES_MAX`] changes.
+    has_too_many_changes: bool,
+}
+
+impl MembershipEntries {
+    /// Remembers the entries of `run` that concern the membership.
+    pub(super) fn add(&mut self, run: &HeadRun) {
+        let (first, last) = (run.range.first().0, run.range.last().0);
+        match run.kind {
+            EntryKind::ConfChange | EntryKind::ConfChangeV2 => {
+                let room = CHANGES_MAX.saturating_sub(self.changes.len());
+                self.has_too_many_changes |= run.range.count() > room as u64;
+                self.changes.extend((first..=last).take(room).map(LogIndex));
+            }
+            EntryKind::Configuration | EntryKind::AddPeer | EntryKind::RemovePeer => {
+                let newest: Vec<u64> = (first..=last).rev().take(FULL_MEMBERSHIPS_MAX).collect();
+                self.full.extend(newest.into_iter().rev().map(LogIndex));
+                let excess = self.full.len().saturating_sub(FULL_MEMBERSHIPS_MAX);
+                self.full.drain(..excess);
+            }
+            _ => {}
+        }
+    }
+
+    /// The memberships of the log, newest first. `None` if a change cannot be applied, which leaves
+    /// the current membership unknown.
+    ///
+    /// A full membership takes effect as soon as it is in the log. If the log has one, change
+    /// entries are ignored.
+    ///
+    /// A change takes effect only when it is committed, so if `commit` is known, only changes up to
+    /// that index are applied. They are applied to the members in the newest `snapshot`. Without a
+    /// snapshot they are applied to an empty list, if the log still has every change
+    /// (`has_all_changes`). If some changes are gone too, the remaining ones are applied to the
+    /// members that a database next to the log records, if there is such a database.
+    ///
+    /// The server may have refused a committed change, and only the database shows the real
+    /// outcome. So if the database has already applied the entry of a change, the database's list
+    /// of members is used instead of the result of that change.
+    pub(super) fn memberships(
+        &self,
+        (store, group, dialect): EncodedLog<'_>,
+        (has_all_changes, commit, state): (bool, Option<LogIndex>, &LogState),
+        snapshot: Option<&Snapshot>,
+    ) -> Result<Option<Vec<Membership>>, StoreError> {
+        let mut memberships = Vec::new();
+        for index in self.full.iter().rev() {
+            memberships.extend(full_membership((store, group, dialect), *index)?);
+        }
+        if !memberships.is_empty() {
+            return Ok(Some(memberships));
+        }
+        if self.has_too_many_changes {
+            return Ok(None);
+        }
+        let listed = store.members_in(group);
+        let applied = store.applied_in(group).filter(|_| !listed.is_empty());
+        let mut since = None;
+        let (mut members, after) = match (snapshot, applied) {
+            (Some(newest), _) => (Members::of_snapshot(newest, state), newest.index),
+            (None, _) if has_all_changes => (Members::default(), LogIndex(0)),
+            (None, Some(applied)) => {
+                let mut heads = store.heads(group, IndexRange::single(applied))?;
+                let head = heads.find_map(Result::ok).map(|located| located.head);
+                since = head.map(|head| LogId { index: head.index, term: head.term });
+                since = since.or(state.snapshot_id().filter(|id| id.index == applied));
+                (Members::of_database(store, group), applied)
+            }
+            (None, None) => return Ok(Some(memberships)),
+        };
+        let of_database = since.map(|since| members.clone().into_membership(since));
+        let notation = match listed.iter().any(is_peer) {
+            true => IdNotation::Decimal,
+            false => IdNotation::Hexadecimal,
+        };
+        let must_apply =
+            |index: &&LogIndex| **index > after && commit.is_none_or(|at| **index <= at);
+        for index in self.changes.iter().filter(must_apply) {
+            for located in store.entries(group, IndexRange::single(*index))? {
+                let entry = match located {
+                    Ok(located) => located.entry,
+                    // Without this change the current membership is not known.
+                    Err(StoreError::Fault(_)) => return Ok(None),
+                    Err(error) => return Err(error),
+                };
+                let apply = |servers: &mut Vec<Server>| {
+                    let payload = entry.payload_bytes();
+                    decode::apply_change((dialect, notation), entry.kind, payload, servers)
+                };
+                match decode::joint_step(dialect, entry.kind, entry.payload_bytes()) {
+                    Some(JointStep::Enter) => members.outgoing = voters(&members.servers),
+                    Some(JointStep::Leave) => members.outgoing.clear(),
+                    None => {}
+                }
+                if !apply(&mut members.servers) {
+                    // The change does not decode, so the current membership is not known.
+                    return Ok(None);
+                }
+                if applied.is_some_and(|applied| entry.index <= applied) {
+                    members = Members::of_database(store, group);
+                    // If the database lacks a server that the entry adds, the change was refused.
+                    let mut added = Vec::new();
+                    apply(&mut added);
+                    let is_member = |one: &Server| listed.iter().any(|member| member.id == one.id);
+                    if !added.iter().all(is_member) {
+                        continue;
+                    }
+                }
+                since = Some(entry.id());
+            }
+        }
+        if let Some(since) = since.filter(|_| !members.servers.is_empty()) {
+            memberships.push(members.into_membership(since));
+            memberships.extend(of_database.filter(|earlier| earlier.since != since));
+        }
+        Ok(Some(memberships))
+    }
+}
+
+/// The membership in the entry at `index`, if the entry holds a full membership that decodes.
+pub(super) fn full_membership(
+    (store, group, dialect): EncodedLog<'_>,
+    index: LogIndex,
+) -> Result<Option<Membership>, StoreError> {
+    for located in store.entries(group, IndexRange::single(index))? {
+        let entry = match located {
+            Ok(located) => located.entry,
+            Err(StoreError::Fault(_)) => continue,
+            Err(error) => return Err(error),
+        };
+        let members = decode::membership_bytes(dialect, &entry);
+        let found = decode::membership(dialect, entry.kind, members);
+        if let Some(found) = found.filter(|_| entry.index == index) {
+            let (servers, joint) = (found.servers, found.joint);
+            return Ok(Some(Membership { since: entry.id(), servers, joint }));
+        }
+    }
+    Ok(None)
+}

@@ -1,0 +1,522 @@
+//! Copies all provably correct data from a damaged store into a new store of the same format.
+//!
+//! A [`Salvage`] reads what can be saved from the damaged store; each format has its own
+//! implementation. The new store is written under a temporary name, compared with the saved data,
+//! and then renamed. The damaged store is never changed.
+
+mod outcome;
+mod patient;
+mod rule_check;
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::copy::{BatchWriter, Rejection, compare_entries};
+use crate::decode;
+use crate::event::{Meter, Observer, Phase, Stopped};
+use crate::model::remedy::Remedies;
+use crate::model::{
+    Code, EntryFields, EntryHead, EntryKind, Fault, Findings, GroupId, IndexRange, LogIndex,
+    Severity, StateFields,
+};
+use crate::node::{Cluster, HeadVisitor, Membership, Node, Source, check_snapshots};
+use crate::repair::outcome::state_word;
+use crate::repair::rule_check::RuleCheck;
+use crate::store::open::{OpenOptions, SinkOptions, create_sink, memberships, open, profile};
+use crate::store::salvage::{Salvage, StateOrigin};
+use crate::store::snapshots::Checked as CheckedSnapshots;
+use crate::store::target::{Sealed, Target};
+use crate::store::{Format, Level, RedbSchema, Snapshots, Store, StoreError};
+use crate::vfs::{Clock, Fs};
+
+pub use outcome::{Dropped, GroupRepair, Repair, Wholeness};
+pub use patient::{Patient, Repaired};
+
+/// Maximum number of holes that the report lists. A hole is a range of missing indexes. Further
+/// holes are only counted.
+const HOLES_MAX: usize = 1_000;
+
+/// A store to repair, and the target.
+pub struct Job<'j> {
+    /// The damaged store.
+    pub salvage: &'j dyn Salvage,
+    /// The snapshots next to the damaged store.
+    pub snapshots: Option<&'j Snapshots>,
+    /// Where the new store is written.
+    pub target: Target,
+    /// Only report; write nothing.
+    pub dry_run: bool,
+    /// The tables that hold the log in a redb file, if the operator named them.
+    pub redb: &'j RedbSchema,
+    /// The file system of both stores.
+    pub fs: &'j Arc<dyn Fs>,
+    /// The clock used to wait for locks.
+    pub clock: &'j dyn Clock,
+}
+
+/// Why a repair failed. No new store is published in that case.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// A store could not be read or written.
+    #[error(transparent)]
+    Store(StoreError),
+    /// Nothing in the source can be proven to be correct.
+    #[error("{}: no entry or key can be proven correct", path.display())]
+    Nothing {
+        /// The source.
+        path: PathBuf,
+        /// Its format.
+        format: Format,
+        /// What is wrong with it.
+        faults: Vec<Fault>,
+    },
+    /// The written store differs from what was read.
+    #[error("the new store differs from the recovered data: {difference}")]
+    Mismatch {
+        /// A one-line description of the difference.
+        difference: String,
+        /// Where the new store was moved, so that it can be examined.
+        set_aside: PathBuf,
+    },
+    /// The operator stopped the repair.
+    #[error("cancelled")]
+    Cancelled,
+}
+
+impl From<StoreError> for Error {
+    fn from(error: StoreError) -> Error {
+        match error {
+            StoreError::Stopped => Error::Cancelled,
+            error => Error::Store(error),
+        }
+    }
+}
+
+impl From<Stopped> for Error {
+    fn from(_: Stopped) -> Error {
+        Error::Cancelled
+    }
+}
+
+/// Repairs the store at `source`: copies what can be proven, compares the copy, and renames it to
+/// its final name.
+///
+/// # Errors
+/// See [`Error`].
+pub fn run(job: Job<'_>, source: &Path, observer: &mut dyn Observer) -> Result<Repair, Error> {
+    run_noting(job, source, &Remedies::default(), observer)
+}
+
+/// Like [`run`], and notes the remedies that `verify` finds in the source.
+fn run_noting(
+    mut job: Job<'_>,
+    source: &Path,
+    remedies: &Remedies,
+    observer: &mut dyn Observer,
+) -> Result<Repair, Error> {
+    job.target.refuse_overlap(source)?;
+    job.target = job.target.with_permissions_of(source)?;
+    let snapshots = check_snapshots(job.snapshots, Level::Full, observer)?;
+    let mut repair = initial_report(&job, &snapshots);
+    let written = job.copy(&mut repair, &snapshots, observer)?;
+    job.examine_source(source, &mut repair, &snapshots, remedies, observer)?;
+    if repair.entries == 0 && repair.state == "lost" {
+        let salvaged = job.salvage.groups().first().map(|group| job.salvage.salvaged(group));
+        let faults = salvaged.map_or(Vec::new(), |salvaged| salvaged.dropped.clone());
+        let (path, format) = (source.to_owned(), job.salvage.format());
+        return Err(Error::Nothing { path, format, faults });
+    }
+    let Some(sealed) = written else { return Ok(repair) };
+    match job.compare(&sealed, &mut repair, observer) {
+        Ok(()) => {
+            let path = sealed.publish()?;
+            repair.out = Some(path.to_string_lossy().into_owned());
+            Ok(repair)
+        }
+        Err(Rejection::Failed(error)) => Err(error.into()),
+        Err(Rejection::Different(difference)) => {
+            Err(Error::Mismatch { difference, set_aside: sealed.set_aside()? })
+        }
+    }
+}
+
+/// Describes the store's files that are missing or misnamed.
+fn lost_files(salvage: &dyn Salvage) -> Vec<String> {
+    let lost = salvage.left_out().iter().filter(|fault| fault.severity == Severity::Error);
+    let words = |fault: &Fault| match fault.group.as_ref().and_then(GroupId::name) {
+        // The message of R118 says "this region" without its name.
+        Some(name) if fault.code == Code::R118 => format!("group {name}: {}", fault.kind),
+        _ => fault.kind.to_string(),
+    };
+    lost.map(words).collect()
+}
+
+/// The initial report, before any entry is read.
+fn initial_report(job: &Job<'_>, snapshots: &CheckedSnapshots) -> Repair {
+    let lost_files = lost_files(job.salvage);
+    let mut repair = Repair {
+        format: job.salvage.format().as_str().to_owned(),
+        covered_by_snapshot: lost_files.is_empty(),
+        set_aside: job.salvage.set_aside().to_vec(),
+        state: state_word(StateOrigin::Newest).to_owned(),
+        lost_files,
+        mended: job.salvage.mended().to_vec(),
+        renewed: job.salvage.renewed().iter().map(Dropped::of).collect(),
+        other_contents: job.salvage.other_contents().into_iter().collect(),
+        told: job.redb.clone(),
+        ..Repair::default()
+    };
+    for group in job.salvage.groups() {
+        let salvaged = job.salvage.salvaged(&group);
+        repair.holes_total += salvaged.missing.len() as u64;
+        let holes_max = HOLES_MAX.saturating_sub(repair.holes.len());
+        let part = GroupRepair::new(&group, salvaged, holes_max);
+        repair.holes.extend_from_slice(&part.holes);
+        repair.groups.push(part);
+        repair.open_begin |= salvaged.open_begin;
+        repair.open_end |= salvaged.open_end.is_some();
+        let last = salvaged.missing.last().map(|hole| hole.last());
+        let covered = job.covered_to(&group, snapshots);
+        let are_covered = last.is_none_or(|last| covered >= Some(last));
+        repair.covered_by_snapshot &= are_covered && salvaged.open_end.is_none();
+        repair.from_commit_before += salvaged.from_commit_before;
+        repair.from_orphans += salvaged.from_orphans;
+        repair.unproven += salvaged.unproven;
+        repair.unchecked += salvaged.unchecked;
+        repair.worsen_state(salvaged.state);
+        repair.dropped_total += salvaged.dropped_total;
+        repair.dropped.extend(salvaged.dropped.iter().map(Dropped::of));
+    }
+    repair
+}
+
+impl Job<'_> {
+    /// The last index that a snapshot of the group covers, or `None` if there is no snapshot. A
+    /// snapshot marker in the log counts only if raftlog does not know where the server keeps its
+    /// snapshots (`snapshots.in_view` is false).
+    fn covered_to(&self, group: &GroupId, snapshots: &CheckedSnapshots) -> Option<LogIndex> {
+        let beside = snapshots.newest.as_ref().map(|newest| newest.index);
+        let marked = self.salvage.state(group).snapshot_id().map(|id| id.index);
+        beside.max(marked.filter(|_| !snapshots.in_view))
+    }
+
+    /// Reads every entry once and, unless this is a dry run, writes it. Returns the new store,
+    /// which still has its temporary name. Returns `None` in a dry run, or if nothing could be
+    /// saved.
+    fn copy(
+        &self,
+        repair: &mut Repair,
+        snapshots: &CheckedSnapshots,
+        observer: &mut dyn Observer,
+    ) -> Result<Option<Sealed>, Error> {
+        let origin = self.salvage.redb();
+        let options = SinkOptions {
+            page_bytes: self.salvage.page_bytes(),
+            segment_bytes: self.salvage.segment_bytes(),
+            durability: self.salvage.durability(),
+            redb_schema: origin.as_ref().map(|origin| origin.schema.clone()),
+            redb_format: origin.as_ref().and_then(|origin| origin.format),
+            redb_files: origin.and_then(|origin| origin.files),
+            ..SinkOptions::default()
+        };
+        // For some formats, `Salvage::copy` creates the new store after all entries were read.
+        let mut writer = match self.dry_run || self.salvage.is_copied() {
+            true => None,
+            false => {
+                let sink = create_sink(self.salvage.format(), self.target.clone(), &options)?;
+                Some(BatchWriter::new(sink))
+            }
+        };
+        // The totals are unknown.
+        let mut meter = Meter::start(Phase::Copying, None, None, observer)?;
+        for (position, group) in self.salvage.groups().into_iter().enumerate() {
+            if let Some(writer) = &mut writer {
+                writer.sink().begin_group(&group, &self.salvage.state(&group))?;
+            }
+            let state = rule_check::state_with_snapshot(self.salvage, &group, snapshots);
+            let mut checker = RuleCheck::new(self, (&group, &state), snapshots, &options);
+            let mut first = None;
+            for located in self.salvage.entries(&group)? {
+                let entry = located?.entry;
+                first.get_or_insert(entry.index);
+                checker.add(&entry);
+                meter.entry(repair.count(position, &entry), observer)?;
+                if let Some(writer) = &mut writer {
+                    writer.add(entry)?;
+                }
+            }
+            if let Some(writer) = &mut writer {
+                writer.write_batch()?;
+            }
+            repair.covered_by_snapshot &= self.is_begin_covered(&group, first, snapshots);
+            let lost = checker.finish(self.salvage.salvaged(&group), position, repair);
+            let covered = self.covered_to(&group, snapshots);
+            repair.covered_by_snapshot &= lost.is_none_or(|lost| covered >= Some(lost.last()));
+        }
+        // hashicorp/raft opens a log in these formats even if the log has a hole.
+        let opens_with_holes =
+            matches!(self.salvage.format(), Format::BoltDb | Format::RaftFastlog);
+        // `outrun` is set if etcd's key-value store is ahead of the new log.
+        repair.rejoin = self.salvage.outrun().is_some()
+            || opens_with_holes && self.has_fatal_hole(repair, snapshots);
+        repair.holes_covered_to = self.holes_covered_to(repair, snapshots);
+        // A snapshot cannot replace a lost vote, or entries lost from the end of the log.
+        repair.covered_by_snapshot &= repair.state == "newest" && !repair.open_end;
+        meter.finish(observer)?;
+        let is_empty = repair.entries == 0 && repair.state == "lost";
+        match writer.filter(|_| !is_empty) {
+            Some(writer) => Ok(Some(writer.seal()?)),
+            None if is_empty || self.dry_run => Ok(None),
+            None => Ok(self.salvage.copy(&self.target)?),
+        }
+    }
+
+    /// Whether the log lacks an entry that no snapshot covers, either in a hole or between the
+    /// newest snapshot and the first entry. When hashicorp/raft reaches such an entry, it fails
+    /// with "log not found".
+    fn has_fatal_hole(&self, repair: &Repair, snapshots: &CheckedSnapshots) -> bool {
+        let covered = self.covered_to(&GroupId::Unnamed, snapshots).unwrap_or_default();
+        let is_reached = |hole: &IndexRange| {
+            hole.last() > covered && repair.last_index.is_some_and(|last| hole.first() < last)
+        };
+        let next = covered.next().unwrap_or(covered);
+        let begins_late = repair.open_begin && repair.first_index.is_some_and(|first| first > next);
+        // Take the holes from the salvage, because `repair.holes` lists at most `HOLES_MAX` of
+        // them.
+        self.salvage.salvaged(&GroupId::Unnamed).missing.iter().any(is_reached) || begins_late
+    }
+
+    /// Whether a snapshot covers everything that may be missing before the `first` entry of a
+    /// group.
+    fn is_begin_covered(
+        &self,
+        group: &GroupId,
+        first: Option<LogIndex>,
+        snapshots: &CheckedSnapshots,
+    ) -> bool {
+        let covered = self.covered_to(group, snapshots);
+        let is_covered = match first.and_then(LogIndex::previous) {
+            Some(before) => covered >= Some(before),
+            None => covered.is_some(),
+        };
+        is_covered || !self.salvage.salvaged(group).open_begin
+    }
+
+    /// See [`Repair::holes_covered_to`]. Only for a store with a single log.
+    fn holes_covered_to(&self, repair: &Repair, snapshots: &CheckedSnapshots) -> Option<LogIndex> {
+        let groups = self.salvage.groups();
+        let [group] = &groups[..] else { return None };
+        let covered = self.covered_to(group, snapshots)?;
+        let are_all_listed = repair.holes_total == repair.holes.len() as u64;
+        let is_covered = are_all_listed
+            && repair.lost_files.is_empty()
+            && repair.holes.iter().all(|hole| hole.last() <= covered)
+            && self.is_begin_covered(group, repair.first_index, snapshots);
+        let has_holes = repair.holes_total > 0 || repair.open_begin;
+        (is_covered && has_holes).then_some(covered)
+    }
+
+    /// The number of voters in the newest membership, taken from the saved entries or the newest
+    /// snapshot. Returns `None` if the number is unknown, or if the store does not have exactly one
+    /// log.
+    fn saved_voter_count(&self, snapshots: &CheckedSnapshots) -> Result<Option<u64>, Error> {
+        let groups = self.salvage.groups();
+        let [group] = &groups[..] else { return Ok(None) };
+        let state = rule_check::state_with_snapshot(self.salvage, group, snapshots);
+        let profile = profile(self.salvage.format(), &SinkOptions::default());
+        let dialect = profile.map(|profile| memberships(&state, profile).dialect);
+        let dialect = dialect.unwrap_or_default();
+        let beside = snapshots.newest.as_ref().filter(|_| *group == GroupId::Unnamed);
+        let mut newest = beside.and_then(Membership::of_snapshot);
+        let mut changed = None;
+        for located in self.salvage.entries(group)? {
+            let entry = located?.entry;
+            if matches!(entry.kind, EntryKind::ConfChange | EntryKind::ConfChangeV2) {
+                changed = Some(entry.index);
+            }
+            let members = decode::membership_bytes(dialect, &entry);
+            let Some(found) = decode::membership(dialect, entry.kind, members) else { continue };
+            if newest.as_ref().is_none_or(|newest| newest.since.index < entry.index) {
+                let (servers, joint) = (found.servers, found.joint);
+                newest = Some(Membership { since: entry.id(), servers, joint });
+            }
+        }
+        // A `ConfChange` entry holds a change, not the full membership, and is not applied here.
+        // After such an entry the number of voters is unknown.
+        let newest = newest.filter(|newest| changed <= Some(newest.since.index));
+        let voters = newest.map(|newest| {
+            newest.voter_sets().into_iter().flatten().collect::<BTreeSet<_>>().len() as u64
+        });
+        Ok(voters.filter(|voters| *voters > 0))
+    }
+
+    /// Adds to `repair` the errors that `verify` finds in files next to the source. If entries are
+    /// missing and no snapshot covers them, this function also records two hints about where those
+    /// entries may still be found. The first is the list of missing ranges that `inspect` can still
+    /// read in the source. The second is the number of voters, because other voters may have the
+    /// entries.
+    fn examine_source(
+        &self,
+        source: &Path,
+        repair: &mut Repair,
+        snapshots: &CheckedSnapshots,
+        remedies: &Remedies,
+        observer: &mut dyn Observer,
+    ) -> Result<(), Error> {
+        let needs_other_voters = repair.misses_entries() && !repair.covered_by_snapshot;
+        let is_error = |fault: &Fault| fault.severity == Severity::Error;
+        repair.beside.extend(snapshots.faults.iter().filter(|fault| is_error(fault)).cloned());
+        let options = OpenOptions { redb: self.redb.clone(), ..OpenOptions::default() };
+        let opened = match open(self.fs, self.clock, source, &options) {
+            Ok(opened) => opened,
+            Err(error @ StoreError::Io(_)) => return Err(error.into()),
+            // The source is too damaged to be opened as usual, but the saved entries may name the
+            // members.
+            Err(_) if needs_other_voters => {
+                repair.voters = self.saved_voter_count(snapshots)?;
+                return Ok(());
+            }
+            Err(_) => return Ok(()),
+        };
+        let (holes, mut readable) = (&repair.holes, Vec::<IndexRange>::new());
+        let mut add_readable = |_: &GroupId, head: &EntryHead| {
+            let next = holes.partition_point(|hole| hole.last() < head.index);
+            if !holes.get(next).is_some_and(|hole| hole.contains(head.index)) {
+                return;
+            }
+            let is_full = readable.len() == HOLES_MAX;
+            match readable.last_mut().filter(|last| last.last().next() == Some(head.index)) {
+                Some(last) => *last = IndexRange::new(last.first(), head.index).unwrap_or(*last),
+                None if is_full => {}
+                None => readable.push(IndexRange::single(head.index)),
+            }
+        };
+        let has_one_log = opened.store.groups().is_ok_and(|groups| groups.len() == 1);
+        // Do not search a raft-fastlog for the missing entries. That format has no checksums, so
+        // the entries that could be read from it may be damaged.
+        let can_find_missing = has_one_log && self.salvage.format() != Format::RaftFastlog;
+        let each: Option<&mut HeadVisitor<'_>> =
+            if can_find_missing && needs_other_voters { Some(&mut add_readable) } else { None };
+        // Only a full check finds every broken snapshot, and damage in parts of the source that are
+        // not copied, such as redb's own tables.
+        let needs_full_check = !repair.beside.is_empty() || repair.wholeness() == Wholeness::Whole;
+        let level = if needs_full_check { Level::Full } else { Level::Quick };
+        let every_group = None;
+        let node = Node::read(Source::from(&opened), (level, every_group), each, observer)?;
+        for (fault, advice) in node.damage.advised().chain(node.broken.advised()) {
+            if let Some(advice) = advice.filter(|advice| advice.is_untold()) {
+                remedies.note(fault.clone(), advice.remedy.clone());
+            }
+        }
+        // When the source is read as usual, without the salvage, etcd's key-value store may turn
+        // out to have applied more entries than the damaged log holds (R118). That error is left
+        // out if the new log reaches the last applied entry.
+        let state = opened.store.state(&GroupId::Unnamed).ok();
+        let (applied, last) = (opened.store.applied(), state.and_then(|state| state.bounds));
+        let is_caught_up = last.map(IndexRange::last) < applied && applied <= repair.last_index;
+        let is_error_in_other_file = |fault: &Fault| {
+            let place = fault.place.as_ref();
+            let is_solved = is_caught_up && fault.code == Code::R118;
+            is_error(fault)
+                && !is_solved
+                && place.is_some_and(|place| !place.file.starts_with(source))
+        };
+        repair.beside =
+            node.findings().kept().filter(|fault| is_error_in_other_file(fault)).cloned().collect();
+        // An error in another file can make a sound log break Raft rules. For example, a damaged
+        // snapshot leaves a gap before the first entry. So if other files have errors
+        // (`repair.beside`), only damage to the log itself counts.
+        let is_damage_to_log = |fault: &Fault| {
+            fault.severity > Severity::Info
+                && fault.place.as_ref().is_some_and(|place| place.file.starts_with(source))
+        };
+        repair.is_source_sound = match repair.beside.is_empty() {
+            true => node.findings().is_sound(),
+            false => !node.damage.kept().any(is_damage_to_log),
+        };
+        if !needs_other_voters {
+            return Ok(());
+        }
+        let voters = Cluster::of([&node], &GroupId::Unnamed).voter_count();
+        repair.left_in_source = readable;
+        repair.voters = match voters {
+            Some(voters) => Some(voters as u64),
+            None => self.saved_voter_count(snapshots)?,
+        };
+        Ok(())
+    }
+
+    /// Opens the written store. The tables of a log in redb are usually detected by their content.
+    /// If there is too little content for that, the source's table names are used.
+    fn open_written(
+        &self,
+        sealed: &Sealed,
+        repair: &mut Repair,
+    ) -> Result<Box<dyn Store>, StoreError> {
+        let origin = self.salvage.redb();
+        let file_pattern =
+            origin.as_ref().and_then(|origin| Some(origin.files.as_ref()?.pattern()));
+        let open_with = |redb: &RedbSchema| {
+            let redb = RedbSchema { file_pattern: file_pattern.clone(), ..redb.clone() };
+            let alone = OpenOptions { alone: true, redb, ..OpenOptions::default() };
+            Ok(open(self.fs, self.clock, &sealed.partial(), &alone)?.store)
+        };
+        let found = open_with(self.redb);
+        let groups_differ = match &found {
+            Ok(store) => store.groups()? != self.salvage.groups(),
+            Err(error) => {
+                matches!(error, StoreError::NotFound { .. } | StoreError::Ambiguous { .. })
+            }
+        };
+        let Some(origin) = origin.filter(|_| groups_differ) else { return found };
+        match (open_with(&origin.tables), found) {
+            // A table without rows is not recognised as a group, so even a correct store may list
+            // different groups.
+            (Err(_), Ok(found)) => Ok(found),
+            (opened, _) => {
+                repair.told = origin.tables;
+                opened
+            }
+        }
+    }
+
+    /// Compares the written store with what was read from the source.
+    fn compare(
+        &self,
+        sealed: &Sealed,
+        repair: &mut Repair,
+        observer: &mut dyn Observer,
+    ) -> Result<(), Rejection> {
+        let written = self.open_written(sealed, repair).map_err(Rejection::of_target)?;
+        // The totals are unknown.
+        let mut meter = Meter::start(Phase::Comparing, None, None, observer)?;
+        // Not every format records the newest snapshot.
+        let state_fields = StateFields { snapshot: false, ..StateFields::MEANING };
+        for group in self.salvage.groups() {
+            let state = written.state(&group).map_err(Rejection::of_target)?;
+            let differences = self.salvage.state(&group).differences(&state, &state_fields);
+            if let Some(found) = differences.first() {
+                return Err(Rejection::Different(format!("{} of the state", found.field)));
+            }
+            let entries = written.entries(&group, IndexRange::ALL);
+            let expected = self.salvage.entries(&group)?.map(|located| Ok(located?.entry));
+            let each = &mut |payload_bytes| meter.entry(payload_bytes, observer);
+            let entries = entries.map_err(Rejection::of_target)?;
+            compare_entries(expected, entries, &EntryFields::EXACT, each)?;
+        }
+        Ok(meter.finish(observer)?)
+    }
+}
+
+/// Everything that is wrong with the source and with the new store, as findings.
+pub fn findings(salvage: &dyn Salvage, repair: &Repair) -> Findings {
+    let mut findings = Findings::default();
+    for group in salvage.groups() {
+        findings.extend(salvage.salvaged(&group).dropped.iter().cloned());
+    }
+    findings.extend(salvage.renewed().iter().cloned());
+    findings.extend(salvage.left_out().iter().cloned());
+    findings.extend(repair.broken.iter().chain(&repair.beside).cloned());
+    findings
+}

@@ -1,0 +1,570 @@
+//! Finds strays: logs and snapshots in the directory of a stopped node that do not belong to the
+//! node. The script that `raftlog runbook` prints looks for them before and after it switches the
+//! node to another log format.
+//!
+//! Strays appear when a server fails to find its log and creates an empty one next to it. If enough
+//! servers do that, they elect a leader and accept writes, restarting terms and indexes at 1.
+//! Terms and indexes therefore cannot show which of two logs is stale, so the commands in the logs
+//! are compared instead. If each log has commands that the other lacks, the operator decides.
+
+use std::cmp::Ordering;
+use std::collections::BTreeSet;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use jiff::Timestamp;
+
+use crate::model::{
+    AppendInstant, Entry, EntryKind, GroupId, IndexRange, IoError, LogId, LogIndex,
+};
+use crate::runbook::Name;
+use crate::store::redb::placeholder;
+use crate::store::{Entries, Opened, Snapshot, StoreError};
+use crate::vfs::{FileKind, Fs, Holder, LockState, Writers};
+
+#[doc(hidden)]
+pub use crate::compat::strays::*;
+
+/// How many entries at either end of a log to search for an append time. Not every entry has one.
+const TIME_SEARCH_ENTRIES: u64 = 64;
+/// A snapshot is assumed to contain every entry that was appended at least this long before it was
+/// made.
+const SNAPSHOT_LAG_MS: i64 = 5_000;
+/// Maximum number of files in a log directory. Each is checked for locks.
+const FILES_MAX: usize = 100_000;
+
+/// The paths at which a node may have a log.
+#[derive(Clone, Copy, Debug)]
+pub struct Places<'p> {
+    /// The path of the log before the switch.
+    pub log: &'p Path,
+    /// The path of the log after the switch. It may equal `log`.
+    pub new_log: &'p Path,
+    /// The path at which the old log is kept after the switch.
+    pub kept: &'p Path,
+}
+
+/// The result of [`strays`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    /// These files and directories do not belong to the node and can be moved away.
+    Strays(Vec<PathBuf>),
+    /// Writes would be lost, so the operator has to choose a log.
+    Undecided {
+        /// What is wrong, one line.
+        what: String,
+        /// A one-line summary of each conflicting log or snapshot.
+        sides: Vec<String>,
+        /// The names of the logs to choose from.
+        names: Vec<String>,
+    },
+}
+
+/// A log that was found and opened.
+struct FoundLog {
+    path: PathBuf,
+    name: String,
+    opened: Opened,
+    groups: BTreeSet<GroupId>,
+}
+
+impl FoundLog {
+    /// The group used by the methods that have no `group` parameter.
+    fn first_group(&self) -> GroupId {
+        self.groups.first().cloned().unwrap_or_default()
+    }
+
+    fn bounds(&self) -> Result<Option<IndexRange>, StoreError> {
+        self.bounds_of(&self.first_group())
+    }
+
+    /// The index range of `group`, or `None` if the group has no entries in this log.
+    fn bounds_of(&self, group: &GroupId) -> Result<Option<IndexRange>, StoreError> {
+        if !self.groups.contains(group) {
+            return Ok(None);
+        }
+        Ok(self.opened.store.state(group)?.bounds)
+    }
+
+    /// The last entry that the log itself records as purged from `group`.
+    fn purged_in(&self, group: &GroupId) -> Result<Option<LogIndex>, StoreError> {
+        if !self.groups.contains(group) {
+            return Ok(None);
+        }
+        Ok(self.opened.store.state(group)?.compacted.map(|id| id.index))
+    }
+
+    /// Whether no group has ever had entries.
+    fn is_empty(&self) -> Result<bool, StoreError> {
+        for group in &self.groups {
+            if self.bounds_of(group)?.is_some() || self.purged_in(group)?.is_some() {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    fn entries(&self, range: IndexRange) -> Result<Entries<'_>, StoreError> {
+        self.entries_of(&self.first_group(), range)
+    }
+
+    fn entries_of(&self, group: &GroupId, range: IndexRange) -> Result<Entries<'_>, StoreError> {
+        if !self.groups.contains(group) {
+            return Ok(Box::new(std::iter::empty()));
+        }
+        self.opened.store.entries(group, range)
+    }
+
+    /// Index and term of the last entry.
+    fn last_id(&self) -> Result<Option<LogId>, StoreError> {
+        let Some(bounds) = self.bounds()? else { return Ok(None) };
+        let last = self.entries(IndexRange::single(bounds.last()))?.next().transpose()?;
+        Ok(last.map(|located| located.entry.id()))
+    }
+
+    /// The first append time near the beginning of the log.
+    fn first_time(&self) -> Result<Option<AppendInstant>, StoreError> {
+        let Some(bounds) = self.bounds()? else { return Ok(None) };
+        let end = LogIndex(bounds.first().0.saturating_add(TIME_SEARCH_ENTRIES));
+        Ok(self.times(IndexRange::new(bounds.first(), end))?.first().copied())
+    }
+
+    /// The last append time near the end of the log.
+    fn last_time(&self) -> Result<Option<AppendInstant>, StoreError> {
+        let Some(bounds) = self.bounds()? else { return Ok(None) };
+        let begin = LogIndex(bounds.last().0.saturating_sub(TIME_SEARCH_ENTRIES));
+        Ok(self.times(IndexRange::new(begin, bounds.last()))?.last().copied())
+    }
+
+    /// The append times of the entries in `range`.
+    fn times(&self, range: Option<IndexRange>) -> Result<Vec<AppendInstant>, StoreError> {
+        let mut times = Vec::new();
+        for located in self.entries(range.unwrap_or(IndexRange::ALL))? {
+            times.extend(located?.entry.extra.appended_at.instant().copied());
+        }
+        Ok(times)
+    }
+
+    /// Whether the log has a command after `index`.
+    fn has_command_after(&self, LogIndex(index): LogIndex) -> Result<bool, StoreError> {
+        let after = IndexRange::new(LogIndex(index.saturating_add(1)), IndexRange::ALL.last());
+        for located in self.entries(after.unwrap_or(IndexRange::ALL))? {
+            if is_command(&located?.entry) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Describes the log in one line. `unique_commands` is the number of its commands that the log
+    /// `other` lacks.
+    fn summary(&self, unique_commands: u64, other: &str) -> Result<String, StoreError> {
+        let range = self.bounds()?.map_or("no entries".to_owned(), |bounds| {
+            format!("entries {} to {}", bounds.first(), bounds.last())
+        });
+        let last_time =
+            self.last_time()?.and_then(|time| Timestamp::from_second(time.unix_seconds).ok());
+        let last_time = last_time.map_or(String::new(), |time| format!(", the last from {time}"));
+        let commands = match unique_commands {
+            1 => "1 command".to_owned(),
+            commands => format!("{commands} commands"),
+        };
+        Ok(format!("{}: {range}{last_time}; {commands} that {other} lacks", self.name))
+    }
+}
+
+fn is_command(entry: &Entry) -> bool {
+    entry.kind == EntryKind::Command
+}
+
+/// Whether two entries with the same index are the same write. The append times are compared too,
+/// because a new leader may write the same bytes again.
+fn is_same_write(a: &Entry, b: &Entry) -> bool {
+    let time_of = |entry: &Entry| {
+        entry.extra.appended_at.instant().map(|time| (time.unix_seconds, time.nanoseconds))
+    };
+    let times = time_of(a).zip(time_of(b));
+    (a.term, a.kind, a.payload_bytes()) == (b.term, b.kind, b.payload_bytes())
+        && times.is_none_or(|(a, b)| a == b)
+}
+
+/// Finds the files and directories in `places` that do not belong to the node. `keep` is the name
+/// of the log that the operator chose, if any. `open` opens a log.
+///
+/// # Errors
+/// When a log cannot be read, the server does not support the target format, or the server would be
+/// unable to start with the remaining log.
+pub fn strays(
+    fs: &dyn Fs,
+    procedure: Name,
+    places: Places<'_>,
+    keep: Option<&str>,
+    open: &mut dyn FnMut(&Path) -> Result<Opened, StoreError>,
+) -> Result<Verdict, StoreError> {
+    let mut empty = Vec::new();
+    let mut open_log = |path: &Path| -> Result<Option<FoundLog>, StoreError> {
+        match contents(fs, path).map_err(|error| IoError::new("access", path, error))? {
+            Contents::Nothing => return Ok(None),
+            Contents::Empty => {
+                empty.push(path.to_owned());
+                return Ok(None);
+            }
+            Contents::Something => {}
+        }
+        if placeholder::read(fs, path)?.is_some() {
+            return Ok(None);
+        }
+        let name = path.file_name().unwrap_or(path.as_os_str()).to_string_lossy().into_owned();
+        match open(path) {
+            Ok(opened) => {
+                let groups = opened.store.groups()?.into_iter().collect();
+                Ok(Some(FoundLog { path: path.to_owned(), name, opened, groups }))
+            }
+            // A server was stopped before it wrote anything to its new log.
+            Err(StoreError::NotFound { .. }) => {
+                empty.push(path.to_owned());
+                Ok(None)
+            }
+            Err(error) => Err(error),
+        }
+    };
+    let log = open_log(places.log)?;
+    let new_log = if places.log == places.new_log { None } else { open_log(places.new_log)? };
+    for found in [&log, &new_log].into_iter().flatten() {
+        refuse_unreadable_format(procedure, found)?;
+    }
+    let own_may_be_new_log = log.is_none() || places.log == places.new_log;
+    let (own, other) = match (log, new_log) {
+        (Some(log), Some(new_log)) => match choose_own(log, new_log, keep)? {
+            Ok((own, other)) => (own, Some(other)),
+            Err(verdict) => return Ok(verdict),
+        },
+        (Some(log), None) | (None, Some(log)) => (log, None),
+        (None, None) => {
+            let is_between = is_between_renames(fs, procedure, places);
+            return Ok(Verdict::Strays(if is_between { empty } else { Vec::new() }));
+        }
+    };
+    // Compare the current log with the old log that the switch has kept, to see whether entries
+    // were lost. If the old log cannot be read, skip the comparison, because the current log may
+    // still be the node's own.
+    if let Ok(Some(kept)) = open_log(places.kept) {
+        let mut lost = 0;
+        for group in &kept.groups {
+            // If the current log starts after the old log ends, the old entries were compacted, not
+            // lost.
+            let old_end = kept.bounds_of(group)?.map(IndexRange::last);
+            let continues_old = own_may_be_new_log
+                && (own.bounds_of(group)?.map(IndexRange::first) > old_end
+                    || own.purged_in(group)? >= old_end);
+            if !continues_old {
+                lost += count_unique_commands(&own, &kept, group)?[1];
+            }
+        }
+        // An empty log has lost entries even if none of them was a command.
+        let has_lost = lost > 0 || (own.is_empty()? && !kept.is_empty()?);
+        if has_lost && keep == Some(&kept.name) {
+            let strays = [Some(own), other].into_iter().flatten().map(|log| log.path);
+            return Ok(Verdict::Strays(strays.collect()));
+        }
+        if has_lost && keep != Some(&own.name) {
+            return Ok(Verdict::Undecided {
+                what: format!(
+                    "{} lacks entries from the old log: it was started empty, or it lost entries",
+                    own.path.display()
+                ),
+                sides: vec![kept.summary(lost, &own.name)?],
+                names: vec![kept.name, own.name],
+            });
+        }
+    }
+    let foreign = foreign_snapshots(&own, other.as_ref())?;
+    if !foreign.is_empty() && keep != Some(&own.name) {
+        let summary = |snapshot: &Snapshot| {
+            let Snapshot { id, index, .. } = snapshot;
+            format!(
+                "snapshot {id}: up to entry {index}, made after the last entry of {}, but from \
+                 another log",
+                own.name
+            )
+        };
+        return Ok(Verdict::Undecided {
+            what: format!("{}: snapshots of a cluster that was started empty", own.path.display()),
+            sides: foreign.iter().map(summary).collect(),
+            names: vec![own.name],
+        });
+    }
+    let mut strays = empty;
+    strays.extend(other.into_iter().map(|log| log.path));
+    if !strays.is_empty() || !foreign.is_empty() {
+        check_server_can_start(&own, &foreign)?;
+    }
+    let dir = own.opened.snapshots.as_ref().map(|snapshots| snapshots.dir().to_owned());
+    let paths = foreign.iter().filter_map(|snapshot| Some(dir.as_ref()?.join(&snapshot.id)));
+    strays.extend(paths);
+    Ok(Verdict::Strays(strays))
+}
+
+/// Whether the script was interrupted between the two renames that swap the logs. In that state
+/// both logs exist, but under names that no server opens.
+fn is_between_renames(fs: &dyn Fs, procedure: Name, places: Places<'_>) -> bool {
+    let mut converted = places.new_log.as_os_str().to_owned();
+    converted.push(format!(".{}", procedure.procedure().to.ending));
+    [places.kept, Path::new(&converted)]
+        .iter()
+        .all(|path| matches!(contents(fs, path), Ok(Contents::Something)))
+}
+
+/// What exists at a path.
+enum Contents {
+    Nothing,
+    /// An empty file or directory.
+    Empty,
+    Something,
+}
+
+fn contents(fs: &dyn Fs, path: &Path) -> io::Result<Contents> {
+    let metadata = match fs.metadata(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Contents::Nothing),
+        result => result?,
+    };
+    let is_empty = match metadata.kind {
+        FileKind::Dir => fs.list(path)?.is_empty(),
+        _ => metadata.size_bytes == 0,
+    };
+    Ok(if is_empty { Contents::Empty } else { Contents::Something })
+}
+
+/// Decides which of two logs belongs to the node, and returns `(own, other)`. If each log has
+/// writes that the other lacks, the inner error is a [`Verdict::Undecided`].
+fn choose_own(
+    a: FoundLog,
+    b: FoundLog,
+    keep: Option<&str>,
+) -> Result<Result<(FoundLog, FoundLog), Verdict>, StoreError> {
+    let (mut only_a, mut only_b) = (0, 0);
+    for group in a.groups.union(&b.groups) {
+        let [unique_a, unique_b] = count_unique_commands(&a, &b, group)?;
+        only_a += unique_a;
+        only_b += unique_b;
+    }
+    let is_a = match (only_a, only_b) {
+        _ if keep == Some(&a.name) => true,
+        _ if keep == Some(&b.name) => false,
+        // Both logs have every command. The one whose last entry is newer, by term and then by
+        // index, also has the later votes.
+        (0, 0) => a.last_id()?.map(term_and_index) > b.last_id()?.map(term_and_index),
+        (0, _) => false,
+        (_, 0) => true,
+        _ => {
+            return Ok(Err(Verdict::Undecided {
+                what: format!(
+                    "{} and {}: each has writes that the other lacks",
+                    a.path.display(),
+                    b.name
+                ),
+                sides: vec![a.summary(only_a, &b.name)?, b.summary(only_b, &a.name)?],
+                names: vec![a.name, b.name],
+            }));
+        }
+    };
+    Ok(Ok(if is_a { (a, b) } else { (b, a) }))
+}
+
+fn term_and_index(id: LogId) -> (u64, u64) {
+    (id.term.0, id.index.0)
+}
+
+/// Counts the commands of `group` that only `a` has, and those that only `b` has. If both logs have
+/// the same write at their first common index, earlier commands are not counted, because the log
+/// that lacks them has compacted them.
+fn count_unique_commands(
+    a: &FoundLog,
+    b: &FoundLog,
+    group: &GroupId,
+) -> Result<[u64; 2], StoreError> {
+    let counted_from = [first_expected_index(a, b, group)?, first_expected_index(b, a, group)?];
+    let mut log_a = a.entries_of(group, IndexRange::ALL)?;
+    let mut log_b = b.entries_of(group, IndexRange::ALL)?;
+    let next = |log: &mut Entries<'_>| -> Result<Option<Entry>, StoreError> {
+        Ok(log.next().transpose()?.map(|located| located.entry))
+    };
+    let (mut entry_a, mut entry_b) = (next(&mut log_a)?, next(&mut log_b)?);
+    let mut unique_commands = [0, 0];
+    let mut have_common_index = false;
+    loop {
+        let order = match (&entry_a, &entry_b) {
+            (None, None) => return Ok(unique_commands),
+            (Some(_), None) => Ordering::Less,
+            (None, Some(_)) => Ordering::Greater,
+            (Some(a), Some(b)) => a.index.cmp(&b.index),
+        };
+        let [mut is_only_in_a, mut is_only_in_b] = [order.is_le(), order.is_ge()];
+        if let (Ordering::Equal, Some(a), Some(b)) = (order, &entry_a, &entry_b) {
+            if is_same_write(a, b) {
+                [is_only_in_a, is_only_in_b] = [false, false];
+                if !have_common_index {
+                    unique_commands = [0, 0];
+                }
+            }
+            have_common_index = true;
+        }
+        let is_command_from = |entry: &Option<Entry>, from: LogIndex| {
+            entry.as_ref().is_some_and(|entry| is_command(entry) && entry.index >= from)
+        };
+        unique_commands[0] += u64::from(is_only_in_a && is_command_from(&entry_a, counted_from[0]));
+        unique_commands[1] += u64::from(is_only_in_b && is_command_from(&entry_b, counted_from[1]));
+        if order.is_le() {
+            entry_a = next(&mut log_a)?;
+        }
+        if order.is_ge() {
+            entry_b = next(&mut log_b)?;
+        }
+    }
+}
+
+/// The index from which `other` is expected to have the same entries as `log`. Usually this is 0.
+/// But a server that creates a new log begins it after its newest snapshot. So if `other` begins
+/// directly after a snapshot whose last entry is in `log`, the result is the first index of
+/// `other`.
+fn first_expected_index(
+    log: &FoundLog,
+    other: &FoundLog,
+    group: &GroupId,
+) -> Result<LogIndex, StoreError> {
+    let Some(LogIndex(first)) = other.bounds_of(group)?.map(IndexRange::first) else {
+        return Ok(LogIndex(0));
+    };
+    let before = IndexRange::single(LogIndex(first.saturating_sub(1)));
+    let last_covered =
+        log.entries_of(group, before)?.next().transpose()?.map(|located| located.entry.id());
+    let snapshots = other.opened.snapshots.as_ref().map_or(&[][..], |snapshots| snapshots.list());
+    let is_covered = |id: LogId| {
+        snapshots.iter().any(|snapshot| (snapshot.index, snapshot.term) == (id.index, id.term))
+    };
+    Ok(LogIndex(if last_covered.is_some_and(is_covered) { first } else { 0 }))
+}
+
+/// Finds snapshots next to `own` that were taken from a different log. A snapshot counts as such if
+/// one of these two conditions holds:
+/// - `other` began after `own` ended, and the snapshot was taken after `other` began.
+/// - The snapshot was taken well after the last entry of `own` was appended, yet `own` has commands
+///   that the snapshot does not cover.
+fn foreign_snapshots(
+    own: &FoundLog,
+    other: Option<&FoundLog>,
+) -> Result<Vec<Snapshot>, StoreError> {
+    let Some(snapshots) = &own.opened.snapshots else { return Ok(Vec::new()) };
+    // Without append times, the snapshots cannot be compared with the log.
+    let Some(own_end) = own.last_time()?.as_ref().map(milliseconds) else { return Ok(Vec::new()) };
+    let other_begin = match other {
+        Some(other) => other.first_time()?.as_ref().map(milliseconds),
+        None => None,
+    };
+    let other_begin = other_begin.filter(|begin| *begin > own_end);
+    let mut foreign = Vec::new();
+    for snapshot in snapshots.list() {
+        let Some(made) = made_at(snapshot) else { continue };
+        let is_late = made > own_end.saturating_add(SNAPSHOT_LAG_MS);
+        if other_begin.is_some_and(|begin| made >= begin)
+            || (is_late && own.has_command_after(snapshot.index)?)
+        {
+            foreign.push(snapshot.clone());
+        }
+    }
+    Ok(foreign)
+}
+
+/// The creation time of a hashicorp/raft snapshot in Unix milliseconds, from the end of its name.
+fn made_at(snapshot: &Snapshot) -> Option<i64> {
+    snapshot.id.rsplit('-').next()?.parse().ok()
+}
+
+fn milliseconds(time: &AppendInstant) -> i64 {
+    time.unix_seconds.saturating_mul(1000).saturating_add(i64::from(time.nanoseconds / 1_000_000))
+}
+
+/// Fails if the server could not start on `own` once the strays are moved away. `foreign` lists the
+/// stray snapshots.
+fn check_server_can_start(own: &FoundLog, foreign: &[Snapshot]) -> Result<(), StoreError> {
+    let Some(bounds) = own.bounds()? else { return Ok(()) };
+    let list = own.opened.snapshots.as_ref().map_or(&[][..], |snapshots| snapshots.list());
+    let mut own_snapshots =
+        list.iter().filter(|snapshot| foreign.iter().all(|other| other.id != snapshot.id));
+    let refused = |what| {
+        let way_out = "restore the node's data directory from its backup, or keep the other log";
+        StoreError::Refused { path: own.path.clone(), what, way_out: way_out.to_owned() }
+    };
+    // Vault's state machine, `vault.db`, is listed as a snapshot without a time. Vault would apply
+    // any log to this state machine, even a log that ends before the last index that the state
+    // machine has applied.
+    if let Some(state) =
+        list.iter().find(|snapshot| made_at(snapshot).is_none() && snapshot.index > bounds.last())
+    {
+        return Err(refused(format!(
+            "it ends at {}, but {} has writes up to {}",
+            bounds.last(),
+            state.id,
+            state.index
+        )));
+    }
+    let before = LogIndex(bounds.first().0.saturating_sub(1));
+    // A program that records what it purged keeps its snapshots where raftlog does not look.
+    let is_purged =
+        own.opened.snapshots.is_none() && own.purged_in(&own.first_group())? >= Some(before);
+    if before.0 > 0 && !is_purged && !own_snapshots.any(|snapshot| snapshot.index >= before) {
+        return Err(refused(format!(
+            "it begins at {}, and none of its own snapshots covers the earlier entries",
+            bounds.first()
+        )));
+    }
+    Ok(())
+}
+
+/// Fails if the server cannot open the procedure's target format.
+fn refuse_unreadable_format(procedure: Name, log: &FoundLog) -> Result<(), StoreError> {
+    let target = procedure.procedure().to.format;
+    let description = &log.opened.description;
+    let product = description.product();
+    let Some(what) = product.and_then(|product| product.server().missing_backend(target)) else {
+        return Ok(());
+    };
+    // If the log already has this format, the server would create an empty log next to it.
+    let convert = description.conversion_for_server().filter(|_| description.format == target);
+    let way_out = match convert {
+        Some(convert) => format!("do not start the server until you convert its log: {convert}"),
+        None => "leave the log as it is".to_owned(),
+    };
+    Err(StoreError::Unsupported { path: log.path.clone(), what, way_out })
+}
+
+/// The process that has the log at `path` open, or `None` if no such process is found. This
+/// function only probes the locks and never holds them, because Vault gives up if one of its files
+/// stays locked for a second.
+///
+/// # Errors
+/// When the files or their locks cannot be examined.
+pub fn process_using_log(fs: &dyn Fs, path: &Path) -> io::Result<Option<Holder>> {
+    let found = match fs.metadata(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+        found => found?,
+    };
+    if found.kind != FileKind::Dir {
+        return holder_of_file(fs, path);
+    }
+    for (file, metadata) in fs.walk(path, FILES_MAX)? {
+        if metadata.kind == FileKind::File
+            && let LockState::Held(holder) = fs.probe_lock(&file)?
+        {
+            return Ok(Some(holder));
+        }
+    }
+    Ok(None)
+}
+
+fn holder_of_file(fs: &dyn Fs, path: &Path) -> io::Result<Option<Holder>> {
+    match (fs.probe_lock(path)?, fs.writers(path)?) {
+        (LockState::Held(holder), _) | (_, Writers::Seen(holder)) => Ok(Some(holder)),
+        _ => Ok(None),
+    }
+}

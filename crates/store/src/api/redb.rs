@@ -1,0 +1,134 @@
+//! The operator's options for redb files: where the log is, and which file format to write.
+
+use std::borrow::Cow;
+
+use serde::{Deserialize, Serialize};
+
+use crate::codec::ValueCodec;
+use raftlog_model::GroupId;
+
+/// Which tables of a redb file are a Raft log, and how its entries are encoded. If a field is
+/// `None`, raftlog detects it from the file contents.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RedbSchema {
+    /// Name of a schema.
+    pub schema: Option<String>,
+    /// Name of the table with the entries.
+    pub logs_table: Option<String>,
+    /// Name of the table with votes and terms; `{}` stands for the group.
+    pub conf_table: Option<String>,
+    /// Encoding of the entries.
+    pub codec: Option<ValueCodec>,
+    /// Name pattern of the per-group log tables; `{}` stands for the group.
+    pub group_pattern: Option<String>,
+    /// File name pattern in a directory with one file per group; `{}` stands for the group.
+    pub file_pattern: Option<String>,
+}
+
+/// File format of a redb target.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub enum RedbFormat {
+    /// For programs on redb 2.
+    V2,
+    /// For programs on redb 3 and newer.
+    #[default]
+    V3,
+}
+
+impl RedbFormat {
+    /// redb's version number for this format.
+    pub fn number(self) -> u8 {
+        match self {
+            RedbFormat::V2 => 2,
+            RedbFormat::V3 => 3,
+        }
+    }
+
+    /// The format with this number.
+    pub fn of_number(number: u8) -> Option<RedbFormat> {
+        [RedbFormat::V2, RedbFormat::V3].into_iter().find(|format| format.number() == number)
+    }
+}
+
+/// Names of the tables of one kind: one table, or one for each group.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Names {
+    /// The table of the unnamed group.
+    pub bare: Option<Cow<'static, str>>,
+    /// The text before and after the name of a group.
+    pub around: Option<(Cow<'static, str>, Cow<'static, str>)>,
+}
+
+impl Names {
+    /// A single table: for the unnamed group, or for several groups whose numbers are in its keys.
+    pub const fn one(name: &'static str) -> Names {
+        Names { bare: Some(Cow::Borrowed(name)), around: None }
+    }
+
+    /// One table for each group, named `before` followed by the name of the group.
+    pub const fn each(before: &'static str) -> Names {
+        Names { bare: None, around: Some((Cow::Borrowed(before), Cow::Borrowed(""))) }
+    }
+
+    /// One table for the unnamed group, and one for each named group: `before` followed by its
+    /// name.
+    pub const fn with_groups(bare: &'static str, before: &'static str) -> Names {
+        let around = Some((Cow::Borrowed(before), Cow::Borrowed("")));
+        Names { bare: Some(Cow::Borrowed(bare)), around }
+    }
+
+    /// Reads a pattern in which `{}` stands for the group.
+    pub fn of_pattern(pattern: &str) -> Names {
+        match pattern.split_once("{}") {
+            None => Names { bare: Some(Cow::Owned(pattern.to_owned())), around: None },
+            Some((before, after)) => Names {
+                bare: None,
+                around: Some((Cow::Owned(before.to_owned()), Cow::Owned(after.to_owned()))),
+            },
+        }
+    }
+
+    /// The pattern of these names.
+    pub fn pattern(&self) -> String {
+        match (&self.around, &self.bare) {
+            (Some((before, after)), _) => format!("{before}{{}}{after}"),
+            (None, bare) => bare.as_deref().unwrap_or_default().to_owned(),
+        }
+    }
+
+    /// The group whose table has this name.
+    pub fn group(&self, table: &str) -> Option<GroupId> {
+        if self.bare.as_deref() == Some(table) {
+            return Some(GroupId::Unnamed);
+        }
+        let (before, after) = self.around.as_ref()?;
+        let name = table.strip_prefix(&**before)?.strip_suffix(&**after)?;
+        Some(GroupId::named(name))
+    }
+
+    /// The table of a group.
+    pub fn table(&self, group: &GroupId) -> Option<String> {
+        match group.name() {
+            None => self.bare.as_deref().map(str::to_owned),
+            Some(name) => {
+                let (before, after) = self.around.as_ref()?;
+                Some(format!("{before}{name}{after}"))
+            }
+        }
+    }
+}
+
+/// The redb files that the logs originally came from.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RedbOrigin {
+    /// Name of their schema.
+    pub schema: String,
+    /// Their file format, if they all share one.
+    pub format: Option<RedbFormat>,
+    /// Names of the files, if each group had its own file in one directory.
+    pub files: Option<Names>,
+    /// Options that usually let raftlog reopen the log without searching for its tables. For a
+    /// schema with fixed table names, they hold only the schema name. For any other schema, they
+    /// hold the table names.
+    pub tables: RedbSchema,
+}

@@ -1,0 +1,223 @@
+//! Checks all pages of a commit in a BoltDB file. Each page must have exactly one use: it is a meta
+//! page, belongs to a bucket, stores the freelist, or is listed as free. The work is bounded by the
+//! number of pages.
+
+use std::ops::ControlFlow;
+
+use crate::api::StoreError;
+use crate::containers::bolt::bucket::Bucket;
+use crate::containers::bolt::format::{FIRST_PAGE, Meta, PageId};
+use crate::containers::bolt::freelist::{NUMBER_BYTES, read_freelist};
+use crate::containers::bolt::page::Leaf;
+use crate::containers::bolt::page_reader::{Pages, Root, Visit, Walk};
+use crate::containers::btree::{PageBuffer, PageSet};
+use raftlog_model::{Code, Fault, FaultKind, Severity};
+
+/// Maximum number of faults that are reported individually.
+const FAULTS_MAX: usize = 1 << 16;
+
+/// Result of checking a commit.
+#[derive(Default)]
+pub struct Survey {
+    /// The faults, in the order in which they were found.
+    pub faults: Vec<Fault>,
+    /// Number of faults that are not in `faults`, because there are too many.
+    pub unreported_faults: u64,
+    /// Number of branch pages.
+    pub branches: u64,
+    /// Number of leaf pages. The leaves of inline buckets do not count.
+    pub leaves: u64,
+    /// Number of overflow pages of large branches and leaves.
+    pub overflow_pages: u64,
+    /// Number of buckets, including nested ones.
+    pub buckets: u64,
+    /// Number of inline buckets, which are stored in a value and have no page of their own.
+    pub inline_buckets: u64,
+    /// Number of elements that are not buckets.
+    pub elements: u64,
+    /// Number of free pages; `None` in a file without a freelist.
+    pub free_pages: Option<u64>,
+    /// Number of pages in use, including the freelist and the meta pages.
+    pub reached_pages: u64,
+    /// Number of bytes in use in the pages that were read.
+    pub used_bytes: u64,
+}
+
+/// Callback for each sound leaf, with the name of its bucket. The leaves of a bucket come in key
+/// order. The name is empty for the root bucket, and for nested buckets.
+pub type LeafVisitor<'l> = dyn FnMut(&[u8], &Leaf) + 'l;
+
+/// Checks everything that a commit uses. `progress` receives the number of bytes checked so far. If
+/// it returns `Break`, the check stops, and the result is `None`.
+pub fn survey(
+    pages: &Pages,
+    meta: &Meta,
+    each_leaf: &mut LeafVisitor<'_>,
+    progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
+) -> Result<Option<Survey>, StoreError> {
+    let (reached, found) = (PageSet::default(), Survey::default());
+    let mut surveyor = Surveyor { pages, reached, found, each_leaf, progress };
+    let (value, limit) = (meta.end.0.saturating_mul(meta.page_bytes), pages.size_bytes());
+    if value > limit {
+        let kind = FaultKind::Bounds { what: "end of the pages in use", value, limit };
+        surveyor.add(Fault::new(Code::R119, kind).at(pages.place(0, limit)));
+    }
+    if surveyor.check_trees(meta.root)?.is_break() {
+        return Ok(None);
+    }
+    if let Some(page) = meta.freelist {
+        surveyor.check_freelist(page)?;
+    }
+    surveyor.found.reached_pages = surveyor.reached.len().saturating_add(FIRST_PAGE.0);
+    Ok(Some(surveyor.found))
+}
+
+/// State of a running [`survey`].
+struct Surveyor<'a> {
+    pages: &'a Pages,
+    /// The pages in use that were found so far.
+    reached: PageSet,
+    found: Survey,
+    each_leaf: &'a mut LeafVisitor<'a>,
+    progress: &'a mut dyn FnMut(u64) -> ControlFlow<()>,
+}
+
+impl Surveyor<'_> {
+    fn add(&mut self, fault: Fault) {
+        if self.found.faults.len() < FAULTS_MAX {
+            self.found.faults.push(fault);
+        } else {
+            self.found.unreported_faults += 1;
+        }
+    }
+
+    /// Checks the tree of buckets, and every bucket in it.
+    fn check_trees(&mut self, root: PageId) -> Result<ControlFlow<()>, StoreError> {
+        let mut unvisited = vec![Bucket { name: Vec::new(), root: Root::Page(root) }];
+        let (mut is_root, mut buffer) = (true, PageBuffer::default());
+        while let Some(Bucket { name, root }) = unvisited.pop() {
+            let mut walk = Walk::new(self.pages, root).with_buffer(buffer);
+            while let Some(visit) = walk.step() {
+                match visit? {
+                    Visit::Branch(branch) => {
+                        self.found.branches += 1;
+                        if !self.mark_used(branch.page, branch.extent_bytes, branch.used_bytes()) {
+                            walk.skip_below();
+                        }
+                    }
+                    Visit::Leaf(leaf) => {
+                        if self.count_leaf(&leaf) {
+                            (self.each_leaf)(&name, &leaf);
+                            self.count_elements(&leaf, is_root, &mut unvisited);
+                        }
+                    }
+                    Visit::Damaged(damaged) => {
+                        self.add(*damaged.fault);
+                        // A branch refers to this page, so it is in use although it is damaged.
+                        if let Root::Page(page) = damaged.child
+                            && page < self.pages.end()
+                        {
+                            self.reached.add(page.0);
+                        }
+                    }
+                }
+                if (self.progress)(self.found.used_bytes).is_break() {
+                    return Ok(ControlFlow::Break(()));
+                }
+            }
+            (is_root, buffer) = (false, walk.into_buffer());
+        }
+        Ok(ControlFlow::Continue(()))
+    }
+
+    /// Marks a page and its overflow pages as used. Returns `false` if any was already marked.
+    fn mark_used(&mut self, page: PageId, extent_bytes: u64, used_bytes: u64) -> bool {
+        self.found.used_bytes = self.found.used_bytes.saturating_add(used_bytes);
+        let own_pages = (extent_bytes / self.pages.page_bytes()).max(1);
+        self.found.overflow_pages += own_pages - 1;
+        let Some(twice) = self.reached.add_run(page.0, own_pages) else { return true };
+        let kind = FaultKind::Cycle { what: "buckets", page: twice };
+        self.add(self.pages.page_fault(PageId(twice), kind));
+        false
+    }
+
+    /// Counts a leaf. Returns `false` if any of its pages was already marked as used.
+    fn count_leaf(&mut self, leaf: &Leaf) -> bool {
+        if let Some(n) = leaf.first_gap {
+            let found = format!("there is a gap before element {n}");
+            let place = self.pages.place(leaf.offset_bytes, leaf.used_bytes());
+            let fault = Fault::new(Code::R119, FaultKind::Note { found }).at(place);
+            self.add(fault.as_severity(Severity::Warning));
+        }
+        let Some(page) = leaf.page else { return true };
+        self.found.leaves += 1;
+        self.mark_used(page, leaf.extent_bytes, leaf.used_bytes())
+    }
+
+    /// Counts the elements of a leaf, and adds its buckets to `unvisited`.
+    fn count_elements(&mut self, leaf: &Leaf, is_root: bool, unvisited: &mut Vec<Bucket>) {
+        for element in leaf.elements() {
+            if element.is_bucket {
+                self.found.buckets += 1;
+            } else {
+                self.found.elements += 1;
+                // A plain value in the root bucket is a fault, which `read_top_level` returns
+                // below.
+                if !is_root {
+                    continue;
+                }
+            }
+            match Bucket::read_top_level(self.pages, leaf, &element) {
+                Ok(bucket) => {
+                    self.found.inline_buckets += u64::from(matches!(bucket.root, Root::Inline(..)));
+                    // The caller needs names only for top-level buckets.
+                    let name = if is_root { bucket.name } else { Vec::new() };
+                    unvisited.push(Bucket { name, ..bucket });
+                }
+                Err(fault) => self.add(fault),
+            }
+        }
+    }
+
+    fn check_freelist(&mut self, page: PageId) -> Result<(), StoreError> {
+        let list = match read_freelist(self.pages, page) {
+            Ok(list) => list,
+            Err(StoreError::Fault(fault)) => {
+                self.add(*fault);
+                return Ok(());
+            }
+            Err(error) => return Err(error),
+        };
+        if !self.mark_used(page, list.extent.1, list.count * NUMBER_BYTES) {
+            return Ok(());
+        }
+        // `mark_used` added the freelist's overflow pages, but `overflow_pages` counts only those
+        // of branches and leaves.
+        self.found.overflow_pages -= list.extent.1 / self.pages.page_bytes() - 1;
+        self.found.free_pages = Some(list.count);
+        let mut free = PageSet::default();
+        let (pages, reached) = (self.pages, std::mem::take(&mut self.reached));
+        list.collect(pages, &reached, &mut free, &mut |fault| self.add(fault))?;
+        self.reached = reached;
+        self.report_lost_pages(&free);
+        Ok(())
+    }
+
+    /// Reports pages that are neither in use nor free. Either they have leaked, or a damaged page
+    /// referred to them.
+    fn report_lost_pages(&mut self, free: &PageSet) {
+        let end = self.pages.end().0;
+        let all = end.saturating_sub(FIRST_PAGE.0);
+        let known = self.reached.len() + free.len();
+        let is_lost = |page: &u64| !self.reached.contains(*page) && !free.contains(*page);
+        if known < all
+            && let Some(first) = (FIRST_PAGE.0..end).find(is_lost)
+        {
+            let count = all - known;
+            let found =
+                format!("pages neither in use nor free: {count}, the first is page {first}");
+            let fault = self.pages.page_fault(PageId(first), FaultKind::Note { found });
+            self.add(fault.as_severity(Severity::Warning));
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! Reads the freelist of a BoltDB file: the pages that no bucket uses and that later commits may
+//! overwrite.
+
+use crate::api::StoreError;
+use crate::containers::bolt::format::{COUNT_FOLLOWS, FIRST_PAGE, FREELIST, HEADER_BYTES, PageId};
+use crate::containers::bolt::page_reader::Pages;
+use crate::containers::btree::PageSet;
+use raftlog_model::bytes::u64_at;
+use raftlog_model::{Code, Fault, FaultKind};
+
+/// How many page numbers are read at once.
+const IDS_PER_READ: u64 = 8 * 1024;
+/// Length of a page number in bytes.
+pub const NUMBER_BYTES: u64 = 8;
+
+/// A freelist with a sound header and count.
+pub struct Freelist {
+    /// Offset and length of the pages that contain the list.
+    pub extent: (u64, u64),
+    /// Number of pages in the list.
+    pub count: u64,
+    /// Offset of the first page number.
+    start: u64,
+}
+
+/// Reads the header of the freelist at `page`. Returns the fault R119 (damaged database file) if
+/// the page is not a freelist or is too short for its count.
+pub fn read_freelist(pages: &Pages, page: PageId) -> Result<Freelist, StoreError> {
+    let header = pages.header(page)?;
+    let fault = |kind| StoreError::from(pages.page_fault(page, kind));
+    let field = |what, expected, found| Err(fault(FaultKind::Field { what, expected, found }));
+    if header.flags != FREELIST {
+        let (expected, found) = (format!("{FREELIST:#x}"), format!("{:#x}", header.flags));
+        return field("freelist page type", expected, found);
+    }
+    if header.id != page {
+        let (expected, found) = (page.to_string(), header.id.to_string());
+        return field("freelist page number", expected, found);
+    }
+    let extent = pages.locate(page, header.overflow).map_err(fault)?;
+    let mut start = extent.0.saturating_add(HEADER_BYTES as u64);
+    let mut count = u64::from(header.count);
+    if header.count == COUNT_FOLLOWS {
+        count = u64_at(&pages.read(start, NUMBER_BYTES)?, 0).unwrap_or_default();
+        start = start.saturating_add(NUMBER_BYTES);
+    }
+    let limit = (extent.0 + extent.1).saturating_sub(start) / NUMBER_BYTES;
+    if count > limit {
+        let what = "freelist length";
+        return Err(fault(FaultKind::Bounds { what, value: count, limit }));
+    }
+    Ok(Freelist { extent, count, start })
+}
+
+impl Freelist {
+    /// Adds every listed page to `free`. `reached` contains the pages in use. Calls `report` with a
+    /// fault for each number that is out of range, and for each page that is listed twice or is in
+    /// use.
+    pub fn collect(
+        &self,
+        pages: &Pages,
+        reached: &PageSet,
+        free: &mut PageSet,
+        report: &mut dyn FnMut(Fault),
+    ) -> Result<(), StoreError> {
+        for first in (0..self.count).step_by(usize::try_from(IDS_PER_READ).unwrap_or(usize::MAX)) {
+            let at = self.start.saturating_add(first * NUMBER_BYTES);
+            let numbers = (self.count - first).min(IDS_PER_READ);
+            let bytes = pages.read(at, numbers * NUMBER_BYTES)?;
+            for (n, number) in bytes.chunks_exact(8).enumerate() {
+                let page = PageId(u64_at(number, 0).unwrap_or_default());
+                let field = |expected, found| FaultKind::Field {
+                    what: "page in the freelist",
+                    expected,
+                    found,
+                };
+                let kind = if page < FIRST_PAGE || page >= pages.end() {
+                    let expected = format!("{FIRST_PAGE} or more, below {}", pages.end());
+                    field(expected, page.to_string())
+                } else if !free.add(page.0) {
+                    FaultKind::Cycle { what: "entries of the freelist", page: page.0 }
+                } else if reached.contains(page.0) {
+                    let expected = "a page that is not in use".to_owned();
+                    field(expected, format!("{page}, which is in use"))
+                } else {
+                    continue;
+                };
+                let place = pages.place(at + n as u64 * NUMBER_BYTES, NUMBER_BYTES);
+                report(Fault::new(Code::R119, kind).at(place));
+            }
+        }
+        Ok(())
+    }
+}

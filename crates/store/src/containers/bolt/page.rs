@@ -1,0 +1,305 @@
+//! Reads one tree page of a BoltDB file: a leaf, which has keys and values (elements), or a branch,
+//! which refers to the pages below it. Type, counts and bounds are checked before anything in the
+//! page is used.
+
+use std::ops::Range;
+
+use crate::containers::bolt::format::{
+    BRANCH, BUCKET_FLAG, ELEMENT_BYTES, HEADER_BYTES, KEY_BYTES_MAX, LEAF, PageHeader, PageId,
+};
+use crate::containers::btree::{self, Keys};
+use raftlog_model::bytes::{u32_at, u64_at};
+use raftlog_model::{FaultKind, SharedBytes};
+
+/// A checked page.
+pub type Node = btree::Node<Leaf, Branch>;
+
+/// A checked leaf. The keys and values of all elements lie inside it and do not overlap.
+#[derive(Clone, Debug)]
+pub struct Leaf {
+    bytes: SharedBytes,
+    /// The page number; `None` for an inline leaf, which is stored in a bucket's value.
+    pub page: Option<PageId>,
+    /// Offset in the file.
+    pub offset_bytes: u64,
+    /// Length in the file, including overflow pages.
+    pub extent_bytes: u64,
+    element_count: usize,
+    /// Index of the first element that has unused bytes before its key.
+    pub first_gap: Option<usize>,
+}
+
+/// An element of a leaf.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Element {
+    /// Whether the value is a bucket.
+    pub is_bucket: bool,
+    /// Range of the key in the leaf.
+    pub key: Range<usize>,
+    /// Range of the value in the leaf.
+    pub value: Range<usize>,
+}
+
+/// A checked branch, with at least one child.
+#[derive(Clone, Debug)]
+pub struct Branch {
+    bytes: SharedBytes,
+    /// The page number.
+    pub page: PageId,
+    /// Offset in the file.
+    pub offset_bytes: u64,
+    /// Length in the file, including overflow pages.
+    pub extent_bytes: u64,
+    child_count: usize,
+}
+
+/// An element as stored, not yet validated. In a branch, `flags` and `value_bytes` are 0.
+struct RawElement {
+    flags: u32,
+    /// Offset of the key in the page.
+    key_at: u64,
+    key_bytes: u64,
+    value_bytes: u64,
+}
+
+impl RawElement {
+    fn of_leaf(bytes: &[u8], n: usize) -> Option<RawElement> {
+        let at = element_offset(n)?;
+        Some(RawElement {
+            flags: u32_at(bytes, at)?,
+            key_at: (at as u64).checked_add(u32_at(bytes, at + 4)?.into())?,
+            key_bytes: u32_at(bytes, at + 8)?.into(),
+            value_bytes: u32_at(bytes, at + 12)?.into(),
+        })
+    }
+
+    fn of_branch(bytes: &[u8], n: usize) -> Option<RawElement> {
+        let at = element_offset(n)?;
+        Some(RawElement {
+            flags: 0,
+            key_at: (at as u64).checked_add(u32_at(bytes, at)?.into())?,
+            key_bytes: u32_at(bytes, at + 4)?.into(),
+            value_bytes: 0,
+        })
+    }
+
+    fn of(header: &PageHeader, bytes: &[u8], n: usize) -> Option<RawElement> {
+        match header.flags {
+            BRANCH => RawElement::of_branch(bytes, n),
+            _ => RawElement::of_leaf(bytes, n),
+        }
+    }
+
+    fn end(&self) -> u64 {
+        self.key_at.saturating_add(self.key_bytes).saturating_add(self.value_bytes)
+    }
+}
+
+/// Offset of the n-th element in its page.
+fn element_offset(n: usize) -> Option<usize> {
+    n.checked_mul(ELEMENT_BYTES)?.checked_add(HEADER_BYTES)
+}
+
+/// Length of a page's header and element array.
+fn array_bytes(header: &PageHeader) -> usize {
+    HEADER_BYTES + ELEMENT_BYTES * usize::from(header.count)
+}
+
+/// Length of a page up to the end of its last key or value. `bytes` is a prefix of the page.
+/// Returns `None` if the prefix does not cover the element array.
+pub fn used_bytes(header: &PageHeader, bytes: &[u8]) -> Option<usize> {
+    let array = Some(array_bytes(header)).filter(|array| *array <= bytes.len())?;
+    let ends = (0..usize::from(header.count)).filter_map(|n| RawElement::of(header, bytes, n));
+    let end = ends.map(|raw| raw.end()).max().unwrap_or_default();
+    Some(usize::try_from(end).unwrap_or(usize::MAX).max(array))
+}
+
+/// Checks that a header belongs to a tree page with the number `id`.
+pub fn check_header(header: &PageHeader, id: PageId) -> Result<(), FaultKind> {
+    let field =
+        |what, expected: String, found: String| Err(FaultKind::Field { what, expected, found });
+    if header.flags != BRANCH && header.flags != LEAF {
+        let expected = format!("{BRANCH:#x} (branch) or {LEAF:#x} (leaf)");
+        return field("type of a page", expected, format!("{:#x}", header.flags));
+    }
+    if header.id != id {
+        return field("number of a page", id.to_string(), header.id.to_string());
+    }
+    if header.flags == BRANCH && header.count == 0 {
+        return field("child count of a branch", "at least 1".to_owned(), "0".to_owned());
+    }
+    Ok(())
+}
+
+/// Checks the elements of a page whose header is sound. The page begins at `offset_bytes` in the
+/// file and is `extent_bytes` long. `bytes` is a prefix of the page that covers at least all bytes
+/// in use.
+pub fn check_page(
+    bytes: SharedBytes,
+    header: &PageHeader,
+    (offset_bytes, extent_bytes): (u64, u64),
+) -> Result<Node, FaultKind> {
+    let first_gap = check_elements(header, &bytes, extent_bytes)?;
+    let (page, count) = (header.id, usize::from(header.count));
+    Ok(match header.flags {
+        BRANCH => {
+            let child_count = count;
+            Node::Branch(Branch { bytes, page, offset_bytes, extent_bytes, child_count })
+        }
+        _ => {
+            let (page, element_count) = (Some(page), count);
+            Node::Leaf(Leaf { bytes, page, offset_bytes, extent_bytes, element_count, first_gap })
+        }
+    })
+}
+
+/// Checks the bounds of all elements. Returns the index of the first element with a gap before it,
+/// if there is one.
+fn check_elements(
+    header: &PageHeader,
+    bytes: &[u8],
+    extent_bytes: u64,
+) -> Result<Option<usize>, FaultKind> {
+    let bounds = |what, value, limit| Err(FaultKind::Bounds { what, value, limit });
+    let array = array_bytes(header) as u64;
+    let limit = extent_bytes.min(bytes.len() as u64);
+    if array > limit {
+        return bounds("end of the element array", array, limit);
+    }
+    let (mut end, mut first_gap) = (array, None);
+    for (n, raw) in
+        (0..usize::from(header.count)).filter_map(|n| Some((n, RawElement::of(header, bytes, n)?)))
+    {
+        if raw.flags > BUCKET_FLAG {
+            let (expected, found) = ("0 or 1 (a bucket)".to_owned(), raw.flags.to_string());
+            return Err(FaultKind::Field { what: "flag of an element", expected, found });
+        }
+        if raw.key_bytes == 0 || raw.key_bytes > KEY_BYTES_MAX {
+            let (expected, found) = (format!("1 to {KEY_BYTES_MAX}"), raw.key_bytes.to_string());
+            return Err(FaultKind::Field { what: "size of a key", expected, found });
+        }
+        if raw.end() > limit {
+            return bounds("end of an element", raw.end(), limit);
+        }
+        if raw.key_at < end {
+            let expected = format!("{end} or more, after the previous element");
+            let found = raw.key_at.to_string();
+            return Err(FaultKind::Field { what: "beginning of an element", expected, found });
+        }
+        if raw.key_at > end {
+            first_gap.get_or_insert(n);
+        }
+        end = raw.end();
+    }
+    Ok(first_gap)
+}
+
+impl Leaf {
+    /// Checks an inline leaf, which is stored in a bucket's value and begins at `offset_bytes` in
+    /// the file.
+    pub fn inline(bytes: SharedBytes, offset_bytes: u64) -> Result<Leaf, FaultKind> {
+        let extent_bytes = bytes.len() as u64;
+        let header = PageHeader::read(&bytes).ok_or(FaultKind::Short {
+            what: "inline page of a bucket",
+            needed_bytes: HEADER_BYTES as u64,
+            found_bytes: extent_bytes,
+        })?;
+        let PageHeader { id, flags, overflow, count } = header;
+        if (id, flags, overflow) != (PageId(0), LEAF, 0) {
+            return Err(FaultKind::Field {
+                what: "header of an inline page",
+                expected: format!("id 0, flags {LEAF:#x}, overflow 0"),
+                found: format!("id {id}, flags {flags:#x}, overflow {overflow}"),
+            });
+        }
+        let first_gap = check_elements(&header, &bytes, extent_bytes)?;
+        let element_count = usize::from(count);
+        Ok(Leaf { bytes, page: None, offset_bytes, extent_bytes, element_count, first_gap })
+    }
+
+    /// Number of elements.
+    pub fn element_count(&self) -> usize {
+        self.element_count
+    }
+
+    /// The n-th element.
+    pub fn element(&self, n: usize) -> Option<Element> {
+        let raw = RawElement::of_leaf(&self.bytes, n).filter(|_| n < self.element_count)?;
+        let start = usize::try_from(raw.key_at).ok()?;
+        let middle = start.checked_add(usize::try_from(raw.key_bytes).ok()?)?;
+        let end = middle.checked_add(usize::try_from(raw.value_bytes).ok()?)?;
+        let is_bucket = raw.flags & BUCKET_FLAG != 0;
+        Some(Element { is_bucket, key: start..middle, value: middle..end })
+    }
+
+    /// All elements.
+    pub fn elements(&self) -> impl Iterator<Item = Element> {
+        (0..self.element_count).filter_map(|n| self.element(n))
+    }
+
+    /// The bytes of a key or value. `range` comes from its [`Element`].
+    pub fn slice(&self, range: &Range<usize>) -> &[u8] {
+        self.bytes.get(range.clone()).unwrap_or_default()
+    }
+
+    /// All bytes of the leaf. The ranges in an [`Element`] refer to them.
+    pub fn buffer(&self) -> &SharedBytes {
+        &self.bytes
+    }
+
+    /// Like [`Leaf::slice`], but the bytes share the memory of the leaf.
+    pub fn shared(&self, range: Range<usize>) -> SharedBytes {
+        self.bytes.slice(range).unwrap_or_default()
+    }
+
+    /// Key of the n-th element.
+    pub fn key(&self, n: usize) -> &[u8] {
+        self.element(n).map(|element| self.slice(&element.key)).unwrap_or_default()
+    }
+
+    /// Length up to the end of the last value.
+    pub fn used_bytes(&self) -> u64 {
+        let last = self.element_count.checked_sub(1).and_then(|last| self.element(last));
+        last.map_or(HEADER_BYTES as u64, |element| element.value.end as u64)
+    }
+}
+
+impl Keys for Leaf {
+    fn key_count(&self) -> usize {
+        self.element_count
+    }
+
+    fn key(&self, n: usize) -> &[u8] {
+        self.key(n)
+    }
+}
+
+impl Branch {
+    /// The n-th child.
+    pub fn child(&self, n: usize) -> Option<PageId> {
+        let id = u64_at(&self.bytes, element_offset(n)? + 8)?;
+        (n < self.child_count).then_some(PageId(id))
+    }
+
+    /// Length up to the end of the last key.
+    pub fn used_bytes(&self) -> u64 {
+        let raw =
+            self.child_count.checked_sub(1).and_then(|n| RawElement::of_branch(&self.bytes, n));
+        raw.map_or(HEADER_BYTES as u64, |raw| raw.end())
+    }
+}
+
+/// The n-th key is the lowest key that child n may hold.
+impl Keys for Branch {
+    fn key_count(&self) -> usize {
+        self.child_count
+    }
+
+    fn key(&self, n: usize) -> &[u8] {
+        let range = || {
+            let raw = RawElement::of_branch(&self.bytes, n)?;
+            Some(usize::try_from(raw.key_at).ok()?..usize::try_from(raw.end()).ok()?)
+        };
+        range().and_then(|range| self.bytes.get(range)).unwrap_or_default()
+    }
+}

@@ -1,0 +1,130 @@
+//! Recognises, opens and creates raft-boltdb files. Programs also keep other data in BoltDB files,
+//! so a file is identified by its bucket names.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use crate::api::{Format, Profile, SinkOptions, Store, StoreError, io_error};
+use crate::containers::bolt::{
+    Bucket, Pages, Root, buckets_including, has_pages, is_little_endian, read_metas,
+};
+use crate::formats::boltdb::{
+    BoltDbSalvage, BoltDbSink, BoltDbStore, CONF, LOGS, PROFILE, has_similar_bucket,
+};
+use crate::formats::content::Content;
+use crate::formats::driver::{DATABASE_DAMAGE, Driver, Facts, FileStart, Opening};
+use crate::formats::etcd_wal::is_etcd_database;
+use crate::salvage::Salvage;
+use crate::target::{LogSink, SpaceEstimator, Target};
+use raftlog_vfs::OpenMode;
+
+/// Maximum number of buckets that a message names.
+const NAMES_MAX: usize = 16;
+
+pub(crate) struct BoltDbDriver;
+
+impl Driver for BoltDbDriver {
+    fn facts(&self) -> Facts {
+        Facts {
+            is_directory: false,
+            why_not_smaller: None,
+            can_write: true,
+            repaired: DATABASE_DAMAGE,
+            ..Facts::of(Format::BoltDb, "the magic number of its meta pages")
+        }
+    }
+
+    fn profile(&self, _options: &SinkOptions) -> Option<&'static Profile> {
+        Some(&PROFILE)
+    }
+
+    fn recognise_file(&self, file: &FileStart<'_>) -> Result<Option<Content>, StoreError> {
+        recognise(file)
+    }
+
+    fn open(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Store>, StoreError> {
+        let lock = opening.lock(opening.store)?;
+        let store = BoltDbStore::open(opening.fs.as_ref(), opening.store, lock)?;
+        opening.evidence.extend(store.evidence());
+        Ok(Box::new(store))
+    }
+
+    fn salvage(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Salvage>, StoreError> {
+        let lock = opening.lock(opening.store)?;
+        Ok(Box::new(BoltDbSalvage::open_mended(opening.fs, opening.store, lock)?))
+    }
+
+    fn target_room(&self, options: &SinkOptions) -> SpaceEstimator {
+        SpaceEstimator::of_boltdb(options.page_bytes)
+    }
+
+    fn create_sink(
+        &self,
+        target: Target,
+        options: &SinkOptions,
+    ) -> Result<Box<dyn LogSink>, StoreError> {
+        Ok(Box::new(BoltDbSink::create(target, options.page_bytes)?))
+    }
+}
+
+/// Recognises a BoltDB file. A damaged file is treated as a Raft log, so that raftlog opens it and
+/// reports the damage. The exception is Vault's state file, which is recognised by its name and by
+/// the `raft` directory next to it.
+fn recognise(start: &FileStart<'_>) -> Result<Option<Content>, StoreError> {
+    let is_vault_state = start.path.ends_with("vault.db")
+        && start.fs.metadata(&start.path.with_file_name("raft")).is_ok();
+    Ok(match recognise_by_buckets(start)? {
+        Some(Content::Store(..)) if is_vault_state => Some(Content::VaultState),
+        found => found,
+    })
+}
+
+/// Recognises a BoltDB file by its bucket names. A damaged file is treated as a Raft log.
+fn recognise_by_buckets(start: &FileStart<'_>) -> Result<Option<Content>, StoreError> {
+    let FileStart { fs, path, size_bytes, head, .. } = *start;
+    let is_little_endian = is_little_endian(head);
+    if is_little_endian == Some(false) {
+        let words = "a BoltDB file written on a big-endian machine".to_owned();
+        return Ok(Some(Content::Unreadable(Format::BoltDb, words)));
+    }
+    let file = fs.open(path, OpenMode::Read).map_err(io_error("open", path))?;
+    let name: Arc<Path> = Arc::from(path);
+    let meta = match read_metas(file.as_ref(), &name, size_bytes) {
+        Ok(metas) => metas.used,
+        Err(StoreError::Fault(_)) if is_little_endian.is_some() => {
+            let words = "BoltDB's magic number, but no sound meta page".to_owned();
+            return Ok(Some(Content::Store(Format::BoltDb, words)));
+        }
+        Err(StoreError::Fault(_)) if has_pages(file.as_ref(), path, size_bytes)? => {
+            let words = "BoltDB pages without a meta page".to_owned();
+            return Ok(Some(Content::Store(Format::BoltDb, words)));
+        }
+        Err(StoreError::Fault(_)) => return Ok(None),
+        Err(error) => return Err(error),
+    };
+    let pages = Pages::new(file, name, size_bytes, &meta);
+    let (list, faults) = buckets_including(&pages, Root::Page(meta.root), &[LOGS, CONF])?;
+    let has = |name: &[u8]| list.iter().any(|bucket| bucket.name == name);
+    let words = format!("BoltDB meta with page size {}, {}", meta.page_bytes, bucket_names(&list));
+    Ok(Some(if has(b"wal-meta") && has(b"stable") {
+        Content::Part(Format::RaftWal, words)
+    } else if has(b"data") && has(b"config") {
+        Content::VaultState
+    } else if has_similar_bucket(&list, LOGS) && has_similar_bucket(&list, CONF) {
+        Content::Store(Format::BoltDb, words)
+    } else if is_etcd_database(&pages, &list)? {
+        Content::Archive("etcd's key-value store, as saved by `etcdctl snapshot save`".into())
+    } else if !faults.is_empty() {
+        Content::Store(Format::BoltDb, words)
+    } else {
+        Content::Other(format!("a BoltDB file without a Raft log ({})", bucket_names(&list)))
+    }))
+}
+
+fn bucket_names(buckets: &[Bucket]) -> String {
+    if buckets.is_empty() {
+        return "no buckets".to_owned();
+    }
+    let names = buckets.iter().take(NAMES_MAX).map(|one| one.name.escape_ascii().to_string());
+    format!("buckets {}", names.collect::<Vec<_>>().join(", "))
+}

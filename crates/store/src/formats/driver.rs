@@ -1,0 +1,255 @@
+//! The trait [`Driver`], through which raftlog recognises, opens, repairs and writes a format.
+//! `docs/adding-a-format.md` shows the steps for a new one.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::api::{
+    Format, OpenOptions, OpeningWatch, Profile, SinkOptions, Store, StoreError, StoreFile,
+};
+use crate::formats::content::Content;
+use crate::io::lock::{lock_if_there, lock_shared};
+use crate::salvage::Salvage;
+use crate::target::{LogSink, SpaceEstimator, Target};
+use raftlog_model::rules::PurgeMark;
+use raftlog_model::{Code, Fault, GroupId, LogIndex, LogState, Memberships, SharedBytes};
+use raftlog_vfs::{Clock, Fs, Held};
+
+/// A file whose format is to be recognised.
+pub(crate) struct FileStart<'f> {
+    pub(crate) fs: &'f dyn Fs,
+    pub(crate) path: &'f Path,
+    pub(crate) size_bytes: u64,
+    /// The first bytes, at most 4096.
+    pub(crate) head: &'f [u8],
+}
+
+/// A recognised store that is being opened.
+pub(crate) struct Opening<'o> {
+    pub(crate) fs: &'o Arc<dyn Fs>,
+    pub(crate) clock: &'o dyn Clock,
+    pub(crate) options: &'o OpenOptions,
+    /// Whether to read a FastLog's archive as well.
+    pub(crate) with_archive: bool,
+    /// Progress callback, which may cancel the open.
+    pub(crate) watch: &'o mut OpeningWatch<'o>,
+    /// The path as the operator named it: the store, or a directory above it.
+    pub(crate) named: &'o Path,
+    pub(crate) store: &'o Path,
+    /// What recognition found. The driver adds what it learns.
+    pub(crate) files: &'o mut Vec<StoreFile>,
+    pub(crate) faults: &'o mut Vec<Fault>,
+    pub(crate) evidence: &'o mut Vec<String>,
+    /// The id of the node, if the driver finds it in the store.
+    pub(crate) node: Option<String>,
+    /// The database in which the server keeps what it has applied.
+    pub(crate) state_database: Option<PathBuf>,
+    /// Finds the last index of the newest sound snapshot: 0 if there is none, and `None` if it is
+    /// not known where the snapshots are.
+    pub(crate) snapshot_index: &'o dyn Fn() -> Result<Option<LogIndex>, StoreError>,
+}
+
+impl Opening<'_> {
+    /// How long raftlog waits for another process to release its lock.
+    pub(crate) fn timeout(&self) -> Duration {
+        self.options.lock_timeout
+    }
+
+    /// Waits until no process is writing to the file at `path`, and locks it against writers.
+    /// `None` if the file system has no locks.
+    pub(crate) fn lock(&self, path: &Path) -> Result<Option<Box<dyn Held>>, StoreError> {
+        lock_shared(self.fs.as_ref(), self.clock, path, self.timeout())
+    }
+
+    /// As [`Opening::lock`], for a file that may be missing.
+    pub(crate) fn lock_if_there(&self, path: &Path) -> Result<Option<Box<dyn Held>>, StoreError> {
+        lock_if_there(self.fs.as_ref(), self.clock, path, self.timeout())
+    }
+}
+
+/// What a program may do with its log, and what it stores there. The checks use this to decide what
+/// is a fault.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LogRules {
+    /// How the program encodes membership entries.
+    pub(crate) memberships: Memberships,
+    /// Whether the program may write an entry with a lower term than the previous entry.
+    pub(crate) terms_may_fall: bool,
+    /// Whether the stored id of the last purged entry lets the program start without a snapshot.
+    pub(crate) purge_mark: PurgeMark,
+    /// Whether the first entries of the log contain the initial members.
+    pub(crate) log_has_initial_members: bool,
+}
+
+/// What is true of every store of a format.
+pub(crate) struct Facts {
+    pub(crate) format: Format,
+    /// How a store is recognised, in one line.
+    pub(crate) recognised_by: &'static str,
+    /// Whether a store is a directory rather than a file.
+    pub(crate) is_directory: bool,
+    /// See [`Format::is_gapless`].
+    pub(crate) is_gapless: bool,
+    /// See [`Format::why_not_smaller`].
+    pub(crate) why_not_smaller: Option<&'static str>,
+    /// Whether [`Driver::open`] can read a log while its server appends ([`OpenOptions::live`]).
+    pub(crate) can_follow: bool,
+    /// Whether [`Driver::create_sink`] writes this format.
+    pub(crate) can_write: bool,
+    /// The faults after which [`Driver::salvage`] may find more than a plain read. Empty if the
+    /// format has no salvage.
+    pub(crate) repaired: &'static [Code],
+    /// See [`Format::is_cured_by_copy`].
+    pub(crate) cured_by_copy: &'static [Code],
+}
+
+/// The codes of damage to a log.
+pub(crate) const DAMAGE: &[Code] = &[Code::R115, Code::R116, Code::R119, Code::R120, Code::R122];
+/// As [`DAMAGE`], for a database. If its reader has fallen back to the previous commit (R123), a
+/// repair often still finds the pages of the newest one.
+pub(crate) const DATABASE_DAMAGE: &[Code] =
+    &[Code::R115, Code::R116, Code::R119, Code::R120, Code::R122, Code::R123];
+
+impl Facts {
+    /// The facts of a directory that is only read.
+    pub(crate) const fn of(format: Format, recognised_by: &'static str) -> Facts {
+        Facts {
+            format,
+            recognised_by,
+            is_directory: true,
+            is_gapless: false,
+            why_not_smaller: Some("this format frees its unused space by itself"),
+            can_follow: false,
+            can_write: false,
+            repaired: &[],
+            cured_by_copy: &[],
+        }
+    }
+}
+
+/// The operations on stores of one format. The default methods describe a format that cannot be
+/// written or repaired.
+pub(crate) trait Driver: Sync {
+    fn facts(&self) -> Facts;
+
+    /// What a store or a target with these options can hold; `None` for a format that is recognised
+    /// but not read.
+    fn profile(&self, options: &SinkOptions) -> Option<&'static Profile>;
+
+    /// The rules of the program that writes logs with this schema ([`LogState::schema`]); `None` if
+    /// the schema does not belong to this format. A converted log keeps its schema, so its rules
+    /// may come from the driver of another format than the one it is stored in.
+    fn log_rules(&self, _schema: &str) -> Option<LogRules> {
+        None
+    }
+
+    /// Whether a program can start from a purged log of this format without a snapshot.
+    /// `for_program` is the [`LogRules::purge_mark`] of the program that wrote the log; a format
+    /// may override it.
+    fn purge_mark(&self, for_program: PurgeMark, _state: &LogState) -> PurgeMark {
+        for_program
+    }
+
+    /// The files to lock in order to keep a server out. `files` are all files of the store.
+    fn lock_files<'f>(&self, mut files: Vec<&'f Path>) -> Vec<&'f Path> {
+        files.retain(|file| !self.facts().is_directory || file.ends_with("LOCK"));
+        files
+    }
+
+    /// Recognises a file as a store or as part of one; `None` if it is neither.
+    ///
+    /// # Errors
+    /// Only when the file cannot be read.
+    fn recognise_file(&self, _file: &FileStart<'_>) -> Result<Option<Content>, StoreError> {
+        Ok(None)
+    }
+
+    /// Recognises the directory `dir`, whose listing is `names`, as a store. Returns the evidence
+    /// as lines of text, or `None` if the directory is not a store of this format.
+    ///
+    /// # Errors
+    /// Only when a file cannot be read.
+    fn recognise_directory(
+        &self,
+        _fs: &dyn Fs,
+        _dir: &Path,
+        _names: &[PathBuf],
+    ) -> Result<Option<Vec<String>>, StoreError> {
+        Ok(None)
+    }
+
+    /// The store's files in subdirectories of `dir`.
+    fn files_below(&self, _dir: &Path) -> Vec<PathBuf> {
+        Vec::new()
+    }
+
+    /// Opens a store for reading, and locks it against writers.
+    ///
+    /// # Errors
+    /// `Locked`, `Unsupported`, `Io`, and `Fault` if the damage leaves nothing to open.
+    fn open(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Store>, StoreError>;
+
+    /// Opens a damaged store and reads all data that is provably correct.
+    ///
+    /// # Errors
+    /// As [`Driver::open`], but damage is not an error.
+    fn salvage(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Salvage>, StoreError> {
+        Err(StoreError::Unsupported {
+            path: opening.named.to_owned(),
+            what: format!("raftlog cannot repair {}", self.facts().format),
+            way_out: "follow the remedies of its findings".to_owned(),
+        })
+    }
+
+    /// Estimates the disk space that a target needs.
+    fn target_room(&self, _options: &SinkOptions) -> SpaceEstimator {
+        SpaceEstimator::of_records()
+    }
+
+    /// Notes for the operator about a target, one line each.
+    fn target_notes(&self, _options: &SinkOptions) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// The [`LogState::note`] that a target of this format stores for a log with this `state`. A
+    /// log that comes from a redb file has a note that describes that file. By default, such a note
+    /// is dropped unless it names the log's tables, and any other note is kept.
+    fn note_in_target(&self, _options: &SinkOptions, state: &LogState) -> SharedBytes {
+        crate::formats::redb::note_for_other_format(state)
+    }
+
+    /// Refuses a group that a target cannot hold, before anything is created.
+    ///
+    /// # Errors
+    /// `Refused`, with the same reason as [`LogSink::begin_group`].
+    fn refuse_group(
+        &self,
+        _options: &SinkOptions,
+        _target: &Path,
+        _group: (&GroupId, &LogState),
+    ) -> Result<(), StoreError> {
+        Ok(())
+    }
+
+    /// Creates an empty target under its temporary name.
+    ///
+    /// # Errors
+    /// `Unsupported` for a format that raftlog cannot write, and `Io`.
+    fn create_sink(
+        &self,
+        target: Target,
+        _options: &SinkOptions,
+    ) -> Result<Box<dyn LogSink>, StoreError> {
+        Err(unwritable_error(self.facts().format, target.path()))
+    }
+}
+
+/// The error for a format that raftlog cannot write.
+pub(crate) fn unwritable_error(format: Format, target: &Path) -> StoreError {
+    StoreError::Unsupported {
+        path: target.to_owned(),
+        what: format!("raftlog does not write the format {format}"),
+        way_out: "convert the log to another format".to_owned(),
+    }
+}

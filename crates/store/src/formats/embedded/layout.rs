@@ -1,0 +1,219 @@
+//! The codec, the redb tables and the keys of one group.
+
+use crate::api::{LogSource, Names, RedbFormat};
+use crate::codec::ValueCodec;
+use crate::formats::embedded::rows::entry_at;
+use crate::formats::redb::StateRecord;
+use crate::formats::redb::layout::{KeyForm, Layout, RecordTables, ValueForm};
+use crate::formats::redb::note::RedbNote;
+use crate::formats::redb::other_tables::Whereabouts;
+use crate::formats::redb::schemas::{self, Schema};
+use raftlog_model::{GroupId, LogState, SharedBytes};
+
+/// Begins the schema name of a group in a codec that raftlog cannot read. The codec's name follows.
+const OWN_CODEC: &str = "raw:";
+
+/// What a program stores beside its entries.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Record {
+    /// openraft's Vote, or the HardState of raft-rs.
+    Vote,
+    /// openraft's last committed LogId.
+    Committed,
+    /// openraft's last purged LogId.
+    Purged,
+    /// The ConfState of raft-rs.
+    Members,
+    /// The newest Snapshot of raft-rs, or only its metadata.
+    Snapshot,
+}
+
+impl Record {
+    /// The record that a key names, in any of the usual spellings.
+    pub fn named(key: &str) -> Option<Record> {
+        Record::of(key.as_bytes(), &[])
+    }
+
+    fn of(key: &[u8], tables: &[RecordTables]) -> Option<Record> {
+        match StateRecord::of(key, tables) {
+            Some(StateRecord::HardState) => Some(Record::Vote),
+            Some(StateRecord::Committed) => Some(Record::Committed),
+            Some(StateRecord::Purged) => Some(Record::Purged),
+            Some(StateRecord::Snapshot) => Some(Record::Snapshot),
+            Some(StateRecord::SnapshotIndex | StateRecord::SnapshotTerm) => None,
+            None => {
+                let name = key.rsplit(|byte| *byte == b'/').next()?;
+                let letters = name.iter().filter(|byte| byte.is_ascii_alphanumeric());
+                let is_members = letters.map(u8::to_ascii_lowercase).eq(*b"confstate");
+                is_members.then_some(Record::Members)
+            }
+        }
+    }
+}
+
+/// Where the way back to redb puts a log that does not know its tables yet.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct RedbTables {
+    /// The schema of a known project. It implies the other fields.
+    pub schema: Option<String>,
+    /// The table of the entries, with keys `u64` and values `&[u8]`. `{}` stands for the group.
+    pub logs: Option<String>,
+    /// The table of the records, with keys `&str` and values `&[u8]`. `{}` stands for the group.
+    pub records: Option<String>,
+    /// The file format.
+    pub format: Option<RedbFormat>,
+}
+
+/// How one group is encoded.
+#[derive(Clone)]
+pub struct GroupLayout {
+    pub(super) schema: &'static Schema,
+    pub(super) tables: Layout,
+}
+
+impl GroupLayout {
+    pub(super) fn new(schema: &'static Schema, note: &[u8]) -> GroupLayout {
+        let tables = RedbNote::read(note).layout.unwrap_or_else(|| schema.layout_for_new_log());
+        GroupLayout { schema, tables }
+    }
+
+    /// The layout that a group records. `None` if it records no redb schema.
+    pub fn of(state: &LogState) -> Option<GroupLayout> {
+        let schema = match GroupLayout::own_codec(state) {
+            Some(_) => schemas::of_codec(ValueCodec::Raw),
+            None => schemas::named(state.schema.as_deref()?)?,
+        };
+        Some(GroupLayout::new(schema, &state.note))
+    }
+
+    /// The layout of a group in `codec` that records no tables.
+    pub fn in_codec(codec: ValueCodec) -> GroupLayout {
+        GroupLayout::new(schemas::of_codec(codec), &[])
+    }
+
+    /// Like [`GroupLayout::of`], but also recognises a group that a program on openraft wrote
+    /// without a schema: its vote and its first and last entry must be in one codec.
+    pub(crate) fn in_store(
+        state: &LogState,
+        store: &dyn LogSource,
+        group: &GroupId,
+    ) -> Option<GroupLayout> {
+        if state.schema.is_some() {
+            return GroupLayout::of(state);
+        }
+        let is_vote = |key: &[u8]| Record::of(key, &[]) == Some(Record::Vote);
+        let (_, vote) = state.stable.iter().find(|(key, _)| is_vote(key))?;
+        let ends = state.bounds.into_iter().flat_map(|bounds| [bounds.first(), bounds.last()]);
+        let ends: Vec<_> =
+            ends.map(|index| entry_at(store, group, index)).collect::<Option<_>>()?;
+        let codecs = ValueCodec::IN_REDB.iter().filter(|codec| codec.is_of_openraft());
+        codecs.map(|codec| GroupLayout::in_codec(*codec)).find(|layout| {
+            layout.codec().hard_state(&vote.bytes).is_some()
+                && ends.iter().all(|entry| layout.stored_row(entry).is_some())
+        })
+    }
+
+    /// The codec of the rows. [`ValueCodec::Raw`] stands for one that raftlog cannot read.
+    pub fn codec(&self) -> ValueCodec {
+        self.schema.codec
+    }
+
+    /// The name of the group's codec, if raftlog cannot read it.
+    pub fn own_codec(state: &LogState) -> Option<&str> {
+        state.schema.as_deref()?.strip_prefix(OWN_CODEC)
+    }
+
+    /// The schema name of a group in the codec `name`, which raftlog cannot read.
+    pub fn own_schema(name: &str) -> String {
+        format!("{OWN_CODEC}{name}")
+    }
+
+    /// The schema name and the note of a new group in `codec`.
+    ///
+    /// # Errors
+    /// Says why, if `tables` names a schema that does not exist or has another codec.
+    pub fn describe(
+        codec: ValueCodec,
+        tables: &RedbTables,
+    ) -> Result<(String, SharedBytes), String> {
+        let schema = match tables.schema.as_deref().map(|name| (name, schemas::named(name))) {
+            None => schemas::of_codec(codec),
+            Some((_, Some(schema))) if schema.codec == codec => schema,
+            Some((name, Some(schema))) => {
+                let (found, expected) = (schema.codec.as_str(), codec.as_str());
+                return Err(format!("the schema {name} is in {found}, not in {expected}"));
+            }
+            Some((name, None)) => return Err(format!("there is no schema {name:?}")),
+        };
+        if let (Some(logs), Some(records)) = (&tables.logs, &tables.records)
+            && logs.contains("{}") != records.contains("{}")
+        {
+            return Err(format!(
+                "each group needs both its tables, but only one of {logs:?} and {records:?} has {{}}"
+            ));
+        }
+        let mut layout = schema.layout_for_new_log();
+        if let Some(logs) = &tables.logs {
+            layout.logs.names = Names::of_pattern(logs);
+        }
+        if let Some(records) = &tables.records {
+            let (names, label) = (Names::of_pattern(records), "".into());
+            let (key, value) = (KeyForm::Text, ValueForm::Bytes);
+            layout.confs = vec![RecordTables { names, key, value, label }].into();
+        }
+        let mut note = RedbNote::new(schema, &layout, tables.format.unwrap_or(schema.redb_format));
+        if tables.logs.is_none() && tables.records.is_none() && tables.schema.is_none() {
+            (note.layout, note.tables_unknown) = (None, true);
+        }
+        Ok((schema.name().to_owned(), note.write()))
+    }
+
+    pub(super) fn record_of(&self, key: &[u8]) -> Option<Record> {
+        Record::of(key, &self.tables.confs)
+    }
+
+    /// Whether the tables have these names or patterns.
+    pub(crate) fn has_names(&self, logs: &str, records: &str) -> bool {
+        let fits =
+            |names: &Names, given: &str| names.pattern() == given || names.group(given).is_some();
+        fits(&self.tables.logs.names, logs)
+            && self.tables.confs.iter().any(|table| fits(&table.names, records))
+    }
+
+    /// Whether a conversion may have missed a record, because it had a key that raftlog does not know.
+    pub fn may_lack_records(&self, state: &LogState) -> bool {
+        RedbNote::read(&state.note).other_tables == Some(Whereabouts::SplitOff)
+            || state.stable.keys().any(|key| self.record_of(key).is_none())
+    }
+
+    /// The stable key of a record: the one that the group has, or else the schema's usual one.
+    pub fn key(&self, state: &LogState, record: Record) -> Vec<u8> {
+        let found = state.stable.keys().find(|key| self.record_of(key) == Some(record));
+        found.cloned().unwrap_or_else(|| self.key_named(self.usual_name(record)))
+    }
+
+    fn usual_name(&self, record: Record) -> &'static str {
+        match record {
+            Record::Vote if matches!(self.codec(), ValueCodec::Protobuf(_)) => "hard_state",
+            Record::Vote => "vote",
+            Record::Committed => "committed",
+            Record::Purged if self.schema.name() == "aspen" => "last_purged_log_id",
+            Record::Purged => "last_purged",
+            Record::Members => "conf_state",
+            Record::Snapshot => "snapshot",
+        }
+    }
+
+    /// Whether the schema's programs wrap a record in an `Option`.
+    pub(super) fn usually_wraps(&self, record: Record) -> bool {
+        record == Record::Committed && self.schema.name() == "hirnd"
+    }
+
+    /// The stable key of the row `name`. Some schemas have a table of their own for a record.
+    pub fn key_named(&self, name: &str) -> Vec<u8> {
+        let table = self.tables.confs.iter().find(|table| table.label.ends_with(name));
+        table.map_or_else(|| name.as_bytes().to_vec(), |table| table.stable_key(name.as_bytes()))
+    }
+}

@@ -1,0 +1,325 @@
+//! Stores each fact of a program's records once, and builds the records again.
+//!
+//! Term, vote and commit index are in FastLog's HardState, and the last purged entry is in its
+//! compaction mark. The program's key holds only the [`Rest`]. A key may also hold a whole record:
+//! earlier releases wrote that, and so does this one for a record that it cannot build again. The
+//! newer of the two then counts.
+
+use serde::{Deserialize, Serialize};
+
+use crate::api::LogSource;
+use crate::codec::ValueCodec;
+use crate::codec::openraft::node_of_log_id;
+use crate::codec::openraft::write::Writer;
+use crate::codec::raft_protobuf::write_hard_state;
+use crate::formats::embedded::rows::entry_at;
+use crate::formats::embedded::{GroupLayout, Record};
+use raftlog_model::{
+    Candidate, Entry, GroupId, HardState, LogId, LogIndex, LogState, SharedBytes, StableValue, Term,
+};
+
+/// Finds an entry of the group.
+pub(super) type Lookup<'l> = &'l dyn Fn(LogIndex) -> Option<Entry>;
+
+/// What FastLog's fields cannot hold of a record, as JSON. A program that takes it for its record
+/// fails to decode it, and so does not start without its vote.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Rest {
+    #[serde(rename = "in")]
+    field: Field,
+    /// The term in which a majority granted the vote. A plain flag would be wrong as soon as a
+    /// program changes only the HardState.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    granted: Option<u64>,
+    /// The term of the last purged entry, and the node that proposed it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    leader: Option<(u64, Node)>,
+    /// Whether msgpack has the names of the fields.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    names: bool,
+    /// Whether the record is wrapped in an `Option`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    option: bool,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum Field {
+    #[default]
+    HardState,
+    Compaction,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(untagged)]
+enum Node {
+    Id(u64),
+    Name(String),
+}
+
+impl Node {
+    fn of(node: Candidate) -> Option<Node> {
+        match node {
+            Candidate::Id(id) => Some(Node::Id(id)),
+            Candidate::Bytes(name) => String::from_utf8(name.to_vec()).ok().map(Node::Name),
+        }
+    }
+
+    fn candidate(&self) -> Candidate {
+        match self {
+            Node::Id(id) => Candidate::Id(*id),
+            Node::Name(name) => Candidate::Bytes(SharedBytes::from(name.as_bytes())),
+        }
+    }
+}
+
+impl Rest {
+    fn new(record: Record, option: bool) -> Rest {
+        let field = if record == Record::Purged { Field::Compaction } else { Field::HardState };
+        Rest { field, option, ..Rest::default() }
+    }
+
+    fn read(bytes: &[u8]) -> Option<Rest> {
+        serde_json::from_slice(bytes).ok()
+    }
+
+    fn write(&self) -> StableValue {
+        StableValue::bytes(&serde_json::to_vec(self).unwrap_or_default())
+    }
+}
+
+/// The node for which `hard` votes in its current term.
+fn current_candidate(hard: &HardState) -> Option<&Candidate> {
+    let vote = hard.vote.as_ref().filter(|vote| vote.term.is_none() || vote.term == hard.term)?;
+    vote.candidate.as_ref()
+}
+
+/// Orders votes as openraft does: by term, and then by node.
+fn vote_order(hard: &HardState) -> (Option<Term>, Option<(u64, &[u8])>) {
+    let node = current_candidate(hard).map(|node| match node {
+        Candidate::Id(id) => (*id, &[][..]),
+        Candidate::Bytes(name) => (0, &**name),
+    });
+    (hard.term, node)
+}
+
+impl GroupLayout {
+    /// Whether raftlog can write the records of this codec.
+    pub(super) fn writes_records(&self) -> bool {
+        matches!(self.codec(), ValueCodec::Openraft(..) | ValueCodec::Protobuf(_))
+    }
+
+    fn stored<'s>(&self, state: &'s LogState, record: Record) -> Option<&'s [u8]> {
+        state.stable.get(&self.key(state, record)).map(|value| &*value.bytes)
+    }
+
+    /// The record, if its key holds all of it.
+    pub fn whole_record<'s>(&self, state: &'s LogState, record: Record) -> Option<&'s [u8]> {
+        self.stored(state, record).filter(|bytes| Rest::read(bytes).is_none())
+    }
+
+    /// Brings the fields of `state` up to date with the whole records in its keys.
+    pub fn settle(&self, state: &mut LogState) {
+        if !self.writes_records() {
+            return;
+        }
+        let codec = self.codec();
+        let vote =
+            self.whole_record(state, Record::Vote).and_then(|bytes| codec.hard_state(bytes)?);
+        let committed = self.whole_record(state, Record::Committed);
+        let committed = committed.and_then(|bytes| codec.log_id(bytes)?).map(|id| id.index);
+        let commit = committed.max(vote.as_ref().and_then(|vote| vote.commit));
+        let commit = commit.max(state.hard.commit);
+        if let Some(vote) = vote.filter(|vote| vote_order(vote) > vote_order(&state.hard)) {
+            state.hard = vote;
+        }
+        state.hard.commit = commit;
+    }
+
+    /// The value for the key of a record that has no value yet.
+    pub fn empty_record(record: Record, is_option: bool) -> StableValue {
+        Rest::new(record, is_option).write()
+    }
+
+    /// Whether the program wraps a record in an `Option`. `None` if only the program can tell.
+    pub fn wraps(&self, state: &LogState, record: Record) -> Option<bool> {
+        let is_unreadable = !self.writes_records() && self.whole_record(state, record).is_some();
+        (!is_unreadable).then(|| self.rest(state, record).option)
+    }
+
+    /// The value for the key of a record whose bytes are `bytes`: its rest if that and the fields of
+    /// `state` give the same bytes again, and otherwise the whole record.
+    pub fn fold(&self, state: &LogState, record: Record, bytes: &[u8]) -> StableValue {
+        self.fold_with(state, record, bytes, &|_| None)
+    }
+
+    fn fold_with(
+        &self,
+        state: &LogState,
+        record: Record,
+        bytes: &[u8],
+        lookup: Lookup<'_>,
+    ) -> StableValue {
+        let builds_same =
+            |rest: &Rest| self.build(state, record, rest, lookup).as_deref() == Some(bytes);
+        let rest = self.rest_of(record, bytes).filter(builds_same);
+        rest.map_or_else(|| StableValue::bytes(bytes), |rest| rest.write())
+    }
+
+    /// The rest of a whole record. It is found by trying the few forms that a record can have.
+    fn rest_of(&self, record: Record, bytes: &[u8]) -> Option<Rest> {
+        let (codec, mut rest) = (self.codec(), Rest::new(record, false));
+        let ValueCodec::Openraft(encoding, form) = codec else { return Some(rest) };
+        let mut writer = Writer::new(encoding, form);
+        if bytes == writer.option(None) {
+            return Some(Rest::new(record, true));
+        }
+        let flags = |bits: u8| (bits & 1 != 0, bits & 2 != 0, bits & 4 != 0);
+        (0..8).map(flags).find_map(|(is_granted, names, option)| {
+            writer.with_names = names;
+            let bare = if record == Record::Vote {
+                let hard = codec.hard_state(bytes)??;
+                rest.granted = hard.term.filter(|_| is_granted).map(|term| term.0);
+                writer.vote(hard.term?, current_candidate(&hard), is_granted)?
+            } else {
+                let (id, node) = (codec.log_id(bytes)??, node_of_log_id(encoding, form, bytes));
+                // The leader of the committed entry is in that entry.
+                let kept = node.clone().filter(|_| record == Record::Purged).and_then(Node::of);
+                rest.leader = kept.map(|node| (id.term.0, node));
+                writer.log_id(id, node.as_ref())?
+            };
+            let built = if option { writer.option(Some(bare)) } else { bare };
+            (built == bytes).then(|| Rest { names, option, ..rest.clone() })
+        })
+    }
+
+    fn rest(&self, state: &LogState, record: Record) -> Rest {
+        let stored = self.stored(state, record);
+        let rest =
+            stored.and_then(|bytes| Rest::read(bytes).or_else(|| self.rest_of(record, bytes)));
+        rest.unwrap_or_else(|| Rest::new(record, self.usually_wraps(record)))
+    }
+
+    /// The node that led `term`, as far as the records of a group and its first entry tell.
+    pub(super) fn leader_in(
+        &self,
+        term: Term,
+        state: &LogState,
+        lookup: Lookup<'_>,
+    ) -> Option<Candidate> {
+        let purged = self.rest(state, Record::Purged).leader;
+        let purged = purged.filter(|(known, _)| *known == term.0).map(|(_, node)| node.candidate());
+        let first = || lookup(state.bounds?.first()).filter(|entry| entry.term == term);
+        // openraft saves a vote for the leader before it accepts any of its entries.
+        let voted = || current_candidate(&state.hard).filter(|_| state.hard.term == Some(term));
+        purged.or_else(|| self.leader_of(&first()?)).or_else(|| voted().cloned())
+    }
+
+    /// Builds a record from the fields of `state`. `None` if they have no value for it, or one that
+    /// the codec cannot hold.
+    fn build(
+        &self,
+        state: &LogState,
+        record: Record,
+        rest: &Rest,
+        lookup: Lookup<'_>,
+    ) -> Option<Vec<u8>> {
+        let (hard, node) = (&state.hard, current_candidate(&state.hard));
+        let mut writer = match (self.codec(), record) {
+            (ValueCodec::Openraft(encoding, form), _) => Writer::new(encoding, form),
+            (ValueCodec::Protobuf(flavor), Record::Vote) => {
+                let vote = match node {
+                    None => 0,
+                    Some(Candidate::Id(id)) => *id,
+                    Some(Candidate::Bytes(_)) => return None,
+                };
+                let term = hard.term.or(hard.commit.map(|_| Term(0)))?;
+                return Some(write_hard_state(flavor, term, vote, hard.commit.unwrap_or_default()));
+            }
+            _ => return None,
+        };
+        writer.with_names = rest.names;
+        let log_id = |id: LogId, own: Option<Candidate>| {
+            writer.log_id(id, own.or_else(|| self.leader_in(id.term, state, lookup)).as_ref())
+        };
+        let purged = |id: LogId| {
+            let own = rest.leader.as_ref().filter(|(term, _)| *term == id.term.0);
+            log_id(id, own.map(|(_, node)| node.candidate()))
+        };
+        let bare = match record {
+            Record::Vote => {
+                let term = hard.term?;
+                let vote = |node| writer.vote(term, node, rest.granted == Some(term.0));
+                // In openraft a node that has not voted has a vote for the default id.
+                vote(node).or_else(|| node.is_none().then(|| vote(Some(&Candidate::Id(0))))?)?
+            }
+            Record::Purged => purged(state.compacted?)?,
+            Record::Committed => match state.compacted.filter(|id| Some(id.index) == hard.commit) {
+                Some(id) => purged(id)?,
+                None => {
+                    let entry = lookup(hard.commit?)?;
+                    log_id(entry.id(), self.leader_of(&entry))?
+                }
+            },
+            Record::Members | Record::Snapshot => return None,
+        };
+        Some(if rest.option { writer.option(Some(bare)) } else { bare })
+    }
+
+    /// The newest value of a record, in the program's codec. `state` must be settled.
+    ///
+    /// # Errors
+    /// Says why, if the fields hold a value that cannot be written in the codec.
+    pub fn record(
+        &self,
+        state: &LogState,
+        record: Record,
+        lookup: &dyn Fn(LogIndex) -> Option<Entry>,
+    ) -> Result<Option<Vec<u8>>, String> {
+        let (codec, whole) = (self.codec(), self.whole_record(state, record));
+        let index = |bytes| Some(codec.log_id(bytes)??.index);
+        let is_outdated = match record {
+            _ if !self.writes_records() => false,
+            Record::Vote => {
+                let known = whole.and_then(|bytes| codec.hard_state(bytes)?).unwrap_or_default();
+                let has_commit = !codec.is_of_openraft();
+                vote_order(&state.hard) > vote_order(&known)
+                    || (has_commit && state.hard.commit > known.commit)
+            }
+            _ if !codec.is_of_openraft() => false,
+            // A key with a plain number stays: its program could not read a LogId.
+            Record::Committed => {
+                whole.is_none_or(|bytes| codec.number(bytes).is_none())
+                    && state.hard.commit > whole.and_then(index)
+            }
+            Record::Purged => state.compacted.map(|id| id.index) > whole.and_then(index),
+            Record::Members | Record::Snapshot => false,
+        };
+        let built =
+            is_outdated.then(|| self.build(state, record, &self.rest(state, record), lookup));
+        match (built, record) {
+            (Some(Some(built)), _) => Ok(Some(built)),
+            (Some(None), Record::Vote) => {
+                Err(format!("the node of the vote is not an id that {} can hold", codec.as_str()))
+            }
+            (Some(None), Record::Purged) => Err(format!(
+                "{} needs the node that proposed the last purged entry, but nothing records it",
+                codec.as_str()
+            )),
+            // An older commit index is safe, because the leader sends the current one.
+            _ => Ok(whole.map(<[u8]>::to_vec)),
+        }
+    }
+}
+
+/// Turns the state of a redb log in `store` into the state to write to FastLog.
+pub fn fold_records(state: &mut LogState, store: &dyn LogSource, group: &GroupId) {
+    let Some(layout) = GroupLayout::of(state).filter(GroupLayout::writes_records) else { return };
+    for record in [Record::Purged, Record::Vote, Record::Committed] {
+        if let Some(bytes) = layout.whole_record(state, record) {
+            let value = layout.fold_with(state, record, bytes, &|at| entry_at(store, group, at));
+            state.stable.insert(layout.key(state, record), value);
+        }
+    }
+}

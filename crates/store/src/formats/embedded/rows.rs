@@ -1,0 +1,99 @@
+//! Converts between an entry of FastLog and the row in which its program encodes it.
+
+use std::borrow::Cow;
+
+use crate::api::LogSource;
+use crate::codec::openraft::node_of_entry;
+use crate::codec::openraft::write::Writer;
+use crate::codec::raft_protobuf::write_entry;
+use crate::codec::{Encoding, LeaderIdForm, ValueCodec};
+use crate::formats::embedded::GroupLayout;
+use raftlog_model::{
+    Candidate, Entry, EntryKind, GroupId, IndexRange, LogId, LogIndex, SharedBytes,
+};
+
+impl GroupLayout {
+    /// The entry to store for a row. The payload is the command, and the note holds the bytes around
+    /// it. A row that raftlog cannot take apart becomes the payload as it is.
+    pub fn entry(&self, id: LogId, row: Vec<u8>) -> Entry {
+        let row = SharedBytes::from(row);
+        let parts = self.decode(&row, id).filter(|_| self.codec() != ValueCodec::Raw);
+        parts.unwrap_or_else(|| Entry {
+            payload: Some(row),
+            ..Entry::command(id.index, id.term, &[])
+        })
+    }
+
+    /// The entry that a redb reader finds in `row`, if it is the entry `id`.
+    pub(super) fn decode(&self, row: &SharedBytes, id: LogId) -> Option<Entry> {
+        let found = self.codec().decode_in(row, 0..row.len(), id.index).ok()?;
+        let is_whole = found.index_inside == id.index && found.trailing_bytes == 0;
+        let has_term = found.entry.term == id.term || self.codec() == ValueCodec::Raw;
+        (is_whole && has_term).then_some(found.entry)
+    }
+
+    /// The row of an entry, if the entry holds all its bytes: in its note and payload, or in the
+    /// payload alone.
+    pub(super) fn stored_row<'e>(&self, entry: &'e Entry) -> Option<Cow<'e, [u8]>> {
+        let codec = self.codec();
+        if !entry.extra.note.is_empty() || codec == ValueCodec::RaftLog {
+            let mut row = Vec::new();
+            return codec.encode(entry, &mut row).ok().map(|()| Cow::Owned(row));
+        }
+        let payload = entry.payload_bytes();
+        let is_row = codec.term_if_index_matches(payload, entry.index) == Some(entry.term);
+        (is_row || codec == ValueCodec::Raw).then_some(Cow::Borrowed(payload))
+    }
+
+    /// The row of an entry. If the entry has only a command, the row is built around it; openraft's
+    /// rows then need `leader`, the node that proposed the entry. `None` if there is no such row.
+    pub fn row<'e>(&self, entry: &'e Entry, leader: Option<&Candidate>) -> Option<Cow<'e, [u8]>> {
+        self.stored_row(entry).or_else(|| {
+            let row = match self.codec() {
+                _ if !entry.extra.note.is_empty() => None,
+                ValueCodec::Protobuf(flavor) => write_entry(flavor, entry),
+                ValueCodec::Openraft(encoding, form) => {
+                    let writer = Writer::new(encoding, form);
+                    writer.entry(entry.id(), leader, entry.kind, entry.payload_bytes())
+                }
+                _ => None,
+            };
+            row.map(Cow::Owned)
+        })
+    }
+
+    /// The node that proposed an entry of openraft, if the entry names it.
+    pub(super) fn leader_of(&self, entry: &Entry) -> Option<Candidate> {
+        let ValueCodec::Openraft(encoding, form) = self.codec() else { return None };
+        node_of_entry(encoding, form, &self.stored_row(entry)?)
+    }
+}
+
+/// One entry of a store; `None` if it is missing or damaged.
+pub(super) fn entry_at(store: &dyn LogSource, group: &GroupId, index: LogIndex) -> Option<Entry> {
+    Some(store.entries(group, IndexRange::single(index)).ok()?.next()?.ok()?.entry)
+}
+
+/// Rows of the blank entry `id` in each form that openraft's types may have in `encoding`. The
+/// types of a program fit the codec whose row they decode and encode again to the same bytes.
+pub fn sample_rows(encoding: Encoding, id: LogId) -> Vec<(ValueCodec, Vec<u8>)> {
+    use LeaderIdForm::{Term, TermAndName, TermAndNode};
+    let name = Candidate::Bytes(SharedBytes::from(&b"node"[..]));
+    // JSON and msgpack record the type of an id, so they need no form for names.
+    let named = if matches!(encoding, Encoding::Json | Encoding::Msgpack) {
+        TermAndNode
+    } else {
+        TermAndName
+    };
+    let forms = [(TermAndNode, Candidate::Id(1000)), (named, name), (Term, Candidate::Id(0))];
+    let mut rows = Vec::new();
+    for (form, node) in forms {
+        for with_names in [false, true] {
+            let mut writer = Writer::new(encoding, form);
+            writer.with_names = with_names;
+            let row = writer.entry(id, Some(&node), EntryKind::Noop, &[]);
+            rows.extend(row.map(|row| (ValueCodec::Openraft(encoding, form), row)));
+        }
+    }
+    rows
+}

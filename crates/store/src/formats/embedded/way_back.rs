@@ -1,0 +1,408 @@
+//! Shows a FastLog as its program would hold it in redb.
+
+use std::ops::ControlFlow;
+use std::path::PathBuf;
+
+use crate::api::{
+    Checked, Entries, Format, Heads, Level, Located, LogSource, Profile, RecordScan, SinkOptions,
+    Space, Store, StoreError, StoreFile, describe_group,
+};
+use crate::codec::raft_protobuf::write_snapshot_metadata;
+use crate::codec::{Flavor, ValueCodec, stable_to_store, stable_value};
+use crate::formats::embedded::rows::entry_at;
+use crate::formats::embedded::{GroupLayout, Record, RedbTables};
+use crate::formats::redb::note::RedbNote;
+use crate::formats::redb::other_tables::{set_whereabouts, whereabouts};
+use crate::formats::redb::{interpret, origin, schemas};
+use raftlog_model::{
+    ByteOrder, Candidate, Entry, Fault, GroupId, HardState, IndexRange, LogState, SharedBytes,
+    StableValue, Term,
+};
+use raftlog_vfs::parent_of;
+
+const RECORDS: [Record; 5] =
+    [Record::Vote, Record::Committed, Record::Purged, Record::Members, Record::Snapshot];
+
+/// A FastLog whose entries and records are those that a redb reader will find after the way back.
+/// What cannot be written in the program's codec is refused while it is read, and so before a target
+/// is created. Groups that belong to no redb schema are shown unchanged.
+pub struct WayBack<'s> {
+    store: &'s dyn Store,
+    tables: RedbTables,
+    /// Whether an entry without a row is an error. Otherwise it is shown as it is.
+    is_strict: bool,
+}
+
+/// A group, and the layout that it will have in redb.
+struct Returning {
+    /// The settled state, with the schema, note and keys of that layout.
+    state: LogState,
+    layout: GroupLayout,
+}
+
+/// Makes the errors about one group.
+struct Refusals {
+    dir: PathBuf,
+    group: GroupId,
+}
+
+impl Refusals {
+    fn refused(&self, what: &str, way_out: &str) -> StoreError {
+        let what = format!("{}: {what}", describe_group(&self.group));
+        StoreError::Refused { path: self.dir.clone(), what, way_out: way_out.to_owned() }
+    }
+
+    /// The error for something that a program has written, but its redb schema cannot hold.
+    fn unwritable(&self, what: &str) -> StoreError {
+        self.refused(what, "the log is sound, and its program can go on with it on FastLog")
+    }
+}
+
+impl<'s> WayBack<'s> {
+    /// Shows `store` for a redb target with these options.
+    pub fn new(store: &'s dyn Store, target: &SinkOptions) -> WayBack<'s> {
+        let given = &target.redb;
+        let tables = RedbTables {
+            schema: target.redb_schema.clone(),
+            logs: given.group_pattern.clone().or(given.logs_table.clone()),
+            records: given.conf_table.clone(),
+            format: target.redb_format,
+        };
+        WayBack { store, tables, is_strict: true }
+    }
+
+    /// Shows `store` so that it can be compared with `other`. `None` unless `store` is a FastLog and
+    /// `other` is not, or if `store` cannot go back to redb.
+    ///
+    /// # Errors
+    /// If the groups of a store cannot be listed.
+    pub fn beside(
+        store: &'s dyn Store,
+        other: &dyn Store,
+    ) -> Result<Option<WayBack<'s>>, StoreError> {
+        if store.format() != Format::FastLog || other.format() == Format::FastLog {
+            return Ok(None);
+        }
+        let origin = origin(other, None)?.filter(|_| other.format() == Format::Redb);
+        let target = origin.map(|origin| SinkOptions {
+            redb_schema: Some(origin.schema),
+            redb_format: origin.format,
+            redb: origin.tables,
+            ..SinkOptions::default()
+        });
+        let view = WayBack::new(store, &target.unwrap_or_default());
+        let is_refused = |group| matches!(view.state(group), Err(StoreError::Refused { .. }));
+        let can_go_back = !store.groups()?.iter().any(is_refused);
+        Ok(can_go_back.then_some(WayBack { is_strict: false, ..view }))
+    }
+
+    /// Refuses a log of a program whose tables neither the log nor the options name. Guessed tables
+    /// would look like an empty log to the program.
+    ///
+    /// # Errors
+    /// `Refused`, with the schemas that fit; the store's errors.
+    pub fn refuse_unknown_tables(&self, chosen: Option<&GroupId>) -> Result<(), StoreError> {
+        if self.tables.schema.is_some() || self.names_tables() {
+            return Ok(());
+        }
+        let groups = self.store.groups()?;
+        for group in groups.iter().filter(|group| chosen.is_none_or(|one| one == *group)) {
+            let Ok(state) = self.store.state(group) else { continue };
+            let Some(layout) = GroupLayout::in_store(&state, self.store, group) else { continue };
+            // A log that was converted from another format has no program on redb that could miss it.
+            if state.schema.is_some() && !RedbNote::read(&state.note).tables_unknown {
+                continue;
+            }
+            let known = schemas::KNOWN.iter().filter(|schema| schema.codec == layout.codec());
+            let mut ways: Vec<_> =
+                known.map(|schema| format!("--to-redb-schema {}", schema.name())).collect();
+            let each = if group.name().is_some() { "-{}" } else { "" };
+            ways.push(format!("--redb-logs-table 'logs{each}' --redb-conf-table 'meta{each}'"));
+            let what = "it was never in redb, and does not record the tables of its program";
+            let way_out = format!("name the tables that the program reads: {}", ways.join(", or "));
+            return Err(self.refusals(group).refused(what, &way_out));
+        }
+        Ok(())
+    }
+
+    /// Whether the options name both tables.
+    fn names_tables(&self) -> bool {
+        self.tables.logs.is_some() && self.tables.records.is_some()
+    }
+
+    fn refusals(&self, group: &GroupId) -> Refusals {
+        let file = self.store.files().first().map(|file| file.path.as_path());
+        Refusals {
+            dir: file.map(parent_of).map(Into::into).unwrap_or_default(),
+            group: group.clone(),
+        }
+    }
+
+    /// Chooses the layout of a group. `Err` holds the state of a group that has none.
+    fn returning(&self, group: &GroupId) -> Result<Result<Returning, LogState>, StoreError> {
+        let mut state = self.store.state(group)?;
+        let own = GroupLayout::in_store(&state, self.store, group);
+        let wanted = self.tables.schema.as_deref().and_then(schemas::named);
+        let wanted = wanted.map(|schema| GroupLayout::new(schema, &[])).filter(|wanted| {
+            let has_same_codec = own.as_ref().is_some_and(|own| own.codec() == wanted.codec());
+            has_same_codec || (state.schema.is_none() && wanted.writes_records())
+        });
+        let Some(layout) = wanted.clone().or(own.clone()) else { return Ok(Err(state)) };
+        let has_tables = layout.schema.known || RedbNote::read(&state.note).layout.is_some();
+        let is_own = own.as_ref().is_some_and(|own| own.schema.name() == layout.schema.name());
+        // The operator's names win over those that the log records.
+        let names = self.tables.logs.as_deref().zip(self.tables.records.as_deref());
+        let is_renamed = (own.as_ref().zip(names))
+            .is_some_and(|(own, (logs, records))| self.is_strict && !own.has_names(logs, records));
+        if is_own && has_tables && !is_renamed {
+            state.schema = Some(layout.schema.name().to_owned());
+            return Ok(Ok(Returning { layout: own.unwrap_or(layout), state }));
+        }
+        let schema = Some(layout.schema.name().to_owned());
+        let format = is_own.then(|| RedbNote::read(&state.note).format(layout.schema));
+        let tables =
+            RedbTables { schema, format: self.tables.format.or(format), ..self.tables.clone() };
+        let described = GroupLayout::describe(layout.codec(), &tables);
+        let way_out = "name the tables as the program does; {} stands for the group";
+        let (schema, note) =
+            described.map_err(|what| self.refusals(group).refused(&what, way_out))?;
+        let layout = GroupLayout::new(layout.schema, &note);
+        let own = own.unwrap_or_else(|| GroupLayout::in_codec(layout.codec()));
+        // A known project reads its own keys. Any other keeps those that the log has.
+        for record in RECORDS.into_iter().filter(|_| layout.schema.known) {
+            if let Some(value) = state.stable.remove(&own.key(&state, record)) {
+                state.stable.insert(layout.key(&state, record), value);
+            }
+        }
+        let other_tables = whereabouts(&state);
+        (state.schema, state.note) = (Some(schema), note);
+        other_tables.into_iter().for_each(|known| set_whereabouts(&mut state, known));
+        layout.settle(&mut state);
+        Ok(Ok(Returning { state, layout }))
+    }
+}
+
+impl Returning {
+    /// The state that a redb reader will find, or why there is none.
+    fn state_in_redb(&self, store: &dyn Store, group: &GroupId) -> Result<LogState, String> {
+        let Returning { state, layout } = self;
+        let codec = layout.codec();
+        if codec == ValueCodec::RaftLog {
+            return Ok(with_hashicorp_keys(state.clone()));
+        }
+        let mut stable = state.stable.clone();
+        for record in RECORDS {
+            let key = layout.key(state, record);
+            match layout.record(state, record, &|index| entry_at(store, group, index))? {
+                Some(bytes) => stable.insert(key, StableValue::bytes(&bytes)),
+                None => stable.remove(&key),
+            };
+        }
+        let (bounds, schema, note) = (state.bounds, state.schema.clone(), state.note.clone());
+        let mut found = LogState { stable, bounds, schema, note, ..LogState::default() };
+        interpret(&mut found, codec, &layout.tables.confs);
+        match codec {
+            ValueCodec::Protobuf(flavor) => self.add_compaction(flavor, &mut found),
+            // The adapters repeat in the HardState what the records say in the program's own codec.
+            ValueCodec::Openraft(..) | ValueCodec::Raw => {}
+            _ if (found.hard.term, &found.hard.vote) != (state.hard.term, &state.hard.vote) => {
+                let codec = codec.as_str();
+                return Err(format!(
+                    "term or vote have changed, and raftlog cannot write them in {codec}"
+                ));
+            }
+            _ if found.snapshot_id().map(|id| id.index) < state.compacted.map(|id| id.index) => {
+                return Err(format!(
+                    "the log was compacted, and raftlog cannot record that in {}",
+                    codec.as_str()
+                ));
+            }
+            _ => {}
+        }
+        Ok(found)
+    }
+
+    /// Notes the tables that the group lacked when it left redb, and now needs.
+    fn with_new_tables(&self, mut state: LogState) -> LogState {
+        let (tables, old) = (&self.layout.tables, RedbNote::read(&state.note));
+        let table_of = |key: &Vec<u8>| tables.confs.iter().find(|one| one.row_key(key).is_some());
+        let records = state.stable.keys().filter_map(table_of).map(|table| &table.names);
+        let mut note = old.clone();
+        records.chain(state.bounds.map(|_| &tables.logs.names)).for_each(|one| note.add_table(one));
+        if note != old {
+            state.note = note.write();
+        }
+        state
+    }
+
+    /// raft-rs learns where its log begins from the metadata of a snapshot. Adds that record, unless
+    /// the program's own snapshot covers the compacted entries.
+    fn add_compaction(&self, flavor: Flavor, found: &mut LogState) {
+        let Returning { state, layout } = self;
+        let newest = [state.snapshot_id(), state.compacted].into_iter().flatten();
+        let Some(id) = newest.max_by_key(|id| id.index) else { return };
+        if found.snapshot_id().is_none_or(|known| known.index < id.index) {
+            let members = layout.whole_record(state, Record::Members).unwrap_or_default();
+            let metadata = write_snapshot_metadata(flavor, id, members);
+            found.stable.insert(b"snapshot_metadata".to_vec(), StableValue::bytes(&metadata));
+            interpret(found, layout.codec(), &layout.tables.confs);
+        }
+    }
+}
+
+/// Writes the HardState into the keys of hashicorp/raft, unless they hold a newer term.
+fn with_hashicorp_keys(mut state: LogState) -> LogState {
+    let in_keys = crate::codec::hard_state(&state.stable);
+    if in_keys.term > state.hard.term || state.hard == HardState::default() {
+        state.hard = HardState { commit: state.hard.commit, ..in_keys };
+        return state;
+    }
+    let candidate = state.hard.vote.as_mut().and_then(|vote| vote.candidate.as_mut());
+    if let Some(candidate) = candidate
+        && let Candidate::Id(id) = candidate
+    {
+        *candidate = Candidate::Bytes(SharedBytes::from(id.to_string().into_bytes()));
+    }
+    if (in_keys.term, &in_keys.vote) != (state.hard.term, &state.hard.vote) {
+        for (key, bytes) in stable_to_store(&Default::default(), &state.hard, ByteOrder::Big) {
+            let value = stable_value(&key, bytes, ByteOrder::Big);
+            state.stable.insert(key, value);
+        }
+        let commit = state.hard.commit;
+        state.hard = HardState { commit, ..crate::codec::hard_state(&state.stable) };
+    }
+    state
+}
+
+/// Turns the entries of a group, in order, into those that a redb reader will find.
+struct Rows {
+    layout: GroupLayout,
+    /// The leaders that the records name, by term.
+    recorded: Vec<(Term, Candidate)>,
+    /// The last entry that had a row of its own, and so names its leader.
+    previous: Option<Entry>,
+}
+
+impl Rows {
+    fn convert(&mut self, entry: &Entry) -> Result<Entry, String> {
+        let codec = self.layout.codec();
+        let is_in_parts = !entry.extra.note.is_empty();
+        let leader = || {
+            let previous = self.previous.as_ref().filter(|previous| previous.term == entry.term);
+            let recorded = self.recorded.iter().find(|(term, _)| *term == entry.term);
+            let own = previous.and_then(|previous| self.layout.leader_of(previous));
+            own.or_else(|| recorded.map(|(_, node)| node.clone()))
+        };
+        let leader = if is_in_parts { None } else { leader() };
+        let row =
+            self.layout.row(entry, leader.as_ref()).map(|row| SharedBytes::from(row.into_owned()));
+        let found = row.and_then(|row| codec.decode_in(&row, 0..row.len(), entry.index).ok());
+        let Some(mut found) =
+            found.filter(|found| is_in_parts || found.trailing_bytes == 0).map(|found| found.entry)
+        else {
+            let (index, term, codec) = (entry.index, entry.term, codec.as_str());
+            return Err(
+                match self.layout.codec().is_of_openraft() && !is_in_parts && leader.is_none() {
+                    true => format!(
+                        "entry {index} is not a whole entry in {codec}, and nothing records the leader of its term {term}"
+                    ),
+                    false => {
+                        format!("entry {index} is neither a whole entry nor a command in {codec}")
+                    }
+                },
+            );
+        };
+        // The plan lists these as losses, if the row has no place for them.
+        if codec != ValueCodec::RaftLog {
+            found.extra.appended_at = entry.extra.appended_at;
+            let is_context = codec == ValueCodec::Protobuf(Flavor::Eraftpb) && !is_in_parts;
+            found.extra.extensions = entry.extra.extensions.clone().filter(|_| !is_context);
+        }
+        self.previous = Some(found.clone());
+        Ok(found)
+    }
+}
+
+impl LogSource for WayBack<'_> {
+    fn profile(&self) -> &'static Profile {
+        self.store.profile()
+    }
+
+    fn groups(&self) -> Result<Vec<GroupId>, StoreError> {
+        self.store.groups()
+    }
+
+    fn state(&self, group: &GroupId) -> Result<LogState, StoreError> {
+        match self.returning(group)? {
+            Ok(returning) => returning
+                .state_in_redb(self.store, group)
+                .map(|state| returning.with_new_tables(state))
+                .map_err(|what| self.refusals(group).unwritable(&what)),
+            Err(state) => Ok(state),
+        }
+    }
+
+    fn entries(&self, group: &GroupId, range: IndexRange) -> Result<Entries<'_>, StoreError> {
+        let entries = self.store.entries(group, range)?;
+        let Ok(Returning { state, layout }) = self.returning(group)? else { return Ok(entries) };
+        let lookup = |index| entry_at(self.store, group, index);
+        let terms = [state.compacted.map(|id| id.term), state.hard.term].into_iter().flatten();
+        let recorded = terms
+            .filter_map(|term| Some((term, layout.leader_in(term, &state, &lookup)?)))
+            .collect();
+        let previous = range.first().previous().and_then(lookup);
+        let mut rows = Rows { layout, recorded, previous };
+        let (refusals, is_strict) = (self.refusals(group), self.is_strict);
+        Ok(Box::new(entries.map(move |located| {
+            let located = located?;
+            match rows.convert(&located.entry) {
+                Ok(entry) => Ok(Located { entry, ..located }),
+                Err(what) if is_strict => Err(refusals.unwritable(&what)),
+                Err(_) => Ok(located),
+            }
+        })))
+    }
+
+    fn heads(&self, group: &GroupId, range: IndexRange) -> Result<Heads<'_>, StoreError> {
+        Ok(Box::new(self.entries(group, range)?.map(|located| located.map(Located::into_head))))
+    }
+}
+
+impl RecordScan for WayBack<'_> {
+    fn scan(
+        &self,
+        visit: &mut dyn FnMut(crate::api::Record) -> ControlFlow<()>,
+    ) -> Result<(), StoreError> {
+        self.store.scan(visit)
+    }
+}
+
+impl Store for WayBack<'_> {
+    fn format(&self) -> Format {
+        self.store.format()
+    }
+
+    fn files(&self) -> &[StoreFile] {
+        self.store.files()
+    }
+
+    fn opening_faults(&self) -> &[Fault] {
+        self.store.opening_faults()
+    }
+
+    fn check(
+        &self,
+        level: Level,
+        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
+    ) -> Result<Checked, StoreError> {
+        self.store.check(level, progress)
+    }
+
+    fn space(&self) -> Result<Space, StoreError> {
+        self.store.space()
+    }
+
+    fn history(&self, group: &GroupId) -> Option<IndexRange> {
+        self.store.history(group)
+    }
+}

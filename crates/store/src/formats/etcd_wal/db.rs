@@ -1,0 +1,370 @@
+//! etcd's key-value store, the BoltDB file `snap/db`. raftlog checks its pages and compares the
+//! last applied entry with the log. etcd reads the members from this file when it starts.
+//! A backup made by `etcdctl snapshot save` is a copy of this file, so it is read here too.
+//!
+//! | bucket | key | value |
+//! |---|---|---|
+//! | `meta` | `consistent_index` | the last applied entry, u64, big-endian |
+//! | `meta` | `storageVersion` | the release whose layout this file has; only written since 3.6 |
+//! | `cluster` | `clusterVersion` | the lowest release among the members |
+//! | `members` | id in hexadecimal | the member as JSON |
+//! | `members_removed` | id | any value: this id was removed and can never be a member again |
+//! | `key` | revision, u64, big-endian, then `_` and more | a change to a key |
+
+use std::ops::ControlFlow;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use serde_json::Value;
+
+use crate::api::release::Release;
+use crate::api::{StoreError, fault_with_expected, fault_with_message, indexes, io_error};
+use crate::containers::bolt::{
+    Bucket, Metas, PageId, Pages, Root, Visit, Walk, buckets, read_metas, survey,
+};
+use crate::containers::etcd_snap as etcd;
+use crate::formats::etcd_wal::log::Log;
+use crate::io::files::metadata;
+use raftlog_model::bytes::{Field, fields};
+use raftlog_model::{Code, EntryKind, Fault, LogIndex, Server, Severity, Suffrage};
+use raftlog_vfs::{FileKind, Fs, OpenMode};
+
+/// The name of the file in the snapshot directory.
+pub const NAME: &str = "db";
+/// Reading a bucket stops once it has yielded this many rows. That is plenty even for the bucket of
+/// members, because a cluster has fewer than ten.
+const ROWS_MAX: usize = 4_096;
+/// Maximum number of members that a fault lists.
+const MEMBERS_LISTED_MAX: usize = 8;
+/// How many entries at the start of a log are searched for the changes that add the initial
+/// members.
+const FIRST_ENTRIES: u64 = 64;
+/// The bucket of former members. Only etcd has a bucket with this name.
+const REMOVED_MEMBERS_BUCKET: &str = "members_removed";
+/// How many pages are searched for etcd's keys if the root bucket is damaged.
+const PAGES_SEARCHED: u64 = 64;
+
+/// An opened key-value store.
+pub struct Database {
+    pages: Pages,
+    metas: Metas,
+    /// The last applied index, if the file records it.
+    pub applied: Option<u64>,
+    /// The members after the last applied entry; empty if they cannot be read.
+    pub members: Vec<Server>,
+    /// The ids of former members.
+    removed: Vec<String>,
+    /// The etcd release that the file records. The release that actually wrote the file may be
+    /// newer.
+    pub release: Release,
+    /// Faults in the meta pages and the root bucket.
+    pub faults: Vec<Fault>,
+}
+
+/// Opens the key-value store in the directory `snap`; `None` if it is missing or empty. The inner
+/// error says why nothing in it can be read.
+pub fn open(fs: &dyn Fs, snap: &Path) -> Result<Option<Result<Database, Box<Fault>>>, StoreError> {
+    let path = snap.join(NAME);
+    match metadata(fs, &path)? {
+        Some(found) if found.kind == FileKind::File && found.size_bytes > 0 => {
+            open_file(fs, &path).map(Some)
+        }
+        _ => Ok(None),
+    }
+}
+
+/// Whether the directory `snap` contains the key-value store that a leader sent with the snapshot
+/// at `index`.
+pub fn was_received(fs: &dyn Fs, snap: &Path, index: u64) -> Result<bool, StoreError> {
+    Ok(metadata(fs, &snap.join(format!("{index:016x}.snap.db")))?.is_some())
+}
+
+/// Like [`open`], for the file at `path`.
+fn open_file(fs: &dyn Fs, path: &Path) -> Result<Result<Database, Box<Fault>>, StoreError> {
+    let file = fs.open(path, OpenMode::Read).map_err(io_error("open", path))?;
+    let size_bytes = file.size().map_err(io_error("access", path))?;
+    let name: Arc<Path> = Arc::from(path);
+    let opened = read_metas(file.as_ref(), &name, size_bytes).and_then(|metas| {
+        let pages = Pages::new(file, name, size_bytes, &metas.used);
+        let (list, mut faults) = buckets(&pages, Root::Page(metas.used.root))?;
+        faults.extend(metas.faults.iter().cloned());
+        let buckets = Buckets { pages: &pages, list: &list };
+        let applied = buckets.value("meta", "consistent_index")?;
+        let applied =
+            applied.and_then(|value| value.first_chunk().copied().map(u64::from_be_bytes));
+        let mut release = OLDEST;
+        for (bucket, key) in [("meta", "storageVersion"), ("cluster", "clusterVersion")] {
+            let value = buckets.value(bucket, key)?.unwrap_or_default();
+            release = release.max(parse_release(&value).unwrap_or(OLDEST));
+        }
+        let (members, removed) = buckets.members()?;
+        Ok(Database { pages, metas, applied, members, removed, release, faults })
+    });
+    match opened {
+        Ok(database) => Ok(Ok(database)),
+        Err(StoreError::Fault(fault)) => Ok(Err(fault)),
+        Err(error) => Err(error),
+    }
+}
+
+/// What raftlog reads from a backup made by `etcdctl snapshot save`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct EtcdctlBackup {
+    /// The newest revision of all keys.
+    pub revision: Option<u64>,
+    /// The members; empty if they cannot be read.
+    pub members: Vec<Server>,
+    /// Size of the file up to the end of its last used page.
+    pub used_bytes: u64,
+}
+
+/// Reads the `etcdctl snapshot save` backup at `path`. `None` if another program wrote the file, or
+/// if the file is so damaged that it cannot be opened as a BoltDB file.
+///
+/// # Errors
+/// When it cannot be read.
+pub fn read_etcdctl_backup(fs: &dyn Fs, path: &Path) -> Result<Option<EtcdctlBackup>, StoreError> {
+    let Ok(Database { pages, metas, members, .. }) = open_file(fs, path)? else { return Ok(None) };
+    let (list, _) = buckets(&pages, Root::Page(metas.used.root))?;
+    if !is_etcd_database(&pages, &list)? {
+        return Ok(None);
+    }
+    let used_bytes = metas.used.end.0.saturating_mul(metas.used.page_bytes);
+    let revision = Buckets { pages: &pages, list: &list }.revision()?;
+    Ok(Some(EtcdctlBackup { revision, members, used_bytes }))
+}
+
+/// Whether a BoltDB file with the buckets `list` belongs to etcd. `list` is empty if the root
+/// bucket is damaged. In that case, the first pages of the file are searched for keys in etcd's
+/// format.
+pub fn is_etcd_database(pages: &Pages, list: &[Bucket]) -> Result<bool, StoreError> {
+    if !list.is_empty() {
+        return Ok(list.iter().any(|bucket| bucket.name == REMOVED_MEMBERS_BUCKET.as_bytes()));
+    }
+    // A key in the bucket `key` has 8 bytes, `_` and at least 8 more bytes.
+    for page in pages.first().0..pages.end().0.min(PAGES_SEARCHED) {
+        match pages.read_orphan(PageId(page)) {
+            Ok((Some(leaf), _)) if leaf.key(0).len() >= 17 && leaf.key(0).get(8) == Some(&b'_') => {
+                return Ok(true);
+            }
+            Ok(_) | Err(StoreError::Fault(_)) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(false)
+}
+
+/// The release that is assumed if the store records none.
+const OLDEST: Release = Release(3, 0, 0);
+
+/// Parses a release such as `3.7.0`. The file always has 0 as the patch number.
+fn parse_release(text: &[u8]) -> Option<Release> {
+    let mut numbers = std::str::from_utf8(text).ok()?.split('.').map(str::parse);
+    Some(Release(numbers.next()?.ok()?, numbers.next()?.ok()?, 0))
+}
+
+/// The buckets of a key-value store.
+struct Buckets<'p> {
+    pages: &'p Pages,
+    list: &'p [Bucket],
+}
+
+impl Buckets<'_> {
+    /// The first key-value pairs of a bucket, and whether every page read was intact.
+    #[allow(clippy::type_complexity)]
+    fn rows(&self, name: &str) -> Result<(Vec<(Vec<u8>, Vec<u8>)>, bool), StoreError> {
+        let (mut rows, mut is_undamaged) = (Vec::new(), true);
+        let bucket = self.list.iter().find(|bucket| bucket.name == name.as_bytes());
+        let mut walk = bucket.map(|bucket| Walk::new(self.pages, bucket.root.clone()));
+        while rows.len() < ROWS_MAX
+            && let Some(visited) = walk.as_mut().and_then(Walk::step)
+        {
+            match visited? {
+                Visit::Branch(_) => {}
+                Visit::Damaged(_) => is_undamaged = false,
+                Visit::Leaf(leaf) => {
+                    let values = leaf.elements().filter(|element| !element.is_bucket);
+                    rows.extend(values.map(|row| {
+                        (leaf.slice(&row.key).to_vec(), leaf.slice(&row.value).to_vec())
+                    }));
+                }
+            }
+        }
+        Ok((rows, is_undamaged))
+    }
+
+    /// The value of a key in a small bucket.
+    fn value(&self, bucket: &str, key: &str) -> Result<Option<Vec<u8>>, StoreError> {
+        let (rows, _) = self.rows(bucket)?;
+        Ok(rows.into_iter().find(|(name, _)| name == key.as_bytes()).map(|(_, value)| value))
+    }
+
+    /// The newest revision in the bucket `key`.
+    fn revision(&self) -> Result<Option<u64>, StoreError> {
+        let bucket = self.list.iter().find(|bucket| bucket.name == b"key");
+        let Some(bucket) = bucket else { return Ok(None) };
+        // Start at the last page, which holds the highest revisions.
+        let mut walk = Walk::new(self.pages, bucket.root.clone()).starting_at(&[0xff; 8]);
+        let mut newest = None;
+        while let Some(visited) = walk.step() {
+            if let Visit::Leaf(leaf) = visited? {
+                let last = leaf.element_count().checked_sub(1).map(|last| leaf.key(last));
+                newest = last.and_then(|key| key.first_chunk().copied().map(u64::from_be_bytes));
+            }
+        }
+        Ok(newest)
+    }
+
+    /// The members as etcd reads them when it starts, and the ids of former members. The member
+    /// list is empty if any member cannot be read.
+    fn members(&self) -> Result<(Vec<Server>, Vec<String>), StoreError> {
+        let (rows, has_all_members) = self.rows("members")?;
+        let (former, has_all_former) = self.rows(REMOVED_MEMBERS_BUCKET)?;
+        let former = former.iter().filter_map(|(id, _)| {
+            let id = u64::from_str_radix(std::str::from_utf8(id).ok()?, 16).ok()?;
+            Some(format!("{id:x}"))
+        });
+        let former: Vec<String> = former.collect();
+        let members: Option<Vec<Server>> = rows.iter().map(|(_, value)| member(value)).collect();
+        let is_complete = has_all_members && has_all_former && rows.len() < ROWS_MAX;
+        let mut members = members.filter(|_| is_complete).unwrap_or_default();
+        members.retain(|member| !former.contains(&member.id));
+        Ok((members, former))
+    }
+}
+
+/// Parses a member from JSON.
+fn member(json: &[u8]) -> Option<Server> {
+    let member: Value = serde_json::from_slice(json).ok()?;
+    let address = member.pointer("/peerURLs/0").and_then(Value::as_str).unwrap_or_default();
+    let suffrage = match member.get("isLearner").and_then(Value::as_bool) {
+        Some(true) => Suffrage::Nonvoter,
+        _ => Suffrage::Voter,
+    };
+    let id = format!("{:x}", member.get("id")?.as_u64()?);
+    Some(Server { id, address: address.to_owned(), suffrage })
+}
+
+/// Whether one of the first entries of the log adds `member`. The log of a new cluster begins with
+/// entries that add its initial members. Only entries up to `applied` are searched.
+fn is_initial_member(member: u64, applied: u64, log: &Log) -> Result<bool, StoreError> {
+    let Some(range) = indexes(1, applied.min(FIRST_ENTRIES)) else { return Ok(false) };
+    for located in log.walk(range, &[]).entries() {
+        let entry = match located {
+            Ok(located) => located.entry,
+            Err(StoreError::Fault(_)) => continue,
+            Err(error) => return Err(error),
+        };
+        let change = if entry.kind == EntryKind::ConfChange { entry.payload_bytes() } else { &[] };
+        // Field 3 of a ConfChange is the member id.
+        if fields(change).any(|field| matches!(field, Ok((3, Field::Number(id))) if id == member)) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+impl Database {
+    pub fn path(&self) -> PathBuf {
+        self.pages.place(0, 0).file.to_path_buf()
+    }
+
+    pub fn size_bytes(&self) -> u64 {
+        self.pages.size_bytes()
+    }
+
+    /// Checks all pages. Returns the number of bytes read, or `None` if `progress` cancelled the
+    /// check.
+    pub fn check(
+        &self,
+        faults: &mut Vec<Fault>,
+        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
+    ) -> Result<Option<u64>, StoreError> {
+        let Some(found) = survey(&self.pages, &self.metas.used, &mut |_, _| {}, progress)? else {
+            return Ok(None);
+        };
+        faults.extend(found.faults.into_iter().filter(|fault| !self.faults.contains(fault)));
+        if found.unreported_faults > 0 {
+            let found =
+                format!("{} more faults in the references between pages", found.unreported_faults);
+            faults.push(
+                fault_with_message(Code::R119, found).at(self.pages.place(0, self.size_bytes())),
+            );
+        }
+        Ok(Some(found.used_bytes))
+    }
+
+    /// Whether the node is or was a member.
+    pub fn knows_member(&self, node: u64) -> bool {
+        let id = format!("{node:x}");
+        self.removed.contains(&id) || self.members.iter().any(|one| one.id == id)
+    }
+
+    /// The fault (R110) for a key-value store that belongs to a different cluster than the log.
+    /// Such a store does not list the member that wrote the log, even though the store's applied
+    /// index is at or after the entry that added this member. `None` if nothing shows that the
+    /// store is foreign.
+    pub fn fault_if_foreign(&self, log: &Log) -> Result<Option<Fault>, StoreError> {
+        let member = log.replay.metadata.map_or(0, |metadata| metadata.node);
+        let (id, applied) = (format!("{member:x}"), self.applied.unwrap_or_default());
+        if member == 0 || self.knows_member(member) || self.members.is_empty() {
+            return Ok(None);
+        }
+        // A store that has not yet applied the entry that added the member cannot list the member
+        // either. So find out whether the store has applied that entry. Any of these shows it:
+        // - the store has applied entries beyond the end of the log (the member wrote this log, so
+        //   the entry that added it comes before the end),
+        // - a snapshot at or below the applied index lists the member, or
+        // - the store has applied one of the first entries of the log, and that entry adds the
+        //   member.
+        let was_added = log.entries.bounds().is_some_and(|bounds| bounds.last().0 < applied)
+            || log.committed_snapshot_markers().any(|marker| {
+                let mut members = etcd::members(&marker.members).into_iter();
+                marker.index <= applied && members.any(|one| one.id == id)
+            });
+        if !was_added && !is_initial_member(member, applied, log)? {
+            return Ok(None);
+        }
+        let ids: Vec<&str> =
+            self.members.iter().take(MEMBERS_LISTED_MAX).map(|one| one.id.as_str()).collect();
+        let message = format!(
+            "the key-value store {} belongs to another cluster: member {id}, which wrote this log, \
+             was never part of it",
+            self.path().display()
+        );
+        let fault =
+            fault_with_expected(Code::R110, message, format!("member {id}"), Some(ids.join(", ")));
+        let fault = fault.at(self.pages.place(0, self.size_bytes()));
+        Ok(Some(fault.as_severity(Severity::Error)))
+    }
+
+    /// The fault (R118) for a store that has applied entries after the log's last index `last`, or
+    /// after the log's commit index `commit`. The second case is not damage: etcd does not sync a
+    /// record that only changes the commit index. `None` if the applied index is unknown, or is not
+    /// above `commit`.
+    pub fn fault_if_ahead(&self, commit: u64, last: u64) -> Option<Fault> {
+        let applied = self.applied.filter(|applied| *applied > commit)?;
+        let (message, limit, severity) = match applied > last {
+            true => {
+                let message = format!(
+                    "the key-value store applied entries up to {applied}, but the log ends at \
+                     {last}; missing: {}",
+                    indexes(last + 1, applied)?.words()
+                );
+                (message, last, Severity::Error)
+            }
+            false => {
+                let message = format!(
+                    "the key-value store applied entries up to {applied}, but the log records a \
+                     commit index of {commit}; this is normal, because etcd does not sync a \
+                     record that only changes the commit index"
+                );
+                (message, commit, Severity::Info)
+            }
+        };
+        let found = Some(applied.to_string());
+        let fault = fault_with_expected(Code::R118, message, format!("at most {limit}"), found);
+        let fault = fault.at_index(LogIndex(applied)).as_severity(severity);
+        Some(fault.at(self.pages.place(0, self.size_bytes())))
+    }
+}

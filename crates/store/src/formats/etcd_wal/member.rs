@@ -1,0 +1,392 @@
+//! Determines whether an etcd server can start with a member's directory, and which releases can.
+//!
+//! A marker is a record in the log that names a snapshot. Through 3.6, the server's log begins
+//! after the newest `.snap` file that a marker names, or at index 1. From 3.7 on, it begins after
+//! the newest marker. In both cases the server needs a key-value store that has applied all entries
+//! of the snapshot, or the copy of the store that a leader sent together with the snapshot.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use crate::api::place_of;
+use crate::api::release::{Refusal, Release, Releases, Trouble};
+use crate::api::{StoreError, fault_with_expected, fault_with_message};
+use crate::containers::etcd_snap as etcd;
+use crate::formats::etcd_wal::db::{self, Database};
+use crate::formats::etcd_wal::format::{ENTRY, FIELD_1_VARINT, FIELD_2_VARINT};
+use crate::formats::etcd_wal::frames::{Frame, Frames, Stop};
+use crate::formats::etcd_wal::log::Log;
+use crate::formats::etcd_wal::segments::Segment;
+use crate::formats::etcd_wal::start::{self, Start};
+use crate::formats::etcd_wal::tail::has_zero_sector;
+use crate::io::files::metadata;
+use raftlog_model::remedy::{LostFile, Obstacle, Remedies, Remedy, WithoutBackup};
+use raftlog_model::{Code, Fault, LogIndex, Place, Severity};
+use raftlog_vfs::{Fs, parent_of};
+
+/// etcd's message if the key-value store is older than the snapshot.
+const STATE_TOO_OLD: &str = "failed to recover v3 backend from snapshot";
+/// Maximum number of files that a message lists by name.
+const NAMES_MAX: usize = 8;
+
+/// The states of a directory that some releases of etcd's packages refuse.
+pub const REFUSALS: &[Refusal] = &[
+    Refusal {
+        trouble: Trouble::NoSnapFile,
+        releases: Releases::Before(Release(3, 7, 0)),
+        effect: "does not start without it",
+    },
+    Refusal {
+        trouble: Trouble::RecordPastEnd,
+        releases: Releases::Between(Release(3, 5, 5), Release(3, 5, 6)),
+        effect: "exits with \"max entry size limit exceeded\"",
+    },
+    Refusal {
+        trouble: Trouble::ShortRecord,
+        releases: Releases::From(Release(3, 7, 0)),
+        effect: "does not start",
+    },
+];
+
+/// The command that creates a new etcd member from an existing member's key-value store. According
+/// to the changelogs, `etcdutl` was added in 3.5, and `etcdctl` kept this command through 3.5.
+pub fn etcd_restore(release: Release) -> &'static str {
+    match release < Release(3, 5, 0) {
+        true => "ETCDCTL_API=3 etcdctl snapshot restore",
+        false => "etcdutl snapshot restore",
+    }
+}
+
+/// A member's key-value store and snapshots, and the starting point that they imply for the log.
+pub struct MemberFiles {
+    pub database: Option<Database>,
+    pub start: Start,
+    /// Faults in these files, and reasons why a server would not start.
+    pub faults: Vec<Fault>,
+    pub remedies: Remedies,
+}
+
+impl MemberFiles {
+    /// Examines the snapshots in `snap`. With `with_database`, also examines the key-value store
+    /// and checks whether a server would start.
+    pub fn of(
+        fs: &dyn Fs,
+        dir: &Path,
+        snap: Option<&Path>,
+        log: &Log,
+        with_database: bool,
+    ) -> Result<MemberFiles, StoreError> {
+        let opened =
+            snap.filter(|_| with_database).map(|snap| db::open(fs, snap)).transpose()?.flatten();
+        let remedies = Remedies::default();
+        let (database, mut faults) = match opened {
+            Some(Ok(database)) => match database.fault_if_foreign(log)? {
+                Some(fault) => {
+                    let remedy = Remedy::RestoreFile(
+                        LostFile::Store,
+                        database.path(),
+                        WithoutBackup::MoveAway,
+                    );
+                    (None, vec![remedies.note(fault, remedy)])
+                }
+                None => {
+                    let faults = database.faults.clone();
+                    (Some(database), faults)
+                }
+            },
+            Some(Err(fault)) => (None, vec![*fault]),
+            None => (None, Vec::new()),
+        };
+        let applied = database.as_ref().and_then(|database| database.applied);
+        let is_foreign = faults.iter().any(|fault| fault.code == Code::R110);
+        let is_damaged = !faults.is_empty() && !is_foreign && applied.is_none();
+        let uses_markers = match &database {
+            Some(database) => !refuses(database.release, Trouble::NoSnapFile),
+            None => !log.segments.last().map_or(Ok(false), is_from_before_3_7)?,
+        };
+        let member = Member {
+            fs,
+            // A server uses this path, whether or not the directory exists.
+            snap: &parent_of(dir).join(start::SNAP_DIR),
+            database: database.as_ref(),
+            is_damaged,
+            log,
+            uses_markers,
+            remedies: &remedies,
+        };
+        let from_marker =
+            database.is_some() && uses_markers && member.has_state(member.newest_marker())?;
+        let mut start = start::find_start(fs, snap, log, from_marker)?;
+        // Only an etcd 3 server needs a key-value store. Other programs that use etcd's packages
+        // have none, and neither did etcd 2, whose logs are recognised by their lack of padding.
+        let is_in_member = parent_of(dir).ends_with("member");
+        let is_from_server =
+            (start.is_from_server || is_in_member) && log.replay.counts.padding_bytes > 0;
+        if with_database && !is_foreign && (is_from_server || database.is_some()) {
+            faults.extend(member.refusal(&start)?);
+        }
+        if start.has_no_snap_file() {
+            let is_examined = with_database && (snap.is_some() || is_in_member);
+            start.is_state_lost = is_examined && !member.has_state(start.index())?;
+            faults.extend((!is_examined).then(|| start.unseen_snapshot_fault()));
+        }
+        Ok(MemberFiles { database, start, faults, remedies })
+    }
+}
+
+/// Whether the server that wrote the directory `snap` reads its `.snap` files when it starts.
+pub fn reads_snap_files(fs: &dyn Fs, snap: &Path) -> Result<bool, StoreError> {
+    let database = db::open(fs, snap)?.and_then(Result::ok);
+    Ok(database.is_none_or(|database| refuses(database.release, Trouble::NoSnapFile)))
+}
+
+/// Whether a segment was written by etcd 3.6 or older. Those releases always store the entry type;
+/// later ones omit a zero type.
+fn is_from_before_3_7(segment: &Segment) -> Result<bool, StoreError> {
+    let mut frames = Frames::new(&segment.source, 0);
+    while let Ok(frame) = frames.step()? {
+        match (frame.kind, frames.bytes(&frame.data)?) {
+            (ENTRY, [FIELD_1_VARINT, 0, ..]) => return Ok(true),
+            // This entry begins with the term, so its type was omitted.
+            (ENTRY, [FIELD_2_VARINT, ..]) => return Ok(false),
+            _ => {}
+        }
+    }
+    Ok(false)
+}
+
+/// Whether `trouble` keeps this release of etcd from starting.
+fn refuses(release: Release, trouble: Trouble) -> bool {
+    REFUSALS.iter().any(|refusal| refusal.trouble == trouble && refusal.releases.has(release))
+}
+
+/// Warns (R121) if the torn last record at `at` is of a kind that some releases reject at startup
+/// instead of removing.
+pub fn torn_record_warning(newest: &Segment, at: u64) -> Result<Option<Fault>, StoreError> {
+    let trouble = match Frames::new(&newest.source, at).step()? {
+        Err(Stop::PastEnd { .. }) => Trouble::RecordPastEnd,
+        Err(Stop::NoRecord { length, .. }) => {
+            // `has_zero_sector` only uses the offset and the length of the frame.
+            let frame = Frame { at, length, kind: 0, crc: 0, data: at..at };
+            if has_zero_sector(&newest.source, &frame)? {
+                return Ok(None);
+            }
+            Trouble::ShortRecord
+        }
+        _ => return Ok(None),
+    };
+    Ok(REFUSALS.iter().find(|refusal| refusal.trouble == trouble).map(|refusal| {
+        let found = format!(
+            "etcd {}, and programs that embed it, {} on such a last record; other releases remove \
+             the record when they start",
+            refusal.releases, refusal.effect
+        );
+        fault_with_message(Code::R121, found).at(newest.source.rest(at))
+    }))
+}
+
+/// A member directory, as a server sees it.
+struct Member<'m> {
+    fs: &'m dyn Fs,
+    /// The directory for snapshots and the key-value store. It may be missing.
+    snap: &'m Path,
+    database: Option<&'m Database>,
+    /// Whether the key-value store exists, but is so damaged that its applied index is unreadable.
+    is_damaged: bool,
+    log: &'m Log,
+    /// Whether the release that wrote the directory starts after the newest marker.
+    uses_markers: bool,
+    remedies: &'m Remedies,
+}
+
+impl Member<'_> {
+    /// Index of the newest committed marker, or 0.
+    fn newest_marker(&self) -> u64 {
+        self.log.committed_snapshot_markers().next_back().map_or(0, |marker| marker.index)
+    }
+
+    fn applied(&self) -> u64 {
+        self.database.and_then(|database| database.applied).unwrap_or_default()
+    }
+
+    /// Whether a server finds a key-value store that has applied `index`.
+    fn has_state(&self, index: u64) -> Result<bool, StoreError> {
+        Ok(index <= self.applied() || db::was_received(self.fs, self.snap, index)?)
+    }
+
+    fn exists(&self, name: &str) -> Result<bool, StoreError> {
+        Ok(metadata(self.fs, &self.snap.join(name))?.is_some())
+    }
+
+    /// The lowest index after which the log has every entry.
+    fn complete_after(&self) -> u64 {
+        let first = self.log.segments.first();
+        let named = first.map_or(0, |segment| segment.name.index.saturating_sub(1));
+        named.max(self.log.entries.complete_after())
+    }
+
+    /// Whether the log has all entries from index 1. Entries that a leader's snapshot superseded
+    /// are a special case, because they stay in the files. If the log reaches the last index of
+    /// that snapshot, etcd through 3.6 still starts from the superseded entries, so they normally
+    /// count. They do not count if the server can start from the newest marker instead. Nor do they
+    /// count if the key-value store is damaged, because superseded entries must not be used to
+    /// rebuild the store.
+    fn has_all_entries(&self, can_start_from_marker: bool) -> Result<bool, StoreError> {
+        let replaced = self.log.replaced_up_to()?;
+        let last = self.log.entries.bounds().map_or(0, |bounds| bounds.last().0);
+        let uses_superseded = !can_start_from_marker && !self.is_damaged && replaced <= last;
+        Ok(self.complete_after() == 0 && (replaced == 0 || uses_superseded))
+    }
+
+    /// The fault for a directory that at least one etcd release refuses to start from. The severity
+    /// is `Error` if the release that wrote the directory is affected. Returns `None` if all
+    /// releases can start, or if the fault would only repeat another one.
+    fn refusal(&self, start: &Start) -> Result<Option<Fault>, StoreError> {
+        let can_start_from_marker = self.has_state(self.newest_marker())?;
+        let can_start_from_file = match start.index() == 0 || start.has_no_snap_file() {
+            // Without a `.snap` file, the server needs all entries.
+            true => self.has_all_entries(can_start_from_marker)?,
+            false => self.has_state(start.index())?,
+        };
+        Ok(match (can_start_from_marker, can_start_from_file) {
+            (from_marker, true) if self.is_damaged && (from_marker || !self.uses_markers) => {
+                Some(self.rebuildable_store_fault())
+            }
+            (true, true) => None,
+            (true, false) => self.snap_file_fault(start)?,
+            (false, true) if !self.uses_markers => {
+                Some(self.outdated_store_fault(" from 3.7 on")?.as_severity(Severity::Info))
+            }
+            (false, _) => {
+                Some(self.remedies.note(self.outdated_store_fault("")?, self.remedy(start)?))
+            }
+        })
+    }
+
+    /// The fault for a damaged key-value store that etcd can rebuild from the log (R118).
+    fn rebuildable_store_fault(&self) -> Fault {
+        let path = self.snap.join(db::NAME);
+        let message = format!("the key-value store {} is damaged", path.display());
+        let fault = fault_with_expected(Code::R118, message, "a sound store, or none", None);
+        self.remedies
+            .note(fault.at(place_of(&path)), Remedy::MoveAway(Obstacle::EtcdStore, vec![path]))
+    }
+
+    /// The fault for a key-value store that lacks entries from before the beginning of the log
+    /// (R118). `releases` names the affected releases with a phrase such as " from 3.7 on", and is
+    /// empty if all are affected.
+    fn outdated_store_fault(&self, releases: &str) -> Result<Fault, StoreError> {
+        let path = self.snap.join(db::NAME);
+        let (what, found) = match self.applied() {
+            0 if self.is_damaged => {
+                (format!("the key-value store {} is damaged", path.display()), None)
+            }
+            0 if self.exists(db::NAME)? => {
+                (format!("the key-value store {} is empty", path.display()), None)
+            }
+            0 => (format!("the key-value store {} is missing", path.display()), None),
+            applied => (
+                format!("the key-value store applied only entries up to {applied}"),
+                Some(applied.to_string()),
+            ),
+        };
+        let newest = self.newest_marker();
+        let message = format!(
+            "{what}, but the newest snapshot that the log names ends at {newest}: etcd{releases} \
+             does not start with such a store (\"{STATE_TOO_OLD}\")"
+        );
+        let fault = fault_with_expected(Code::R118, message, format!("{newest} or more"), found);
+        let place = Place { file: Arc::from(path), offset_bytes: 0, len_bytes: 0 };
+        Ok(fault.at(place).at_index(LogIndex(newest)))
+    }
+
+    /// How to make the member start again. Releases through 3.6 can start from an older
+    /// snapshot, or from none, if the operator moves the newer snapshots away and the log holds all
+    /// later entries.
+    fn remedy(&self, start: &Start) -> Result<Remedy, StoreError> {
+        let (applied, store) = (self.applied(), self.snap.join(db::NAME));
+        let (mut newer, mut start_index) = (Vec::new(), 0);
+        if !self.uses_markers && self.fs.metadata(self.snap).is_ok() {
+            newer = etcd::list(self.fs, self.snap)?;
+            newer.retain(|file| file.index > applied);
+            let valid = start::valid_snapshots(self.fs, self.snap, self.log)?.into_iter();
+            start_index = valid.map(|index| index.0).filter(|at| *at <= applied).max().unwrap_or(0);
+        }
+        let complete_after = self.complete_after().max(self.log.replaced_up_to()?);
+        if newer.is_empty() || newer.len() > NAMES_MAX || complete_after > start_index {
+            return Ok(Remedy::RestoreFile(LostFile::Store, store, self.without_backup(start)));
+        }
+        let files = self.is_damaged.then_some(store).into_iter();
+        let files = files.chain(newer.into_iter().map(|file| file.path)).collect();
+        let what = Obstacle::EtcdSnapshots { from: start_index + 1, are_newer: applied > 0 };
+        Ok(Remedy::MoveAway(what, files))
+    }
+
+    fn without_backup(&self, start: &Start) -> WithoutBackup {
+        let snapshot = start.snapshot.as_ref();
+        let is_alone = snapshot.is_some_and(|snapshot| etcd::members(&snapshot.note).len() == 1);
+        match self.database {
+            Some(database) if database.members.len() == 1 => {
+                WithoutBackup::NewMember(etcd_restore(database.release), self.applied())
+            }
+            None if is_alone => WithoutBackup::Nothing,
+            _ => WithoutBackup::Rejoin,
+        }
+    }
+
+    /// The fault for a log that begins after a marker whose `.snap` file is missing or damaged
+    /// (R109). `None` if there is no marker, or if the fault would only repeat the damage that the
+    /// snapshot check reports.
+    fn snap_file_fault(&self, start: &Start) -> Result<Option<Fault>, StoreError> {
+        let Some(newest) = self.log.committed_snapshot_markers().next_back() else {
+            return Ok(None);
+        };
+        let (marker, term) = (newest.index, newest.term);
+        let path = self.snap.join(format!("{term:016x}-{marker:016x}.snap"));
+        // The file is unusable, so if it exists, it is damaged.
+        let damaged = metadata(self.fs, &path)?;
+        let (words, severity) = match self.uses_markers || self.database.is_none() {
+            true if damaged.is_some() => return Ok(None),
+            true => {
+                let words = "etcd needs this file only through 3.6, and those releases do not \
+                             start without it";
+                (words.to_owned(), Severity::Info)
+            }
+            false => {
+                // etcd prints the error that is quoted below only if the first segments of the log
+                // were purged.
+                let is_purged = self.log.segments.first().is_some_and(|first| first.name.index > 0);
+                let error = match is_purged {
+                    true => " (\"wal: file not found which matches the snapshot index '0'\")",
+                    false => "",
+                };
+                let words = format!(
+                    "etcd through 3.6 does not start without it{error}, but newer releases do"
+                );
+                (words, Severity::Error)
+            }
+        };
+        let what = if damaged.is_some() { "damaged" } else { "missing" };
+        let found = format!(
+            "the log begins after a snapshot up to {marker}, whose .snap file is {what}: {words}"
+        );
+        let fault =
+            fault_with_message(Code::R109, found).at_index(LogIndex(marker)).as_severity(severity);
+        let fault = match damaged {
+            // Use the same byte range as the snapshot check does, so that the damage is listed only
+            // once.
+            Some(file) => fault.at(Place {
+                file: Arc::from(path.as_path()),
+                offset_bytes: 0,
+                len_bytes: file.size_bytes,
+            }),
+            None => fault,
+        };
+        let remedy = Remedy::RestoreFile(LostFile::Snapshot, path, self.without_backup(start));
+        Ok(Some(if severity == Severity::Error {
+            self.remedies.note(fault, remedy)
+        } else {
+            fault
+        }))
+    }
+}

@@ -1,0 +1,80 @@
+//! etcd's write-ahead log, together with its snapshots and key-value store.
+//!
+//! The module `format` describes the layout of the files, and the module `frames` reads that
+//! layout. `replay` reads all records once when a log is opened, and `tail` distinguishes damage
+//! from interrupted writes. `log` holds what was read. `start` finds the snapshot after which the
+//! log begins, and `member` decides whether etcd would start with this log. The result is the log
+//! that a node would use if it opened the directory now.
+
+mod db;
+mod driver;
+mod follow;
+pub(crate) mod format;
+mod frames;
+mod log;
+mod member;
+mod read;
+mod renamed;
+mod replay;
+mod salvage;
+mod scan;
+mod segments;
+mod start;
+mod tail;
+
+use crate::api::{Format, Holds, Profile, VoteForm};
+use raftlog_model::EntryKind;
+
+pub(crate) use db::is_etcd_database;
+pub use db::{EtcdctlBackup, read_etcdctl_backup};
+pub(crate) use driver::EtcdWalDriver;
+pub use format::{Metadata, is_segment};
+pub use member::etcd_restore;
+pub(crate) use member::{REFUSALS, reads_snap_files};
+pub use read::EtcdWalStore;
+pub(crate) use renamed::{DERIVED_NAMES_MAX, needed_names};
+pub use salvage::{EtcdWalSalvage, store_without_log};
+pub use segments::segment_paths;
+pub(crate) use start::snap_dir;
+
+#[doc(hidden)]
+pub use crate::compat::etcd_wal::*;
+
+/// The stable key for the member id.
+pub const NODE_ID_KEY: &[u8] = b"etcd.node_id";
+/// The stable key for the cluster id.
+pub const CLUSTER_ID_KEY: &[u8] = b"etcd.cluster_id";
+
+/// What etcd's log can hold.
+pub static PROFILE: Profile = Profile {
+    format: Format::EtcdWal,
+    schema: "etcd-wal",
+    holds: Holds {
+        many_groups: false,
+        holes: false,
+        terms: true,
+        appended_at: false,
+        time_form_matters: false,
+        extensions: false,
+        notes: false,
+        nil_payload: true,
+        commit: true,
+        vote: VoteForm::Number,
+        stable_keys: false,
+        snapshot_marker: true,
+    },
+    kinds: &[
+        EntryKind::Command,
+        EntryKind::Noop,
+        EntryKind::ConfChange,
+        EntryKind::ConfChangeV2,
+        EntryKind::Unknown,
+    ],
+    index_min: 1,
+    index_usual_min: 1,
+    entry_bytes_max: format::RECORD_BYTES_MAX,
+    memberships: &[EntryKind::ConfChange, EntryKind::ConfChangeV2],
+};
+
+#[cfg(test)]
+mod tests;

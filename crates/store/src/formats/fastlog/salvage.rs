@@ -1,0 +1,537 @@
+//! Recovers all data in a damaged FastLog that checksums can still verify.
+//!
+//! FastLog writes records, such as entries, in batches. A batch consists of one or more frames,
+//! each with a checksum. The frames are stored in segment files; a separate file, the anchor, holds
+//! the log's settings.
+//!
+//! A frame with one wrong byte is corrected, because its checksum shows which byte that is. Any
+//! other damaged frame is lost, with all of its records. The other frames of its batch are still
+//! used: later frames prove that the batch was fully written.
+//!
+//! A FastLog cannot have index gaps, so each group keeps a single run of consecutive entries: the
+//! run that follows on from its snapshot, or else the first run.
+
+use std::collections::BTreeMap;
+use std::ops::ControlFlow;
+use std::path::Path;
+use std::sync::Arc;
+
+use crate::api::{
+    Entries, Format, LogSource, OpeningWatch, RecordChecksum, RecordScan, RecordStatus, Store,
+    StoreError, StoreFile, io_error,
+};
+use crate::formats::embedded::GroupLayout;
+use crate::formats::fastlog::{FastLogStore, is_archive};
+use crate::io::window::{Source, Window};
+use crate::salvage::{CorrectedView, Salvage, Salvaged, StateOrigin, usable_run};
+use raftlog_fastlog::LogView;
+use raftlog_fastlog::format::{
+    FRAME_HEADER_BYTES, Found, Frame, FrameType, Masked, Op, Records, SECTOR_BYTES, Salt,
+    SegmentHeader, SegmentNo,
+};
+use raftlog_model::bytes::{crc32_likely_wrong_byte, crc32_wrong_byte, u32_at};
+use raftlog_model::{
+    Code, Durability, Fault, FaultKind, GroupId, IndexRange, LogIndex, LogState, Place, Severity,
+    Term,
+};
+use raftlog_vfs::{Fs, Held};
+
+/// Largest frame that is searched for a wrong byte.
+const CORRECTABLE_BYTES_MAX: usize = 512 << 10;
+/// Length of the checksum at the start of a frame. The checksum covers the rest of the frame.
+const CHECKSUM_BYTES: usize = 4;
+/// Offset of the frame header field that repeats the previous frame's checksum.
+const PREVIOUS_CHECKSUM_OFFSET: usize = 12;
+
+/// A segment and an offset in it.
+type Position = (SegmentNo, u64);
+
+/// The position used for frames that are missing after the last readable one.
+const AFTER_LAST: Position = (SegmentNo(u64::MAX), 0);
+
+/// Where `place` begins. A file that is not a segment gets the segment number 0.
+fn position_of(place: &Place) -> Position {
+    let name = place.file.file_name().and_then(|name| name.to_str());
+    let number = name.and_then(SegmentNo::from_file_name).unwrap_or_default();
+    (number, place.offset_bytes)
+}
+
+fn end_of(place: &Place) -> u64 {
+    place.offset_bytes.saturating_add(place.len_bytes)
+}
+
+/// Whether `place` begins in `region`.
+fn begins_in(region: &Place, place: &Place) -> bool {
+    (region.offset_bytes..end_of(region)).contains(&place.offset_bytes) && region.file == place.file
+}
+
+/// The first of `frames` that ends after `at`. `frames` must be in log order.
+fn first_frame_ending_after(frames: &[Place], at: Position) -> Option<&Place> {
+    let next = frames.partition_point(|frame| (position_of(frame).0, end_of(frame)) <= at);
+    frames.get(next)
+}
+
+/// Whether a fault means that records are lost: a segment is missing, bytes before sound records
+/// are damaged (R115), or a record cannot be decoded (R122).
+fn means_lost_records(fault: &Fault) -> bool {
+    // The fault code does not identify a missing segment, because a damaged segment header has the
+    // same code. Nor does the `FaultKind` alone, because a missing anchor has the same kind. So
+    // check both that the kind is `Missing` and that the file is a segment.
+    let is_missing_segment = matches!(fault.kind, FaultKind::Missing { .. })
+        && fault.place.as_ref().is_some_and(|place| position_of(place).0 > SegmentNo(0));
+    fault.severity == Severity::Error
+        && (is_missing_segment || matches!(fault.code, Code::R115 | Code::R122))
+}
+
+/// A damaged FastLog, opened for repair.
+pub struct FastLogSalvage {
+    store: FastLogStore,
+    /// The entries that each group keeps, and what it lost.
+    groups: BTreeMap<GroupId, (Option<IndexRange>, Salvaged)>,
+    /// Locations of the corrected bytes. The source itself does not change.
+    mended: Vec<Place>,
+    /// Damage outside of the frames, for example in a segment header. A repair writes a new log
+    /// without this damage.
+    renewed: Vec<Fault>,
+    /// Keeps the server from writing while the log is read.
+    _lock: Option<Box<dyn Held>>,
+}
+
+impl FastLogSalvage {
+    /// Opens the log in `dir`. The caller must have locked its anchor, if there is one.
+    pub fn open(
+        fs: &Arc<dyn Fs>,
+        dir: &Path,
+        lock: Option<Box<dyn Held>>,
+        watch: &mut OpeningWatch<'_>,
+    ) -> Result<FastLogSalvage, StoreError> {
+        let live = false;
+        let mut mended = CorrectedView::new(fs);
+        let mut store = FastLogStore::open_watched(fs, dir, live, watch)?;
+        let mut lost = lost_frames(&store)?;
+        let unproven = correct_frames(&mut mended, &store, &lost)?;
+        if !mended.places().is_empty() {
+            store = FastLogStore::open_watched(mended.fs(), dir, live, watch)?;
+            lost = lost_frames(&store)?;
+        }
+        let faults = store.opening_faults().to_vec();
+        let batches = damaged_batches(mended.fs().as_ref(), &store, &lost)?;
+        if !batches.is_empty() {
+            // Reopen the log, treating each valid frame in these batches as independent.
+            store = FastLogStore::open_as(mended.fs(), dir, watch, |vfs, watch| {
+                LogView::open_split(vfs, dir, batches, watch)
+            })?;
+        }
+        // If a lost region contains no damaged frame, its frames are missing altogether.
+        let all = faults.iter().chain(store.opening_faults());
+        let regions =
+            all.filter(|fault| means_lost_records(fault)).filter_map(|fault| fault.place.as_ref());
+        let missing = regions.filter(|region| !lost.iter().any(|frame| begins_in(region, frame)));
+        let mut losses: Vec<Position> = missing.chain(&lost).map(position_of).collect();
+        let (states, lost_segments) = find_state_records(&store, &faults)?;
+        losses.extend(lost_segments);
+        if store.view.anchor().is_some_and(|anchor| anchor.sync_point > store.view.last()) {
+            // The anchor records that later frames were synced.
+            losses.push(AFTER_LAST);
+        }
+        if is_archive(dir, &fs.list(dir).map_err(io_error("list", dir))?) {
+            // An archive lacks the newest segments, which are still in the log directory.
+            losses.push(AFTER_LAST);
+        }
+        losses.sort_unstable();
+        let mut groups = BTreeMap::new();
+        for group in store.groups()? {
+            let state = states.get(&group).copied().unwrap_or_default();
+            let selected = select_entries(&store, &group, (&losses, &unproven), state)?;
+            groups.insert(group, selected);
+        }
+        if groups.is_empty() && !losses.is_empty() {
+            let salvaged = Salvaged { state: StateOrigin::Lost, ..Salvaged::default() };
+            groups.insert(GroupId::Unnamed, (None, salvaged));
+        }
+        // Damage affects the whole log, so report it once, with the first group. R114 is an
+        // interrupted write at the end.
+        let is_in_frames = |fault: &Fault| means_lost_records(fault) || fault.code == Code::R114;
+        let (in_frames, others): (Vec<Fault>, Vec<Fault>) =
+            faults.into_iter().partition(is_in_frames);
+        if let Some((_, first)) = groups.values_mut().next() {
+            in_frames.into_iter().for_each(|fault| first.add_dropped(fault));
+        }
+        let renewed = others.into_iter().filter(|fault| fault.severity > Severity::Info);
+        let (mended, renewed, _lock) = (mended.places().to_vec(), renewed.collect(), lock);
+        Ok(FastLogSalvage { store, groups, mended, renewed, _lock })
+    }
+}
+
+/// The damaged frames in log order, excluding a torn write at the end.
+fn lost_frames(store: &FastLogStore) -> Result<Vec<Place>, StoreError> {
+    let regions = store.opening_faults().iter().filter(|fault| means_lost_records(fault));
+    let regions: Vec<&Place> = regions.filter_map(|fault| fault.place.as_ref()).collect();
+    let mut frames = Vec::new();
+    if regions.is_empty() {
+        return Ok(frames);
+    }
+    store.scan(&mut |record| {
+        if record.kind == "frame"
+            && record.checksum == RecordChecksum::Bad
+            && regions.iter().any(|region| begins_in(region, &record.place))
+        {
+            frames.push(record.place);
+        }
+        ControlFlow::Continue(())
+    })?;
+    Ok(frames)
+}
+
+/// A segment's checksum seed, which depends on the log's uid. `None` if neither the anchor nor the
+/// segment header provides the uid.
+fn salt_of(store: &FastLogStore, source: &Source) -> Result<Option<Salt>, StoreError> {
+    let number = position_of(&source.place(0, 0)).0;
+    let uid = match store.view.anchor() {
+        Some(anchor) => Some(anchor.uid),
+        None => {
+            let mut window = Window::new(source);
+            let sector = window.at(0, SECTOR_BYTES)?.first_chunk::<SECTOR_BYTES>();
+            sector.and_then(|sector| Some(SegmentHeader::decode(sector).ok()?.uid))
+        }
+    };
+    Ok(uid.map(|uid| Salt::new(uid, number)))
+}
+
+struct Correction {
+    /// Offset of the wrong bytes in the frame.
+    at: usize,
+    /// The replacement bytes.
+    bytes: Vec<u8>,
+    /// Length of the frame.
+    frame_bytes: usize,
+    /// Whether the correction counts as proven rather than just likely: other damage would rarely
+    /// produce the same checksums.
+    is_proven: bool,
+}
+
+/// Corrects the `lost` frames that have a single wrong byte. Returns the frames whose correction is
+/// likely, but not proven.
+fn correct_frames(
+    mended: &mut CorrectedView,
+    store: &FastLogStore,
+    lost: &[Place],
+) -> Result<Vec<Place>, StoreError> {
+    let mut unproven = Vec::new();
+    for place in lost {
+        let source = Source::open(mended.fs().as_ref(), &place.file)?;
+        let Some(salt) = salt_of(store, &source)? else { continue };
+        // `RecordScan` skips zeros before a damaged frame. If the frame's checksum starts with
+        // zeros, the frame really begins up to 4 bytes before `place`.
+        let earliest = place.offset_bytes.saturating_sub(CHECKSUM_BYTES as u64);
+        let mut window = Window::new(&source);
+        let bytes = window.at(earliest, CHECKSUM_BYTES)?.get(..CHECKSUM_BYTES).unwrap_or_default();
+        let zeros = bytes.iter().rev().take_while(|byte| **byte == 0).count() as u64;
+        for mut begin in (place.offset_bytes - zeros..=place.offset_bytes).rev() {
+            let corrections = mended.places().len();
+            // Several frames in a row may each have a wrong byte.
+            while begin < end_of(place)
+                && let Some(found) = find_correction(&source, (begin, end_of(place)), salt)?
+            {
+                mended.put(&place.file, begin.saturating_add(found.at as u64), &found.bytes)?;
+                let frame = source.place(begin, found.frame_bytes as u64);
+                begin = end_of(&frame);
+                unproven.extend((!found.is_proven).then_some(frame));
+            }
+            if mended.places().len() > corrections {
+                break;
+            }
+        }
+    }
+    Ok(unproven)
+}
+
+/// Finds a single wrong byte in the frame at `begin`. `next` is the offset of the next sound frame,
+/// or the end of the file.
+fn find_correction(
+    source: &Source,
+    (begin, next): (u64, u64),
+    salt: Salt,
+) -> Result<Option<Correction>, StoreError> {
+    let to_next = usize::try_from(next.saturating_sub(begin)).unwrap_or(usize::MAX);
+    let mut window = Window::new(source);
+    let wanted = to_next.min(CORRECTABLE_BYTES_MAX) + FRAME_HEADER_BYTES;
+    let bytes = window.at(begin, wanted)?;
+    let bytes = bytes.get(..wanted).unwrap_or(bytes);
+    let claimed_len = u32_at(bytes, CHECKSUM_BYTES).and_then(|len| usize::try_from(len).ok());
+    let claimed_len = claimed_len.map(|len| len.saturating_add(FRAME_HEADER_BYTES));
+    // The next frame repeats the checksum of this one.
+    let repeated = bytes.get(to_next..).and_then(|next| u32_at(next, PREVIOUS_CHECKSUM_OFFSET));
+    // Try two lengths: up to the next sound frame, and the length in the header, which applies if
+    // more damaged frames follow.
+    let lengths = [(Some(to_next), repeated), (claimed_len.filter(|len| *len < to_next), None)];
+    let remaining = source.size_bytes.saturating_sub(begin);
+    let found = lengths.into_iter().find_map(|(len, repeated)| {
+        correct_one_byte(bytes.get(..len?)?, repeated.map(Masked), (remaining, salt))
+    });
+    Ok(found)
+}
+
+/// Finds the single wrong byte of a frame; `None` if no such correction gives a valid frame.
+/// `repeated` is the next frame's copy of this frame's checksum, if that copy can be read.
+/// `remaining` is the number of bytes from the start of the frame to the end of the file. Checksums
+/// are stored with a mask ([`Masked`]).
+fn correct_one_byte(
+    frame: &[u8],
+    repeated: Option<Masked>,
+    (remaining, salt): (u64, Salt),
+) -> Option<Correction> {
+    let stored = Masked(u32_at(frame, 0)?);
+    let covered = frame.get(CHECKSUM_BYTES..).filter(|_| frame.len() >= FRAME_HEADER_BYTES)?;
+    let computed = salt.checksum(covered);
+    let differing_bytes =
+        (stored.0 ^ computed.0).to_le_bytes().iter().filter(|byte| **byte != 0).count();
+    let (at, bytes, is_proven) = match repeated {
+        // Only the checksum is wrong.
+        Some(repeated) if repeated == computed => (0, computed.0.to_le_bytes().to_vec(), true),
+        None if differing_bytes == 1 => (0, computed.0.to_le_bytes().to_vec(), true),
+        // The checksum is wrong, and so are other bytes.
+        Some(repeated) if repeated != stored => return None,
+        _ => {
+            let (difference, len) = (stored.crc() ^ computed.crc(), covered.len() as u64);
+            let (from_end, bits) = crc32_likely_wrong_byte(difference, len)?;
+            let at = frame.len().checked_sub(1)?.checked_sub(usize::try_from(from_end).ok()?)?;
+            let is_proven = bits.is_power_of_two() || crc32_wrong_byte(difference, len).is_some();
+            (at, vec![frame.get(at)? ^ bits], is_proven)
+        }
+    };
+    let mut corrected = frame.to_vec();
+    corrected.get_mut(at..at + bytes.len())?.copy_from_slice(&bytes);
+    let is_frame = matches!(Found::at_start(&corrected, remaining, salt),
+        Found::Frame(found) if found.len_bytes() == frame.len());
+    is_frame.then_some(Correction { at, bytes, frame_bytes: frame.len(), is_proven })
+}
+
+/// The damaged batches in which some frames are valid and can be used on their own. A base (a batch
+/// that repeats the state of every group) is excluded, because its records are only meaningful
+/// together.
+fn damaged_batches(
+    fs: &dyn Fs,
+    store: &FastLogStore,
+    lost: &[Place],
+) -> Result<Vec<Place>, StoreError> {
+    let mut batches = Vec::new();
+    // A missing segment (R116) has no frames.
+    let has_frames = |fault: &&Fault| means_lost_records(fault) && fault.code != Code::R116;
+    let losses = store.opening_faults().iter().filter(has_frames);
+    let regions = losses.filter_map(|fault| fault.place.as_ref());
+    for region in regions.filter(|region| region.len_bytes > 0) {
+        let source = Source::open(fs, &region.file)?;
+        let Some(salt) = salt_of(store, &source)? else { continue };
+        let (mut at, mut has_parts, mut has_base) = (region.offset_bytes, false, false);
+        while at < end_of(region) {
+            if let Some((frame, is_in_base)) = frame_at(&source, at, salt)? {
+                has_parts |= frame.kind == FrameType::Part || frame.part > 1;
+                has_base |= is_in_base;
+                at = at.saturating_add(frame.len_bytes() as u64);
+                continue;
+            }
+            let damaged = first_frame_ending_after(lost, (position_of(region).0, at));
+            let Some(damaged) = damaged.filter(|frame| frame.file == region.file) else { break };
+            at = end_of(damaged);
+        }
+        if has_parts && !has_base {
+            batches.push(region.clone());
+        }
+    }
+    Ok(batches)
+}
+
+/// The frame at `at`, and whether its records belong to a base. `None` if no valid frame begins
+/// there.
+fn frame_at(source: &Source, at: u64, salt: Salt) -> Result<Option<(Frame, bool)>, StoreError> {
+    let (mut window, mut need) = (Window::new(source), FRAME_HEADER_BYTES);
+    let remaining = source.size_bytes.saturating_sub(at);
+    loop {
+        let bytes = window.at(at, need)?;
+        match Found::at_start(bytes, remaining, salt) {
+            Found::NeedBytes(more) if more > need => need = more,
+            Found::Frame(frame) => {
+                let payload = bytes.get(FRAME_HEADER_BYTES..frame.len_bytes());
+                let mut records = Records::new(payload.unwrap_or_default());
+                let is_in_base = std::iter::from_fn(|| records.next_record().ok()?)
+                    .any(|record| matches!(record.op, Op::Base { .. } | Op::Bounds(_)));
+                return Ok(Some((frame, is_in_base)));
+            }
+            _ => return Ok(None),
+        }
+    }
+}
+
+/// Where a group's live state records are stored.
+#[derive(Clone, Copy, Debug, Default)]
+struct StateRecords {
+    /// Whether the record that names the group exists.
+    has_name: bool,
+    /// The newest term and vote.
+    hard: Option<Position>,
+    /// The position of the live stable key that was written first. If it comes after all lost
+    /// frames, so do the other stable keys.
+    stable: Option<Position>,
+}
+
+/// Finds each group's live state records. Also returns the segments that have neither a valid
+/// header (R116) nor a readable record: their contents are unknown, so they are treated as lost.
+fn find_state_records(
+    store: &FastLogStore,
+    faults: &[Fault],
+) -> Result<(BTreeMap<GroupId, StateRecords>, Vec<Position>), StoreError> {
+    let headers =
+        faults.iter().filter(|fault| fault.code == Code::R116 && fault.severity == Severity::Error);
+    // Segments without a valid header. The scan removes those that have a readable record.
+    let mut segments: Vec<&Place> = headers.filter_map(|fault| fault.place.as_ref()).collect();
+    segments.retain(|place| position_of(place).0 > SegmentNo(0));
+    let mut states: BTreeMap<GroupId, StateRecords> = BTreeMap::new();
+    store.scan(&mut |record| {
+        let Some(group) = record.group else { return ControlFlow::Continue(()) };
+        segments.retain(|place| place.file != record.place.file);
+        if record.status == RecordStatus::Live {
+            let at = position_of(&record.place);
+            match record.kind.as_str() {
+                "group" => states.entry(group).or_default().has_name = true,
+                "hard state" => states.entry(group).or_default().hard = Some(at),
+                "stable key" => _ = states.entry(group).or_default().stable.get_or_insert(at),
+                _ => {}
+            }
+        }
+        ControlFlow::Continue(())
+    })?;
+    Ok((states, segments.into_iter().map(position_of).collect()))
+}
+
+/// Selects which of a group's entries to keep, and reports what is missing or unverified. `losses`
+/// are the positions of lost frames, and `unproven` are frames that were corrected without proof.
+fn select_entries(
+    store: &FastLogStore,
+    group: &GroupId,
+    (losses, unproven): (&[Position], &[Place]),
+    state_records: StateRecords,
+) -> Result<(Option<IndexRange>, Salvaged), StoreError> {
+    let is_lost_between = |from: Position, to: Position| {
+        let first = losses.partition_point(|loss| *loss < from);
+        losses.get(first).is_some_and(|loss| *loss < to)
+    };
+    let state = store.state(group)?;
+    let covered = state.compacted.map(|id| id.index).max(state.snapshot_id().map(|id| id.index));
+    let (mut runs, mut salvaged) = (Vec::<IndexRange>::new(), Salvaged::default());
+    let mut previous: Option<(LogIndex, Term, Position)> = None;
+    // `uncertain` is the last entry that a lost frame may have replaced. `corrected` lists the
+    // entries in `unproven` frames.
+    let (mut uncertain, mut corrected) = (None, Vec::new());
+    for located in store.heads(group, IndexRange::ALL)? {
+        let head = match located {
+            Ok(located) => located.head,
+            // Entries are missing here.
+            Err(StoreError::Fault(_)) => continue,
+            Err(error) => return Err(error),
+        };
+        let (index, at) = (head.index, head.place.as_ref().map(position_of).unwrap_or_default());
+        match previous {
+            // A leader has all earlier entries when it writes an entry, and it never replaces
+            // entries that it wrote. So a lost frame between two entries can only have replaced
+            // something if their terms differ.
+            Some((last, term, from)) if term != head.term && is_lost_between(from, at) => {
+                uncertain = Some(last);
+            }
+            Some(_) => {}
+            None => {
+                let begins_late = Some(index) > covered.unwrap_or_default().next();
+                salvaged.open_begin = begins_late && is_lost_between(Position::default(), at);
+            }
+        }
+        let is_corrected =
+            first_frame_ending_after(unproven, at).is_some_and(|frame| position_of(frame) <= at);
+        corrected.extend(is_corrected.then_some(index));
+        match runs.last_mut().filter(|run| run.last().next() == Some(index)) {
+            Some(run) => *run = IndexRange::new(run.first(), index).unwrap_or(*run),
+            None => runs.push(IndexRange::single(index)),
+        }
+        previous = Some((index, head.term, at));
+    }
+    let selected = usable_run(&runs, covered);
+    if let (Some(first), Some(last), Some(selected)) = (runs.first(), runs.last(), selected) {
+        let (before, after) = (selected.first().previous(), selected.last().next());
+        let missing_before = before.and_then(|before| IndexRange::new(first.first(), before));
+        let missing_after = after.and_then(|after| IndexRange::new(after, last.last()));
+        salvaged.missing.extend(missing_before.into_iter().chain(missing_after));
+        // Committed entries are never replaced.
+        let certain = state.hard.commit.max(covered).max(before).unwrap_or_default();
+        let uncertain = certain.next().zip(uncertain);
+        let uncertain =
+            uncertain.and_then(|(from, last)| IndexRange::new(from, last)?.intersection(selected));
+        corrected.retain(|index| {
+            selected.contains(*index)
+                && uncertain.is_none_or(|uncertain| !uncertain.contains(*index))
+        });
+        salvaged.unchecked = uncertain.map_or(0, IndexRange::count) + corrected.len() as u64;
+    }
+    let end = previous.map_or(Position::default(), |(.., at)| at);
+    let is_after_all_losses = |at: Position| losses.last().is_none_or(|loss| *loss < at);
+    if !is_after_all_losses(end) {
+        salvaged.open_end = Some(selected.map(IndexRange::last));
+    }
+    let is_known = state_records.has_name
+        && state_records.hard.is_some_and(is_after_all_losses)
+        && state_records.stable.is_none_or(is_after_all_losses);
+    if !losses.is_empty() && !is_known {
+        // A lost frame may have held a newer term, vote or stable key, so the state may be old.
+        salvaged.state = StateOrigin::CommitBefore;
+    }
+    Ok((selected, salvaged))
+}
+
+impl Salvage for FastLogSalvage {
+    fn format(&self) -> Format {
+        Format::FastLog
+    }
+
+    fn files(&self) -> &[StoreFile] {
+        self.store.files()
+    }
+
+    fn durability(&self) -> Option<Durability> {
+        self.store.view.anchor().map(|anchor| anchor.settings.level)
+    }
+
+    fn mended(&self) -> &[Place] {
+        &self.mended
+    }
+
+    fn renewed(&self) -> &[Fault] {
+        &self.renewed
+    }
+
+    fn groups(&self) -> Vec<GroupId> {
+        self.groups.keys().cloned().collect()
+    }
+
+    fn state(&self, group: &GroupId) -> LogState {
+        let mut state = self.store.state(group).unwrap_or_default();
+        state.bounds = self.groups.get(group).and_then(|(selected, _)| *selected);
+        // A log begins right after `compacted`, so clear that field if the kept entries begin
+        // elsewhere.
+        let begin = state.bounds.and_then(|bounds| bounds.first().previous());
+        state.compacted = state.compacted.filter(|id| begin.is_none_or(|begin| id.index == begin));
+        // If the group's schema is lost, only the entries that are kept show the codec of its vote.
+        if let Some(layout) = GroupLayout::in_store(&state, &self.store, group) {
+            layout.settle(&mut state);
+        }
+        state
+    }
+
+    fn salvaged(&self, group: &GroupId) -> &Salvaged {
+        self.groups.get(group).map_or(Salvaged::empty(), |(_, salvaged)| salvaged)
+    }
+
+    fn entries(&self, group: &GroupId) -> Result<Entries<'_>, StoreError> {
+        match self.groups.get(group) {
+            Some((Some(selected), _)) => self.store.entries(group, *selected),
+            _ => Ok(Box::new(std::iter::empty())),
+        }
+    }
+}

@@ -1,0 +1,83 @@
+//! Writes a new FastLog directory. The FastLog engine encodes the entries and writes the files.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::api::{Profile, StoreError, io_error};
+use crate::formats::fastlog::{PROFILE, store_error};
+use crate::target::{LogSink, PartialTarget, Sealed, Target};
+use raftlog_fastlog::{BulkWriter, Error, Options};
+use raftlog_model::{Durability, Entry, GroupId, LogState};
+use raftlog_vfs::{Fs, Vfs};
+
+/// A FastLog directory that is being written under its temporary name.
+pub struct FastLogSink {
+    writer: BulkWriter,
+    /// The group that was begun most recently.
+    group: Option<GroupId>,
+    partial: PartialTarget,
+}
+
+impl FastLogSink {
+    /// Creates a store that will open at the given `durability` level; `None` means level 1. The
+    /// sink's own writes are synced at every level.
+    ///
+    /// # Errors
+    /// When the directory or its files cannot be created.
+    pub fn create(
+        target: Target,
+        durability: Option<Durability>,
+    ) -> Result<FastLogSink, StoreError> {
+        let partial = PartialTarget::directory(target)?;
+        let (fs, path) = (partial.target().fs(), partial.path());
+        // The modification time of the new directory serves as the current time, so the sink needs
+        // no clock.
+        let created = fs.metadata(path).map_err(io_error("access", path))?;
+        let ms = u64::try_from(created.modified_unix_ns / 1_000_000).unwrap_or_default();
+        let options = Options { level: durability, ..Options::default() };
+        let vfs: Arc<dyn Vfs> = Arc::<dyn Fs>::clone(fs);
+        let writer = BulkWriter::create(vfs, path, &options, Duration::from_millis(ms));
+        let writer = writer.map_err(|error| store_error(partial.target().path(), error))?;
+        Ok(FastLogSink { writer, group: None, partial })
+    }
+
+    fn error(&self, error: Error) -> StoreError {
+        store_error(self.partial.target().path(), error)
+    }
+
+    fn refused(&self, what: &str) -> StoreError {
+        StoreError::Refused {
+            path: self.partial.target().path().to_owned(),
+            what: what.to_owned(),
+            way_out: "give groups in ascending order, each before its entries".to_owned(),
+        }
+    }
+}
+
+impl LogSink for FastLogSink {
+    fn profile(&self) -> &'static Profile {
+        &PROFILE
+    }
+
+    fn begin_group(&mut self, group: &GroupId, state: &LogState) -> Result<(), StoreError> {
+        if self.group.as_ref().is_some_and(|previous| previous >= group) {
+            return Err(self.refused("groups do not ascend"));
+        }
+        self.group = Some(group.clone());
+        self.writer.begin_group(group, state).map_err(|error| self.error(error))
+    }
+
+    fn append(&mut self, batch: &[Entry]) -> Result<(), StoreError> {
+        if self.group.is_none() {
+            return Err(self.refused("entries before any group"));
+        }
+        self.writer.append(batch).map_err(|error| self.error(error))
+    }
+
+    fn seal(self: Box<Self>) -> Result<Sealed, StoreError> {
+        let FastLogSink { writer, partial, .. } = *self;
+        let sealed = writer.seal();
+        let report = sealed.map_err(|error| store_error(partial.target().path(), error))?;
+        partial.seal(report.files, report.bytes)
+    }
+}

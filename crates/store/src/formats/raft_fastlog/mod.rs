@@ -1,0 +1,60 @@
+//! The single-file log of tidwall/raft-fastlog, which Dkron Pro uses with `--fast`.
+//!
+//! At startup, raft-fastlog's loader reads the file and restores some entries that the server had
+//! deleted. These entries are called ghosts (R104). raftlog can read a file with or without its
+//! ghosts. The format has no checksums (R128).
+
+mod driver;
+mod format;
+mod ghosts;
+mod read;
+mod recognise;
+mod records;
+mod replay;
+mod salvage;
+mod scan;
+mod search;
+mod tail;
+mod write;
+
+use crate::api::{Format, HASHICORP_MEMBERSHIPS, Holds, Profile, VoteForm};
+use crate::codec::{HASHICORP_KINDS, INDEX_USUAL_MIN};
+use raftlog_model::ByteOrder;
+
+pub use crate::api::Reading;
+pub(crate) use driver::RaftFastlogDriver;
+pub use read::RaftFastlogStore;
+pub use salvage::RaftFastlogSalvage;
+pub use write::RaftFastlogSink;
+
+/// Byte order of the integers under stable keys, such as the current term.
+const ORDER: ByteOrder = ByteOrder::Little;
+
+/// What a raft-fastlog file can hold.
+pub static PROFILE: Profile = Profile {
+    format: Format::RaftFastlog,
+    schema: "raft-fastlog",
+    holds: Holds {
+        many_groups: false,
+        holes: true,
+        terms: true,
+        appended_at: false,
+        time_form_matters: false,
+        extensions: false,
+        notes: false,
+        nil_payload: false,
+        commit: false,
+        vote: VoteForm::Bytes,
+        stable_keys: true,
+        snapshot_marker: false,
+    },
+    kinds: &HASHICORP_KINDS,
+    // raft-fastlog uses index 0 for "no entry".
+    index_min: 1,
+    index_usual_min: INDEX_USUAL_MIN,
+    entry_bytes_max: format::DATA_BYTES_MAX,
+    memberships: &HASHICORP_MEMBERSHIPS,
+};
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,111 @@
+//! The [`Driver`] that recognises, opens, repairs and writes hashicorp/raft-wal directories.
+
+use std::path::{Path, PathBuf};
+
+use crate::api::{Format, Profile, SinkOptions, Store, StoreError};
+use crate::formats::content::{Content, SEGMENTS_PROBED, content};
+use crate::formats::driver::{DAMAGE, Driver, Facts, FileStart, Opening};
+use crate::formats::raft_wal::format::MAGIC_AND_VERSION;
+use crate::formats::raft_wal::{META_FILE, PROFILE, RaftWalSalvage, RaftWalSink, RaftWalStore};
+use crate::salvage::Salvage;
+use crate::target::{LogSink, Target};
+use raftlog_model::Code;
+use raftlog_vfs::Fs;
+
+pub(crate) struct RaftWalDriver;
+
+impl Driver for RaftWalDriver {
+    fn facts(&self) -> Facts {
+        Facts {
+            is_gapless: true,
+            can_follow: true,
+            can_write: true,
+            repaired: DAMAGE,
+            // raft-wal 0.4.0 cannot open its own log after some truncations, but it opens a copy.
+            cured_by_copy: &[Code::R121],
+            ..Facts::of(
+                Format::RaftWal,
+                "wal-meta.db next to .wal segments with their magic number",
+            )
+        }
+    }
+
+    fn profile(&self, _options: &SinkOptions) -> Option<&'static Profile> {
+        Some(&PROFILE)
+    }
+
+    fn lock_files<'f>(&self, mut files: Vec<&'f Path>) -> Vec<&'f Path> {
+        files.retain(|file| file.ends_with(META_FILE));
+        files
+    }
+
+    fn recognise_file(&self, file: &FileStart<'_>) -> Result<Option<Content>, StoreError> {
+        let evidence = || "header of a raft-wal segment".to_owned();
+        let is_segment = file.head.starts_with(&MAGIC_AND_VERSION);
+        Ok(is_segment.then(|| Content::Part(Format::RaftWal, evidence())))
+    }
+
+    /// Either the metadata or a segment is enough to recognise a damaged directory. The
+    /// damage is reported when the directory is opened or checked.
+    fn recognise_directory(
+        &self,
+        fs: &dyn Fs,
+        _dir: &Path,
+        names: &[PathBuf],
+    ) -> Result<Option<Vec<String>>, StoreError> {
+        let is_part = |content: &Content| matches!(content, Content::Part(Format::RaftWal, _));
+        let mut segment = None;
+        let is_segment = |path: &&PathBuf| path.extension().is_some_and(|suffix| suffix == "wal");
+        for path in names.iter().filter(is_segment).take(SEGMENTS_PROBED) {
+            if !segment.as_ref().is_some_and(is_part) {
+                segment = Some(content(fs, path)?);
+            }
+        }
+        let metadata = names.iter().find(|path| path.ends_with(META_FILE));
+        let metadata = metadata.map(|path| content(fs, path)).transpose()?;
+        if ![&metadata, &segment].into_iter().flatten().any(is_part) {
+            return Ok(None);
+        }
+        let evidence = match metadata {
+            Some(Content::Part(_, evidence)) => evidence,
+            Some(other) => format!("damaged metadata ({})", other.describe()),
+            None => format!("no {META_FILE}"),
+        };
+        // If no segment has the magic number, the evidence describes the last segment that was
+        // read. The magic number can be missing because a segment that was never written has only
+        // zeros.
+        let segments = match segment {
+            Some(segment) => format!("a .wal file: {}", segment.describe()),
+            None => "no .wal file".to_owned(),
+        };
+        Ok(Some(vec![evidence, segments]))
+    }
+
+    fn open(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Store>, StoreError> {
+        let (fs, path) = (opening.fs, opening.store);
+        let store = match opening.options.live {
+            true => RaftWalStore::open_live(fs, path)?,
+            false => {
+                let lock = opening.lock_if_there(&path.join(META_FILE))?;
+                RaftWalStore::open(fs, path, lock)?
+            }
+        };
+        opening.evidence.extend(store.evidence());
+        Ok(Box::new(store))
+    }
+
+    fn salvage(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Salvage>, StoreError> {
+        let (fs, path) = (opening.fs, opening.store);
+        let lock = opening.lock_if_there(&path.join(META_FILE))?;
+        let snapshot = (opening.snapshot_index)()?;
+        Ok(Box::new(RaftWalSalvage::open_watched(fs, path, snapshot, lock, opening.watch)?))
+    }
+
+    fn create_sink(
+        &self,
+        target: Target,
+        options: &SinkOptions,
+    ) -> Result<Box<dyn LogSink>, StoreError> {
+        Ok(Box::new(RaftWalSink::create(target, options.segment_bytes)?))
+    }
+}

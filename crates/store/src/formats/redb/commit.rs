@@ -1,0 +1,209 @@
+//! Chooses the commit that redb would use if it opened the file now. A commit is a finished
+//! database transaction.
+//!
+//! A redb file has two slots, each of which describes a commit. The header names one of them as the
+//! primary slot. redb uses the primary slot if the file was closed, or if the slot was written by a
+//! two-phase commit. In all other cases redb uses the newer commit, and silently falls back to the
+//! older one if any page is damaged. raftlog reports that fallback as a finding.
+
+use std::ops::ControlFlow;
+
+use crate::api::{Level, StoreError};
+use crate::formats::redb::format::{
+    GOD_BYTE_AT, HEADER_BYTES, Header, MAGIC, PAGE_BYTES, PAGE_SIZE_AT, REGION_PAGES_MAX,
+    SLOT_BYTES, SLOTS_AT, Slot,
+};
+use crate::formats::redb::page_reader::Pages;
+use crate::formats::redb::schema::TableRoles;
+use crate::formats::redb::survey::{ReadPage, survey};
+use raftlog_model::{Code, Fault, FaultKind, Severity};
+
+pub struct ChosenCommit {
+    pub commit: Slot,
+    pub faults: Vec<Fault>,
+    /// A newer commit that is not used because it is damaged, and the first damage in it.
+    pub newer: Option<(Slot, Box<Fault>)>,
+    /// How the file was closed, as one line.
+    pub close_status: String,
+}
+
+/// Returns `Unsupported`, with advice on upgrading, for a file format version that raftlog does not
+/// read.
+pub fn ensure_supported_version(header: &Header, pages: &Pages) -> Result<(), StoreError> {
+    let (primary, other) = header.primary_and_other();
+    let version = match (primary.has_valid_checksum(), other.has_valid_checksum()) {
+        (true, _) => primary.version,
+        (false, true) => other.version,
+        // Neither slot is sound. Trust the version only if both slots agree on it; otherwise the
+        // file is simply damaged.
+        (false, false) if primary.version == other.version && primary.version != 0 => {
+            primary.version
+        }
+        (false, false) => return Ok(()),
+    };
+    let way_out = match version {
+        2 | 3 => return Ok(()),
+        1 => {
+            "read it with redb 1 (or the program that wrote it) and write a new file; redb cannot \
+             upgrade it in place"
+        }
+        121 => {
+            "this file is older than redb 1.0: read it with the release that wrote it, and \
+             write a new file"
+        }
+        _ => "use a newer raftlog, or copy the database with redb 4",
+    };
+    Err(StoreError::Unsupported {
+        path: pages.path().to_path_buf(),
+        what: format!("raftlog reads redb file formats 2 and 3, but not {version}"),
+        way_out: way_out.to_owned(),
+    })
+}
+
+/// The fault for a slot with a wrong checksum.
+fn slot_fault(pages: &Pages, is_second: bool, slot: &Slot) -> Fault {
+    let [first_at, second_at] = SLOTS_AT;
+    let (what, at) = match is_second {
+        false => ("commit slot 0", first_at),
+        true => ("commit slot 1", second_at),
+    };
+    let (expected, found) =
+        (format!("{:032x}", slot.stored_checksum), format!("{:032x}", slot.computed_checksum));
+    let place = pages.place(at as u64, SLOT_BYTES as u64);
+    Fault::new(Code::R119, FaultKind::Checksum { what, expected, found }).at(place)
+}
+
+/// Finds everything that is wrong with the header, the commit slots and the file size. The header
+/// fields are checked one by one, because no checksum covers them. A repair clears these faults,
+/// because it writes a new file with its own header.
+pub fn header_faults(header: &Header, pages: &Pages) -> Vec<Fault> {
+    let mut faults = Vec::new();
+    let mut field = |what, expected: String, found: String, at: usize, len: usize| {
+        let kind = FaultKind::Field { what, expected, found };
+        faults.push(Fault::new(Code::R119, kind).at(pages.place(at as u64, len as u64)));
+    };
+    if header.magic != MAGIC {
+        let escaped = |magic: &[u8]| magic.escape_ascii().to_string();
+        field("magic number", escaped(&MAGIC), escaped(&header.magic), 0, MAGIC.len());
+    }
+    if u64::from(header.page_size) != PAGE_BYTES {
+        let found = header.page_size.to_string();
+        field("page size", PAGE_BYTES.to_string(), found, PAGE_SIZE_AT, 4);
+    }
+    let geometry = &header.geometry;
+    // These two fields follow the page size. Each of the three has 4 bytes.
+    for (what, pages, at, least) in [
+        ("header pages per region", geometry.region_header_pages, PAGE_SIZE_AT + 4, 0),
+        ("data pages per region", geometry.region_max_pages, PAGE_SIZE_AT + 8, 1),
+    ] {
+        if !(least..=REGION_PAGES_MAX).contains(&pages) {
+            field(what, format!("{least} to {REGION_PAGES_MAX}"), pages.to_string(), at, 4);
+        }
+    }
+    let size = size_fault(header, pages);
+    let is_closed = !header.recovery_required() && size.is_none();
+    faults.extend(size);
+    let ((primary, other), is_second) = (header.primary_and_other(), header.primary_is_second());
+    if !primary.has_valid_checksum() {
+        faults.push(slot_fault(pages, is_second, &primary));
+    }
+    if !other.has_valid_checksum() {
+        // A crash or a copy may have torn this slot. redb does not read it.
+        faults.push(slot_fault(pages, !is_second, &other).as_severity(Severity::Warning));
+    } else if is_closed && primary.has_valid_checksum() && other.transaction > primary.transaction {
+        let kind = FaultKind::Field {
+            what: "primary commit slot of a closed file",
+            expected: format!("the slot of transaction {}, the newest", other.transaction),
+            found: format!("the slot of transaction {}", primary.transaction),
+        };
+        // "God byte" is redb's name for the header byte that says which slot is the primary one.
+        faults.push(Fault::new(Code::R119, kind).at(pages.place(GOD_BYTE_AT as u64, 1)));
+    }
+    faults
+}
+
+/// The fault for a wrong file size. redb refuses a truncated file, and a file whose extra bytes are
+/// not whole pages.
+fn size_fault(header: &Header, pages: &Pages) -> Option<Fault> {
+    let (found, recorded) = (pages.size_bytes(), header.geometry.recorded_bytes());
+    let is_whole = found.is_multiple_of(PAGE_BYTES);
+    let fault = |kind, offset, len| Some(Fault::new(Code::R119, kind).at(pages.place(offset, len)));
+    let field = |expected| {
+        let found = format!("{found} bytes");
+        FaultKind::Field { what: "file size", expected, found }
+    };
+    if header.recovery_required() {
+        // The recorded size is unreliable in a file that was not closed, but there must be page 0,
+        // a region header and a data page.
+        let least = PAGE_BYTES * (u64::from(header.geometry.region_header_pages) + 2);
+        let expected = format!("whole pages, at least {least} bytes");
+        return if is_whole && found >= least { None } else { fault(field(expected), 0, found) };
+    }
+    if found == recorded {
+        return None;
+    }
+    if found < recorded {
+        let kind = FaultKind::Short { what: "file", needed_bytes: recorded, found_bytes: found };
+        return fault(kind, found, recorded - found);
+    }
+    let kind = field(format!("{recorded} bytes, as its header records"));
+    let fault = fault(kind, recorded, found - recorded)?;
+    Some(if is_whole { fault.as_severity(Severity::Warning) } else { fault })
+}
+
+/// Chooses the commit that redb would use. Returns a `Fault` if neither slot is sound.
+pub fn choose_commit(header: &Header, pages: &Pages) -> Result<ChosenCommit, StoreError> {
+    let (primary, other) = header.primary_and_other();
+    let is_closed = !header.recovery_required() && size_fault(header, pages).is_none();
+    let mut faults = header_faults(header, pages);
+    let (mut newer, mut commit) = (None, primary);
+    match (primary.is_readable(), other.is_readable()) {
+        (false, false) => {
+            return Err(slot_fault(pages, header.primary_is_second(), &primary).into());
+        }
+        (true, false) => {}
+        (false, true) => commit = other,
+        (true, true) if is_closed || header.is_two_phase() => {}
+        (true, true) => {
+            let is_other_newer = other.transaction > primary.transaction;
+            let (newest, oldest) = if is_other_newer { (other, primary) } else { (primary, other) };
+            commit = newest;
+            if let Some(damage) = first_damage(pages, &newest)? {
+                if first_damage(pages, &oldest)?.is_none() {
+                    (commit, newer) = (oldest, Some((newest, damage)));
+                } else {
+                    faults.push(no_sound_commit_fault(pages, &newest, &oldest));
+                }
+            }
+        }
+    }
+    let close_status = match header.recovery_required() {
+        true => format!(
+            "not closed properly: it is open elsewhere, was copied while open, or its process \
+             died; read as of transaction {}",
+            commit.transaction
+        ),
+        false => format!("closed at transaction {}", commit.transaction),
+    };
+    Ok(ChosenCommit { commit, faults, newer, close_status })
+}
+
+fn no_sound_commit_fault(pages: &Pages, newer: &Slot, older: &Slot) -> Fault {
+    let kind = FaultKind::Rule {
+        expected: "one completely sound commit".to_owned(),
+        found: format!(
+            "neither transaction {} nor {} is sound, so redb refuses the file",
+            newer.transaction, older.transaction
+        ),
+    };
+    Fault::new(Code::R119, kind).at(pages.place(0, HEADER_BYTES as u64))
+}
+
+/// The fault of the first damaged page that a commit uses; `None` if the commit is sound.
+pub fn first_damage(pages: &Pages, commit: &Slot) -> Result<Option<Box<Fault>>, StoreError> {
+    let keep_going = &mut |_: ReadPage<'_>| ControlFlow::Continue(());
+    let found = survey(pages, commit, &TableRoles::default(), Level::Full, keep_going)?;
+    let faults = found.filter(|found| found.damaged).map(|found| found.faults);
+    let is_error = |fault: &Fault| fault.severity == Severity::Error;
+    Ok(faults.into_iter().flatten().find(is_error).map(Box::new))
+}

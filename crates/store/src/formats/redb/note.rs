@@ -1,0 +1,165 @@
+//! A note is metadata that stays with a redb log when the log is copied to another format. It lets
+//! raftlog write the log back to the same tables, file format and file names. The note holds only
+//! what the log's schema (a named set of tables and an encoding) does not already imply.
+
+use serde::{Deserialize, Serialize};
+
+use crate::api::{Names, RedbFormat};
+use crate::formats::redb::layout::{KeyForm, Layout, RecordTables};
+use crate::formats::redb::other_tables::Whereabouts;
+use crate::formats::redb::schema::GroupTables;
+use crate::formats::redb::schemas::Schema;
+use raftlog_model::{SharedBytes, StableMap};
+
+/// The facts that the schema name does not imply, stored as JSON. Empty if there are none.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RedbNote {
+    /// The layout, if it differs from that of the schema.
+    #[serde(flatten)]
+    pub layout: Option<Layout>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    redb_format: Option<u8>,
+    /// Names of the files, if each group has its own file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub files: Option<Names>,
+    /// Name patterns of the layout's tables that this group lacks. As an exception, the list is
+    /// left empty if the group has no tables at all.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    absent: Vec<String>,
+    /// What became of the rest of the file when the log left it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub other_tables: Option<Whereabouts>,
+    /// Whether a program created the log on FastLog, and did not name its redb tables.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub tables_unknown: bool,
+}
+
+impl RedbNote {
+    /// The note for a log in `schema`.
+    pub fn new(schema: &Schema, layout: &Layout, format: RedbFormat) -> RedbNote {
+        let is_usual = schema.known && *layout == schema.layout;
+        let layout = (!is_usual).then(|| layout.clone());
+        RedbNote { layout, ..RedbNote::default() }.with_format(schema, format)
+    }
+
+    /// Updates the note for a log that was written with these `stable` keys. If one of the keys is
+    /// not valid UTF-8, the table that holds it gets byte keys, even if the schema specifies text
+    /// keys.
+    pub fn after_writing(mut self, schema: &Schema, stable: &StableMap) -> RedbNote {
+        // A redb file has no place for these facts.
+        (self.other_tables, self.tables_unknown) = (None, false);
+        let mut layout = self.layout.clone().unwrap_or_else(|| schema.layout_for_new_log());
+        // The layout that a reader can already derive from this note or from the schema's name. It
+        // is `None` if the note has no layout and the schema has no fixed tables.
+        let known = (schema.known || self.layout.is_some()).then(|| layout.clone());
+        for records in layout.confs.to_mut() {
+            let is_text = |key: &[u8]| std::str::from_utf8(key).is_ok();
+            let mut rows = stable.keys().filter_map(|key| records.row_key(key));
+            if records.key.is_text() && !rows.all(is_text) {
+                records.key = KeyForm::Bytes;
+            }
+        }
+        match Some(&layout) == known.as_ref() {
+            true => self,
+            false => RedbNote { layout: Some(layout), ..self },
+        }
+    }
+
+    /// Returns the note with `format` as its file format. The format is recorded only if it differs
+    /// from that of the schema.
+    pub fn with_format(self, schema: &Schema, format: RedbFormat) -> RedbNote {
+        let redb_format = (format != schema.redb_format).then(|| format.number());
+        RedbNote { redb_format, ..self }
+    }
+
+    /// Returns the note with `files` as its file names. `files` is `None` for a log in a single
+    /// file.
+    pub fn with_files(self, files: Option<Names>) -> RedbNote {
+        RedbNote { files, ..self }
+    }
+
+    /// Returns the note with a list of the tables in `layout` that a group lacks. `tables` are the
+    /// tables that the group has.
+    pub fn with_absent_tables(self, tables: &GroupTables, layout: &Layout) -> RedbNote {
+        let logs = Some(&layout.logs.names).filter(|_| tables.log.is_none());
+        let exists = |records: &RecordTables| {
+            // Two kinds of tables need no note: those that all groups share, and single-row tables,
+            // which are only created when their row is written.
+            records.key == KeyForm::Unit
+                || records.key.contains_group()
+                || tables.record_tables.iter().any(|(own, _)| own.names == records.names)
+        };
+        let record_tables =
+            layout.confs.iter().filter(|records| !exists(records)).map(|records| &records.names);
+        let absent = match tables.log.is_none() && tables.record_tables.is_empty() {
+            true => Vec::new(),
+            false => logs.into_iter().chain(record_tables).map(Names::pattern).collect(),
+        };
+        RedbNote { absent, ..self }
+    }
+
+    /// Records that the group has the table that `names` describes.
+    pub fn add_table(&mut self, names: &Names) {
+        self.absent.retain(|pattern| *pattern != names.pattern());
+    }
+
+    /// Whether the group lacks the table that `names` describes.
+    pub fn has_no_table(&self, names: &Names) -> bool {
+        self.absent.contains(&names.pattern())
+    }
+
+    /// Reads a note. Returns an empty note if the bytes are not a redb note, for example because
+    /// another format wrote them.
+    pub fn read(note: &[u8]) -> RedbNote {
+        serde_json::from_slice(note).unwrap_or_default()
+    }
+
+    /// The bytes of the note; empty if all fields have their defaults.
+    pub fn write(&self) -> SharedBytes {
+        let bytes = match *self == RedbNote::default() {
+            true => Vec::new(),
+            false => serde_json::to_vec(self).unwrap_or_default(),
+        };
+        SharedBytes::from(bytes)
+    }
+
+    /// The log's original file format.
+    pub fn format(&self, schema: &Schema) -> RedbFormat {
+        self.redb_format.and_then(RedbFormat::of_number).unwrap_or(schema.redb_format)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::formats::redb::schemas;
+
+    #[test]
+    fn a_note_contains_only_what_does_not_follow_from_the_schema() {
+        let mocra = schemas::named("mocra").unwrap();
+        let usual = RedbNote::new(mocra, &mocra.layout, mocra.redb_format);
+        assert!(usual.write().is_empty());
+        let newer = RedbNote::new(mocra, &mocra.layout, RedbFormat::V3);
+        assert_eq!(&*newer.write(), br#"{"redb_format":3}"#);
+        let read = RedbNote::read(&newer.write());
+        assert_eq!((read.format(mocra), read.layout), (RedbFormat::V3, None));
+        let json = schemas::named("openraft-json").unwrap();
+        let note = RedbNote::new(json, &json.layout, RedbFormat::V2);
+        let note = note.with_files(Some(Names::of_pattern("group-{}.redb")));
+        let read = RedbNote::read(&note.write());
+        assert_eq!(read, note);
+        assert_eq!((read.format(json), read.layout), (RedbFormat::V2, Some(json.layout.clone())));
+    }
+
+    #[test]
+    fn notes_of_other_formats_are_ignored_and_those_of_older_versions_are_read() {
+        let json = schemas::named("openraft-json").unwrap();
+        for other in [&b""[..], b"rLg1", b"[1]", b"{\"logs\":3}"] {
+            assert_eq!(RedbNote::read(other), RedbNote::default());
+        }
+        let old = serde_json::to_vec(&json.layout).unwrap();
+        let read = RedbNote::read(&old);
+        assert_eq!((&read.layout, read.format(json)), (&Some(json.layout.clone()), RedbFormat::V3));
+        assert_eq!(&*read.write(), old);
+    }
+}

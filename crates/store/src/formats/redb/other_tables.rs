@@ -1,0 +1,27 @@
+//! Takes a Raft log out of a redb file that it shares with a state machine, and puts it back.
+//!
+//! "Other tables" stands for everything in such a file that is not the log: whole tables, and those
+//! keys of the log's record tables for which [`is_log_key`] is false, such as `last_applied`.
+//!
+//! [`split()`] writes them into a new redb file, and [`log_only`] shows the log that remains. [`Join`]
+//! writes a log and the other tables of a file into one new file.
+
+mod file;
+mod join;
+mod keys;
+mod split;
+mod view;
+
+use std::ops::ControlFlow;
+
+pub(in crate::formats::redb) use file::RedbFile;
+pub use join::Join;
+pub use keys::{
+    Applied, Whereabouts, applied, has_other_tables, is_log_key, other_keys, set_whereabouts,
+    whereabouts, without_other_keys,
+};
+pub use split::{Split, split};
+pub use view::{LogView, log_only};
+
+/// Is told how many more bytes were read, and can return `Break` to stop the work.
+pub type Progress<'p> = dyn FnMut(u64) -> ControlFlow<()> + 'p;

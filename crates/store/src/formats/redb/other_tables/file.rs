@@ -1,0 +1,254 @@
+//! Reads a redb file that need not hold a log, and digests the rows of its tables, whatever their
+//! types.
+
+use std::ops::ControlFlow;
+use std::path::Path;
+use std::sync::Arc;
+
+use xxhash_rust::xxh3::Xxh3;
+
+use crate::api::{Level, RedbFormat, StoreError, fault_with_message, io_error};
+use crate::containers::btree::PageBuffer;
+use crate::formats::redb::commit::{ChosenCommit, choose_commit, ensure_supported_version};
+use crate::formats::redb::format::{Child, HEADER_BYTES, Header, Root, Slot, recognise};
+use crate::formats::redb::other_tables::Progress;
+use crate::formats::redb::page::Shape;
+use crate::formats::redb::page_reader::{Pages, Visit, walk};
+use crate::formats::redb::schema::TableRoles;
+use crate::formats::redb::survey::survey;
+use crate::formats::redb::tables::{Table, read_tables};
+use raftlog_model::{Code, Fault, Severity};
+use raftlog_vfs::{Fs, OpenMode};
+
+const PAGE_NAME: &str = "a page of another table";
+/// The first byte of a row in a multimap table. The values of the key follow as a leaf, or are the
+/// keys of a tree whose root follows.
+const INLINE: u8 = 1;
+const SUBTREE: u8 = 3;
+/// The keys of redb's table `allocator_state` begin with a kind. redb 2 knows the kinds up to this.
+const REDB_2_KIND_MAX: u8 = 2;
+/// The highest class of types that redb 2 knows.
+const REDB_2_CLASS_MAX: u8 = 2;
+
+/// Is called with the key and the value of a row.
+pub type RowVisitor<'v> = dyn FnMut(&[u8], &[u8]) -> Result<(), StoreError> + 'v;
+
+/// A redb file at the commit that redb would use.
+pub struct RedbFile {
+    pub pages: Pages,
+    pub header: Header,
+    pub commit: Slot,
+    pub tables: Vec<Table>,
+    /// The read budget of all walks over tables.
+    buffer: PageBuffer,
+}
+
+fn refuse_errors(faults: Vec<Fault>) -> Result<(), StoreError> {
+    let error = faults.into_iter().find(|fault| fault.severity == Severity::Error);
+    error.map_or(Ok(()), |fault| Err(fault.into()))
+}
+
+impl RedbFile {
+    /// Reads the header and the list of tables, and refuses damage in them.
+    pub fn open(fs: &dyn Fs, path: &Path) -> Result<RedbFile, StoreError> {
+        let not_redb = || StoreError::NotFound {
+            path: path.to_owned(),
+            reason: "not a redb file".to_owned(),
+            seen: Vec::new(),
+        };
+        let file = fs.open(path, OpenMode::Read).map_err(io_error("open", path))?;
+        let size_bytes = file.size().map_err(io_error("access", path))?;
+        let mut bytes = [0; HEADER_BYTES];
+        let read = file.read_at(0, &mut bytes).map_err(io_error("read", path))?;
+        let head = bytes.get(..read).filter(|head| recognise(head).is_some());
+        let header = head.and_then(Header::read).ok_or_else(not_redb)?;
+        let pages = Pages::of_file(file, Arc::from(path), size_bytes, header.geometry);
+        ensure_supported_version(&header, &pages)?;
+        let ChosenCommit { commit, faults, .. } = choose_commit(&header, &pages)?;
+        refuse_errors(faults)?;
+        let (tables, faults) = read_tables(&pages, commit.user)?;
+        refuse_errors(faults)?;
+        // A table is read up to three times: to check it, to copy it and to compare it.
+        let buffer = PageBuffer::with_read_budget(12);
+        Ok(RedbFile { pages, header, commit, tables, buffer })
+    }
+
+    /// Refuses damage in any page outside multimap tables. [`RedbFile::digest`] checks those.
+    pub fn check(&self, progress: &mut Progress<'_>) -> Result<(), StoreError> {
+        let mut reported = 0;
+        let found =
+            survey(&self.pages, &self.commit, &TableRoles::default(), Level::Full, &mut |page| {
+                progress(page.checked_bytes - std::mem::replace(&mut reported, page.checked_bytes))
+            })?;
+        refuse_errors(found.ok_or(StoreError::Stopped)?.faults)
+    }
+
+    pub fn format(&self) -> RedbFormat {
+        RedbFormat::of_number(self.commit.version).unwrap_or_default()
+    }
+
+    /// The space that a copy needs while redb writes to it. redb doubles a file that has no free
+    /// page, but by no more than a region of 4 GiB.
+    pub fn space_for_copy_bytes(&self) -> u64 {
+        let size_bytes = self.pages.size_bytes();
+        size_bytes.saturating_add(size_bytes.clamp(4 << 20, 4 << 30))
+    }
+
+    /// Which redb crate may write to the file: `V2` stands for redb 2. That release can also write
+    /// format 3, but cannot open such a file again once a newer release has written to it.
+    pub fn release(&self) -> Result<RedbFormat, StoreError> {
+        if self.format() == RedbFormat::V2 || self.header.geometry.region_header_pages == 0 {
+            return Ok(self.format());
+        }
+        let (system, _) = read_tables(&self.pages, self.commit.system)?;
+        let mut is_newer = self.tables.iter().chain(&system).any(|Table { definition, .. }| {
+            definition.key_type.class.max(definition.value_type.class) > REDB_2_CLASS_MAX
+        });
+        for table in system.iter().filter(|table| table.name == "allocator_state") {
+            self.rows(table, &mut |key, _| {
+                is_newer |= key.first().is_some_and(|kind| *kind > REDB_2_KIND_MAX);
+                Ok(())
+            })?;
+        }
+        Ok(if is_newer { RedbFormat::V3 } else { RedbFormat::V2 })
+    }
+
+    /// Visits the rows of a table as they are stored.
+    pub fn rows(&self, table: &Table, visit: &mut RowVisitor<'_>) -> Result<(), StoreError> {
+        let mut shape = table.shape(PAGE_NAME);
+        if table.definition.is_multimap {
+            shape.value_width = None;
+        }
+        self.tree_rows(shape, table.root(), visit)
+    }
+
+    fn tree_rows(
+        &self,
+        shape: Shape,
+        root: Option<Child>,
+        visit: &mut RowVisitor<'_>,
+    ) -> Result<(), StoreError> {
+        let mut walk = walk(&self.pages, shape, root).with_buffer(self.buffer.clone());
+        while let Some(step) = walk.step() {
+            match step? {
+                Visit::Branch(_) => {}
+                Visit::Leaf(leaf) => {
+                    for row in 0..leaf.row_count() {
+                        visit(leaf.key(row), &leaf.value(row))?;
+                    }
+                }
+                Visit::Damaged(damaged) => return Err(StoreError::Fault(damaged.fault)),
+            }
+        }
+        Ok(())
+    }
+
+    /// A digest of the rows of a table whose keys `includes` accepts, in their order. It does not
+    /// depend on where the pages are.
+    pub fn digest(
+        &self,
+        table: &Table,
+        includes: &dyn Fn(&[u8]) -> bool,
+        progress: &mut Progress<'_>,
+    ) -> Result<u128, StoreError> {
+        let mut digest = Xxh3::new();
+        let mut add = |key: &[u8], value: &[u8]| {
+            for part in [key, value] {
+                digest.update(&(part.len() as u64).to_le_bytes());
+                digest.update(part);
+            }
+            match progress((key.len() + value.len()) as u64) {
+                ControlFlow::Continue(()) => Ok(()),
+                ControlFlow::Break(()) => Err(StoreError::Stopped),
+            }
+        };
+        let key_width = table.definition.value_width;
+        let values = Shape { what: PAGE_NAME, key_width, value_width: Some(0), order: None };
+        self.rows(table, &mut |key, value| match (value.first(), Root::read_at(value, 1)) {
+            _ if !includes(key) => Ok(()),
+            _ if !table.definition.is_multimap => add(key, value),
+            (Some(&INLINE), _) => add(key, value),
+            (Some(&SUBTREE), Some(root)) => {
+                self.tree_rows(values, Some(root.child), &mut |value, _| add(key, value))
+            }
+            _ => {
+                let found = format!("a row of {} has no list of values", table.describe());
+                let place = table.root().map(|root| self.pages.page_place(root.page));
+                Err(Fault { place, ..fault_with_message(Code::R119, found) }.into())
+            }
+        })?;
+        Ok(digest.digest128())
+    }
+
+    pub fn table(&self, name: &str) -> Option<&Table> {
+        let at = self.tables.binary_search_by(|table| table.name.as_str().cmp(name));
+        self.tables.get(at.ok()?)
+    }
+}
+
+/// Tables that must reach a target unchanged, each with its digest.
+pub struct KeptTables {
+    pub tables: Vec<Table>,
+    digests: Vec<u128>,
+}
+
+impl KeptTables {
+    /// Reads every row of `tables`, and refuses damage.
+    pub fn read(
+        file: &RedbFile,
+        tables: Vec<Table>,
+        progress: &mut Progress<'_>,
+    ) -> Result<KeptTables, StoreError> {
+        let digests = tables.iter().map(|table| file.digest(table, &|_| true, progress));
+        Ok(KeptTables { digests: digests.collect::<Result<_, _>>()?, tables })
+    }
+
+    /// Names and row counts.
+    pub fn contents(&self) -> Vec<(String, u64)> {
+        self.tables.iter().map(|table| (table.name.clone(), table.definition.rows)).collect()
+    }
+
+    /// The first table that `written` lacks, or has with other types or rows, as one line.
+    pub fn difference(
+        &self,
+        written: &RedbFile,
+        progress: &mut Progress<'_>,
+    ) -> Result<Option<String>, StoreError> {
+        for (table, digest) in self.tables.iter().zip(&self.digests) {
+            let Some(found) = written.table(&table.name) else {
+                return Ok(Some(format!("{} is missing", table.describe())));
+            };
+            let mut definition = found.definition.clone();
+            definition.root = table.definition.root;
+            if definition != table.definition {
+                return Ok(Some(format!("{} instead of {}", found.describe(), table.describe())));
+            }
+            if written.digest(found, &|_| true, progress)? != *digest {
+                return Ok(Some(format!("the rows of {}", table.describe())));
+            }
+        }
+        Ok(None)
+    }
+}
+
+/// Opens and checks a file that was written as a copy of `source`, and lets `compare` look for a
+/// difference. Damage counts as a difference too.
+pub fn compare_written(
+    (fs, path): (&dyn Fs, &Path),
+    source: &RedbFile,
+    progress: &mut Progress<'_>,
+    compare: impl FnOnce(&RedbFile, &mut Progress<'_>) -> Result<Option<String>, StoreError>,
+) -> Result<Option<String>, StoreError> {
+    let compared = RedbFile::open(fs, path).and_then(|written| {
+        written.check(progress)?;
+        if written.format() != source.format() {
+            return Ok(Some(format!("it has file format {}", written.format().number())));
+        }
+        compare(&written, progress)
+    });
+    match compared {
+        Err(error @ (StoreError::Io(_) | StoreError::Stopped)) => Err(error),
+        Err(error) => Ok(Some(format!("it cannot be read: {error}"))),
+        Ok(difference) => Ok(difference),
+    }
+}

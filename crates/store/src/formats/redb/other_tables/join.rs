@@ -1,0 +1,308 @@
+//! Writes a log, and the other tables of a redb file, into one new redb file.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::api::{
+    NO_SUCH_PATH, Names, RedbFormat, RedbSchema, SinkOptions, Store, StoreError, io_error,
+};
+use crate::containers::btree::PageBuffer;
+use crate::formats::redb::discover::split_groups;
+use crate::formats::redb::entries::EntryWalk;
+use crate::formats::redb::layout::{KeyForm, Layout, ValueForm};
+use crate::formats::redb::lock::lock_file;
+use crate::formats::redb::note::RedbNote;
+use crate::formats::redb::other_tables::Progress;
+use crate::formats::redb::other_tables::file::{KeptTables, RedbFile, compare_written};
+use crate::formats::redb::other_tables::keys::{Applied, applied, applied_in_row, belongs_to_log};
+use crate::formats::redb::other_tables::view::LogView;
+use crate::formats::redb::schema::AssignedTables;
+use crate::formats::redb::schemas::{self, Schema};
+use crate::formats::redb::stable;
+use crate::formats::redb::tables::Table;
+use crate::formats::redb::write::{RedbSink, TargetSchema};
+use crate::target::{LogSink, Sealed, Target};
+use raftlog_model::{Code, GroupId, IndexRange, LogState, StableMap};
+use raftlog_vfs::{Clock, FileKind, Fs, Held};
+
+/// A table with more rows holds data, and is not searched for the last applied index.
+const META_ROWS_MAX: u64 = 64;
+
+/// A redb file whose other tables are to be joined with a log. It is locked, and never written.
+///
+/// Copy the groups of [`Join::log`] into [`Join::sink`], compare the result with them as any other
+/// target, and then ask for [`Join::difference`]. A log that the file still holds is left out.
+pub struct Join {
+    fs: Arc<dyn Fs>,
+    file: RedbFile,
+    schema: &'static Schema,
+    /// The tables of the log, with the key types that they have in the file.
+    layout: Layout,
+    kept: KeptTables,
+    /// For each group, its keys in the file that are not the log's, and the tables that hold keys.
+    keys: BTreeMap<GroupId, (StableMap, Vec<Names>)>,
+    /// The last applied index of a single log, if the state machine keeps it in a table of its own.
+    applied_elsewhere: Option<Applied>,
+    /// Whether the target gets a log table. A program may create it only with its first entry.
+    gets_log_table: bool,
+    _lock: Option<Box<dyn Held>>,
+}
+
+impl Join {
+    /// Locks and checks the file at `path`, for a target with these `options` that gets the log of
+    /// `source`.
+    ///
+    /// # Errors
+    /// `Locked` if a program still has the file open after `lock_timeout`, `NotFound` if it is not a
+    /// redb file, `Fault` if it is damaged, `Refused` if it cannot take this log.
+    pub fn open(
+        (fs, clock): (&Arc<dyn Fs>, &dyn Clock),
+        (path, lock_timeout): (&Path, Duration),
+        (source, options): (&dyn Store, &SinkOptions),
+        progress: &mut Progress<'_>,
+    ) -> Result<Join, StoreError> {
+        let schema = schemas::of_target(options);
+        let target = TargetSchema { schema, path };
+        if options.redb_files.is_some() {
+            let what = "each group goes into a file of its own, so no file can take these tables";
+            return Err(target.refused(what.to_owned(), "convert the log without this file"));
+        }
+        let reason = match fs.metadata(path) {
+            Ok(found) => (found.kind != FileKind::File).then_some("not a redb file"),
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => Some(NO_SUCH_PATH),
+            Err(error) => return Err(io_error("access", path)(error)),
+        };
+        if let Some(reason) = reason {
+            let (path, reason) = (path.to_owned(), reason.to_owned());
+            return Err(StoreError::NotFound { path, reason, seen: Vec::new() });
+        }
+        let lock = lock_file(fs.as_ref(), clock, path, lock_timeout)?;
+        let file = RedbFile::open(fs.as_ref(), path)?;
+        file.check(progress)?;
+        let (layout, needed) = tables_of_log(source, target)?;
+        let (assigned, kept) = assign(&file, schema, layout)?;
+        if let Some(table) = kept.iter().find(|table| needed.contains(&table.name)) {
+            let what = format!(
+                "the log needs the name of {}, which does not belong to a log in schema {}",
+                table.describe(),
+                schema.name()
+            );
+            return Err(target.refused(what, "name the file that holds this node's state machine"));
+        }
+        let (groups, mut gets_log_table) = (source.groups()?, false);
+        for group in &groups {
+            let state = source.state(group)?;
+            gets_log_table |=
+                state.bounds.is_some() || !target.had_no_table(&assigned.layout.logs.names, &state);
+        }
+        let is_single = groups.len() == 1;
+        let applied_elsewhere = if is_single { find_applied(&file, &kept, schema)? } else { None };
+        let kept = KeptTables::read(&file, kept, progress)?;
+        let (mut keys, layout) = (BTreeMap::new(), assigned.layout);
+        for (group, tables) in assigned.groups {
+            let (records, buffer) = (&tables.record_tables, PageBuffer::default());
+            let (mut stable, faults) =
+                stable::read(&file.pages, records, (&group, schema.codec), buffer)?;
+            if let Some(damage) = faults.into_iter().find(|fault| fault.code == Code::R119) {
+                return Err(damage.into());
+            }
+            stable.retain(|key, _| !belongs_to_log(schema.codec, &layout.confs, key));
+            let names = records.iter().map(|(records, _)| records.names.clone());
+            keys.insert(group, (stable, names.collect()));
+        }
+        Ok(Join {
+            fs: Arc::clone(fs),
+            file,
+            schema,
+            layout,
+            kept,
+            keys,
+            applied_elsewhere,
+            gets_log_table,
+            _lock: lock,
+        })
+    }
+
+    /// The file format, which the target gets too.
+    pub fn format(&self) -> RedbFormat {
+        self.file.format()
+    }
+
+    /// Adapts the options of the target: its file format, and how its log is found again among the
+    /// other tables.
+    pub fn adapt(&self, options: &mut SinkOptions) {
+        options.redb_format = Some(self.format());
+        let by_name = AssignedTables::new(self.schema, self.layout.clone(), &self.kept.tables);
+        if by_name.logs().next().is_some() {
+            // Another table is named like a log table, so only the contents can tell them apart.
+            options.redb = RedbSchema::default();
+        } else if self.schema.known && self.gets_log_table {
+            options.redb.schema = Some(self.schema.name().to_owned());
+        }
+    }
+
+    /// Whether redb 2 wrote the file in format 3, and so can open the target too.
+    pub fn is_of_redb_2_in_format_3(&self) -> bool {
+        self.format() == RedbFormat::V3 && matches!(self.file.release(), Ok(RedbFormat::V2))
+    }
+
+    /// Names and row counts of the tables that are copied whole.
+    pub fn tables(&self) -> Vec<(String, u64)> {
+        self.kept.contents()
+    }
+
+    /// The number of keys that the file adds to the record tables.
+    pub fn key_count(&self) -> u64 {
+        self.keys.values().map(|(stable, _)| stable.len() as u64).sum()
+    }
+
+    /// The space that the target needs besides that for the log.
+    pub fn space_needed_bytes(&self) -> u64 {
+        self.file.space_for_copy_bytes()
+    }
+
+    /// How far the state machine in the file has applied the log of `group`, if a key says so.
+    pub fn applied(&self, group: &GroupId) -> Option<Applied> {
+        applied(&self.with_keys(group, self.empty_state())).or(self.applied_elsewhere.clone())
+    }
+
+    /// The logs of `source` with the keys of the file, which replace keys of the same name. A group
+    /// that has only such keys gets an empty log.
+    ///
+    /// # Errors
+    /// If the state of a group cannot be read for a reason other than damage.
+    pub fn log<'s>(&self, source: &'s dyn Store) -> Result<LogView<'s>, StoreError> {
+        let mut view = LogView::new(source, |group, state| self.with_keys(group, state))?;
+        let present: BTreeSet<GroupId> = source.groups()?.into_iter().collect();
+        for (group, (stable, _)) in &self.keys {
+            if !stable.is_empty() && !present.contains(group) {
+                view.added.insert(group.clone(), self.with_keys(group, self.empty_state()));
+            }
+        }
+        Ok(view)
+    }
+
+    fn empty_state(&self) -> LogState {
+        let note = RedbNote::new(self.schema, &self.layout, self.format()).write();
+        LogState { schema: Some(self.schema.name().to_owned()), note, ..LogState::default() }
+    }
+
+    fn with_keys(&self, group: &GroupId, mut state: LogState) -> LogState {
+        if state.schema.as_deref() != Some(self.schema.name()) {
+            return state;
+        }
+        let mut note = RedbNote::read(&state.note);
+        note.layout = RedbNote::new(self.schema, &self.layout, self.format()).layout;
+        if let Some((stable, tables)) = self.keys.get(group) {
+            state.stable.extend(stable.clone());
+            tables.iter().for_each(|names| note.add_table(names));
+        }
+        state.note = note.write();
+        state
+    }
+
+    /// Creates the target under its temporary name, with the other tables and without a log.
+    ///
+    /// # Errors
+    /// `Io`, and `Stopped` if `progress` breaks.
+    pub fn sink(
+        &self,
+        target: Target,
+        progress: &mut Progress<'_>,
+    ) -> Result<Box<dyn LogSink>, StoreError> {
+        let source = (&self.file, self.kept.tables.as_slice());
+        Ok(Box::new(RedbSink::in_copy_of(source, target, self.schema, progress)?))
+    }
+
+    /// Compares the types and rows of every other table in the target with the file. Returns the
+    /// first difference as one line.
+    ///
+    /// # Errors
+    /// `Io`, and `Stopped` if `progress` breaks.
+    pub fn difference(
+        &self,
+        sealed: &Sealed,
+        progress: &mut Progress<'_>,
+    ) -> Result<Option<String>, StoreError> {
+        let path = sealed.partial();
+        compare_written((self.fs.as_ref(), &path), &self.file, progress, |written, progress| {
+            self.kept.difference(written, progress)
+        })
+    }
+}
+
+/// The layout that all groups of `source` have in the target, and the names of their tables.
+fn tables_of_log(
+    source: &dyn Store,
+    target: TargetSchema<'_>,
+) -> Result<(Layout, BTreeSet<String>), StoreError> {
+    let (mut common, mut needed) = (None, BTreeSet::new());
+    for group in source.groups()? {
+        let layout = target.layout(&group, &source.state(&group)?)?;
+        needed.insert(target.log_table(&group, &layout)?.0);
+        needed.extend(layout.confs.iter().filter_map(|records| {
+            records.names.table(if records.key.contains_group() {
+                &GroupId::Unnamed
+            } else {
+                &group
+            })
+        }));
+        if *common.get_or_insert_with(|| layout.clone()) != layout {
+            let what = "the groups of the log come from files with different tables".to_owned();
+            return Err(target.refused(what, "convert the log without this file"));
+        }
+    }
+    Ok((common.unwrap_or_else(|| target.schema.layout_for_new_log()), needed))
+}
+
+/// The highest applied index that a small table with text keys records.
+fn find_applied(
+    file: &RedbFile,
+    tables: &[Table],
+    schema: &Schema,
+) -> Result<Option<Applied>, StoreError> {
+    let mut found = Vec::new();
+    for table in tables {
+        let is_small = table.definition.rows <= META_ROWS_MAX && !table.definition.is_multimap;
+        if is_small && KeyForm::of(table).is_some_and(KeyForm::is_text) {
+            let form = ValueForm::of(table).unwrap_or(ValueForm::Bytes);
+            file.rows(table, &mut |key, stored| {
+                let value = form.content(stored).and_then(|range| stored.get(range));
+                found.extend(value.and_then(|value| applied_in_row(key, value, schema.codec)));
+                Ok(())
+            })?;
+        }
+    }
+    Ok(found.into_iter().max_by_key(|applied| applied.index))
+}
+
+/// Divides the tables of `file` into those of a log with this layout, and the others.
+fn assign(
+    file: &RedbFile,
+    schema: &'static Schema,
+    layout: Layout,
+) -> Result<(AssignedTables, Vec<Table>), StoreError> {
+    // A table of the program may have the name and the types of a log table. Only its rows tell.
+    let mut lookalikes = BTreeSet::new();
+    for (group, log) in AssignedTables::new(schema, layout.clone(), &file.tables).logs() {
+        match EntryWalk::new(&file.pages, Some(log), group, IndexRange::ALL).next() {
+            None => {}
+            Some(Ok(first)) if first.faults.is_empty() => {}
+            Some(Ok(_) | Err(StoreError::Fault(_))) => {
+                _ = lookalikes.insert(log.table.name.clone())
+            }
+            Some(Err(error)) => return Err(error),
+        }
+    }
+    let (mut others, rest): (Vec<Table>, Vec<Table>) =
+        file.tables.iter().cloned().partition(|table| lookalikes.contains(&table.name));
+    let mut assigned = AssignedTables::new(schema, layout, &rest);
+    if assigned.has_shared_tables() {
+        split_groups(&file.pages, &mut assigned, &PageBuffer::default())?;
+    }
+    others.append(&mut assigned.others);
+    others.append(&mut assigned.wrong_types);
+    Ok((assigned, others))
+}

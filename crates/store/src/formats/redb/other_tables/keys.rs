@@ -1,0 +1,170 @@
+//! Tells the stable keys of a log from those of the state machine, and records in a group's note
+//! what became of the state machine.
+
+use serde::{Deserialize, Serialize};
+
+use crate::api::{Store, StoreError};
+use crate::codec::ValueCodec;
+use crate::formats::redb::layout::{KeyForm, Layout, RecordTables};
+use crate::formats::redb::note::RedbNote;
+use crate::formats::redb::schemas::{self, Schema};
+use crate::formats::redb::stable::StateRecord;
+use raftlog_model::{LogIndex, LogState};
+
+/// What became of the other tables when a log left its redb file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Whereabouts {
+    /// The file had none. All its keys are in the log.
+    NoneExisted,
+    /// They were not copied, but the keys of the state machine are still in the log.
+    LeftBehind,
+    /// They are in a file of their own, with the keys of the state machine.
+    SplitOff,
+}
+
+/// A key that says how far the state machine has applied the log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Applied {
+    /// The key, for messages.
+    pub key: String,
+    /// The last applied index; `None` if raftlog cannot read the value.
+    pub index: Option<LogIndex>,
+}
+
+/// The redb schema and the tables of a log; `None` if it has no redb schema.
+pub(super) fn origin_of(state: &LogState) -> Option<(&'static Schema, Layout)> {
+    let schema = schemas::named(state.schema.as_deref()?)?;
+    let layout = RedbNote::read(&state.note).layout;
+    Some((schema, layout.unwrap_or_else(|| schema.layout_for_new_log())))
+}
+
+/// The letters and digits of a name, in lower case.
+fn plain(name: &[u8]) -> String {
+    let letters = name.iter().filter(|byte| byte.is_ascii_alphanumeric());
+    letters.map(|byte| char::from(byte.to_ascii_lowercase())).collect()
+}
+
+/// The name of a record: its key without the label of its table, or the label if there is no key.
+fn record_name(key: &[u8], record_tables: &[RecordTables]) -> String {
+    let row = record_tables.iter().find_map(|records| records.row_key(key));
+    plain(row.filter(|row| !row.is_empty()).unwrap_or(key))
+}
+
+/// Like [`is_log_key`], for a key of one of these tables.
+pub(super) fn belongs_to_log(codec: ValueCodec, tables: &[RecordTables], key: &[u8]) -> bool {
+    match StateRecord::of(key, tables) {
+        _ if codec == ValueCodec::RaftLog => true,
+        Some(StateRecord::HardState | StateRecord::Committed | StateRecord::Purged) => true,
+        // In openraft, snapshots are the business of the state machine.
+        Some(_) => !codec.is_of_openraft(),
+        None if codec.is_of_raft_rs() => record_name(key, tables).ends_with("confstate"),
+        None => {
+            !codec.is_of_openraft()
+                && matches!(key, b"CurrentTerm" | b"LastVoteTerm" | b"LastVoteCand")
+        }
+    }
+}
+
+/// Whether a table of this kind can hold a key of the state machine.
+pub(super) fn may_be_shared(codec: ValueCodec, records: &RecordTables) -> bool {
+    let has_one_key = matches!(records.key, KeyForm::Unit | KeyForm::Group);
+    let is_of_log =
+        || belongs_to_log(codec, std::slice::from_ref(records), records.label.as_bytes());
+    codec != ValueCodec::RaftLog && !(has_one_key && is_of_log())
+}
+
+/// Whether a stable key of the log with this `state` belongs to the log: the vote or hard state,
+/// the commit index, and the last purged entry; except in openraft also the snapshot record, and in
+/// raft-rs the conf state. In hashicorp's encoding, and in a log without a redb schema, every key
+/// belongs to the log.
+pub fn is_log_key(state: &LogState, key: &[u8]) -> bool {
+    origin_of(state).is_none_or(|(schema, layout)| belongs_to_log(schema.codec, &layout.confs, key))
+}
+
+/// The stable keys of `state` that do not belong to the log.
+pub fn other_keys(state: &LogState) -> Vec<&[u8]> {
+    let Some((schema, layout)) = origin_of(state) else { return Vec::new() };
+    let keys = state.stable.keys().map(Vec::as_slice);
+    keys.filter(|key| !belongs_to_log(schema.codec, &layout.confs, key)).collect()
+}
+
+/// Whether a store holds anything besides its logs: another table, or a key that is not a log's.
+///
+/// # Errors
+/// If the state of a group cannot be read.
+pub fn has_other_tables(store: &dyn Store) -> Result<bool, StoreError> {
+    for group in store.groups()? {
+        if !other_keys(&store.state(&group)?).is_empty() {
+            return Ok(true);
+        }
+    }
+    Ok(!store.other_contents().is_empty())
+}
+
+/// `state` without the keys that do not belong to the log.
+pub fn without_other_keys(mut state: LogState) -> LogState {
+    if let Some((schema, layout)) = origin_of(&state) {
+        state.stable.retain(|key, _| belongs_to_log(schema.codec, &layout.confs, key));
+    }
+    state
+}
+
+/// What the note of a group says about the other tables. `None` if that is unknown, as in a log
+/// that an earlier release converted.
+pub fn whereabouts(state: &LogState) -> Option<Whereabouts> {
+    RedbNote::read(&state.note).other_tables
+}
+
+/// Records what became of the other tables. Does nothing if the log has no redb schema, or has the
+/// note of another format.
+pub fn set_whereabouts(state: &mut LogState, whereabouts: Whereabouts) {
+    let mut note = RedbNote::read(&state.note);
+    if origin_of(state).is_some() && (state.note.is_empty() || note != RedbNote::default()) {
+        note.other_tables = Some(whereabouts);
+        state.note = note.write();
+    }
+}
+
+/// The stable key, such as `last_applied`, which says that the state machine has applied entries.
+pub fn applied(state: &LogState) -> Option<Applied> {
+    let (schema, layout) = origin_of(state)?;
+    let claims = state.stable.iter().filter_map(|(key, value)| {
+        applied_in(&record_name(key, &layout.confs), &value.bytes, schema.codec)
+            .map(|index| Applied { key: key.escape_ascii().to_string(), index })
+    });
+    claims.max_by_key(|applied| applied.index)
+}
+
+/// Like [`applied`], for a row of a table that is not the log's. Such a table may hold the data of
+/// users, so only a readable value under an unmistakable name counts.
+pub(super) fn applied_in_row(key: &[u8], value: &[u8], codec: ValueCodec) -> Option<Applied> {
+    let name = Some(plain(key))
+        .filter(|name| name.starts_with("lastapplied") || name == "appliedindex")?;
+    let index = applied_in(&name, value, codec)??;
+    Some(Applied { key: key.escape_ascii().to_string(), index: Some(index) })
+}
+
+/// The index that a record claims as applied, or `Some(None)` if its value cannot be read. `None`
+/// if the record is of another kind, or says that nothing was applied.
+fn applied_in(name: &str, value: &[u8], codec: ValueCodec) -> Option<Option<LogIndex>> {
+    let (_, after) = name.split_once("applied")?;
+    let is_claim =
+        matches!(after, "" | "id" | "idx" | "index" | "log" | "logid" | "logindex" | "state");
+    if !is_claim || value.iter().all(|byte| *byte == 0) || matches!(value, b"null" | b"0" | [0xc0])
+    {
+        return None;
+    }
+    match codec.log_id(value) {
+        Some(id) => id.map(|id| Some(id.index)),
+        // Eight bytes may be a number in either byte order. The smaller reading is the likely one.
+        None => Some(match <[u8; 8]>::try_from(value) {
+            Ok(bytes) if bytes.contains(&0) => {
+                Some(LogIndex(u64::from_le_bytes(bytes).min(u64::from_be_bytes(bytes))))
+            }
+            _ => codec.number(value).map(LogIndex),
+        }),
+    }
+}

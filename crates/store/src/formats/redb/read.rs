@@ -1,0 +1,482 @@
+//! An open redb file as a source of entries.
+
+use std::ops::ControlFlow;
+use std::path::Path;
+use std::sync::{Arc, OnceLock};
+
+use crate::api::describe_group;
+use crate::api::{
+    Checked, Entries, Format, HeadPiece, HeadRuns, Heads, Level, LogSource, Names, Profile, Record,
+    RecordScan, RedbFormat, RedbSchema, Space, Store, StoreError, StoreFile, fault_with_message,
+    io_error,
+};
+use crate::containers::btree::PageBuffer;
+use crate::formats::redb::commit::{
+    ChosenCommit, choose_commit, ensure_supported_version, first_damage,
+};
+use crate::formats::redb::directory::UnrelatedFiles;
+use crate::formats::redb::discover::discover;
+use crate::formats::redb::entries::{EntryWalk, HeadWalk, bounds};
+use crate::formats::redb::format::{HEADER_BYTES, Header, PAGE_BYTES, Slot};
+use crate::formats::redb::heads::{HeadCollector, KnownHeads};
+use crate::formats::redb::layout::Layout;
+use crate::formats::redb::note::RedbNote;
+use crate::formats::redb::page_reader::{Pages, Visit};
+use crate::formats::redb::schema::{AssignedTables, GroupTables, TableRoles};
+use crate::formats::redb::schemas::{self, Schema};
+use crate::formats::redb::survey::{ReadPage, survey};
+use crate::formats::redb::tables::{Table, read_tables};
+use crate::formats::redb::{scan, stable};
+use raftlog_model::{Code, Fault, FaultKind, GroupId, IndexRange, KnownFaults, LogIndex, LogState};
+use raftlog_vfs::{Fs, Held, OpenMode};
+
+/// A redb file that is open for reading. Its lock keeps writers out.
+pub struct RedbStore {
+    pages: Pages,
+    header: Header,
+    commit: Slot,
+    assigned: AssignedTables,
+    roles: TableRoles,
+    /// Details that the schema does not determine: layout, file format and file names.
+    note: RedbNote,
+    faults: Vec<Fault>,
+    evidence: Vec<String>,
+    files: [StoreFile; 1],
+    /// Names and row counts of the tables in neighbouring files that belong to no group.
+    neighbour_tables: Vec<(String, u64)>,
+    /// Heads of entries (all fields except the payload) that a full check has already read.
+    heads: OnceLock<KnownHeads>,
+    _lock: Option<Box<dyn Held>>,
+}
+
+impl RedbStore {
+    /// Opens the file at `path`, which the caller has locked if possible. Reads the log from the
+    /// tables named in `given`, or else identifies the tables by their contents.
+    ///
+    /// # Errors
+    /// `NotFound` for an empty file or a file without a Raft log, `Ambiguous` for a file with two
+    /// logs, `Unsupported` for an unsupported file format version, `Fault` (R119) for damage that
+    /// leaves nothing to read.
+    pub fn open(
+        fs: &dyn Fs,
+        path: &Path,
+        given: &RedbSchema,
+        lock: Option<Box<dyn Held>>,
+    ) -> Result<RedbStore, StoreError> {
+        let find = |pages: &Pages, tables: &[Table]| Ok((discover(pages, tables, given)?, None));
+        RedbStore::of_file(fs, path, lock, find)
+    }
+
+    /// Opens the file of `group` in a directory that has one file per group. `names` is the pattern
+    /// that the names of these files follow. If this file's contents do not prove that it holds a
+    /// log, the caller passes the `layout` of the other files. The caller keeps the lock.
+    pub fn open_as_group(
+        fs: &dyn Fs,
+        path: &Path,
+        given: &RedbSchema,
+        (group, names): (&GroupId, &Names),
+        layout: Option<&FileLayout>,
+    ) -> Result<RedbStore, StoreError> {
+        RedbStore::of_file(fs, path, None, |pages, tables| {
+            let mut assigned = match layout {
+                Some(file) => AssignedTables::new(file.schema, file.layout.clone(), tables),
+                None => discover(pages, tables, given)?,
+            };
+            if let Some(tables) = assigned.groups.remove(&GroupId::Unnamed) {
+                assigned.groups.insert(group.clone(), tables);
+            } else if layout.is_some() {
+                assigned.groups.entry(group.clone()).or_default();
+            }
+            Ok((assigned, Some(names.clone())))
+        })
+    }
+
+    /// Opens a file. `find` locates the log among its tables, and also returns the file name
+    /// pattern if the store has one file per group.
+    fn of_file(
+        fs: &dyn Fs,
+        path: &Path,
+        lock: Option<Box<dyn Held>>,
+        find: impl FnOnce(&Pages, &[Table]) -> Result<(AssignedTables, Option<Names>), StoreError>,
+    ) -> Result<RedbStore, StoreError> {
+        let file = fs.open(path, OpenMode::Read).map_err(io_error("open", path))?;
+        let size_bytes = file.size().map_err(io_error("access", path))?;
+        if size_bytes == 0 {
+            let (reason, seen) = ("an empty file".to_owned(), Vec::new());
+            return Err(StoreError::NotFound { path: path.to_owned(), reason, seen });
+        }
+        let mut bytes = [0; HEADER_BYTES];
+        let read = file.read_at(0, &mut bytes).map_err(io_error("read", path))?;
+        let header = bytes.get(..read).and_then(Header::read);
+        let geometry = header.map(|header| header.geometry).unwrap_or_default();
+        let pages = Pages::of_file(file, Arc::from(path), size_bytes, geometry);
+        let Some(header) = header else {
+            let kind = FaultKind::Short {
+                what: "header of a redb file",
+                needed_bytes: HEADER_BYTES as u64,
+                found_bytes: size_bytes,
+            };
+            return Err(Fault::new(Code::R119, kind).at(pages.place(0, size_bytes)).into());
+        };
+        ensure_supported_version(&header, &pages)?;
+        let ChosenCommit { commit, mut faults, newer, close_status } =
+            choose_commit(&header, &pages)?;
+        let (tables, table_faults) = read_tables(&pages, commit.user)?;
+        let (assigned, names) = match find(&pages, &tables) {
+            Ok(found) => found,
+            Err(StoreError::NotFound { path, reason, seen }) => {
+                // The rows that would identify the log may be in a damaged page.
+                return Err(match table_faults.into_iter().next() {
+                    Some(fault) => fault.into(),
+                    None => match first_damage(&pages, &commit)? {
+                        Some(fault) => StoreError::Hidden { fault, seen },
+                        None => StoreError::NotFound { path, reason, seen },
+                    },
+                });
+            }
+            Err(error) => return Err(error),
+        };
+        faults.extend(table_faults);
+        if let Some((newer, damage)) = newer {
+            faults.push(fallback_fault(&pages, &commit, &assigned, &newer, &damage)?);
+        }
+        for (group, tables) in &assigned.groups {
+            let (record_tables, buffer) = (&tables.record_tables, PageBuffer::default());
+            let (_, record_faults) =
+                stable::read(&pages, record_tables, (group, assigned.schema.codec), buffer)?;
+            faults.extend(record_faults);
+        }
+        let format = RedbFormat::of_number(commit.version).unwrap_or_default();
+        Ok(RedbStore {
+            header,
+            commit,
+            roles: assigned.roles(),
+            note: RedbNote::new(assigned.schema, &assigned.layout, format).with_files(names),
+            faults,
+            evidence: evidence(&commit, close_status, &assigned),
+            files: [StoreFile { path: path.to_owned(), size_bytes }],
+            neighbour_tables: Vec::new(),
+            heads: OnceLock::new(),
+            _lock: lock,
+            pages,
+            assigned,
+        })
+    }
+
+    /// Why the file was recognised as a Raft log, and how it was closed, one fact per line.
+    pub fn evidence(&self) -> &[String] {
+        &self.evidence
+    }
+
+    /// Records the faults and tables of neighbouring files that belong to no group.
+    pub fn set_beside(&mut self, beside: UnrelatedFiles) {
+        self.faults.extend(beside.faults);
+        self.neighbour_tables = beside.tables;
+    }
+
+    /// Whether the log has an entry, a vote or another record.
+    pub fn holds_something(&self) -> bool {
+        self.assigned.tables().any(|table| table.definition.rows > 0)
+    }
+
+    /// Whether any table outside the log has rows. If so, and the file has no log, it is some other
+    /// program's database.
+    pub fn has_rows_outside_log(&self) -> bool {
+        self.other_contents().iter().any(|(_, rows)| *rows > 0)
+    }
+
+    /// Schema, tables and format of this file.
+    pub fn file_layout(&self) -> FileLayout {
+        self.assigned.file_layout(RedbFormat::of_number(self.commit.version).unwrap_or_default())
+    }
+
+    fn tables(&self, group: &GroupId) -> Result<&GroupTables, StoreError> {
+        self.assigned.groups.get(group).ok_or_else(|| StoreError::NotFound {
+            path: self.pages.path().to_path_buf(),
+            reason: match group.name() {
+                Some(name) => format!("no group {}", name.escape_debug()),
+                None => "no unnamed group".to_owned(),
+            },
+            seen: self.assigned.groups.keys().map(describe_group).collect(),
+        })
+    }
+}
+
+/// Whether the redb file at `path` holds a Raft log. Also `true` if damage makes it impossible to
+/// tell.
+pub fn holds_log(fs: &dyn Fs, path: &Path, given: &RedbSchema) -> Result<bool, StoreError> {
+    match RedbStore::open(fs, path, given, None) {
+        Err(StoreError::NotFound { .. }) => Ok(false),
+        Err(error @ StoreError::Io(_)) => Err(error),
+        // An empty table with the name of some project's record table proves nothing.
+        Ok(store) => Ok(store.holds_something()
+            || store.assigned.logs().next().is_some()
+            || !store.faults.is_empty()),
+        Err(_) => Ok(true),
+    }
+}
+
+/// Whether the program that wrote the redb file at `path` keeps one file per group. `None` if the
+/// file's contents do not reveal this.
+pub fn uses_one_file_per_group(
+    fs: &dyn Fs,
+    path: &Path,
+    given: &RedbSchema,
+) -> Result<Option<bool>, StoreError> {
+    match RedbStore::open(fs, path, given, None) {
+        Ok(store) if store.holds_something() => Ok(Some(store.assigned.schema.file_a_group)),
+        Err(error @ StoreError::Io(_)) => Err(error),
+        Ok(_) | Err(_) => Ok(None),
+    }
+}
+
+/// The tables of a redb file without a Raft log, with their row counts. Empty if the file has a
+/// log, is damaged, or is not a redb file.
+pub fn tables_without_log(
+    fs: &dyn Fs,
+    path: &Path,
+    given: &RedbSchema,
+) -> Result<Vec<(String, u64)>, StoreError> {
+    let mut all = Vec::new();
+    let found = RedbStore::of_file(fs, path, None, |pages, tables| {
+        all.extend(tables.iter().map(|table| (table.name.clone(), table.definition.rows)));
+        Ok((discover(pages, tables, given)?, None))
+    });
+    match found {
+        Err(StoreError::NotFound { .. }) => Ok(all),
+        Err(error @ StoreError::Io(_)) => Err(error),
+        Ok(_) | Err(_) => Ok(Vec::new()),
+    }
+}
+
+/// Schema, tables and format of a redb file. In a directory with one file per group, the layout of
+/// one file is used to read and write the other files.
+#[derive(Clone)]
+pub struct FileLayout {
+    pub schema: &'static Schema,
+    pub layout: Layout,
+    pub format: RedbFormat,
+}
+
+impl FileLayout {
+    /// The state of a group whose file is still empty. `names` is the file name pattern.
+    pub fn empty_state(&self, names: &Names) -> LogState {
+        let note = RedbNote::new(self.schema, &self.layout, self.format);
+        LogState {
+            schema: Some(self.schema.name().to_owned()),
+            note: note.with_files(Some(names.clone())).write(),
+            ..LogState::default()
+        }
+    }
+}
+
+impl AssignedTables {
+    pub fn file_layout(&self, format: RedbFormat) -> FileLayout {
+        FileLayout { schema: self.schema, layout: self.layout.clone(), format }
+    }
+}
+
+/// Lists the reasons why the file was recognised as a Raft log. `close_status` describes how the
+/// file was closed.
+fn evidence(commit: &Slot, close_status: String, assigned: &AssignedTables) -> Vec<String> {
+    const TABLES_MAX: usize = 4;
+    let mut lines = vec![format!("redb file format {}", commit.version), close_status];
+    let schema = assigned.schema;
+    if !std::ptr::eq(schema, schemas::default()) {
+        lines.push(match schema.known {
+            true => format!("schema {}: {}", schema.name(), schema.project),
+            false => format!("entries are encoded in {} and keyed by their index", schema.name()),
+        });
+    }
+    lines.extend(assigned.encoding_doubt());
+    // Several groups may share one table, which is listed once.
+    let mut tables: Vec<String> = Vec::new();
+    for table in assigned.tables().map(Table::describe) {
+        if tables.len() < TABLES_MAX && !tables.contains(&table) {
+            tables.push(table);
+        }
+    }
+    lines.append(&mut tables);
+    let groups = assigned.groups.len();
+    // Most groups have two tables, so the `TABLES_MAX` lines above cover only two groups. If there
+    // are more groups, add their total number.
+    if groups > 2 {
+        lines.push(format!("{groups} groups in total"));
+    }
+    lines
+}
+
+/// The finding (R123) for falling back from the damaged commit `newer` to the previous commit,
+/// `used`. redb makes the same fallback silently.
+fn fallback_fault(
+    pages: &Pages,
+    used: &Slot,
+    assigned: &AssignedTables,
+    newer: &Slot,
+    damage: &Fault,
+) -> Result<Fault, StoreError> {
+    let tables = read_tables(pages, newer.user)?.0;
+    let newer_tables = AssignedTables::new(assigned.schema, assigned.layout.clone(), &tables);
+    let (older_entries, _) = count_readable(pages, assigned)?;
+    let (newer_entries, last) = count_readable(pages, &newer_tables)?;
+    let last = last
+        .map(|(group, index)| format!(", the last at index {index} of {}", describe_group(&group)));
+    let kind = FaultKind::Rule {
+        expected: format!("that transaction {}, the newest, is sound", newer.transaction),
+        found: format!(
+            "transaction {} is damaged ({}), so transaction {} is used. redb does the same, but \
+             silently. The older transaction has {older_entries} readable entries, and the newer \
+             one still has {newer_entries}{}",
+            newer.transaction,
+            damage.kind,
+            used.transaction,
+            last.unwrap_or_default(),
+        ),
+    };
+    Ok(Fault { place: damage.place.clone(), ..Fault::new(Code::R123, kind) })
+}
+
+/// Counts the readable entries. Also returns the group and index of the last one.
+fn count_readable(
+    pages: &Pages,
+    assigned: &AssignedTables,
+) -> Result<(u64, Option<(GroupId, LogIndex)>), StoreError> {
+    let (mut entries, mut last) = (0, None);
+    for (group, log) in assigned.logs() {
+        for entry in EntryWalk::new(pages, Some(log), group, IndexRange::ALL) {
+            match entry {
+                Ok(located) => (entries, last) = (entries + 1, Some((group, located.entry.index))),
+                Err(StoreError::Fault(_)) => {}
+                Err(error) => return Err(error),
+            }
+        }
+    }
+    Ok((entries, last.map(|(group, index)| (group.clone(), index))))
+}
+
+impl LogSource for RedbStore {
+    fn profile(&self) -> &'static Profile {
+        &self.assigned.schema.profile
+    }
+
+    fn groups(&self) -> Result<Vec<GroupId>, StoreError> {
+        Ok(self.assigned.groups.keys().cloned().collect())
+    }
+
+    fn state(&self, group: &GroupId) -> Result<LogState, StoreError> {
+        let tables = self.tables(group)?;
+        let schema = self.assigned.schema;
+        let (record_tables, buffer) = (&tables.record_tables, PageBuffer::default());
+        let (stable, _) = stable::read(&self.pages, record_tables, (group, schema.codec), buffer)?;
+        let mut state = LogState {
+            stable,
+            bounds: bounds(&self.pages, tables.log.as_ref())?,
+            schema: Some(schema.name().to_owned()),
+            note: self.note.clone().with_absent_tables(tables, &self.assigned.layout).write(),
+            ..LogState::default()
+        };
+        stable::interpret(&mut state, schema.codec, &self.assigned.layout.confs);
+        Ok(state)
+    }
+
+    fn entries(&self, group: &GroupId, range: IndexRange) -> Result<Entries<'_>, StoreError> {
+        let log = self.tables(group)?.log.as_ref();
+        Ok(Box::new(EntryWalk::new(&self.pages, log, group, range)))
+    }
+
+    fn heads(&self, group: &GroupId, range: IndexRange) -> Result<Heads<'_>, StoreError> {
+        let log = self.tables(group)?.log.as_ref();
+        Ok(Box::new(HeadWalk::new(&self.pages, log, group, range)))
+    }
+
+    fn head_runs(&self, group: &GroupId, range: IndexRange) -> Result<HeadRuns<'_>, StoreError> {
+        let known = self.heads.get().and_then(|known| known.get(group));
+        if let Some(runs) = known.filter(|_| range == IndexRange::ALL) {
+            return Ok(Box::new(runs.iter().map(|run| Ok(HeadPiece::Run(*run)))));
+        }
+        Ok(Box::new(self.heads(group, range)?.map(|head| head.map(HeadPiece::One))))
+    }
+}
+
+impl RecordScan for RedbStore {
+    fn scan(&self, visit: &mut dyn FnMut(Record) -> ControlFlow<()>) -> Result<(), StoreError> {
+        scan::scan(&self.pages, &self.header, &self.commit, &self.roles, visit)
+    }
+}
+
+impl Store for RedbStore {
+    fn format(&self) -> Format {
+        Format::Redb
+    }
+
+    fn files(&self) -> &[StoreFile] {
+        &self.files
+    }
+
+    fn opening_faults(&self) -> &[Fault] {
+        &self.faults
+    }
+
+    fn check(
+        &self,
+        level: Level,
+        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
+    ) -> Result<Checked, StoreError> {
+        let mut checked = Checked { faults: self.faults.clone(), ..Checked::default() };
+        let mut heads =
+            (level == Level::Full).then(|| HeadCollector::new(&self.pages, &self.assigned));
+        let found = survey(&self.pages, &self.commit, &self.roles, level, &mut |page| {
+            if let (Some(heads), Some(table), Visit::Leaf(leaf)) =
+                (&mut heads, page.owner.table, page.visit)
+            {
+                heads.add_leaf(&table.name, leaf);
+            }
+            progress(page.checked_bytes)
+        })?;
+        let Some(found) = found else { return Ok(checked) };
+        // Cache the heads of sound logs. Skip this if some damage went unreported, because we then
+        // cannot tell which logs are sound.
+        if let Some(heads) = heads.filter(|_| found.unreported_damage == 0) {
+            self.heads.get_or_init(|| heads.into_known(&found.faults));
+        }
+        let known = KnownFaults::of(&self.faults);
+        checked.faults.extend(found.faults.into_iter().filter(|fault| !known.has(fault)));
+        if found.unreported_damage > 0 {
+            let found = format!("{} more pages are damaged", found.unreported_damage);
+            let whole_file = self.pages.place(0, self.pages.size_bytes());
+            checked.faults.push(fault_with_message(Code::R119, found).at(whole_file));
+        }
+        checked.checked_bytes = found.used_bytes + HEADER_BYTES as u64;
+        checked.counts = vec![
+            ("pages", found.pages),
+            ("tables", found.tables),
+            ("multimap tables", found.multimaps),
+            ("system tables", found.system_tables),
+        ];
+        if level == Level::Full {
+            checked.counts.push(("rows", found.rows));
+        }
+        Ok(checked)
+    }
+
+    fn space(&self) -> Result<Space, StoreError> {
+        let keep_going = &mut |_: ReadPage<'_>| ControlFlow::Continue(());
+        let found = survey(&self.pages, &self.commit, &self.roles, Level::Quick, keep_going)?;
+        let used = found.map_or(0, |found| found.allocated_bytes) + PAGE_BYTES;
+        let file_bytes = self.pages.size_bytes();
+        let free_bytes = Some(file_bytes.saturating_sub(used));
+        Ok(Space { file_bytes, live_bytes: used.min(file_bytes), free_bytes })
+    }
+
+    fn is_of_redb_2_in_format_3(&self) -> bool {
+        self.commit.version == 3 && self.header.geometry.region_header_pages > 0
+    }
+
+    fn encoding_doubt(&self) -> Option<String> {
+        self.assigned.encoding_doubt()
+    }
+
+    fn other_contents(&self) -> Vec<(String, u64)> {
+        self.assigned.other_contents().into_iter().chain(self.neighbour_tables.clone()).collect()
+    }
+}

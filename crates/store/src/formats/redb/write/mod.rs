@@ -1,0 +1,265 @@
+//! Writes a redb file with the redb crates, through the virtual file system (VFS).
+//!
+//! In the default schema, values are encoded exactly as in raft-boltdb. In other schemas, they are
+//! written as they were read. Transactions are limited in size, so that memory use does not grow
+//! with the log. Nothing is synced before the database is closed, because until then the file has a
+//! temporary name.
+
+mod backend;
+mod copy;
+mod directory;
+mod target_schema;
+mod type_classes;
+mod writer;
+
+pub use directory::RedbDirectorySink;
+pub use target_schema::{TargetSchema, refuse_group};
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use crate::api::{Profile, RedbFormat, StoreError, io_error};
+use crate::formats::redb::format::{HEADER_BYTES, Header};
+use crate::formats::redb::layout::{KeyForm, LogTables, ValueForm};
+use crate::formats::redb::schemas::Schema;
+use crate::formats::redb::write::backend::SharedFile;
+use crate::formats::redb::write::writer::{Writer, create_database};
+use crate::target::{LogSink, PartialTarget, Sealed, Target};
+use raftlog_model::{Code, Entry, Fault, GroupId, IoError, LogIndex, LogState};
+use raftlog_vfs::{VfsFile, read_exact_at};
+
+/// Argument of [`Transaction::begin_table`]: the table holds entries.
+const IS_LOG: bool = true;
+/// A transaction is written once it holds this many bytes.
+const TRANSACTION_BYTES_MAX: usize = 4 << 20;
+/// A transaction is also written once it holds this many rows, because rows may be very small.
+const TRANSACTION_ROWS_MAX: usize = 1 << 16;
+
+pub struct TableRows {
+    pub name: String,
+    pub key: KeyForm,
+    pub value: ValueForm,
+    /// Whether the keys of these rows are higher than all keys that the table already has.
+    pub is_appended: bool,
+    /// The key of each row, and the end of its value in [`Transaction::values`].
+    pub rows: Vec<(Vec<u8>, usize)>,
+}
+
+#[derive(Default)]
+pub struct Transaction {
+    /// The tables, in the order they were begun. Rows are only added to the last one.
+    pub tables: Vec<TableRows>,
+    /// The values of all rows, concatenated.
+    pub values: Vec<u8>,
+    /// Number of rows. A new table counts as one, because it takes space too.
+    row_count: usize,
+}
+
+impl Transaction {
+    /// Begins a table, which is created even if it stays empty.
+    pub fn begin_table(&mut self, name: String, (key, value): (KeyForm, ValueForm), is_log: bool) {
+        // A `Pair` key consists of a group number and an index. Groups arrive sorted by name (10
+        // before 9), so such keys may arrive out of order.
+        let (is_appended, rows) = (is_log && key != KeyForm::Pair, Vec::new());
+        self.tables.push(TableRows { name, key, value, is_appended, rows });
+        self.row_count += 1;
+    }
+
+    /// Adds a row to the last table. The row's value must already have been appended to `values`.
+    pub fn add_key(&mut self, key: Vec<u8>) {
+        let end = self.values.len();
+        if let Some(table) = self.tables.last_mut() {
+            table.rows.push((key, end));
+            self.row_count += 1;
+        }
+    }
+}
+
+/// The log that is being written.
+struct CurrentLog {
+    group: GroupId,
+    table: String,
+    key: KeyForm,
+    value: ValueForm,
+    /// The group number, if the keys contain it.
+    group_number: u64,
+}
+
+/// A redb file that is being written.
+pub struct RedbSink {
+    file: Arc<SharedFile>,
+    writer: Option<Box<dyn Writer>>,
+    schema: &'static Schema,
+    /// Chooses the redb crate that writes, and with it the encoding of tuples.
+    format: RedbFormat,
+    /// The tables that were copied from another file, and that the sink must not touch.
+    foreign: BTreeSet<String>,
+    log: Option<CurrentLog>,
+    /// The last index that was appended to the current log.
+    last: Option<LogIndex>,
+    transaction: Transaction,
+    partial: PartialTarget,
+}
+
+impl RedbSink {
+    /// Creates an empty database under the target's temporary name, for logs in `schema`.
+    pub fn create(
+        target: Target,
+        schema: &'static Schema,
+        format: RedbFormat,
+    ) -> Result<RedbSink, StoreError> {
+        RedbSink::in_file(PartialTarget::file(target)?, (schema, format))
+    }
+
+    /// Creates an empty database in a file that was just created.
+    fn in_file(
+        created: (PartialTarget, Box<dyn VfsFile>),
+        (schema, format): (&'static Schema, RedbFormat),
+    ) -> Result<RedbSink, StoreError> {
+        let mut sink = RedbSink::unopened(created, (schema, format));
+        let writer = create_database(format, Arc::clone(&sink.file));
+        sink.writer = Some(writer.map_err(|error| sink.failed(error))?);
+        Ok(sink)
+    }
+
+    /// A sink whose file redb has not opened yet.
+    fn unopened(
+        (partial, file): (PartialTarget, Box<dyn VfsFile>),
+        (schema, format): (&'static Schema, RedbFormat),
+    ) -> RedbSink {
+        RedbSink {
+            file: Arc::new(SharedFile::new(file)),
+            writer: None,
+            schema,
+            format,
+            foreign: BTreeSet::new(),
+            log: None,
+            last: None,
+            transaction: Transaction::default(),
+            partial,
+        }
+    }
+
+    fn failed(&self, error: std::io::Error) -> StoreError {
+        // The first I/O error on the file explains the failure better than redb's error does.
+        let source = self.file.take_error().unwrap_or(error);
+        IoError::new("write", self.partial.path(), source).into()
+    }
+
+    fn flush(&mut self) -> Result<(), StoreError> {
+        let transaction = std::mem::take(&mut self.transaction);
+        let written = match &mut self.writer {
+            _ if transaction.tables.is_empty() => return Ok(()),
+            Some(writer) => writer.write(&transaction),
+            None => Err(std::io::ErrorKind::BrokenPipe.into()),
+        };
+        written.map_err(|error| self.failed(error))
+    }
+
+    fn put(&mut self, entry: &Entry) -> Result<(), StoreError> {
+        let Some(log) = &self.log else {
+            return Err(self.target_schema().out_of_order("entries before any group".to_owned()));
+        };
+        let fault = |kind| {
+            let fault = Fault::new(Code::R122, kind).at_index(entry.index).at_term(entry.term);
+            fault.in_group(&log.group)
+        };
+        let transaction = &mut self.transaction;
+        self.schema.codec.encode(entry, &mut transaction.values).map_err(fault)?;
+        if transaction.tables.last().is_none_or(|last| last.name != log.table) {
+            transaction.begin_table(log.table.clone(), (log.key, log.value), IS_LOG);
+        }
+        transaction.add_key(log.key.entry_key(Some(log.group_number), entry.index));
+        if transaction.values.len() >= TRANSACTION_BYTES_MAX
+            || transaction.row_count >= TRANSACTION_ROWS_MAX
+        {
+            self.flush()?;
+        }
+        Ok(())
+    }
+
+    fn target_schema(&self) -> TargetSchema<'_> {
+        TargetSchema { schema: self.schema, path: self.partial.target().path() }
+    }
+
+    /// Writes the remaining rows, closes the database and syncs its file. Returns the size of the
+    /// file.
+    fn close(&mut self) -> Result<u64, StoreError> {
+        self.flush()?;
+        drop(self.writer.take());
+        self.check_closed()?;
+        let file = self.file.file();
+        // redb records a class for each key and value type, and older redb releases reject some of
+        // the classes that were just written. Replace those with the older classes.
+        type_classes::use_older_types(file, self.format, &self.foreign)
+            .map_err(io_error("write", self.partial.path()))?;
+        file.sync().map_err(io_error("sync", self.partial.path()))?;
+        file.size().map_err(io_error("access", self.partial.path()))
+    }
+
+    /// Checks that the file was closed cleanly. redb closes a database on drop, where it cannot
+    /// report errors.
+    fn check_closed(&self) -> Result<(), StoreError> {
+        let mut bytes = [0; HEADER_BYTES];
+        read_exact_at(self.file.file(), 0, &mut bytes)
+            .map_err(io_error("read", self.partial.path()))?;
+        let is_closed = Header::read(&bytes).is_some_and(|header| !header.recovery_required());
+        match self.file.take_error() {
+            None if is_closed => Ok(()),
+            Some(error) => Err(io_error("write", self.partial.path())(error)),
+            None => Err(io_error("close", self.partial.path())(std::io::Error::other(
+                "the database did not close its file",
+            ))),
+        }
+    }
+}
+
+impl LogSink for RedbSink {
+    fn profile(&self) -> &'static Profile {
+        &self.schema.profile
+    }
+
+    fn begin_group(&mut self, group: &GroupId, state: &LogState) -> Result<(), StoreError> {
+        if self.log.as_ref().is_some_and(|before| before.group >= *group) {
+            return Err(self.target_schema().out_of_order("groups are out of order".to_owned()));
+        }
+        let target = TargetSchema { schema: self.schema, path: self.partial.target().path() };
+        let layout = target.layout(group, state)?;
+        target.add_records((group, state), &layout, self.format, &mut self.transaction)?;
+        let (table, group_number) = target.log_table(group, &layout)?;
+        let LogTables { names, key, value } = layout.logs;
+        // Create the log table even if it stays empty, unless the source had no such table either.
+        if !target.had_no_table(&names, state) {
+            self.transaction.begin_table(table.clone(), (key, value), IS_LOG);
+        }
+        self.log = Some(CurrentLog { group: group.clone(), table, key, value, group_number });
+        self.last = None;
+        if self.transaction.row_count >= TRANSACTION_ROWS_MAX {
+            self.flush()?;
+        }
+        Ok(())
+    }
+
+    fn append(&mut self, batch: &[Entry]) -> Result<(), StoreError> {
+        for entry in batch {
+            if self.last.is_some_and(|last| last >= entry.index) {
+                return Err(self
+                    .target_schema()
+                    .out_of_order(format!("indexes are out of order at {}", entry.index)));
+            }
+            self.put(entry)?;
+            self.last = Some(entry.index);
+        }
+        Ok(())
+    }
+
+    fn seal(mut self: Box<Self>) -> Result<Sealed, StoreError> {
+        if self.log.is_none() {
+            // Without any table, the file would not be recognised as a log, so an empty log is
+            // written.
+            self.begin_group(&GroupId::Unnamed, &LogState::default())?;
+        }
+        let (file_count, size_bytes) = (1, self.close()?);
+        self.partial.seal(file_count, size_bytes)
+    }
+}

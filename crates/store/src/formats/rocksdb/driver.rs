@@ -1,0 +1,190 @@
+//! Recognises and opens RocksDB databases that hold Raft logs.
+//!
+//! SOFAJRaft, the Raft library that Nacos uses, has one directory per group. Inside it, `log` is
+//! the database with the entries, and `meta-data` holds the term and the vote.
+
+use std::path::{Path, PathBuf};
+
+use crate::api::{Format, Profile, SinkOptions, Store, StoreError};
+use crate::containers::rocksdb::{CURRENT, MANIFEST, sample};
+use crate::formats::content::Content;
+use crate::formats::driver::{Driver, Facts, FileStart, LogRules, Opening};
+use crate::formats::rocksdb::{RocksDbStore, layouts};
+use crate::formats::{GroupedStore, raft_engine};
+use crate::io::files::has_bytes_at;
+use raftlog_model::rules::PurgeMark;
+use raftlog_model::{GroupId, Memberships};
+use raftlog_vfs::Fs;
+
+/// The name of the database inside a group directory.
+const LOG: &str = "log";
+/// The directory that holds a group's term and vote.
+const META: &str = "meta-data";
+/// The parent of all group directories, relative to the Nacos data directory.
+const NACOS: &str = "protocol/raft";
+/// The file that RocksDB locks.
+const LOCK: &str = "LOCK";
+
+pub(crate) struct RocksDbDriver;
+
+fn name_of(path: &Path) -> &str {
+    path.file_name().and_then(|name| name.to_str()).unwrap_or_default()
+}
+
+/// Whether these are the files of a RocksDB database. Pebble uses the same file names, but has
+/// `marker.*` instead of `CURRENT`.
+fn is_database(names: &[PathBuf]) -> bool {
+    let has = |is: &dyn Fn(&str) -> bool| names.iter().any(|path| is(name_of(path)));
+    let has_known_file =
+        has(&|name| [CURRENT, "IDENTITY"].contains(&name) || name.starts_with(MANIFEST));
+    has_known_file && !has(&|name| name.starts_with("marker."))
+}
+
+/// The database path of each SOFAJRaft group, even if the database is missing. `names` lists the
+/// directory that contains the groups.
+fn groups_in(fs: &dyn Fs, names: &[PathBuf]) -> Vec<PathBuf> {
+    let exists = |path: &Path| fs.symlink_metadata(path).is_ok();
+    let has_log = |dir: &Path| {
+        let log = dir.join(LOG);
+        exists(&log.join(CURRENT)) || is_sofa_log(fs, &log)
+    };
+    let is_complete = |dir: &PathBuf| exists(&dir.join(META)) && has_log(dir);
+    let is_nacos_dir = names.first().is_some_and(|dir| is_nacos_log(&dir.join(LOG)));
+    if !is_nacos_dir && !names.iter().any(is_complete) {
+        return Vec::new();
+    }
+    // Now that this is known to be a directory of groups, accept incomplete groups too. A group
+    // that lost `meta-data` or the contents of `log` must not go unnoticed.
+    let is_group = |dir: &&PathBuf| {
+        (exists(&dir.join(META)) || exists(&dir.join(LOG))) && has_log(dir.as_path())
+    };
+    names.iter().filter(is_group).map(|dir| dir.join(LOG)).collect()
+}
+
+/// Whether `log` is the log directory of a SOFAJRaft group, even if it is empty or missing.
+fn is_sofa_log(fs: &dyn Fs, log: &Path) -> bool {
+    log.ends_with(LOG) && layouts::detect_layout_from_surroundings(fs, log).is_some()
+}
+
+/// The expected path of a group's missing log. `dir` is the group directory. `None` if the log
+/// exists, or if `dir` is not a SOFAJRaft group.
+fn missing_log(fs: &dyn Fs, dir: &Path, names: &[PathBuf]) -> Option<PathBuf> {
+    let has = |wanted: &str| names.iter().any(|path| name_of(path) == wanted);
+    let log = dir.join(LOG);
+    (has(META) && !has(LOG) && is_sofa_log(fs, &log)).then_some(log)
+}
+
+/// Whether `log` is a path at which Nacos keeps a group's log.
+pub(super) fn is_nacos_log(log: &Path) -> bool {
+    log.ends_with(LOG) && log.ancestors().nth(2).is_some_and(|groups| groups.ends_with(NACOS))
+}
+
+/// The Nacos data directory, if `store` is a log, a group directory or the parent of all groups.
+pub(crate) fn nacos_data_dir(store: &Path) -> Option<PathBuf> {
+    let groups = store.ancestors().take(3).find(|dir| dir.ends_with(NACOS))?;
+    groups.parent()?.parent().map(Path::to_owned)
+}
+
+impl Driver for RocksDbDriver {
+    fn facts(&self) -> Facts {
+        Facts::of(Format::RocksDb, "CURRENT and the column families and entries of a known layout")
+    }
+
+    fn profile(&self, _options: &SinkOptions) -> Option<&'static Profile> {
+        // Use TiKV's profile, the only one that allows many groups.
+        layouts::ALL.last().map(|layout| &layout.profile)
+    }
+
+    fn log_rules(&self, schema: &str) -> Option<LogRules> {
+        let codec = layouts::codec_of(schema)?;
+        if codec.is_of_raft_rs() {
+            return Some(raft_engine::TIKV);
+        }
+        Some(LogRules {
+            memberships: Memberships { must: &[], dialect: codec.membership_dialect() },
+            terms_may_fall: false,
+            purge_mark: PurgeMark::Nothing,
+            log_has_initial_members: true,
+        })
+    }
+
+    fn recognise_file(&self, file: &FileStart<'_>) -> Result<Option<Content>, StoreError> {
+        let is_current =
+            name_of(file.path) == CURRENT && file.head.starts_with(MANIFEST.as_bytes());
+        let is_numbered =
+            name_of(file.path).bytes().next().is_some_and(|byte| byte.is_ascii_digit());
+        let is_part =
+            is_numbered && file.path.extension().is_some_and(|end| end == "log" || end == "sst");
+        let current = file.path.with_file_name(CURRENT);
+        let evidence = match (is_current, is_part) {
+            (true, _) => "names the MANIFEST of a RocksDB database",
+            (_, true) if has_bytes_at(file.fs, &current, 0, MANIFEST.as_bytes())? => {
+                "data next to RocksDB's CURRENT file"
+            }
+            _ => return Ok(None),
+        };
+        Ok(Some(Content::Part(Format::RocksDb, evidence.to_owned())))
+    }
+
+    fn recognise_directory(
+        &self,
+        fs: &dyn Fs,
+        dir: &Path,
+        names: &[PathBuf],
+    ) -> Result<Option<Vec<String>>, StoreError> {
+        let groups = groups_in(fs, names);
+        if groups.len() > 1 {
+            return Ok(Some(vec![format!("{} SOFAJRaft groups", groups.len())]));
+        }
+        if !is_database(names) {
+            let is_lost = is_sofa_log(fs, dir) || missing_log(fs, dir, names).is_some();
+            return Ok(is_lost.then(|| vec!["SOFAJRaft's meta-data, but no log".to_owned()]));
+        }
+        let found = match sample(fs, dir) {
+            Ok(sample) => match layouts::detect_layout(&sample) {
+                None if layouts::is_unsupported_log(&sample, dir.ends_with("raft")) => {
+                    let evidence = "a RocksDB database with the column families of a Raft log";
+                    return Ok(Some(vec![evidence.to_owned()]));
+                }
+                found => found,
+            },
+            // A damaged database is recognised by its path.
+            Err(StoreError::Fault(_) | StoreError::Unsupported { .. }) => None,
+            Err(error) => return Err(error),
+        };
+        Ok(match found {
+            Some((layout, _)) => {
+                Some(vec![format!("a RocksDB database with a Raft log of {}", layout.project)])
+            }
+            None => is_sofa_log(fs, dir)
+                .then(|| vec!["a RocksDB database next to SOFAJRaft's meta-data".to_owned()]),
+        })
+    }
+
+    fn open(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Store>, StoreError> {
+        let (fs, path) = (opening.fs, opening.store.to_owned());
+        let names = fs.list(&path).map_err(crate::api::io_error("list", &path))?;
+        let groups = groups_in(fs.as_ref(), &names);
+        let alone = opening.options.alone;
+        let db = opening.state_database.clone();
+        let open = |opening: &Opening<'_>, dir: &Path| {
+            let lock = opening.lock_if_there(&dir.join(LOCK))?;
+            RocksDbStore::open(fs, dir, (alone, db.as_deref()), lock)
+        };
+        if groups.is_empty() || is_database(&names) {
+            let missing = missing_log(fs.as_ref(), &path, &names);
+            let store = open(opening, &missing.unwrap_or(path))?;
+            opening.evidence.extend(store.evidence());
+            opening.node = store.store_id().map(|id| id.to_string());
+            return Ok(Box::new(store));
+        }
+        let mut stores: Vec<(GroupId, Box<dyn Store>)> = Vec::new();
+        for dir in groups {
+            let group = dir.parent().map(name_of).unwrap_or_default();
+            stores.push((GroupId::named(group), Box::new(open(opening, &dir)?)));
+        }
+        let store = GroupedStore::new(stores)?;
+        *opening.files = store.files().to_vec();
+        Ok(Box::new(store))
+    }
+}

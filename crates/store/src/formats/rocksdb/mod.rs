@@ -1,0 +1,12 @@
+//! Raft logs in RocksDB databases. `containers::rocksdb` reads any such database. `layouts` describes how
+//! SOFAJRaft (and therefore Nacos), openraft's stores, d-engine and TiKV's old raftdb arrange their
+//! logs in it.
+
+mod driver;
+mod entries;
+mod layouts;
+mod read;
+mod scan;
+
+pub(crate) use driver::{RocksDbDriver, nacos_data_dir};
+pub use read::RocksDbStore;

@@ -1,0 +1,147 @@
+//! A store together with the remedies for the faults of its directory. [`Opened`](super::Opened) is
+//! released, and cannot gain a field for them.
+
+use std::ops::ControlFlow;
+
+use crate::api::follow::Follow;
+use crate::api::{
+    Checked, Entries, Format, HeadRuns, Heads, Level, LogSource, Profile, Record, RecordScan,
+    Space, Store, StoreError, StoreFile,
+};
+use raftlog_model::remedy::{Remedies, Remedy};
+use raftlog_model::{Fault, GroupId, IndexRange, LogId, LogIndex, LogState, Server};
+
+pub(super) struct AdvisedStore {
+    pub(super) store: Box<dyn Store>,
+    pub(super) remedies: Remedies,
+}
+
+impl RecordScan for AdvisedStore {
+    fn scan(&self, visit: &mut dyn FnMut(Record) -> ControlFlow<()>) -> Result<(), StoreError> {
+        self.store.scan(visit)
+    }
+}
+
+#[deny(clippy::missing_trait_methods)]
+impl LogSource for AdvisedStore {
+    fn profile(&self) -> &'static Profile {
+        self.store.profile()
+    }
+
+    fn groups(&self) -> Result<Vec<GroupId>, StoreError> {
+        self.store.groups()
+    }
+
+    fn state(&self, group: &GroupId) -> Result<LogState, StoreError> {
+        self.store.state(group)
+    }
+
+    fn entries(&self, group: &GroupId, range: IndexRange) -> Result<Entries<'_>, StoreError> {
+        self.store.entries(group, range)
+    }
+
+    fn heads(&self, group: &GroupId, range: IndexRange) -> Result<Heads<'_>, StoreError> {
+        self.store.heads(group, range)
+    }
+
+    fn head_runs(&self, group: &GroupId, range: IndexRange) -> Result<HeadRuns<'_>, StoreError> {
+        self.store.head_runs(group, range)
+    }
+}
+
+#[deny(clippy::missing_trait_methods)]
+impl Store for AdvisedStore {
+    fn format(&self) -> Format {
+        self.store.format()
+    }
+
+    fn files(&self) -> &[StoreFile] {
+        self.store.files()
+    }
+
+    fn opening_faults(&self) -> &[Fault] {
+        self.store.opening_faults()
+    }
+
+    fn check(
+        &self,
+        level: Level,
+        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
+    ) -> Result<Checked, StoreError> {
+        self.store.check(level, progress)
+    }
+
+    fn forgo_heads(&self) {}
+
+    fn space(&self) -> Result<Space, StoreError> {
+        self.store.space()
+    }
+
+    fn page_bytes(&self) -> Option<u64> {
+        self.store.page_bytes()
+    }
+
+    fn segment_bytes(&self) -> Option<u64> {
+        self.store.segment_bytes()
+    }
+
+    fn is_in_use(&self) -> bool {
+        self.store.is_in_use()
+    }
+
+    fn starts_from(&self, snapshot: LogId) -> bool {
+        self.store.starts_from(snapshot)
+    }
+
+    fn unfinished_from(&self, group: &GroupId) -> Option<LogIndex> {
+        self.store.unfinished_from(group)
+    }
+
+    fn withheld_bytes(&self, index: LogIndex) -> Option<u64> {
+        self.store.withheld_bytes(index)
+    }
+
+    fn applied(&self) -> Option<LogIndex> {
+        self.store.applied()
+    }
+
+    fn applied_members(&self) -> Vec<Server> {
+        self.store.applied_members()
+    }
+
+    fn applied_in(&self, group: &GroupId) -> Option<LogIndex> {
+        self.store.applied_in(group)
+    }
+
+    fn members_in(&self, group: &GroupId) -> Vec<Server> {
+        self.store.members_in(group)
+    }
+
+    fn joint_voters_in(&self, group: &GroupId) -> Option<[Vec<String>; 2]> {
+        self.store.joint_voters_in(group)
+    }
+
+    fn follow(&self) -> Option<Box<dyn Follow>> {
+        self.store.follow()
+    }
+
+    fn is_of_redb_2_in_format_3(&self) -> bool {
+        self.store.is_of_redb_2_in_format_3()
+    }
+
+    fn encoding_doubt(&self) -> Option<String> {
+        self.store.encoding_doubt()
+    }
+
+    fn history(&self, group: &GroupId) -> Option<IndexRange> {
+        self.store.history(group)
+    }
+
+    fn remedy(&self, fault: &Fault) -> Option<Remedy> {
+        self.remedies.of(fault).or_else(|| self.store.remedy(fault))
+    }
+
+    fn other_contents(&self) -> Vec<(String, u64)> {
+        self.store.other_contents()
+    }
+}

@@ -1,0 +1,295 @@
+//! Recognises stores by their content.
+//!
+//! File names are only used to decide which of several stores a server would open, which server
+//! owns a directory, and whether an empty file should have been a log.
+//!
+//! `directory` finds the log in a directory. `missing` explains why a server finds no log, and
+//! `neighbours` reports other files and logs next to a store. `moved` follows a log from redb to
+//! FastLog.
+
+mod directory;
+mod missing;
+mod moved;
+mod neighbours;
+mod redb_files;
+mod walk;
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::api::{Format, OpenOptions, StoreError, StoreFile, io_error};
+use crate::api::{fault_with_message, place_of};
+use crate::formats::content::{Content, content};
+use crate::open::detect::directory::detect_directory;
+use crate::open::detect::missing::{compressed_part_faults, missing_log_fault};
+use crate::open::detect::neighbours::{faults_for_interrupted_runs, other_logs_beside};
+use crate::open::detect::walk::{Candidate, directory_store, file_candidate};
+use crate::servers::{self, Site, has_usual_name, path_with_data_dir};
+use raftlog_model::remedy::{Remedies, Remedy, RepairEffect};
+use raftlog_model::{Code, Fault};
+use raftlog_vfs::{FileKind, Fs};
+
+pub use crate::api::NO_SUCH_PATH;
+pub use crate::io::packing::Packing;
+pub use crate::servers::{
+    Description, Layout, Product, product_of, product_of_commands, product_of_requests,
+};
+
+/// The message for renamed etcd segments.
+pub const RENAMED: &str = "these are renamed etcd WAL segments; rename each to the \
+                           name after its arrow";
+/// The message for renamed etcd segments when raftlog cannot reconstruct their original names.
+pub const NAMES_LOST: &str = "these are etcd WAL segments whose original names are lost";
+
+/// What was recognised at a path.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Detected {
+    /// A store. Some formats are only recognised and cannot be read.
+    Store(Box<Description>),
+    /// An archive made by `raftlog backup`. It can be verified and restored.
+    Archive {
+        /// How the archive was recognised, one reason per line.
+        evidence: Vec<String>,
+    },
+}
+
+/// Recognises the file or directory at `path` without reading all of it.
+///
+/// # Errors
+/// `NotFound` if the path holds no known format (the error lists what it holds), `Ambiguous` if
+/// there are several stores, `Unsupported` for a store that raftlog cannot read, `Fault` if a
+/// server's log is empty or missing, `Io` if a system call fails.
+pub fn detect(
+    fs: &Arc<dyn Fs>,
+    path: &Path,
+    options: &OpenOptions,
+) -> Result<Detected, StoreError> {
+    detect_noting(fs, path, options, &Remedies::default())
+}
+
+/// The remedy for an `error` of [`detect`], or of a function that begins with it.
+pub fn remedy_for(fs: &Arc<dyn Fs>, path: &Path, error: &StoreError) -> Option<Remedy> {
+    // A released error cannot carry its remedy, so the path is examined again.
+    let remedies = Remedies::default();
+    let _only_remedies_matter = detect_noting(fs, path, &OpenOptions::default(), &remedies);
+    match error {
+        StoreError::Fault(fault) => remedies.of(fault).or_else(|| {
+            // A reader has found the directory of the log empty.
+            let log = &fault.place.as_ref()?.file;
+            let (missing, remedy) = servers::all().find_map(|server| server.missing_log(log))?;
+            (missing == **fault).then_some(remedy)
+        }),
+        StoreError::NotFound { path, reason, .. } => remedies.of(&as_fault(path, reason)),
+        _ => None,
+    }
+}
+
+/// The logs below `path`, if [`detect`] finds several and cannot choose. Otherwise empty.
+pub fn candidates(fs: &Arc<dyn Fs>, path: &Path, options: &OpenOptions) -> Vec<PathBuf> {
+    let remedies = Remedies::default();
+    let remedy = match detect_noting(fs, path, options, &remedies) {
+        Err(StoreError::Ambiguous { path, what, .. }) => remedies.of(&as_fault(&path, &what)),
+        _ => None,
+    };
+    match remedy {
+        Some(Remedy::NameOne(logs)) => logs,
+        _ => Vec::new(),
+    }
+}
+
+/// What stands for a `NotFound` or an `Ambiguous` among [`Remedies`].
+fn as_fault(path: &Path, reason: &str) -> Fault {
+    fault_with_message(Code::R119, reason).at(place_of(path))
+}
+
+/// Like [`not_found`], with a remedy.
+fn not_found_noting(
+    path: &Path,
+    reason: &str,
+    seen: Vec<String>,
+    (remedies, remedy): (&Remedies, Remedy),
+) -> StoreError {
+    remedies.note(as_fault(path, reason), remedy);
+    not_found(path, reason, seen)
+}
+
+pub(super) fn detect_noting(
+    fs: &Arc<dyn Fs>,
+    path: &Path,
+    options: &OpenOptions,
+    remedies: &Remedies,
+) -> Result<Detected, StoreError> {
+    let metadata = match fs.metadata(path) {
+        Ok(metadata) => metadata,
+        Err(error) if error.kind() == io::ErrorKind::NotFound => {
+            return Err(not_found(path, NO_SUCH_PATH, Vec::new()));
+        }
+        Err(error) => return Err(io_error("access", path)(error)),
+    };
+    match metadata.kind {
+        FileKind::File => detect_file(fs, path, metadata.size_bytes, options, remedies),
+        FileKind::Dir => {
+            let store = detect_directory(fs, path, options, remedies)?;
+            Ok(Detected::Store(Box::new(store)))
+        }
+        FileKind::Link | FileKind::Other => {
+            Err(not_found(path, "neither a file nor a directory", Vec::new()))
+        }
+    }
+}
+
+fn not_found(path: &Path, reason: &str, seen: Vec<String>) -> StoreError {
+    StoreError::NotFound { path: path.to_owned(), reason: reason.to_owned(), seen }
+}
+
+/// Recognises the file at `path`.
+fn detect_file(
+    fs: &Arc<dyn Fs>,
+    path: &Path,
+    size_bytes: u64,
+    options: &OpenOptions,
+    remedies: &Remedies,
+) -> Result<Detected, StoreError> {
+    let found = content(fs.as_ref(), path)?;
+    if size_bytes == 0 {
+        return Err(match is_named_like_log(path) {
+            true => missing_log_fault(fs, path, remedies).into(),
+            false => not_found(path, &found.describe(), Vec::new()),
+        });
+    }
+    let fs = fs.as_ref();
+    if let Content::Placeholder(fastlog) = &found {
+        return Err(moved::error(fs, path, fastlog, remedies));
+    }
+    let recognised = file_candidate(path, size_bytes, &found);
+    let candidate = match (recognised, options.format) {
+        (Some(candidate), None) => candidate,
+        (Some(candidate), Some(format)) if candidate.format == format => candidate,
+        (Some(candidate), Some(format)) => return Err(another_format(path, &candidate, format)),
+        (None, Some(format)) if format.facts().is_directory => {
+            let reason =
+                format!("a {format} log is a directory, but this is a file: {}", found.describe());
+            return Err(not_found(path, &reason, Vec::new()));
+        }
+        (None, Some(_)) if matches!(found, Content::Archive(_) | Content::Part(..)) => {
+            return other_file(fs, path, found, remedies);
+        }
+        (None, Some(format)) => Candidate {
+            path: path.to_owned(),
+            format,
+            evidence: vec![format!(
+                "read as {format}, because --from says so; its content looks like this: {}",
+                found.describe()
+            )],
+            files: vec![StoreFile { path: path.to_owned(), size_bytes }],
+            unreadable: None,
+        },
+        (None, None) => return other_file(fs, path, found, remedies),
+    };
+    let faults = if options.alone { Vec::new() } else { faults_for_interrupted_runs(fs, path)? };
+    let store = describe(fs, path, candidate, faults, options, remedies)?;
+    Ok(Detected::Store(Box::new(store)))
+}
+
+/// The error for a store whose format differs from the one that the operator requested.
+fn another_format(path: &Path, candidate: &Candidate, requested: Format) -> StoreError {
+    let reason = format!("its content is {}, not {requested}", candidate.format);
+    not_found(path, &reason, candidate.evidence.clone())
+}
+
+/// Handles a file that is not a store. Accepts an archive; otherwise the error describes the file.
+fn other_file(
+    fs: &dyn Fs,
+    path: &Path,
+    found: Content,
+    remedies: &Remedies,
+) -> Result<Detected, StoreError> {
+    match found {
+        Content::Archive(evidence) => Ok(Detected::Archive { evidence: vec![evidence] }),
+        Content::Part(format, _) => {
+            // Some formats have their files one level below the store directory.
+            let is_store = |dir: &&Path| matches!(directory_store(fs, dir), Ok(Some(_)));
+            let store = path.ancestors().skip(1).take(2).find(is_store);
+            let dir = store.or(path.parent()).unwrap_or(path);
+            let reason =
+                format!("this file is part of a {format} directory; name the directory instead");
+            let remedy = Remedy::NameDirectory(dir.to_owned());
+            Err(not_found_noting(
+                path,
+                &reason,
+                vec![dir.display().to_string()],
+                (remedies, remedy),
+            ))
+        }
+        other => {
+            let reason = format!("no Raft log of a known format: {}", other.describe());
+            // A log whose beginning is lost has no recognisable format.
+            Err(match other {
+                Content::Unknown(_) => {
+                    let remedy = Remedy::Repair(RepairEffect::Searches);
+                    not_found_noting(path, &reason, Vec::new(), (remedies, remedy))
+                }
+                _ => not_found(path, &reason, Vec::new()),
+            })
+        }
+    }
+}
+
+/// Whether a known server uses this name for its log file.
+fn is_named_like_log(path: &Path) -> bool {
+    Format::ALL
+        .into_iter()
+        .any(|format| !format.facts().is_directory && has_usual_name(format, path))
+}
+
+/// Describes a recognised store: the server that uses it, and other logs next to it. `path` is the
+/// path that the operator named. Faults found here are appended to `faults`.
+fn describe(
+    fs: &dyn Fs,
+    path: &Path,
+    candidate: Candidate,
+    mut faults: Vec<Fault>,
+    options: &OpenOptions,
+    remedies: &Remedies,
+) -> Result<Description, StoreError> {
+    let Candidate { path: store, format, evidence, files, unreadable } = candidate;
+    if let Some(what) = unreadable {
+        let way_out = "convert it on a machine with the same byte order first".to_owned();
+        return Err(StoreError::Unsupported { path: store, what, way_out });
+    }
+    if format.facts().is_directory {
+        faults.extend(compressed_part_faults(fs, &store, remedies));
+    }
+    let place = path_with_data_dir(fs, format, &store);
+    let data_dir = match (store == path, options.alone) {
+        (true, true) => None,
+        (true, false) => servers::data_dir(format, &place),
+        (false, _) => servers::data_dir(format, &place).or_else(|| Some(path.to_owned())),
+    };
+    let mut other_logs = Vec::new();
+    if store == path && !options.alone {
+        for (other, fault) in other_logs_beside(fs, format, &place, &options.redb)? {
+            other_logs.extend(other);
+            faults.push(fault);
+        }
+    }
+    let layout =
+        data_dir.as_deref().and_then(|root| Site { fs, root, store: &place, format }.layout());
+    Ok(Description {
+        path: path.to_owned(),
+        store,
+        format,
+        evidence,
+        layout,
+        data_dir,
+        files,
+        faults,
+        other_logs,
+        server_place: None,
+        move_back: None,
+    })
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,86 @@
+//! Follows a log that has moved from redb to FastLog. The old name then belongs to a placeholder. If
+//! the program imported the log itself, the old file is beside it as `NAME.imported`.
+
+use std::io::ErrorKind::PermissionDenied;
+use std::path::{Path, PathBuf};
+
+use crate::api::{Format, StoreError};
+use crate::io::shell::with_suffix;
+use crate::open::detect::missing::no_log_fault;
+use crate::open::detect::not_found_noting;
+use crate::open::detect::redb_files::is_copy_beside;
+use crate::open::detect::walk::{Candidate, directory_store};
+use raftlog_model::remedy::{Remedies, Remedy};
+use raftlog_vfs::Fs;
+
+/// The redb files that a FastLog has replaced.
+#[derive(Default)]
+pub(super) struct OldLogs {
+    /// The files that an import keeps. They are part of a sound data directory.
+    pub(super) imported: Vec<Candidate>,
+    /// Other logs that are named after a placeholder.
+    pub(super) copies: Vec<Candidate>,
+}
+
+/// Takes the replaced logs out of `candidates`. Each of `placeholders` is a path and its FastLog.
+///
+/// # Errors
+/// That of [`error`], if the FastLog of a placeholder is not among the candidates.
+pub(super) fn take_old_logs(
+    fs: &dyn Fs,
+    candidates: &mut Vec<Candidate>,
+    placeholders: &[(PathBuf, PathBuf)],
+    remedies: &Remedies,
+) -> Result<OldLogs, StoreError> {
+    let mut old = OldLogs::default();
+    let is_fastlog = |one: &&Candidate| one.format == Format::FastLog;
+    let real = |path: &Path| fs.canonicalize(path).ok();
+    let fastlogs: Vec<PathBuf> =
+        candidates.iter().filter(is_fastlog).filter_map(|one| real(&one.path)).collect();
+    if !fastlogs.is_empty() {
+        old.imported.extend(candidates.extract_if(.., |one| is_imported(one)));
+    }
+    for (placeholder, fastlog) in placeholders {
+        let Some(own) = real(fastlog).filter(|own| fastlogs.contains(own)) else {
+            return Err(error(fs, placeholder, fastlog, remedies));
+        };
+        old.copies.extend(candidates.extract_if(.., |one| {
+            is_copy_beside(placeholder, &one.path, &['.']) && real(&one.path).as_ref() != Some(&own)
+        }));
+    }
+    Ok(old)
+}
+
+/// Whether this is a redb file named `NAME.imported`, `NAME.imported.2` and so on.
+pub(super) fn is_imported(log: &Candidate) -> bool {
+    let name = log.path.file_name().unwrap_or_default().to_string_lossy();
+    log.format == Format::Redb && name.contains(".imported")
+}
+
+/// The error for a command that finds only the `placeholder`: where the log is, or that it is lost.
+pub(super) fn error(
+    fs: &dyn Fs,
+    placeholder: &Path,
+    fastlog: &Path,
+    remedies: &Remedies,
+) -> StoreError {
+    let shown = fastlog.display();
+    let is_missing = fs.list(fastlog).is_err_and(|error| error.kind() != PermissionDenied);
+    if !is_missing && !matches!(directory_store(fs, fastlog), Ok(None)) {
+        let reason =
+            format!("this log has moved to the FastLog {shown}; name the directory instead");
+        let remedy = Remedy::NameDirectory(fastlog.to_owned());
+        return not_found_noting(placeholder, &reason, vec![shown.to_string()], (remedies, remedy));
+    }
+    let unfinished = with_suffix(fastlog, ".importing");
+    let remedy = match fs.metadata(&unfinished) {
+        Ok(_) => Remedy::KeepImport(unfinished),
+        Err(_) => Remedy::KeepAndRejoin { survivor: None },
+    };
+    let found = format!(
+        "the log is missing: {} says that it has moved here. If it has a disk of its own, mount \
+         it. Do not put the old redb file back: it lacks every later entry and vote",
+        placeholder.display()
+    );
+    remedies.note(no_log_fault(fastlog, found), remedy).into()
+}

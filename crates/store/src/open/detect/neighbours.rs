@@ -1,0 +1,159 @@
+//! Reports the neighbours of a store: files that no server uses, and logs that a server may open
+//! instead of the store.
+
+use std::path::{Path, PathBuf};
+
+use crate::api::leftover_fault;
+use crate::api::{Format, RedbSchema, StoreError, StoreFile, io_error};
+use crate::formats::content::content;
+use crate::open::detect::moved::is_imported;
+use crate::open::detect::redb_files::{Unrelated, is_database, is_lost_group};
+use crate::open::detect::walk::{
+    Candidate, directory_store, file_candidate, is_left_by_nomad_migration, is_leftover,
+};
+use crate::open::reads;
+use crate::servers::{self, Product, Site, path_with_data_dir};
+use raftlog_model::{Fault, Severity};
+use raftlog_vfs::{FileKind, Fs, parent_of};
+
+/// The fault for an unreadable file or directory next to a store.
+pub(super) fn skipped_fault(path: &Path, error: &StoreError) -> Fault {
+    leftover_fault(path, 0, &format!("skipped: {error}")).as_severity(Severity::Info)
+}
+
+/// The fault for a broken link next to a store. If the link is named like a group's file, that file
+/// may be on an unmounted disk.
+pub(super) fn link_fault(
+    store: &Candidate,
+    (link, explanation): (&Path, &str),
+    schema: &RedbSchema,
+) -> Fault {
+    if !is_lost_group(store, link, schema) {
+        return leftover_fault(link, 0, explanation);
+    }
+    let explanation = "a broken link named like a group's file; the file is missing";
+    leftover_fault(link, 0, explanation).as_severity(Severity::Error)
+}
+
+/// The fault for a log that no server opens.
+pub(super) fn unused_log_fault(log: &Candidate) -> Fault {
+    let explanation = format!("a {} log that no server opens", log.format);
+    leftover_fault(&log.path, total_bytes(&log.files), &explanation)
+}
+
+/// The fault for a file left behind by an interrupted run of raftlog, by an interrupted rewrite of
+/// a raft-fastlog log, or by Nomad's own migration.
+pub(super) fn run_leftover_fault(path: &Path, size_bytes: u64) -> Fault {
+    if is_left_by_nomad_migration(path) {
+        let explanation = "the log from before Nomad's own migration to raft-wal, which succeeded; \
+                           no server opens it";
+        return leftover_fault(path, size_bytes, explanation).as_severity(Severity::Info);
+    }
+    let explanation = match path.extension().is_some_and(|suffix| suffix == "shrink") {
+        true => "left by an interrupted rewrite of raft-fastlog, whose loader ignores it",
+        false => "left by an interrupted run",
+    };
+    leftover_fault(path, size_bytes, explanation)
+}
+
+/// The faults for files left behind by runs that were interrupted while writing this store. Such
+/// files are named after the store, plus a suffix.
+pub(super) fn faults_for_interrupted_runs(
+    fs: &dyn Fs,
+    store: &Path,
+) -> Result<Vec<Fault>, StoreError> {
+    let Some(name) = store.file_name().map(|name| name.to_string_lossy()) else {
+        return Ok(Vec::new());
+    };
+    let mut faults = Vec::new();
+    // Some directories may be entered but not listed.
+    let Ok(names) = fs.list(parent_of(store)) else { return Ok(faults) };
+    for path in names.into_iter().filter(|path| is_leftover(path)) {
+        let other = path.file_name().map(|name| name.to_string_lossy()).unwrap_or_default();
+        if other.strip_prefix(&*name).is_some_and(|suffix| suffix.starts_with('.')) {
+            let found = fs.symlink_metadata(&path).map_err(io_error("access", &path))?;
+            faults.push(run_leftover_fault(&path, found.size_bytes));
+        }
+    }
+    Ok(faults)
+}
+
+/// The faults for other logs next to a store that the operator named directly. Each fault is paired
+/// with the log's path if a server may open that log.
+pub(super) fn other_logs_beside(
+    fs: &dyn Fs,
+    format: Format,
+    store: &Path,
+    schema: &RedbSchema,
+) -> Result<Vec<(Option<PathBuf>, Fault)>, StoreError> {
+    let Some(parent) = store.parent().filter(|_| servers::data_dir(format, store).is_some()) else {
+        return Ok(Vec::new());
+    };
+    let mut found_beside = Vec::new();
+    for path in fs.list(parent).map_err(io_error("list", parent))? {
+        if path.file_name() == store.file_name() || is_leftover(&path) {
+            continue;
+        }
+        let found = store_at(fs, &path).unwrap_or_else(|error| {
+            found_beside.push((None, skipped_fault(&path, &error)));
+            None
+        });
+        let Some(other) = found.filter(|other| reads(other.format)) else { continue };
+        let is_replaced = format == Format::FastLog && is_imported(&other);
+        if is_replaced || is_database(fs, &other, schema)? {
+            continue;
+        }
+        if !other.has_usual_name() {
+            found_beside.push((None, unused_log_fault(&other)));
+            continue;
+        }
+        // A second log in the same format may belong to another server.
+        if other.format != format {
+            let explanation =
+                format!("a second backend, {}: {}", other.format, describe_when_opened(fs, &other));
+            let fault = leftover_fault(&path, total_bytes(&other.files), &explanation);
+            found_beside.push((Some(path), fault));
+        }
+    }
+    Ok(found_beside)
+}
+
+/// The store at `path`, if there is one. Links are not followed.
+fn store_at(fs: &dyn Fs, path: &Path) -> Result<Option<Candidate>, StoreError> {
+    let metadata = fs.symlink_metadata(path).map_err(io_error("access", path))?;
+    Ok(match metadata.kind {
+        FileKind::File => file_candidate(path, metadata.size_bytes, &content(fs, path)?),
+        FileKind::Dir => directory_store(fs, path)?,
+        FileKind::Link | FileKind::Other => None,
+    })
+}
+
+/// A phrase that describes when a server opens this log, given that a log in another format exists
+/// next to it.
+pub(super) fn describe_when_opened(fs: &dyn Fs, log: &Candidate) -> &'static str {
+    let (format, store) = (log.format, &path_with_data_dir(fs, log.format, &log.path));
+    let root = servers::data_dir(format, store);
+    let layout = root.as_deref().and_then(|root| Site { fs, root, store, format }.layout());
+    layout.map_or(Product::Hashicorp, |layout| layout.product).rules().opens_beside_other(format)
+}
+
+/// Lists, in one line, the files in a store's directory that are not part of the store.
+pub(super) fn describe_unrelated(unrelated: &[(Candidate, Unrelated)]) -> Option<String> {
+    const SHOWN: usize = 4;
+    let name = |(file, kind): &(Candidate, Unrelated)| {
+        let name = file.path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+        format!("{} ({})", name.escape_debug(), kind.describe())
+    };
+    let mut names: Vec<String> = unrelated.iter().take(SHOWN).map(name).collect();
+    names.extend((unrelated.len() > SHOWN).then(|| "and others".to_owned()));
+    let count = match unrelated.len() {
+        0 => return None,
+        1 => "1 file does not belong to the log".to_owned(),
+        count => format!("{count} files do not belong to the log"),
+    };
+    Some(format!("{count}: {}", names.join(", ")))
+}
+
+pub(super) fn total_bytes(files: &[StoreFile]) -> u64 {
+    files.iter().map(|file| file.size_bytes).sum()
+}

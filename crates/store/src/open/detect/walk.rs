@@ -1,0 +1,356 @@
+//! Searches a directory and everything below it for stores.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::io;
+use std::path::{Path, PathBuf};
+
+use crate::api::{Format, StoreError, StoreFile, io_error};
+use crate::formats::content::{Content, content};
+use crate::formats::{fastlog, raft_engine};
+use crate::servers;
+use raftlog_vfs::{FileKind, Fs, Metadata, parent_of};
+
+/// Maximum directory depth of the search.
+const DEPTH_MAX: usize = 5;
+/// Maximum number of files and directories that are checked.
+const NAMES_MAX: usize = 20_000;
+/// Maximum number of lines in [`DirectoryContents::seen`].
+const SEEN_MAX: usize = 20;
+/// Linux's errno for a loop of symbolic links.
+const ELOOP: i32 = 40;
+/// Names of directories that contain a log. The search follows links with these names, because such
+/// directories are often moved to another disk.
+const LOG_DIRECTORIES: [&str; 4] = ["server", "raft", "member", "wal"];
+/// Names under which TiKV, Dgraph, SOFAJRaft and d-engine keep their logs. Other programs use some
+/// of these names for other files, so the search follows such a link only if it leads to a store.
+const STORE_DIRECTORIES: [&str; 5] = [raft_engine::DIRECTORY, "w", "zw", "log", "storage"];
+/// The description of a broken link.
+const BROKEN_LINK: &str = "a broken link";
+
+/// A store found by the search, which may be the log that the operator wants.
+#[derive(Clone, Debug)]
+pub(super) struct Candidate {
+    pub(super) path: PathBuf,
+    pub(super) format: Format,
+    /// How the format was recognised, one reason per line.
+    pub(super) evidence: Vec<String>,
+    pub(super) files: Vec<StoreFile>,
+    /// Why the store cannot be read, if detection already found a reason.
+    pub(super) unreadable: Option<String>,
+}
+
+impl Candidate {
+    /// Whether a known server opens its log under this name.
+    pub(super) fn has_usual_name(&self) -> bool {
+        servers::has_usual_name(self.format, &self.path)
+    }
+
+    /// The data directory of a server that stores its log at this path.
+    pub(super) fn data_dir(&self) -> Option<PathBuf> {
+        servers::data_dir(self.format, &self.path)
+    }
+
+    /// Whether `other` is in the data directory of this log, but at a path where no server looks,
+    /// such as `raft.bak/raft.db` or `old/raft/raft.db`.
+    pub(super) fn has_unused_copy_in_data_dir(&self, other: &Candidate) -> bool {
+        self.data_dir()
+            .is_some_and(|root| other.path.starts_with(&root) && other.data_dir() != Some(root))
+    }
+}
+
+/// A file that is not a store.
+#[derive(Clone, Debug)]
+pub(super) struct OtherFile {
+    pub(super) path: PathBuf,
+    pub(super) size_bytes: u64,
+}
+
+/// The contents of a directory and its subdirectories.
+#[derive(Default)]
+pub(super) struct DirectoryContents {
+    pub(super) candidates: Vec<Candidate>,
+    /// Empty files, and files with unknown content.
+    pub(super) other_files: Vec<OtherFile>,
+    /// Files left behind when raftlog or a server was interrupted, with their sizes.
+    pub(super) leftovers: Vec<(PathBuf, u64)>,
+    /// Descriptions of everything that is not a store, one line each. Printed if no store is found.
+    pub(super) seen: Vec<String>,
+    /// Placeholders of redb logs, each with the FastLog to which it points.
+    pub(super) placeholders: Vec<(PathBuf, PathBuf)>,
+    /// Broken links, and what is wrong with each.
+    pub(super) broken_links: Vec<(PathBuf, &'static str)>,
+    /// The first file or directory that could not be read, and the error.
+    pub(super) unreadable_path: Option<(PathBuf, StoreError)>,
+    /// Renamed etcd segments, from directories in which every segment was renamed.
+    pub(super) renamed_segments: Vec<PathBuf>,
+    /// Paths where a server would expect its log, judging by the surrounding files. The log may be
+    /// missing.
+    pub(super) expected_log_paths: Vec<PathBuf>,
+    unfollowed_links: Vec<PathBuf>,
+    /// Number of files and directories that were checked.
+    names_checked: usize,
+}
+
+/// Whether this is a leftover of an interrupted or failed run, judging by its name.
+pub(super) fn is_leftover(path: &Path) -> bool {
+    let name = path.file_name().map(|name| name.to_string_lossy()).unwrap_or_default();
+    let failed = name.rsplit_once(".failed").is_some_and(|(_, number)| {
+        let number = number.strip_prefix('.').unwrap_or(number);
+        number.bytes().all(|byte| byte.is_ascii_digit())
+    });
+    failed
+        || [".partial", ".importing", ".shrink", ".broken"]
+            .iter()
+            .any(|suffix| name.ends_with(suffix))
+        || is_left_by_nomad_migration(path)
+}
+
+/// Whether this is the old log that Nomad keeps after its migration to raft-wal, judging by its
+/// name.
+pub(super) fn is_left_by_nomad_migration(path: &Path) -> bool {
+    path.file_name().is_some_and(|name| name.to_string_lossy().contains(".db.migrated"))
+}
+
+impl DirectoryContents {
+    /// Searches everything below `dir`.
+    ///
+    /// # Errors
+    /// When `dir` itself cannot be listed.
+    pub(super) fn below(fs: &dyn Fs, dir: &Path) -> Result<DirectoryContents, StoreError> {
+        let mut found = DirectoryContents::default();
+        found.search(fs, dir)?;
+        found.follow_links(fs);
+        found.candidates.sort_by(|a, b| a.path.cmp(&b.path));
+        Ok(found)
+    }
+
+    /// Searches everything below `dir` level by level, without following links.
+    fn search(&mut self, fs: &dyn Fs, dir: &Path) -> Result<(), StoreError> {
+        let mut level = vec![dir.to_owned()];
+        for depth in 0..=DEPTH_MAX {
+            let mut next = Vec::new();
+            for dir in level {
+                match self.search_directory(fs, &dir, &mut next) {
+                    Err(error) if depth == 0 => return Err(error),
+                    // Only root can list this directory, and no server uses it.
+                    Err(error) if dir.ends_with("lost+found") => self.note(error.to_string()),
+                    Err(error) => self.add_unreadable(dir, error),
+                    Ok(()) => {}
+                }
+            }
+            level = next;
+        }
+        Ok(())
+    }
+
+    fn add_unreadable(&mut self, path: PathBuf, error: StoreError) {
+        self.note(error.to_string());
+        self.unreadable_path.get_or_insert((path, error));
+    }
+
+    /// Adds a line to [`DirectoryContents::seen`].
+    fn note(&mut self, line: String) {
+        if self.seen.len() < SEEN_MAX {
+            self.seen.push(line);
+        } else if self.seen.len() == SEEN_MAX {
+            self.seen.push("and more".to_owned());
+        }
+    }
+
+    /// Searches the directory `dir`, and adds its subdirectories to `next`.
+    fn search_directory(
+        &mut self,
+        fs: &dyn Fs,
+        dir: &Path,
+        next: &mut Vec<PathBuf>,
+    ) -> Result<(), StoreError> {
+        let names = fs.list(dir).map_err(io_error("list", dir))?;
+        if fastlog::is_archive(dir, &names) {
+            // The log itself is elsewhere, and is read together with its archive.
+            self.note(format!("{}: the archive of a FastLog, not the log itself", dir.display()));
+            return Ok(());
+        }
+        if let Some(candidate) = directory_store(fs, dir)? {
+            self.candidates.push(candidate);
+            return Ok(());
+        }
+        self.expected_log_paths.extend(expected_log_path(dir, &names));
+        for path in names {
+            self.names_checked += 1;
+            if self.names_checked > NAMES_MAX {
+                self.note(format!("more than {NAMES_MAX} names; the others were not checked"));
+                return Ok(());
+            }
+            match fs.symlink_metadata(&path) {
+                Ok(metadata) => self.add_name(fs, path, &metadata, next),
+                Err(error) => {
+                    let error = io_error("access", &path)(error);
+                    self.add_unreadable(path, error);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Records a file or link, or queues a directory in `next`.
+    fn add_name(
+        &mut self,
+        fs: &dyn Fs,
+        path: PathBuf,
+        metadata: &Metadata,
+        next: &mut Vec<PathBuf>,
+    ) {
+        if is_leftover(&path) {
+            self.leftovers.push((path, metadata.size_bytes));
+            return;
+        }
+        match metadata.kind {
+            FileKind::Dir => next.push(path),
+            FileKind::File => match content(fs, &path) {
+                Ok(found) => self.add_file(path, metadata.size_bytes, found),
+                Err(error) => self.add_unreadable(path, error),
+            },
+            FileKind::Link => self.unfollowed_links.push(path),
+            FileKind::Other => self.note(format!("{}: not a regular file", path.display())),
+        }
+    }
+
+    /// Follows symbolic links, because servers follow them too. A link to a file is always
+    /// followed, and a link to a directory only if the directory may hold a log. A store that was
+    /// already found is not counted twice.
+    fn follow_links(&mut self, fs: &dyn Fs) {
+        let real_paths = |candidates: &[Candidate]| -> Vec<PathBuf> {
+            candidates.iter().filter_map(|one| fs.canonicalize(&one.path).ok()).collect()
+        };
+        let mut known: BTreeSet<PathBuf> = BTreeSet::new();
+        if !self.unfollowed_links.is_empty() {
+            known.extend(real_paths(&self.candidates));
+        }
+        // A link may lead to a directory with more links.
+        let mut links = VecDeque::from(std::mem::take(&mut self.unfollowed_links));
+        while let Some(path) = links.pop_front() {
+            let leads_to = fs.metadata(&path).and_then(|to| Ok((to, fs.canonicalize(&path)?)));
+            match leads_to {
+                Ok((to, real_path)) if to.kind == FileKind::File => {
+                    if !known.insert(real_path.clone()) {
+                        let (path, real_path) = (path.display(), real_path.display());
+                        self.note(format!("{path}: a link to {real_path}"));
+                        continue;
+                    }
+                    match content(fs, &path) {
+                        Ok(found) => self.add_file(path, to.size_bytes, found),
+                        Err(error) => self.add_unreadable(path, error),
+                    }
+                }
+                Ok((to, real_path))
+                    if to.kind == FileKind::Dir
+                        && may_lead_to_log(fs, &path)
+                        && !known.iter().any(|log| log.starts_with(&real_path)) =>
+                {
+                    known.insert(real_path);
+                    let before = self.candidates.len();
+                    if let Err(error) = self.search(fs, &path) {
+                        self.add_unreadable(path, error);
+                    }
+                    known.extend(real_paths(self.candidates.get(before..).unwrap_or_default()));
+                    links.extend(self.unfollowed_links.drain(..));
+                }
+                Ok((_, real_path)) => {
+                    let (path, real_path) = (path.display(), real_path.display());
+                    self.note(format!("{path}: a link to {real_path}, not followed"));
+                }
+                Err(error) if is_broken_link(&error) => {
+                    self.note(format!("{}: {BROKEN_LINK}", path.display()));
+                    self.broken_links.push((path, BROKEN_LINK));
+                }
+                Err(error) => {
+                    let error = io_error("follow", &path)(error);
+                    self.add_unreadable(path, error);
+                }
+            }
+        }
+    }
+
+    fn add_file(&mut self, path: PathBuf, size_bytes: u64, found: Content) {
+        match file_candidate(&path, size_bytes, &found) {
+            Some(candidate) => self.candidates.push(candidate),
+            None => {
+                self.note(format!("{}: {}", path.display(), found.describe()));
+                match found {
+                    Content::VaultState => {
+                        self.expected_log_paths.push(parent_of(&path).join("raft/raft.db"));
+                    }
+                    Content::Placeholder(fastlog) => self.placeholders.push((path, fastlog)),
+                    Content::Other(_) | Content::Unknown(_) => {
+                        self.other_files.push(OtherFile { path, size_bytes })
+                    }
+                    Content::Part(Format::EtcdWal, _) => self.renamed_segments.push(path),
+                    _ => {}
+                }
+            }
+        }
+    }
+}
+
+/// The path where a server expects its log, if the files in `dir` identify such a server.
+fn expected_log_path(dir: &Path, names: &[PathBuf]) -> Option<PathBuf> {
+    let absolute = std::path::absolute(dir).ok()?;
+    let has = |name: &str| names.iter().any(|path| path.ends_with(name));
+    let own_name = absolute.file_name()?.to_str()?;
+    let log = servers::all().find_map(|server| server.expected_log(own_name, &has));
+    // The directory of a program on d-engine can have any name.
+    log.or_else(|| has("state_machine").then_some("storage")).map(|log| dir.join(log))
+}
+
+/// Whether a link to a directory may lead to a log.
+fn may_lead_to_log(fs: &dyn Fs, link: &Path) -> bool {
+    let is_one_of = |names: &[&str]| names.iter().any(|name| link.ends_with(name));
+    is_one_of(&LOG_DIRECTORIES)
+        || is_one_of(&STORE_DIRECTORIES) && matches!(directory_store(fs, link), Ok(Some(_)))
+}
+
+fn is_broken_link(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory)
+        || error.raw_os_error() == Some(ELOOP)
+}
+
+/// Converts the content of a single file to a candidate, if it is a store.
+pub(super) fn file_candidate(path: &Path, size_bytes: u64, content: &Content) -> Option<Candidate> {
+    let (format, evidence, unreadable) = match content {
+        Content::Store(format, evidence) => (*format, evidence.clone(), None),
+        Content::Unreadable(format, reason) => (*format, reason.clone(), Some(reason.clone())),
+        _ => return None,
+    };
+    Some(Candidate {
+        path: path.to_owned(),
+        format,
+        evidence: vec![evidence],
+        files: vec![StoreFile { path: path.to_owned(), size_bytes }],
+        unreadable,
+    })
+}
+
+/// The store whose files are in `dir`; `None` if this directory is not a store.
+///
+/// # Errors
+/// When `dir` cannot be listed, or one of its files cannot be read.
+pub(super) fn directory_store(fs: &dyn Fs, dir: &Path) -> Result<Option<Candidate>, StoreError> {
+    let names = fs.list(dir).map_err(io_error("list", dir))?;
+    for format in Format::ALL {
+        let Some(evidence) = format.driver().recognise_directory(fs, dir, &names)? else {
+            continue;
+        };
+        let mut files = Vec::new();
+        let mut below = format.driver().files_below(dir);
+        below.retain(|path| fs.symlink_metadata(path).is_ok());
+        for path in names.into_iter().chain(below) {
+            let metadata = fs.symlink_metadata(&path).map_err(io_error("access", &path))?;
+            if metadata.kind == FileKind::File {
+                files.push(StoreFile { path, size_bytes: metadata.size_bytes });
+            }
+        }
+        let path = dir.to_owned();
+        return Ok(Some(Candidate { path, format, evidence, files, unreadable: None }));
+    }
+    Ok(None)
+}

@@ -1,0 +1,153 @@
+//! Detects a renamed or leftover log that is newer than the one the server opens.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use crate::api::{OpenOptions, OpeningStep, OpeningWatch, Store, StoreError};
+use crate::io::shell::unused_name;
+use crate::open::{Opened, open_watched};
+use crate::servers::has_usual_name;
+use raftlog_model::remedy::{Disorder, FileChange, Rejoin, Remedies, Remedy};
+use raftlog_model::{FaultKind, GroupId, IndexRange, LogId, LogIndex, Severity, Term};
+use raftlog_vfs::{Clock, Fs};
+
+/// A log's last entry and current term.
+#[derive(Clone, Copy)]
+struct LogEnd {
+    last: LogId,
+    term: Term,
+}
+
+/// Opens the files that were reported as leftovers next to the `opened` log. If one of them is a
+/// log that ends later, the server was probably started without its log, or with an older copy of
+/// it. The finding for that file is then reworded to say so, and becomes an error if the `opened`
+/// log is empty. `watch` may stop the search.
+///
+/// # Errors
+/// `Stopped`.
+pub(crate) fn report_newer_logs(
+    fs: &Arc<dyn Fs>,
+    clock: &dyn Clock,
+    opened: &mut Opened,
+    watch: &mut OpeningWatch<'_>,
+    remedies: &Remedies,
+) -> Result<(), StoreError> {
+    // Only hashicorp/raft logs are compared. Other servers may begin a new history in the same
+    // directory, as etcd does after a restore. A server counts as using hashicorp/raft if it looks
+    // for a `peers.json`.
+    let product = opened.description.product();
+    let uses_hashicorp_raft = product.is_some_and(|product| product.server().peers.is_some());
+    let own = log_end(opened.store.as_ref()).filter(|_| uses_hashicorp_raft);
+    let Some(mut own) = own else { return Ok(()) };
+    let newest = opened.snapshots.as_ref().and_then(|snapshots| snapshots.list().first());
+    // If the log has reached the term of the newest snapshot, entries up to the snapshot are not
+    // missing: the snapshot replaced them.
+    if let Some(newest) = newest.filter(|newest| newest.term <= own.term) {
+        own.last = own.last.max(LogId { index: newest.index, term: newest.term });
+    }
+    let description = &mut opened.description;
+    let path: &Path = &description.store;
+    // `watch` has already counted the bytes of the opened log.
+    let mut read_bytes: u64 = description.files.iter().map(|file| file.size_bytes).sum();
+    for fault in &mut description.faults {
+        // Only leftovers reported as warnings can be newer logs.
+        let Some(place) = fault.place.clone().filter(|_| fault.severity == Severity::Warning)
+        else {
+            continue;
+        };
+        let other = &*place.file;
+        // After a repair, the damaged log gets this suffix.
+        let suffix = other.extension().unwrap_or_default().to_string_lossy();
+        let is_replaced = suffix.starts_with("damaged");
+        let server_may_use_it = description.other_logs.iter().any(|log| log.as_path() == other);
+        if other.parent() != path.parent() || is_replaced || server_may_use_it {
+            continue;
+        }
+        let mut watch_other = |step: OpeningStep| {
+            watch(OpeningStep {
+                done_bytes: read_bytes.saturating_add(step.done_bytes),
+                total_bytes: read_bytes.saturating_add(step.total_bytes),
+            })
+        };
+        // Some formats report no progress while they are opened, so give `watch` a chance to stop
+        // the search before each file.
+        if watch_other(OpeningStep { done_bytes: 0, total_bytes: place.len_bytes }).is_break() {
+            return Err(StoreError::Stopped);
+        }
+        let options = OpenOptions { alone: true, ..OpenOptions::default() };
+        let leftover = match open_watched(fs, clock, other, &options, &mut watch_other) {
+            Ok(leftover) => leftover,
+            Err(StoreError::Stopped) => return Err(StoreError::Stopped),
+            Err(_) => continue,
+        };
+        read_bytes = read_bytes.saturating_add(place.len_bytes);
+        let newer_end =
+            log_end(leftover.store.as_ref()).filter(|newer_end| newer_end.is_after(own));
+        let Some(newer_end) = newer_end else { continue };
+        // If the older log has a higher term, the server may have voted in that term. It must not
+        // forget the vote, so the logs cannot be swapped.
+        let can_swap =
+            has_usual_name(leftover.description.format, path) && own.term <= newer_end.term;
+        let changes = vec![
+            FileChange::Move(path.into(), unused_name(fs.as_ref(), path, ".older")),
+            FileChange::Move(other.into(), path.into()),
+        ];
+        let remedy = match can_swap {
+            true => Remedy::Rearrange(Disorder::Newer(other.into()), changes),
+            false => Remedy::Rejoin(Rejoin::default()),
+        };
+        fault.kind = FaultKind::Note { found: message((path, own), (other, newer_end)) };
+        remedies.note(fault.clone(), remedy);
+        // If the opened log has entries, it may be a new history that the operator chose to keep.
+        // Then the finding stays a warning.
+        if own.last.index == LogIndex(0) {
+            fault.severity = Severity::Error;
+        }
+    }
+    Ok(())
+}
+
+impl LogEnd {
+    /// Whether this log is newer than `other`: its last entry is ahead in index or term, and behind
+    /// in neither.
+    fn is_after(self, other: LogEnd) -> bool {
+        self.last.index >= other.last.index
+            && self.last.term >= other.last.term
+            && self.last != other.last
+    }
+}
+
+/// The end of the log in `store`; `None` if it cannot be read.
+fn log_end(store: &dyn Store) -> Option<LogEnd> {
+    let group = GroupId::Unnamed;
+    let state = store.state(&group).ok()?;
+    let term = state.hard.term.unwrap_or_default();
+    let Some(last) = state.bounds.map(IndexRange::last) else {
+        return Some(LogEnd { last: LogId { index: LogIndex(0), term: Term(0) }, term });
+    };
+    let head = store.heads(&group, IndexRange::single(last)).ok()?.find_map(Result::ok)?.head;
+    Some(LogEnd { last: LogId { index: head.index, term: head.term }, term })
+}
+
+/// Compares the two logs. `path` is the one that the server opens.
+fn message((path, own): (&Path, LogEnd), (newer, newer_end): (&Path, LogEnd)) -> String {
+    let (log, other) = (path.display(), newer.display());
+    let comparison = match own.last.index {
+        LogIndex(0) => {
+            format!(
+                "{log} is empty: the server began an empty log, or got an older copy. Do not start it"
+            )
+        }
+        index => format!(
+            "{log} ends with entry {index} of term {}. If the whole cluster went back to the older \
+             log on purpose, start the server and move {other} out of the directory. Otherwise the \
+             server began a new log, or got an older copy: do not start it",
+            own.last.term
+        ),
+    };
+    format!(
+        "{other}: a newer log than the one that the server opens. It ends with entry {} of term {}, \
+         but {comparison}",
+        newer_end.last.index, newer_end.last.term
+    )
+}

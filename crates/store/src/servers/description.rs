@@ -1,0 +1,214 @@
+//! Describes a recognised store: its format, its files, and the server that owns its data
+//! directory. Also reports a log whose format that server does not open.
+
+use std::path::{Path, PathBuf};
+
+use crate::api::leftover_fault;
+use crate::api::{Format, StoreFile};
+use crate::io::shell::unused_name;
+use crate::servers::{Product, Recognition, Site, data_dir, has_usual_name};
+use raftlog_model::remedy::{Remedies, Remedy};
+use raftlog_model::{Fault, Severity};
+use raftlog_vfs::{Fs, parent_of};
+
+/// Suffixes that people use for copies.
+pub(crate) const COPY_SUFFIXES: [&str; 7] = ["bak", "backup", "copy", "old", "orig", "save", "tmp"];
+/// Longer forms of these suffixes, which people use in folder names.
+const LONGER_COPY_SUFFIXES: [&str; 5] = ["backups", "older", "oldest", "original", "saved"];
+
+/// A recognised data directory.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Layout {
+    /// The server.
+    pub product: Product,
+    /// The node name, if the directory records it.
+    pub node: Option<String>,
+}
+
+impl Layout {
+    /// A phrase that describes who opens the store and when; `None` if that is not known.
+    pub fn used_by(&self, store: &Path, format: Format) -> Option<&'static str> {
+        let server = self.product.server();
+        let is_usual = has_usual_name(format, store);
+        // `otherwise` is the phrase for a log in a format that this server does not support.
+        match server.store(format) {
+            Some(known) => is_usual.then_some(known.opened),
+            None if server.otherwise.is_empty() => None,
+            None if is_usual => Some(server.otherwise),
+            None => {
+                let needed = self.format_needed_at(store);
+                needed.map(|_| "by no released server: this path needs another format")
+            }
+        }
+    }
+
+    /// The format that the server expects at `store`; `None` if the server does not look there, or
+    /// if it is not certain which server this is.
+    fn format_needed_at(&self, store: &Path) -> Option<Format> {
+        // A directory named `server` alone does not prove that the program is Nomad.
+        let is_certain = self.product != Product::Nomad || self.node.is_some();
+        let mut formats = self.product.server().stores.iter().map(|one| one.format);
+        formats.find(|format| is_certain && has_usual_name(*format, store))
+    }
+}
+
+/// A recognised store.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Description {
+    /// The path as the operator named it.
+    pub path: PathBuf,
+    /// The store itself: `path`, or a file or directory below it.
+    pub store: PathBuf,
+    /// The store's format.
+    pub format: Format,
+    /// How the format was recognised, one reason per line.
+    pub evidence: Vec<String>,
+    /// The server that owns the data directory of the store, if raftlog recognises one.
+    pub layout: Option<Layout>,
+    /// The data directory, if `path` is one or is inside one.
+    pub data_dir: Option<PathBuf>,
+    /// The files that belong to the store, sorted by name.
+    pub files: Vec<StoreFile>,
+    /// Faults about the store's files, such as leftover files next to the store (R117). With
+    /// [`OpenOptions::alone`](crate::api::OpenOptions::alone), files next to the store are not reported,
+    /// but a log file that was compressed inside the store's directory still is.
+    pub faults: Vec<Fault>,
+    /// Other logs in the same data directory, which the server may use instead.
+    pub other_logs: Vec<PathBuf>,
+    /// Where the server looks for its log, if this log is somewhere else.
+    pub server_place: Option<PathBuf>,
+    /// The command that moves the log to [`Description::server_place`]. `None` if the log is
+    /// already there, or if it is an old copy.
+    pub move_back: Option<String>,
+}
+
+impl Description {
+    /// If the paths suggest that `other` belongs to the same node, returns the reason: either its
+    /// directory is named like a copy, or the two logs share a data directory (a server uses only
+    /// one log).
+    pub fn why_same_node_as(&self, other: &Description) -> Option<&'static str> {
+        let (own, path) = (&self.store, &other.store);
+        if own.parent() == path.parent() && self.data_dir.is_some() {
+            return Some("both are in the same data directory");
+        }
+        is_in_copied_folder(own, path).then_some("one directory is named like a copy")
+    }
+
+    /// The files to lock in order to keep the server from opening the store.
+    pub fn lock_files(&self) -> Vec<PathBuf> {
+        let files = self.files.iter().map(|file| file.path.as_path()).collect();
+        self.format.driver().lock_files(files).into_iter().map(Path::to_owned).collect()
+    }
+
+    /// Describes a store when only its path and format are known.
+    pub fn of(store: &Path, format: Format) -> Description {
+        Description {
+            path: store.to_owned(),
+            store: store.to_owned(),
+            format,
+            evidence: Vec::new(),
+            layout: None,
+            data_dir: None,
+            files: Vec::new(),
+            faults: Vec::new(),
+            other_logs: Vec::new(),
+            server_place: None,
+            move_back: None,
+        }
+    }
+
+    /// The program that wrote the log, derived from the data directory, or from the format if only
+    /// one program uses it.
+    pub fn product(&self) -> Option<Product> {
+        let by_directory = self.layout.as_ref().map(|layout| layout.product);
+        by_directory.or((self.format == Format::EtcdWal).then_some(Product::Etcd))
+    }
+
+    /// The server that the files of the data directory suggest, and why. The commands in the log may
+    /// have refined [`Description::product`] since.
+    pub fn recognition(&self, fs: &dyn Fs) -> Option<Recognition> {
+        let (format, store) = (self.format, &path_with_data_dir(fs, self.format, &self.store));
+        let root = self.data_dir.as_deref().unwrap_or(store);
+        Some(Site { fs, root, store, format }.owner().filter(|_| self.layout.is_some())?.1)
+    }
+
+    /// Whether the log is a stale copy, which no server should use.
+    pub fn is_old_copy(&self) -> bool {
+        self.server_place.is_some() && self.move_back.is_none()
+    }
+
+    /// How the log gets the path and the format that its server expects. It is moved aside first, so
+    /// that the data directory never has two logs. `None` if the server or its format is not known,
+    /// or if raftlog does not write that format.
+    pub(crate) fn conversion(&self, fs: &dyn Fs) -> Option<Remedy> {
+        let usual = self.product()?.server().stores.first()?.format;
+        let (log, is_in_place) = (self.store.clone(), has_usual_name(usual, &self.store));
+        usual.facts().can_write.then(|| Remedy::Convert {
+            aside: unused_name(fs, &log, ".old"),
+            new: if is_in_place { log.clone() } else { log.with_file_name("raft.db") },
+            format: usual.as_str(),
+            log,
+        })
+    }
+}
+
+/// The path from which the data directory of a store is derived: usually `store` itself. If `store`
+/// is a relative path too short to name the data directory, such as `raft.db`, it is made absolute
+/// by canonicalizing its parent directory.
+pub(crate) fn path_with_data_dir(fs: &dyn Fs, format: Format, store: &Path) -> PathBuf {
+    let has_whole_path = data_dir(format, store).is_some_and(|root| !root.as_os_str().is_empty());
+    let directory =
+        (!has_whole_path && store.is_relative()).then(|| fs.canonicalize(parent_of(store)));
+    match (directory, store.file_name()) {
+        (Some(Ok(directory)), Some(name)) => directory.join(name),
+        _ => store.to_owned(),
+    }
+}
+
+/// Whether `other` has the same path as `log`, except for one folder whose name marks a copy, such
+/// as `raft.bak/raft.db` for `raft/raft.db`.
+pub(crate) fn is_in_copied_folder(log: &Path, other: &Path) -> bool {
+    let names = |path: &Path| -> Vec<String> {
+        path.iter().map(|name| name.to_string_lossy().into_owned()).collect()
+    };
+    let (log, other) = (names(log), names(other));
+    let mut differences = log.iter().zip(&other).filter(|(name, copy)| name != copy);
+    let (Some((name, copy)), None, true) =
+        (differences.next(), differences.next(), log.len() == other.len())
+    else {
+        return false;
+    };
+    let ending = copy.strip_prefix(name.as_str()).unwrap_or_default().to_ascii_lowercase();
+    // Only whole words count: `shard-cold` is not an old `shard`.
+    let mut words = ending.split(|letter: char| !letter.is_alphabetic());
+    let marks_copy = |word| COPY_SUFFIXES.contains(&word) || LONGER_COPY_SUFFIXES.contains(&word);
+    log.last() == other.last() && words.any(marks_copy)
+}
+
+/// The fault (R117) for a log in a format that the server of its directory does not open.
+pub(crate) fn unopened_log_fault(
+    fs: &dyn Fs,
+    description: &Description,
+    remedies: &Remedies,
+) -> Option<Fault> {
+    let Description { layout, store, format, .. } = description;
+    let layout = layout.as_ref()?;
+    let server = layout.product.server();
+    if server.otherwise.is_empty() || server.store(*format).is_some() {
+        return None;
+    }
+    let (user, severity) = match (layout.format_needed_at(store), layout.product) {
+        _ if has_usual_name(*format, store) => (server.otherwise.to_owned(), Severity::Error),
+        // Somebody may have changed Dkron so that it opens this log.
+        (Some(needed), Product::Dkron) => {
+            (format!("by no released Dkron: it needs the format {needed} here"), Severity::Info)
+        }
+        (Some(needed), _) => {
+            (format!("by nobody: {} needs the format {needed} here", server.name), Severity::Error)
+        }
+        (None, _) => return None,
+    };
+    let fault = leftover_fault(store, 0, &format!("a {format} log, used {user}"));
+    let remedy = description.conversion(fs).unwrap_or(Remedy::RestoreLog);
+    Some(remedies.note(fault.as_severity(severity), remedy))
+}

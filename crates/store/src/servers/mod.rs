@@ -1,0 +1,289 @@
+//! What raftlog knows about the servers that own logs: one file for each, behind [`Server`].
+//!
+//! A format says how bytes are laid out. A server says how its directory is recognised, which file
+//! is what, whether it will start, how a node joins again, and how a quorum is recovered.
+
+mod commands;
+mod consul;
+mod description;
+mod dgraph;
+mod dkron;
+mod etcd;
+mod identity;
+mod nacos;
+mod node_id;
+mod nomad;
+mod openbao;
+pub mod releases;
+pub mod snapshots;
+mod tikv;
+mod unknown;
+mod vault;
+
+use std::ops::RangeInclusive;
+use std::path::{Path, PathBuf};
+
+use crate::api::Format;
+use crate::servers::releases::{Release, Server as Facts};
+use raftlog_model::remedy::{Rejoin, Remedy};
+use raftlog_model::{Fault, LogState};
+use raftlog_vfs::Fs;
+
+pub(crate) use commands::product_by_content;
+pub use commands::{Commands, product_of_commands, product_of_requests};
+pub(crate) use description::{
+    COPY_SUFFIXES, is_in_copied_folder, path_with_data_dir, unopened_log_fault,
+};
+pub use description::{Description, Layout};
+pub(crate) use dgraph::lost_alpha_log;
+pub use identity::MemberAndCluster;
+
+macro_rules! servers {
+    ($($(#[$doc:meta])* $name:ident = $id:literal => $server:expr,)+) => {
+        /// The program that owns the data directory of a store.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+        pub enum Product {
+            $($(#[$doc])* $name,)+
+        }
+
+        impl Product {
+            /// All products.
+            pub const ALL: [Product; [$(Product::$name),+].len()] = [$(Product::$name),+];
+
+            /// The name used in text and JSON output.
+            pub fn as_str(self) -> &'static str {
+                match self {
+                    $(Product::$name => $id,)+
+                }
+            }
+
+            /// What raftlog knows about this server.
+            pub fn rules(self) -> &'static dyn Server {
+                match self {
+                    $(Product::$name => &$server,)+
+                }
+            }
+        }
+    };
+}
+
+// The first server that recognises a directory decides. Those that are not known come last.
+servers! {
+    /// Dkron.
+    Dkron = "dkron" => dkron::Dkron,
+    /// A Nomad server.
+    Nomad = "nomad" => nomad::Nomad,
+    /// A Consul server.
+    Consul = "consul" => consul::Consul,
+    /// Vault. An OpenBao directory also counts as Vault if nothing in it shows the difference.
+    Vault = "vault" => vault::Vault,
+    /// OpenBao.
+    OpenBao = "openbao" => openbao::OpenBao,
+    /// etcd.
+    Etcd = "etcd" => etcd::Etcd,
+    /// TiKV.
+    Tikv = "tikv" => tikv::Tikv,
+    /// Nacos.
+    Nacos = "nacos" => nacos::Nacos,
+    /// A Dgraph data server.
+    DgraphAlpha = "dgraph-alpha" => dgraph::Dgraph::Alpha,
+    /// A Dgraph coordinator.
+    DgraphZero = "dgraph-zero" => dgraph::Dgraph::Zero,
+    /// FastLog, the engine of this project.
+    Raftlog = "raftlog" => unknown::OnFastLog,
+    /// An unknown program that uses hashicorp/raft.
+    Hashicorp = "hashicorp" => unknown::OnHashicorpRaft,
+}
+
+/// A store in a directory that may be a server's.
+#[derive(Clone, Copy)]
+pub struct Site<'s> {
+    pub(crate) fs: &'s dyn Fs,
+    /// The data directory.
+    pub(crate) root: &'s Path,
+    pub(crate) store: &'s Path,
+    pub(crate) format: Format,
+}
+
+/// Why a directory is that of a server.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Recognition {
+    /// The evidence, in one line.
+    pub evidence: &'static str,
+    /// The id of the node, if a file records it.
+    pub node: Option<String>,
+}
+
+/// How a cluster that has lost its quorum starts again from one node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Recovery {
+    /// With a `peers.json` that names only this node.
+    PeersFile,
+    /// With the server's flag `--force-new-cluster`.
+    ForceNewCluster,
+}
+
+/// Numbers of request types, and the release that introduced them.
+pub type RequestTypes = (RangeInclusive<u64>, Release);
+
+/// What one server does with its data directory. Only raftlog implements this trait, and later
+/// versions may add to it. The defaults claim nothing.
+pub trait Server: Sync {
+    /// Its name, its log stores and what differs by release.
+    fn facts(&self) -> &'static Facts;
+
+    /// False for any program on a library, of which raftlog knows only that library.
+    fn is_known(&self) -> bool {
+        true
+    }
+
+    /// The name of its process.
+    fn process_name(&self) -> Option<&'static str> {
+        None
+    }
+
+    /// The server from which it was forked, and whose directories look the same.
+    fn fork_of(&self) -> Option<Product> {
+        None
+    }
+
+    /// Whether it opens a log of this format under the name that `store` has.
+    fn opens(&self, _format: Format, _store: &Path) -> bool {
+        false
+    }
+
+    /// The data directory that the path of a store implies.
+    fn data_dir(&self, _format: Format, _store: &Path) -> Option<PathBuf> {
+        None
+    }
+
+    /// Recognises its data directory by the files in it.
+    fn recognise(&self, _site: Site<'_>) -> Option<Recognition> {
+        None
+    }
+
+    /// Whether its log shows that a directory is its own, which the files made `by_name`'s.
+    fn refines(&self, _by_name: Product, _fs: &dyn Fs, _store: &Path, _log: Commands<'_>) -> bool {
+        false
+    }
+
+    /// Whether the commands alone show that it wrote a log.
+    fn wrote(&self, _log: Commands<'_>) -> bool {
+        false
+    }
+
+    /// A field that only its requests have, as msgpack encodes the name.
+    fn request_field(&self) -> Option<&'static [u8]> {
+        None
+    }
+
+    /// Whether the stable keys show that it wrote a log. They survive a conversion.
+    fn wrote_state(&self, _state: &LogState) -> bool {
+        false
+    }
+
+    /// Where it expects its log below a directory that is called `own_name`, and that
+    /// `has` some names in it.
+    fn expected_log(&self, _own_name: &str, _has: &dyn Fn(&str) -> bool) -> Option<&'static str> {
+        None
+    }
+
+    /// The database, in the data directory, that a check of its log also reads.
+    fn state_database(&self) -> Option<&'static str> {
+        None
+    }
+
+    /// Whether a check of `store` also covers `path`, a file outside the store.
+    fn check_also_covers(&self, _format: Format, _store: &Path, _path: &Path) -> bool {
+        false
+    }
+
+    /// Whether its file `node-id` must hold a UUID.
+    fn needs_uuid(&self) -> bool {
+        false
+    }
+
+    /// What keeps it from starting, apart from the log and the snapshots.
+    fn start_faults(&self, _fs: &dyn Fs, _description: &Description) -> Vec<Fault> {
+        Vec::new()
+    }
+
+    /// The fault and the remedy for its missing log, if `log` is where it keeps one and it has words of its own.
+    fn missing_log(&self, _log: &Path) -> Option<(Fault, Remedy)> {
+        None
+    }
+
+    /// When it opens a log of this format, if one in another format lies beside it.
+    fn opens_beside_other(&self, format: Format) -> &'static str {
+        match format {
+            Format::RaftWal => "only opened when raft.db is gone",
+            _ => self.facts().both,
+        }
+    }
+
+    /// How a node gets a new log from the others.
+    fn rejoin(&self, rejoin: Rejoin) -> Remedy {
+        Remedy::Rejoin(rejoin)
+    }
+
+    /// How its cluster is recovered; `None` if raftlog does not know that.
+    fn recovery(&self) -> Option<Recovery> {
+        self.facts().peers.map(|_| Recovery::PeersFile)
+    }
+
+    /// See [`Product::snapshot_command`].
+    fn snapshot_command(&self) -> Option<&'static str> {
+        None
+    }
+
+    /// The types of request that its older releases do not know.
+    fn request_types(&self) -> &'static [RequestTypes] {
+        &[]
+    }
+}
+
+impl Site<'_> {
+    fn exists(&self, path: &Path) -> bool {
+        self.fs.symlink_metadata(path).is_ok()
+    }
+
+    /// The server that owns the directory.
+    pub(crate) fn owner(self) -> Option<(Product, Recognition)> {
+        let mut products = Product::ALL;
+        products.sort_by_key(|product| !product.rules().is_known());
+        products.into_iter().find_map(|product| Some((product, product.rules().recognise(self)?)))
+    }
+
+    pub(crate) fn layout(self) -> Option<Layout> {
+        self.owner().map(|(product, found)| Layout { product, node: found.node })
+    }
+}
+
+impl Recognition {
+    fn by(evidence: &'static str) -> Recognition {
+        Recognition { evidence, node: None }
+    }
+}
+
+pub(crate) fn all() -> impl Iterator<Item = &'static dyn Server> {
+    Product::ALL.into_iter().map(Product::rules)
+}
+
+/// Whether a known server opens a log of this format under the name that `store` has.
+pub(crate) fn has_usual_name(format: Format, store: &Path) -> bool {
+    all().any(|server| server.opens(format, store))
+}
+
+/// The data directory of a server that keeps its log at `store`.
+pub(crate) fn data_dir(format: Format, store: &Path) -> Option<PathBuf> {
+    all().find_map(|server| server.data_dir(format, store))
+}
+
+/// The program that wrote a log, according to the log's stable keys, which survive a conversion to
+/// another format. Only etcd and Dgraph can be recognised in this way; for any other log the result
+/// is `None`.
+pub fn product_of(state: &LogState) -> Option<Product> {
+    Product::ALL.into_iter().find(|product| product.rules().wrote_state(state))
+}

@@ -1,0 +1,104 @@
+//! OpenBao. Its directory looks like Vault's, so it is recognised by the commands in its log.
+
+use std::path::Path;
+
+use crate::api::Format;
+use crate::servers::releases::{
+    LogStore, PeersFile, Release, Releases, Server as Facts, refuses_times,
+};
+use crate::servers::vault::is_vault_command;
+use crate::servers::{Commands, Product, RequestTypes, Server};
+use raftlog_model::TimeForm;
+use raftlog_model::bytes::{Field, fields};
+use raftlog_vfs::Fs;
+
+static FACTS: Facts = Facts {
+    name: "OpenBao",
+    stores: &[LogStore {
+        format: Format::BoltDb,
+        releases: Releases::All,
+        opened: "by OpenBao",
+        configure: "no change: OpenBao opens only `raft.db`",
+    }],
+    otherwise: "by nobody: OpenBao opens only raft.db, and would start with an empty one",
+    both: "OpenBao opens raft.db; it has no raft-wal",
+    peers: Some(PeersFile {
+        needs_info: false,
+        refuses_addresses: Some("it needs the ids"),
+        refuses_nonvoters: None,
+    }),
+    refuses: &[refuses_times(TimeForm::Old, Releases::Before(Release(2, 5, 0)))],
+    lock_wait_s: Some(1),
+    source: "internal/physical/raft/raft.go; go.mod (go-msgpack); OpenBao 2.3.2 was run",
+};
+
+/// Transaction operations, according to the 2.1.0 release notes.
+const REQUESTS: &[RequestTypes] = &[(16..=128, Release(2, 1, 0))];
+
+/// Operation codes that OpenBao has and Vault lacks: verify list, begin transaction and commit
+/// transaction.
+const OPENBAO_OPERATIONS: [u64; 3] = [32, 64, 128];
+
+pub(super) struct OpenBao;
+
+impl Server for OpenBao {
+    fn facts(&self) -> &'static Facts {
+        &FACTS
+    }
+
+    fn process_name(&self) -> Option<&'static str> {
+        Some("bao")
+    }
+
+    fn fork_of(&self) -> Option<Product> {
+        Some(Product::Vault)
+    }
+
+    fn refines(&self, by_name: Product, _fs: &dyn Fs, _store: &Path, log: Commands<'_>) -> bool {
+        by_name == Product::Vault && log.any(is_openbao_command)
+    }
+
+    fn wrote(&self, log: Commands<'_>) -> bool {
+        log.all(is_vault_command) && log.any(is_openbao_command)
+    }
+
+    fn snapshot_command(&self) -> Option<&'static str> {
+        Some("bao operator raft snapshot save backup.snap")
+    }
+
+    fn request_types(&self) -> &'static [RequestTypes] {
+        REQUESTS
+    }
+}
+
+/// Whether this command must come from OpenBao, because it has a field or an operation that Vault
+/// lacks.
+pub(super) fn is_openbao_command(payload: &[u8]) -> bool {
+    if !fields(payload).all(|field| field.is_ok()) {
+        return false;
+    }
+    fields(payload).flatten().any(|field| match field {
+        (1, Field::Bytes(operation)) => fields(operation).flatten().any(
+            |field| matches!(field, (1, Field::Number(op)) if OPENBAO_OPERATIONS.contains(&op)),
+        ),
+        (2, Field::Number(_)) => true,
+        _ => false,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn openbao_commands_are_distinguished_from_vault_commands() {
+        let put = [0x0a, 5, 0x08, 2, 0x1a, 1, b'k'];
+        let begin = [0x0a, 2, 0x08, 64];
+        let lowest_active = [0x10, 9];
+        assert!(!is_openbao_command(&put));
+        assert!(is_openbao_command(&[&put[..], &begin].concat()));
+        assert!(is_openbao_command(&[&put[..], &lowest_active].concat()));
+        assert!(!is_openbao_command(&[&begin[..], &[0x0a, 9]].concat()), "truncated");
+        assert!(!is_openbao_command(&[0x10]), "the checkpoint of Vault's verifier");
+    }
+}

@@ -1,0 +1,132 @@
+//! Verifies a hashicorp/raft snapshot's state (the file `state.bin`) against the size and CRC-64 in
+//! its `meta.json`.
+
+use std::ops::ControlFlow;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use crate::api::{Level, StoreError, fault_with_message, io_error};
+use crate::io::shell::quoted_path;
+use crate::servers::snapshots::is_absent;
+use raftlog_model::bytes::Crc64;
+use raftlog_model::{Code, Fault, FaultKind, Place};
+use raftlog_vfs::{Fs, OpenMode};
+
+/// How many bytes are read at once.
+const PIECE_BYTES: usize = 1 << 20;
+
+/// The paths of `state.bin` and `meta.json`, and the expected size and checksum of the state.
+#[derive(Clone, Debug)]
+pub(super) struct StateDescription {
+    /// Name of the snapshot.
+    pub(super) id: String,
+    /// Path of `state.bin`.
+    pub(super) path: PathBuf,
+    /// Size of the state according to `meta.json`.
+    pub(super) size_bytes: u64,
+    /// CRC-64 of the state, if `meta.json` contains it.
+    pub(super) crc: Option<u64>,
+    /// Location of `meta.json`, for faults.
+    pub(super) meta: Place,
+    /// Set if the directory name differs from the ID in `meta.json`. In that case hashicorp/raft
+    /// would look for the state elsewhere, and `check` returns this value without reading the
+    /// state.
+    pub(super) wrong_name: Option<CheckResult>,
+}
+
+/// The result of checking any kind of snapshot.
+#[derive(Clone, Debug, Default)]
+pub(super) struct CheckResult {
+    /// Bytes that were read.
+    pub(super) read_bytes: u64,
+    /// The damage, if any. Its code is R109.
+    pub(super) fault: Option<Fault>,
+    /// Whether the fault suggests a command that makes the snapshot usable again.
+    pub(super) suggests_fix: bool,
+    /// Whether `progress` stopped the check.
+    pub(super) stopped: bool,
+}
+
+impl StateDescription {
+    /// Compares the state with `meta.json`. `Level::Quick` does not read a large state. `progress`
+    /// is called with the number of bytes read so far, and can stop the check.
+    ///
+    /// # Errors
+    /// When the state exists but cannot be read.
+    pub(super) fn check(
+        &self,
+        fs: &dyn Fs,
+        level: Level,
+        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
+    ) -> Result<CheckResult, StoreError> {
+        let failed = |kind| CheckResult { fault: Some(self.fault(kind)), ..CheckResult::default() };
+        if let Some(result) = &self.wrong_name {
+            return Ok(result.clone());
+        }
+        let path = &self.path;
+        let file = match fs.open(path, OpenMode::Read) {
+            Ok(file) => file,
+            Err(error) if is_absent(&error) => {
+                let compressed = path.with_extension("bin.gz");
+                if fs.metadata(&compressed).is_ok() {
+                    let found = format!(
+                        "the state of snapshot {} is compressed, so the server does not find it. \
+                         Decompress it: gunzip {}",
+                        self.id,
+                        quoted_path(&compressed)
+                    );
+                    return Ok(CheckResult {
+                        suggests_fix: true,
+                        ..failed(FaultKind::Note { found })
+                    });
+                }
+                let name = path.display().to_string();
+                return Ok(failed(FaultKind::Missing { what: "snapshot state", name }));
+            }
+            Err(error) => return Err(io_error("open", path)(error)),
+        };
+        let size_bytes = file.size().map_err(io_error("access", path))?;
+        let Some(expected) = self.crc else {
+            let found = format!("snapshot {} has no checksum in its meta.json", self.id);
+            let fault = Some(fault_with_message(Code::R109, found).at(self.meta.clone()));
+            return Ok(CheckResult { fault, ..CheckResult::default() });
+        };
+        if size_bytes != self.size_bytes {
+            return Ok(failed(FaultKind::Count {
+                what: "bytes of a snapshot's state",
+                expected: self.size_bytes,
+                found: size_bytes,
+            }));
+        }
+        if !level.reads_whole(size_bytes) {
+            return Ok(CheckResult::default());
+        }
+        let mut crc = Crc64::new();
+        let mut piece = vec![0; PIECE_BYTES];
+        let mut at = 0u64;
+        loop {
+            let read = file.read_at(at, &mut piece).map_err(io_error("read", path))?;
+            let Some(bytes) = piece.get(..read).filter(|bytes| !bytes.is_empty()) else { break };
+            crc.update(bytes);
+            at = at.saturating_add(read as u64);
+            if progress(at).is_break() {
+                return Ok(CheckResult { read_bytes: at, stopped: true, ..CheckResult::default() });
+            }
+        }
+        let found = crc.value();
+        let fault = (found != expected).then(|| {
+            self.fault(FaultKind::Checksum {
+                what: "the snapshot state",
+                expected: format!("crc64 {expected:016x}"),
+                found: format!("crc64 {found:016x}"),
+            })
+        });
+        Ok(CheckResult { read_bytes: at, fault, ..CheckResult::default() })
+    }
+
+    /// The fault for a damaged state.
+    fn fault(&self, kind: FaultKind) -> Fault {
+        let file = Arc::from(self.path.as_path());
+        Fault::new(Code::R109, kind).at(Place { file, offset_bytes: 0, len_bytes: self.size_bytes })
+    }
+}

@@ -1,0 +1,198 @@
+//! Reads `vault.db` to find the last entry that Vault or OpenBao has applied. This BoltDB file
+//! holds the server's current state. These servers keep no other snapshots, so raftlog treats the
+//! file as the log's newest snapshot.
+//!
+//! | key in the bucket `config` | protobuf fields in its value |
+//! |---|---|
+//! | `latest_indexes` | 1 term, 2 index |
+//! | `latest_config` | 1 index, 2 servers: 1 suffrage, 2 id, 3 address |
+
+use std::ops::ControlFlow;
+use std::path::Path;
+use std::sync::Arc;
+
+use crate::api::{Level, StoreError, fault_with_message, io_error};
+use crate::containers::bolt::{Metas, Pages, Root, Visit, Walk, buckets, read_metas, survey};
+use crate::servers::snapshots::state::CheckResult;
+use crate::servers::snapshots::{Snapshot, VerifyMethod, is_absent};
+use raftlog_model::bytes::{Field, fields};
+use raftlog_model::{Code, Fault, FaultKind, LogIndex, Place, Server, Severity, Suffrage, Term};
+use raftlog_vfs::{FileKind, Fs, OpenMode};
+
+/// The name of the state file in the data directory.
+pub(super) const STATE: &str = "vault.db";
+/// The bucket that holds the Raft metadata.
+const CONFIG: &[u8] = b"config";
+/// The key for the index and term of the last applied entry.
+const INDEXES: &[u8] = b"latest_indexes";
+/// The key for the last applied membership.
+const MEMBERSHIP: &[u8] = b"latest_config";
+/// Values larger than this are not read.
+const VALUE_BYTES_MAX: usize = 1 << 20;
+
+/// The state in `data_dir`, described as a snapshot; `None` if there is no state, or if no entry
+/// was applied. The inner error explains why the state is unreadable.
+///
+/// # Errors
+/// When the file cannot be read.
+pub(crate) fn snapshot(
+    fs: &dyn Fs,
+    data_dir: &Path,
+) -> Result<Option<Result<Snapshot, Box<Fault>>>, StoreError> {
+    let path = data_dir.join(STATE);
+    let size_bytes = match fs.metadata(&path) {
+        // Only a file can hold the state. The server treats an empty file like a missing one, and
+        // creates its state in it.
+        Ok(found) if found.kind != FileKind::File || found.size_bytes == 0 => return Ok(None),
+        Ok(found) => found.size_bytes,
+        Err(error) if is_absent(&error) => return Ok(None),
+        Err(error) => return Err(io_error("access", &path)(error)),
+    };
+    let read = open(fs, &path)
+        .and_then(|(pages, metas)| applied_snapshot(&pages, Root::Page(metas.used.root)));
+    match read {
+        Ok(None) => Ok(None),
+        Ok(Some(mut snapshot)) => {
+            snapshot.size_bytes = size_bytes;
+            snapshot.verify_method = Some(VerifyMethod::Vault(path));
+            Ok(Some(Ok(snapshot)))
+        }
+        Err(StoreError::Fault(fault)) => Ok(Some(Err(Box::new(unreadable(&path, &fault))))),
+        Err(error) => Err(error),
+    }
+}
+
+/// Opens the state file. Returns a `Fault` if it has no readable commit or is truncated.
+fn open(fs: &dyn Fs, path: &Path) -> Result<(Pages, Metas), StoreError> {
+    let file = fs.open(path, OpenMode::Read).map_err(io_error("open", path))?;
+    let size_bytes = file.size().map_err(io_error("access", path))?;
+    let name: Arc<Path> = Arc::from(path);
+    let metas = read_metas(file.as_ref(), &name, size_bytes)?;
+    let end_bytes = metas.used.end.0.saturating_mul(metas.used.page_bytes);
+    let pages = Pages::new(file, name, size_bytes, &metas.used);
+    if end_bytes > size_bytes {
+        let what = "end of the pages in use";
+        let kind = FaultKind::Bounds { what, value: end_bytes, limit: size_bytes };
+        return Err(Fault::new(Code::R119, kind).at(pages.place(0, size_bytes)).into());
+    }
+    Ok((pages, metas))
+}
+
+/// Checks every page of the state file at `path`. `Level::Quick` skips a large file.
+pub(super) fn check(
+    path: &Path,
+    level: Level,
+    fs: &dyn Fs,
+    progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
+) -> Result<CheckResult, StoreError> {
+    let (pages, metas) = open(fs, path)?;
+    if !level.reads_whole(pages.size_bytes()) {
+        return Ok(CheckResult::default());
+    }
+    let Some(found) = survey(&pages, &metas.used, &mut |_, _| {}, progress)? else {
+        return Ok(CheckResult { stopped: true, ..CheckResult::default() });
+    };
+    let fault = found.faults.iter().find(|fault| fault.severity == Severity::Error);
+    let fault = fault.map(|fault| unreadable(path, fault));
+    Ok(CheckResult { read_bytes: found.used_bytes, fault, ..CheckResult::default() })
+}
+
+/// Wraps a BoltDB `fault` in the fault for a damaged snapshot (R109).
+fn unreadable(path: &Path, fault: &Fault) -> Fault {
+    let found = format!("the server's state cannot be read: {fault}");
+    let place = Place { file: Arc::from(path), offset_bytes: 0, len_bytes: 0 };
+    fault_with_message(Code::R109, found).at(fault.place.clone().unwrap_or(place))
+}
+
+/// Describes the last applied entry as a snapshot, leaving `size_bytes` and `verify_method` unset.
+/// `None` if no entry was applied.
+fn applied_snapshot(pages: &Pages, root: Root) -> Result<Option<Snapshot>, StoreError> {
+    let (list, faults) = buckets(pages, root)?;
+    let Some(config) = list.into_iter().find(|bucket| bucket.name == CONFIG) else {
+        // The bucket may be missing because of damage.
+        return faults.into_iter().next().map_or(Ok(None), |fault| Err(fault.into()));
+    };
+    let Some(indexes) = value(pages, &config.root, INDEXES)? else { return Ok(None) };
+    let invalid = |what: &'static str| {
+        let kind = FaultKind::Field {
+            what,
+            expected: "a protobuf message".to_owned(),
+            found: "unreadable".to_owned(),
+        };
+        StoreError::from(Fault::new(Code::R109, kind).at(pages.place(0, pages.size_bytes())))
+    };
+    let (index, term) = index_and_term(&indexes).ok_or_else(|| invalid("latest_indexes"))?;
+    let membership = value(pages, &config.root, MEMBERSHIP)?.unwrap_or_default();
+    let (membership_index, servers) =
+        servers(&membership).ok_or_else(|| invalid("latest_config"))?;
+    Ok((index > LogIndex(0)).then(|| Snapshot {
+        id: STATE.to_owned(),
+        index,
+        term,
+        servers,
+        membership_index,
+        size_bytes: 0,
+        verify_method: None,
+    }))
+}
+
+/// The value of `key` in the bucket at `root`. `None` if the key is missing, if it names a nested
+/// bucket, or if its value is larger than [`VALUE_BYTES_MAX`].
+fn value(pages: &Pages, root: &Root, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
+    let mut walk = Walk::new(pages, root.clone()).starting_at(key);
+    while let Some(visit) = walk.step() {
+        let leaf = match visit? {
+            Visit::Branch(_) => continue,
+            Visit::Leaf(leaf) => leaf,
+            Visit::Damaged(damaged) => return Err(StoreError::Fault(damaged.fault)),
+        };
+        for element in (0..leaf.element_count()).filter_map(|n| leaf.element(n)) {
+            let found = leaf.slice(&element.key);
+            if found == key && !element.is_bucket && element.value.len() <= VALUE_BYTES_MAX {
+                return Ok(Some(leaf.slice(&element.value).to_vec()));
+            }
+            if found > key {
+                return Ok(None);
+            }
+        }
+    }
+    Ok(None)
+}
+
+fn index_and_term(message: &[u8]) -> Option<(LogIndex, Term)> {
+    let (mut index, mut term) = (0, 0);
+    for field in fields(message) {
+        match field.ok()? {
+            (1, Field::Number(value)) => term = value,
+            (2, Field::Number(value)) => index = value,
+            _ => {}
+        }
+    }
+    Some((LogIndex(index), Term(term)))
+}
+
+fn servers(message: &[u8]) -> Option<(LogIndex, Vec<Server>)> {
+    let (mut index, mut servers) = (0, Vec::new());
+    for field in fields(message) {
+        match field.ok()? {
+            (1, Field::Number(value)) => index = value,
+            (2, Field::Bytes(bytes)) => servers.push(server(bytes)?),
+            _ => {}
+        }
+    }
+    Some((LogIndex(index), servers))
+}
+
+fn server(message: &[u8]) -> Option<Server> {
+    let mut server =
+        Server { id: String::new(), address: String::new(), suffrage: Suffrage::Voter };
+    for field in fields(message) {
+        match field.ok()? {
+            (1, Field::Number(code)) => server.suffrage = Suffrage::of_code(code)?,
+            (2, Field::Bytes(text)) => server.id = String::from_utf8(text.to_vec()).ok()?,
+            (3, Field::Bytes(text)) => server.address = String::from_utf8(text.to_vec()).ok()?,
+            _ => {}
+        }
+    }
+    Some(server)
+}

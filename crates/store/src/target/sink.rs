@@ -1,0 +1,20 @@
+//! The trait through which every format is written.
+
+use crate::api::{Profile, StoreError};
+use crate::target::Sealed;
+use raftlog_model::{Entry, GroupId, LogState};
+
+/// Writes a log into a new target, under a temporary name. [`Sealed::publish`] gives the
+/// target its final name. Dropping the sink before `seal` removes everything. After an error, a
+/// sink can only be dropped, because it may have lost entries.
+pub trait LogSink {
+    /// What the target can hold.
+    fn profile(&self) -> &'static Profile;
+    /// Begins the next group with its state. Groups must come in ascending order. `state.bounds` is
+    /// ignored.
+    fn begin_group(&mut self, group: &GroupId, state: &LogState) -> Result<(), StoreError>;
+    /// Appends entries to the current group. Their indexes must ascend.
+    fn append(&mut self, batch: &[Entry]) -> Result<(), StoreError>;
+    /// Completes and syncs everything under the temporary name.
+    fn seal(self: Box<Self>) -> Result<Sealed, StoreError>;
+}

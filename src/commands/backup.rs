@@ -1,0 +1,202 @@
+//! `backup`: packs a store or a data directory into an archive.
+
+use std::io::{self, IsTerminal};
+use std::path::{Path, PathBuf};
+
+use clap::{Args, value_parser};
+
+use crate::backup::{self, BackupOptions, BackupResult, Compression, Destination};
+use crate::model::Findings;
+use crate::store::detect::detect;
+use crate::store::{Description, Detected, OpenOptions, StoreError};
+use crate::ui::destination::refuse_false_promise;
+use crate::ui::errors;
+use crate::ui::failure::{Failure, Kind, Result};
+use crate::ui::flags::{TargetArgs, *};
+use crate::ui::opening::{is_locked, is_stream, source_at, source_of};
+use crate::ui::quote::quoted_path;
+use crate::ui::remedy;
+use crate::ui::report::output::{Watched, tell};
+use crate::ui::report::{Exit, Sources, archive};
+use crate::ui::session::{Answer, Session, exit_for_severity};
+use crate::vfs::Clock;
+
+#[derive(Debug, Args)]
+pub struct Backup {
+    /// Store or data directory
+    pub path: PathBuf,
+    /// New archive to write (NAME.tar.gz or NAME.tar.zst), or - for standard output
+    pub dest: PathBuf,
+    /// Compression, from 0 (fast) to 9 (small)
+    #[arg(long, value_name = "0..9", default_value_t = 6)]
+    #[arg(value_parser = value_parser!(u8).range(0..=9))]
+    pub compression: u8,
+    /// Do not pack the old segments that a fastlog keeps in its archive
+    ///
+    /// Verification then also ignores snapshots and other files next to the log.
+    #[arg(long, hide_short_help = true)]
+    pub alone: bool,
+    #[command(flatten)]
+    pub target_args: TargetArgs,
+    #[command(flatten)]
+    pub store: StoreArgs,
+}
+
+pub fn run(session: &Session, arguments: &Backup) -> Result<Exit> {
+    if is_stream(&arguments.dest) && session.flags.output.is_json() {
+        let message = "the archive goes to standard output, so JSON cannot go there too";
+        let hint = "leave out --json; the SHA-256 is printed on standard error";
+        return Err(Failure::new(Kind::Usage, message).hint(hint));
+    }
+    session.run("backup", |answer| {
+        answer.sources = Sources::One(source_at(&arguments.path));
+        refuse_false_promise(session.fs.as_ref(), &arguments.path, &arguments.dest)?;
+        let (result, description, findings) = match arguments.target_args.dry_run {
+            true => plan_backup(session, arguments, answer)?,
+            false => make_backup(session, arguments, answer)?,
+        };
+        let source = source_of(&description);
+        session.print_evidence(&source);
+        answer.sources = Sources::One(source);
+        let is_strict = false;
+        answer.exit = exit_for_severity(findings.worst(), is_strict).more_serious(answer.exit);
+        answer.result = Some(result);
+        answer.findings = findings;
+        let is_silent = session.flags.messages.quiet && answer.exit == Exit::Ok && !answer.is_plan;
+        if is_stream(&arguments.dest) && !is_silent {
+            // The archive goes to standard output, so print the text on standard error.
+            tell(&std::mem::take(&mut answer.text));
+        }
+        Ok(())
+    })
+}
+
+fn backup_options(session: &Session, arguments: &Backup) -> Result<BackupOptions> {
+    let created_unix_s = match std::env::var("SOURCE_DATE_EPOCH") {
+        Err(_) => session.clock.wall().as_secs(),
+        Ok(text) => text.parse().map_err(|_| {
+            let message =
+                format!("SOURCE_DATE_EPOCH is {text:?}, which is not a number of seconds");
+            Failure::new(Kind::Usage, message).hint("unset SOURCE_DATE_EPOCH")
+        })?,
+    };
+    Ok(BackupOptions {
+        open: OpenOptions { alone: arguments.alone, ..session.open_options() },
+        compression: Compression::new(arguments.compression).unwrap_or_default(),
+        created_unix_s,
+        replace_partial: arguments.target_args.yes,
+    })
+}
+
+/// The result of `backup` or of its dry run, the description of the store, and the findings. The
+/// findings name the links, sockets and devices that were found, because these are not packed.
+type Packed = (BackupResult, Description, Findings);
+
+fn make_backup(
+    session: &Session,
+    arguments: &Backup,
+    answer: &mut Answer<BackupResult>,
+) -> Result<Packed> {
+    let (path, dest) = (&arguments.path, &arguments.dest);
+    if is_stream(dest) && io::stdout().is_terminal() {
+        let failure = Failure::new(Kind::Refused, "an archive cannot be written to a terminal");
+        let hint = format!("raftlog backup {} - > NEW.tar.gz", quoted_path(path));
+        return Err(failure.hint(hint));
+    }
+    let mut options = backup_options(session, arguments)?;
+    if let Ok(Detected::Store(found)) = detect(&session.fs, path, &options.open) {
+        let prints_stream = false;
+        session.warn_of_lock(&found, prints_stream);
+    }
+    let mut pack = |replace_partial| {
+        options.replace_partial = replace_partial;
+        session.retry_while_locked(is_locked_backup, |lock_timeout| {
+            options.open.lock_timeout = lock_timeout;
+            let mut stdout = Watched(io::stdout().lock());
+            let destination = match is_stream(dest) {
+                true => Destination::Stream(&mut stdout),
+                false => Destination::File(dest.clone()),
+            };
+            let (fs, clock, watch) = (&session.fs, &session.clock, &mut session.watch());
+            backup::backup(
+                fs,
+                clock,
+                path,
+                destination,
+                &options,
+                &mut backup::full_verdict(remedy::wording),
+                watch,
+            )
+        })
+    };
+    let mut done = pack(arguments.target_args.yes);
+    if let Err(backup::Error::Store(error)) = &done
+        && session.may_replace(error, dest)
+    {
+        done = pack(true);
+    }
+    let done = done.map_err(|error| failure_of(session, error, path, dest))?;
+    let verdict = &done.verdict;
+    // A damaged store is still backed up in full, so damage is only a warning.
+    if verdict.is_damaged() {
+        answer.exit = Exit::Warnings;
+    }
+    answer.text = archive::backup_text(&path.to_string_lossy(), &done, &done.findings, session.out);
+    if !is_stream(dest) {
+        answer.next.push(format!("raftlog verify {}", quoted_path(dest)));
+    }
+    Ok((done.result, done.description, done.findings))
+}
+
+fn plan_backup(
+    session: &Session,
+    arguments: &Backup,
+    answer: &mut Answer<BackupResult>,
+) -> Result<Packed> {
+    let (path, dest) = (&arguments.path, &arguments.dest);
+    let mut options = backup_options(session, arguments)?;
+    let planned = session.retry_while_locked(is_locked_backup, |lock_timeout| {
+        options.open.lock_timeout = lock_timeout;
+        let file = (!is_stream(dest)).then_some(dest.as_path());
+        backup::plan(&session.fs, &session.clock, path, file, &options)
+    });
+    let plan = planned.map_err(|error| failure_of(session, error, path, dest))?;
+    answer.text = archive::plan_text(&path.to_string_lossy(), &plan, session.out);
+    answer.is_plan = true;
+    answer.next.push(session.context(path).without_dry_run());
+    Ok((plan.result, plan.description, plan.findings))
+}
+
+fn is_locked_backup(error: &backup::Error) -> bool {
+    matches!(error, backup::Error::Store(error) if is_locked(error))
+}
+
+/// Converts an error of `backup` or `restore` to a [`Failure`] with hints for the operator. The
+/// hints refer to the source, unless the error concerns the target.
+pub(super) fn failure_of(
+    session: &Session,
+    error: backup::Error,
+    source: &Path,
+    target: &Path,
+) -> Box<Failure> {
+    let concerns_target = |error: &StoreError| match error {
+        StoreError::Refused { path, .. } | StoreError::NotFound { path, .. } => {
+            path == target || errors::is_unfinished(error, target)
+        }
+        _ => false,
+    };
+    match error {
+        backup::Error::Store(error) if concerns_target(&error) => {
+            errors::for_target(error, session, target)
+        }
+        backup::Error::Io(error) if error.source.kind() == io::ErrorKind::BrokenPipe => {
+            let message = "the receiving program exited before it had read the whole archive, \
+                           so there is no backup";
+            Failure::new(Kind::Io, message)
+                .cause(&error.source)
+                .hint("find out why that program exited, or write a file first:")
+                .hint(format!("raftlog backup {} NEW.tar.gz", quoted_path(source)))
+        }
+        error => errors::for_backup(error, &session.context(source)),
+    }
+}

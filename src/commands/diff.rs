@@ -1,0 +1,86 @@
+//! `diff`: compares two stores, and suggests the commands that show their first difference.
+
+use std::path::PathBuf;
+
+use clap::Args;
+
+use crate::compare::{self, Difference, Options};
+use crate::model::{GroupId, Selection};
+use crate::node::advice::advise;
+use crate::ui::errors;
+use crate::ui::failure::Result;
+use crate::ui::flags::*;
+use crate::ui::opening::source_at;
+use crate::ui::quote::{group_flag, quoted_path};
+use crate::ui::report::{Exit, Sources, difference};
+use crate::ui::session::{Answer, Session};
+
+#[derive(Debug, Args)]
+pub struct Diff {
+    /// First store
+    pub a: PathBuf,
+    /// Second store
+    pub b: PathBuf,
+    #[command(flatten)]
+    pub group: GroupArgs,
+    /// Only these indexes: 100..200, ..200, 100.., 42, ~50 (the last 50)
+    #[arg(long, value_name = "RANGE")]
+    pub index: Option<Selection>,
+    /// Ignore these fields: term, kind, payload, extensions, appended-at, snapshot, state,
+    /// state:KEY
+    #[arg(long, value_name = "FIELD", value_delimiter = ',')]
+    pub ignore: Vec<String>,
+    #[command(flatten)]
+    pub reading: ReadingArgs,
+    #[command(flatten)]
+    pub store: StoreArgs,
+}
+
+pub fn run(session: &Session, arguments: &Diff) -> Result<Exit> {
+    session.run("diff", |answer| diff(session, arguments, answer))
+}
+
+fn diff(session: &Session, arguments: &Diff, answer: &mut Answer<Difference>) -> Result<()> {
+    let options = session.reading_options(arguments.reading);
+    let [mut source_a, mut source_b] = [&arguments.a, &arguments.b].map(|path| source_at(path));
+    let a = session.open_and_describe((&arguments.a, &mut source_a), &options);
+    let stores = a
+        .and_then(|a| Ok((a, session.open_and_describe((&arguments.b, &mut source_b), &options)?)));
+    answer.sources = Sources::Many(vec![source_a, source_b]);
+    let (a, b) = stores?;
+    let options = Options {
+        group: arguments.group.chosen(),
+        index: arguments.index.unwrap_or(Selection::ALL),
+        ignore: arguments.ignore.clone(),
+    };
+    let mut outcome =
+        compare::diff(a.store.as_ref(), b.store.as_ref(), &options, &mut session.watch())
+            .map_err(|error| errors::for_compare(error, &session.context(&arguments.a)))?;
+    advise((&a).into(), &mut outcome.findings_a);
+    advise((&b).into(), &mut outcome.findings_b);
+    let difference = outcome.difference;
+    answer.findings = outcome.findings_a;
+    answer.findings.merge(outcome.findings_b);
+    let [name_a, name_b] = [&arguments.a, &arguments.b].map(|path| path.to_string_lossy());
+    answer.text = difference::text(&name_a, &name_b, &difference, &answer.findings, session.out);
+    answer.exit = if difference.identical { Exit::Ok } else { Exit::Findings };
+    if let Some(first) = &difference.first_difference {
+        let view_flags = match first.index {
+            Some(index) => format!("--entries --index {index} --payload auto"),
+            None => "--state".to_owned(),
+        };
+        let must_name_group = difference.groups.len() > 1 || options.group.is_some();
+        let group = Some(&first.group).filter(|group| must_name_group || group.name().is_some());
+        for (path, opened) in [(&arguments.a, &a), (&arguments.b, &b)] {
+            // `diff` matches a store's single unnamed log with a group of any name in the other
+            // store. That name does not exist in the store with the unnamed log, so the command for
+            // that store gets no group flag.
+            let has_single_log = opened.store.groups().is_ok_and(|all| all == [GroupId::Unnamed]);
+            let (path, group) = (quoted_path(path), group_flag(group.filter(|_| !has_single_log)));
+            let flags = session.flags.redb.as_flags();
+            answer.next.push(format!("raftlog inspect {path} {view_flags}{group}{flags}"));
+        }
+    }
+    answer.result = Some(difference);
+    Ok(())
+}

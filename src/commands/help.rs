@@ -1,0 +1,90 @@
+//! Adds examples and exit codes to the help that `clap` generates.
+
+use std::ffi::OsString;
+
+use clap::CommandFactory;
+use clap::error::{ContextKind, ContextValue};
+
+use crate::commands::Arguments;
+use crate::ui::flags::ADVANCED;
+
+/// The examples at the top of `--help`, one section per command. Each section starts with the most
+/// common use.
+const EXAMPLES: &str = include_str!("examples.txt");
+
+const EXIT_CODES_SHORT: &str = "\
+Exit codes: 0 ok, 1 findings, 3 warnings, 11 locked; the others: --help";
+
+const EXIT_CODES: &str = "\
+Exit codes:
+  0 ok   1 findings   2 usage   3 warnings   4 partial
+  10 not-found   11 locked   12 refused   13 mismatch   14 io   15 unsupported
+  70 internal   130, 143 cancelled
+  raftlog explain NAME says more.
+";
+
+/// The command tree from which help, completions and man pages are generated.
+pub fn command() -> clap::Command {
+    let command = Arguments::command();
+    let names: Vec<String> =
+        command.get_subcommands().map(|command| command.get_name().to_owned()).collect();
+    let command =
+        names.into_iter().fold(command, |command, name| command.mut_subcommand(name, with_help));
+    with_help(command)
+}
+
+/// Puts examples before the flags, and exit codes after them. Advanced flags appear only in the
+/// long help.
+fn with_help(command: clap::Command) -> clap::Command {
+    // `{before-help}` holds the examples.
+    const TEMPLATE: &str =
+        "{about-with-newline}\n{before-help}{usage-heading} {usage}\n\n{all-args}{after-help}";
+    let examples = examples(command.get_name());
+    command
+        .mut_args(|flag| {
+            let is_advanced = flag.get_help_heading() == Some(ADVANCED);
+            if is_advanced { flag.hide_short_help(true) } else { flag }
+        })
+        .help_template(TEMPLATE)
+        .before_long_help(examples)
+        .after_help(EXIT_CODES_SHORT)
+        .after_long_help(EXIT_CODES)
+}
+
+fn examples(command: &str) -> String {
+    let (_, section) = EXAMPLES.split_once(&format!("[{command}]\n")).unwrap_or_default();
+    let section = section.split("\n[").next().unwrap_or_default();
+    format!("Examples:\n{}\n", section.trim_end())
+}
+
+/// The arguments, with `help COMMAND` replaced by `COMMAND --help`.
+pub(super) fn rewrite_help_command(arguments: &[OsString]) -> Vec<OsString> {
+    match arguments.split_first() {
+        Some((first, rest)) if first == "help" => {
+            rest.iter().cloned().chain([OsString::from("--help")]).collect()
+        }
+        _ => arguments.to_vec(),
+    }
+}
+
+/// Replaces the suggestion of `clap`, which goes by spelling, for a word that other tools use.
+pub(super) fn with_known_tip(mut error: clap::Error) -> clap::Error {
+    const TIPS: [(&[&str], &str); 7] = [
+        (&["dump", "entries", "cat", "list", "ls", "--dump"], "raftlog inspect --entries PATH"),
+        (&["--hardstate", "--hard-state", "hardstate", "state"], "raftlog inspect --state PATH"),
+        (&["info", "show", "status", "stat", "stats"], "raftlog inspect PATH"),
+        (&["check", "fsck", "validate"], "raftlog verify PATH"),
+        (&["convert"], "raftlog migrate SOURCE TARGET --to FORMAT"),
+        (&["fix"], "raftlog repair PATH --out NEW"),
+        (&["version"], "raftlog --version"),
+    ];
+    let typed = error.get(ContextKind::InvalidSubcommand).or(error.get(ContextKind::InvalidArg));
+    let typed = typed.map(ToString::to_string).unwrap_or_default();
+    if let Some((_, command)) = TIPS.iter().find(|(words, _)| words.contains(&typed.as_str())) {
+        error.remove(ContextKind::SuggestedSubcommand);
+        error.remove(ContextKind::SuggestedArg);
+        let tip = format!("you may want: {command}").into();
+        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip]));
+    }
+    error
+}

@@ -1,0 +1,447 @@
+//! `inspect`: shows a log as an overview, or prints its entries or records one by one.
+
+use std::cell::RefCell;
+use std::ops::ControlFlow;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use jiff::Timestamp;
+
+use clap::{ArgGroup, Args};
+
+use crate::commands::compact;
+use crate::inspect::{
+    self, EntryOptions, Filter, FollowCallbacks, Overview, PayloadMode, RecordOptions, Streamed,
+    UtcTime, require_append_times,
+};
+use crate::model::{EntryKind, Place, Selection};
+use crate::node::Evidence;
+use crate::store::open::open_watched;
+use crate::store::{OpenOptions, Opened};
+use crate::ui::errors;
+use crate::ui::failure::{Failure, Kind, Result};
+use crate::ui::flags::{OutputFormat, *};
+use crate::ui::opening::{source_at, source_of};
+use crate::ui::quote::{group_flag, quoted_path};
+use crate::ui::remedy;
+use crate::ui::report::findings::{counts, explain_commands};
+use crate::ui::report::output::{Output, tell};
+use crate::ui::report::overview::{self, View};
+use crate::ui::report::stream::{Form, Items, Stream, shown_time};
+use crate::ui::report::{Exit, Source, Sources, Summary, progress, words};
+use crate::ui::session::{Answer, Session, exit_for_severity};
+use crate::ui::when::When;
+use crate::vfs::Clock;
+use crate::vfs::os::reader_has_left;
+
+/// The flags of `inspect` that show something other than entries. Filters such as `--grep` require
+/// `--entries`. But these three flags conflict with `--entries`, so `clap` drops that requirement
+/// when one of them is given. Each filter must therefore conflict with them explicitly.
+const OTHER_VIEWS: [&str; 3] = ["records", "state", "stats"];
+
+#[derive(Debug, Args)]
+#[command(group = ArgGroup::new("selector").args(["entries", "state", "records", "stats"]))]
+#[command(group = ArgGroup::new("stream").args(["entries", "records"]).multiple(true))]
+pub struct Inspect {
+    /// A store or a data directory
+    pub path: PathBuf,
+    /// List the entries, one per line
+    #[arg(long)]
+    pub entries: bool,
+    /// Show term, vote, commit index and all other state keys
+    #[arg(long)]
+    pub state: bool,
+    /// List the records as stored in the files, including damaged and replaced ones
+    #[arg(long, hide_short_help = true)]
+    pub records: bool,
+    /// Show what fills the log: entries by request, size and term
+    #[arg(long)]
+    pub stats: bool,
+    #[command(flatten)]
+    pub group: GroupArgs,
+    /// Only these indexes: 100..200, 42, ~50 (the last 50)
+    ///
+    /// Ranges are inclusive, and either end may be omitted: ..200, 100..
+    #[arg(long, value_name = "RANGE", requires = "entries", conflicts_with_all = OTHER_VIEWS)]
+    pub index: Option<Selection>,
+    /// Only these terms, in the same range syntax as --index
+    #[arg(long, value_name = "RANGE", requires = "entries", conflicts_with_all = OTHER_VIEWS)]
+    #[arg(hide_short_help = true)]
+    pub term: Option<Selection>,
+    /// Only entries of these kinds
+    #[arg(long, value_name = "KIND", value_delimiter = ',', hide_short_help = true)]
+    #[arg(requires = "entries", conflicts_with_all = OTHER_VIEWS)]
+    #[arg(value_parser = one_of(&EntryKind::ALL, EntryKind::as_str))]
+    pub kind: Vec<EntryKind>,
+    /// Only entries that contain this text
+    ///
+    /// The match is literal and case-sensitive. Entries are shown in full, in readable form.
+    #[arg(long, value_name = "TEXT", requires = "entries", conflicts_with_all = OTHER_VIEWS)]
+    pub grep: Option<String>,
+    /// Only entries that write or delete this key, job or variable
+    ///
+    /// The full name must match.
+    #[arg(long, value_name = "KEY", requires = "entries", conflicts_with_all = OTHER_VIEWS)]
+    pub key: Option<String>,
+    /// Only entries since this time: 2h, yesterday, 14:00
+    ///
+    /// Say how long ago, as in 90m, 2h or "3 days", or give a time: yesterday, 14:00, "2026-12-20
+    /// 14:00", or with a zone 2026-12-20T14:00:00+01:00. A time without a zone is in UTC, as are
+    /// all times that raftlog shows.
+    #[arg(long, value_name = "TIME", requires = "entries", conflicts_with_all = OTHER_VIEWS)]
+    #[arg(value_parser = When::of, allow_hyphen_values = true)]
+    pub since: Option<When>,
+    /// Only entries until this time, written as for --since
+    ///
+    /// A date without a time includes the whole day.
+    #[arg(long, value_name = "TIME", requires = "entries", conflicts_with_all = OTHER_VIEWS)]
+    #[arg(value_parser = When::of, allow_hyphen_values = true)]
+    pub until: Option<When>,
+    /// Print at most this many lines
+    #[arg(long, value_name = "N", requires = "stream", conflicts_with_all = ["state", "stats"])]
+    #[arg(hide_short_help = true)]
+    pub limit: Option<u64>,
+    /// Keep printing new entries while the server writes them
+    ///
+    /// This works with fastlog, raft-wal and etcd-wal. An entry appears once it is fully written.
+    #[arg(long, requires = "entries", conflicts_with_all = OTHER_VIEWS)]
+    pub follow: bool,
+    /// How to show payloads [default: none, or readable when you search]
+    #[arg(long, value_name = "MODE", requires = "entries", conflicts_with_all = OTHER_VIEWS)]
+    #[arg(value_parser = payload_mode(), hide_short_help = true)]
+    pub payload: Option<PayloadMode>,
+    #[command(flatten)]
+    pub reading: ReadingArgs,
+    #[command(flatten)]
+    pub store: StoreArgs,
+}
+
+pub fn run(session: &Session, arguments: &Inspect) -> Result<Exit> {
+    if !arguments.entries && !arguments.records {
+        return session.run("inspect", |answer| show_overview(session, arguments, answer));
+    }
+    let output = session.flags.output;
+    let form = match (output.json, output.format) {
+        (true, _) | (_, Some(OutputFormat::Jsonl)) => Form::Jsonl,
+        (_, None | Some(OutputFormat::Text)) => Form::Text,
+        (_, Some(OutputFormat::Csv)) => Form::Csv,
+        (_, Some(OutputFormat::Json)) => {
+            let message = "entries and records are not printed as one JSON object";
+            return Err(Failure::new(Kind::Usage, message).hint("--output jsonl"));
+        }
+    };
+    stream(session, arguments, entry_options(session, arguments)?, form)
+}
+
+fn open_options(session: &Session, arguments: &Inspect) -> OpenOptions {
+    OpenOptions { live: arguments.follow, ..session.reading_options(arguments.reading) }
+}
+
+/// Prints the overview, the state (`--state`) or the statistics (`--stats`) of a log.
+fn show_overview(
+    session: &Session,
+    arguments: &Inspect,
+    answer: &mut Answer<Overview>,
+) -> Result<()> {
+    let path = &arguments.path;
+    let options = open_options(session, arguments);
+    let opened = session.open_source(path, &options, &mut answer.sources)?;
+    let mut source = source_of(&opened.description);
+    let view = match (arguments.state, arguments.stats) {
+        (true, _) => View::State,
+        (_, true) => View::Stats,
+        _ => View::Overview,
+    };
+    if view != View::Overview {
+        session.print_evidence(&source);
+    }
+    let group = arguments.group.chosen();
+    let with_stats = view == View::Stats;
+    let inspected = inspect::overview_of_node(
+        (&opened).into(),
+        group.as_ref(),
+        with_stats,
+        &mut session.watch(),
+    );
+    let outcome = inspected.map_err(|error| errors::for_inspect(error, &session.context(path)))?;
+    let layout = source.layout.as_mut().filter(|layout| layout.node.is_none());
+    if let (Some(layout), Some(identity)) = (layout, outcome.identity) {
+        layout.node = Some(identity.id);
+        layout.node_by_name_only = identity.evidence == Evidence::Directory;
+        source.evidence.push(identity.why);
+    }
+    let (overview, findings) = (outcome.overview, outcome.findings);
+    let is_verbose = session.flags.messages.verbose;
+    answer.text = overview::text(view, &source, &overview, &findings, session.out, is_verbose);
+    let is_strict = false;
+    answer.exit = exit_for_severity(findings.worst(), is_strict);
+    let context = session.context(path);
+    answer.next.push(context.on_path("verify") + &group_flag(group.as_ref()));
+    answer.next.extend(remedy::repair_command(&findings, &context.redb_flags()));
+    answer.next.extend(compact::suggestion(session.fs.as_ref(), &opened));
+    answer.next.extend(explain_commands(&findings));
+    answer.sources = Sources::One(source);
+    answer.result = Some(overview);
+    answer.findings = findings;
+    Ok(())
+}
+
+/// The options that select and format entries. The caller fills in `product`, the program that
+/// wrote the log, once the log is open.
+fn entry_options(session: &Session, arguments: &Inspect) -> Result<EntryOptions> {
+    let now = session.clock.wall();
+    type Moment = fn(&When, Duration) -> Option<Timestamp>;
+    let resolve = |flag: &str, when: Option<&When>, moment: Moment| -> Result<_> {
+        let Some(when) = when else { return Ok(None) };
+        let Some(time) = moment(when, now) else {
+            let message = format!("{flag} is out of range");
+            return Err(Failure::new(Kind::Usage, message));
+        };
+        let time = UtcTime::from(time);
+        if when.lacks_zone() && !session.flags.messages.quiet {
+            let time = shown_time(&time.to_string());
+            tell(&format!("note: {flag} {time}: times without a zone are in UTC\n"));
+        }
+        Ok(Some(time))
+    };
+    let since = resolve("--since", arguments.since.as_ref(), When::resolve_to_start)?;
+    let until = resolve("--until", arguments.until.as_ref(), When::resolve_to_end)?;
+    if since.zip(until).is_some_and(|(since, until)| since > until) {
+        let message = "--since is later than --until, so no entry can match";
+        return Err(Failure::new(Kind::Usage, message));
+    }
+    let filter = Filter { text: arguments.grep.clone(), key: arguments.key.clone(), since, until };
+    // A search shows payloads by default, because the user will want to read the matches.
+    let default_payload = match filter == Filter::default() {
+        true => PayloadMode::None,
+        false => PayloadMode::Readable,
+    };
+    Ok(EntryOptions {
+        group: arguments.group.chosen(),
+        index: arguments.index.unwrap_or(Selection::ALL),
+        term: arguments.term.unwrap_or(Selection::ALL),
+        kinds: arguments.kind.clone(),
+        filter,
+        limit: arguments.limit,
+        payload: arguments.payload.unwrap_or(default_payload),
+        product: None,
+    })
+}
+
+fn stream(
+    session: &Session,
+    arguments: &Inspect,
+    mut options: EntryOptions,
+    form: Form,
+) -> Result<Exit> {
+    let path = &arguments.path;
+    let items = match arguments.records {
+        true => Items::Records,
+        false => Items::Entries(options.payload),
+    };
+    let mut source = source_at(path);
+    let (opened, has_group_names) = match open(session, arguments, &options, &mut source) {
+        Ok(opened) => opened,
+        Err(failure) if form == Form::Jsonl => {
+            return Ok(report_unopened(session, items, &source, &failure));
+        }
+        Err(failure) => return Err(failure),
+    };
+    options.product = opened.description.product();
+    let mut stream = Stream::new(Output::stdout(), form, items, has_group_names, session.out);
+    stream.highlight(&options.filter);
+    let streamed = match stream.begin(&source) {
+        Ok(ControlFlow::Break(())) => {
+            let written = stream.end(0, Summary::default(), None, Exit::Ok);
+            return Ok(session.exit_after(written, Exit::Ok));
+        }
+        Ok(ControlFlow::Continue(())) => match arguments.follow {
+            true => follow(session, arguments, &options, opened, &mut stream),
+            false => print_items(session, arguments, &options, &opened, &mut stream),
+        }
+        .map_err(|error| errors::for_inspect(error, &session.context(path))),
+        // `begin` fails only if it cannot start the thread that flushes the output.
+        Err(error) => Err(Failure::new(Kind::Io, "cannot start a thread").cause(error)),
+    };
+    let (worst, notes, mut failure) = match streamed {
+        Ok(streamed) => (streamed.worst(), search_notes(&options.filter, &streamed), None),
+        Err(failure) => (None, String::new(), Some(failure)),
+    };
+    if failure.is_none()
+        && let Some(exit) = session.interruption.exit()
+    {
+        failure = Some(Failure::cancelled(Some(exit)));
+    }
+    let is_strict = false;
+    let exit =
+        failure.as_ref().map_or(exit_for_severity(worst, is_strict), |failure| failure.kind.exit());
+    let (shown, findings) = (stream.shown_count(), stream.findings().clone());
+    let summary = Summary::of(&findings, session.elapsed_ms());
+    let written = stream.end(shown, summary, failure.as_ref().map(|failure| failure.note()), exit);
+    // If the reader left early, as `head` does, nobody needs these messages. If writing failed,
+    // `exit_after` prints that error instead.
+    if written.is_ok() {
+        if let Some(failure) = &failure {
+            session.print_failure(failure);
+        }
+        if let Some(counts) = counts(&findings) {
+            tell(&format!("found while reading: {counts}\n"));
+        }
+    }
+    let exit = session.exit_after(written, exit);
+    if !session.flags.messages.quiet {
+        tell(&notes);
+    }
+    session.print_duration();
+    Ok(exit)
+}
+
+/// Opens the log and describes it in `source`. Fails if the log lacks the `wanted` group, or if the
+/// operator searches by time and no entry has a time. Also returns whether the log has any named
+/// groups.
+fn open(
+    session: &Session,
+    arguments: &Inspect,
+    wanted: &EntryOptions,
+    source: &mut Source,
+) -> Result<(Opened, bool)> {
+    let path = &arguments.path;
+    let opened = session.open_and_describe((path, source), &open_options(session, arguments))?;
+    let groups = opened.store.groups().map_err(|error| session.opening_failure(path, error))?;
+    if !arguments.follow {
+        let prints_stream = true;
+        session.warn_of_lock(&opened.description, prints_stream);
+    }
+    let group = wanted.group.as_ref();
+    let has_group_names = groups.iter().any(|group| group.name().is_some());
+    let refused = match group {
+        Some(missing) if !groups.contains(missing) => {
+            Err(inspect::Error::NoSuchGroup { group: missing.clone(), present: groups })
+        }
+        _ if wanted.filter.selects_by_time() => require_append_times(opened.store.as_ref(), group),
+        _ => Ok(()),
+    };
+    refused.map_err(|error| errors::for_inspect(error, &session.context(path)))?;
+    Ok((opened, has_group_names))
+}
+
+/// The notes printed after a search: that nothing matched, or that some entries were not
+/// searchable.
+fn search_notes(filter: &Filter, streamed: &Streamed) -> String {
+    let mut text = String::new();
+    if *filter != Filter::default() && streamed.items == 0 {
+        text.push_str("note: no entry matches\n");
+    }
+    if streamed.timeless > 0 {
+        let entries = words::count(streamed.timeless, "entry", "entries");
+        text.push_str(&format!("note: left out {entries} without a time\n"));
+    }
+    if streamed.keyless > 0 {
+        let commands = words::count(streamed.keyless, "command", "commands");
+        text.push_str(&format!(
+            "note: left out {commands}, because raftlog does not know which keys they write. \
+             Search them with --grep, or give the data directory, which identifies the program\n"
+        ));
+    }
+    text
+}
+
+fn print_items(
+    session: &Session,
+    arguments: &Inspect,
+    options: &EntryOptions,
+    opened: &Opened,
+    stream: &mut Stream,
+) -> Result<Streamed, inspect::Error> {
+    // If standard output is a terminal, a progress bar would get mixed up with the printed lines. A
+    // known width means that it is a terminal.
+    let progress = match session.out.width {
+        Some(_) => progress::Mode::Never,
+        None => session.flags.messages.progress,
+    };
+    let (store, watch) = (opened.store.as_ref(), &mut session.watch_with(progress));
+    match arguments.records {
+        true => {
+            let options = RecordOptions { group: options.group.clone(), limit: options.limit };
+            inspect::records(store, &options, &mut |item| stream.record(&item), watch)
+        }
+        false => inspect::entries(store, options, &mut |item| stream.entry(&item), watch),
+    }
+}
+
+/// Prints entries as another process writes them, until the stream ends.
+fn follow(
+    session: &Session,
+    arguments: &Inspect,
+    entry_options: &EntryOptions,
+    opened: Opened,
+    stream: &mut Stream,
+) -> Result<Streamed, inspect::Error> {
+    // Always reopen this exact log: another log in the same directory may be an old copy.
+    let path = opened.description.store.clone();
+    let options = OpenOptions { alone: true, ..open_options(session, arguments) };
+    let mut already_open = Some(opened.store);
+    let mut reopen = || match already_open.take() {
+        Some(store) => Ok(store),
+        None => {
+            let mut stop = |_| match session.interruption.exit() {
+                Some(_) => ControlFlow::Break(()),
+                None => ControlFlow::Continue(()),
+            };
+            open_watched(&session.fs, &session.clock, &path, &options, &mut stop)
+                .map(|opened| opened.store)
+        }
+    };
+    let note = |text: String| {
+        if !session.flags.messages.quiet {
+            tell(&text);
+        }
+    };
+    let shown_path = words::path(&arguments.path);
+    let stream = RefCell::new(stream);
+    let callbacks = FollowCallbacks {
+        visit: &mut |item| stream.borrow_mut().entry(&item),
+        pause: &mut || {
+            stream.borrow_mut().flush()?;
+            match reader_has_left(std::io::stdout()) {
+                true => ControlFlow::Break(()),
+                false => ControlFlow::Continue(()),
+            }
+        },
+        unread: &mut |place: &Place| {
+            note(format!(
+                "note: {} at {}: the data after the last entry cannot be read yet. It is either \
+                 still being written or incomplete; when the server is stopped, `raftlog verify \
+                 {}` says which\n",
+                words::path(&place.file),
+                place.offset_bytes,
+                quoted_path(&arguments.path)
+            ));
+        },
+        gone: &mut || {
+            note(format!("note: {shown_path} has disappeared; waiting for it to come back\n"));
+        },
+    };
+    let watch = &mut session.watch_with(progress::Mode::Never);
+    inspect::follow(&mut reopen, &session.clock, entry_options, callbacks, watch)
+}
+
+/// Prints JSON lines for a log that could not be opened: a header line, the findings, and a final
+/// line with the error.
+fn report_unopened(session: &Session, items: Items, source: &Source, failure: &Failure) -> Exit {
+    let exit = failure.kind.exit();
+    let has_group_names = false;
+    let mut stream =
+        Stream::new(Output::stdout(), Form::Jsonl, items, has_group_names, session.out);
+    let found = failure.all_findings();
+    if stream.begin(source).is_ok_and(|flow| flow.is_continue()) {
+        for (fault, advice) in found.advised() {
+            let told = advice.map(|advice| remedy::told(advice, &session.flags.redb.as_flags()));
+            let _reported_by_end = stream.finding(fault, told);
+        }
+    }
+    let summary = Summary::of(&found, session.elapsed_ms());
+    let written = stream.end(0, summary, Some(failure.note()), exit);
+    session.print_failure(failure);
+    session.exit_after(written, exit)
+}

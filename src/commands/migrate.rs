@@ -1,0 +1,318 @@
+//! `migrate`: copies a log into another format, and suggests what to do with the copy.
+
+mod grouped;
+mod other_tables;
+
+use std::ffi::OsString;
+use std::path::Path;
+use std::path::PathBuf;
+
+use clap::Args;
+use clap::builder::PossibleValuesParser;
+
+use crate::migrate::Request;
+use crate::migrate::{Migration, Outcome, RealTargets};
+use crate::model::{Durability, GroupId, TimeForm};
+use crate::store::open::with_newest_commit;
+use crate::store::redb::{Names, name_pattern_of, schemas};
+use crate::store::{Description, Format, OpenOptions, Opened, RedbFormat, RedbSchema, SinkOptions};
+use crate::ui::errors;
+use crate::ui::failure::{Failure, Kind, Result};
+use crate::ui::flags::*;
+use crate::ui::opening::source_of;
+use crate::ui::quote::{group_flag, new_path, quoted_path, redb_flags};
+use crate::ui::remedy;
+use crate::ui::replacement::steps_to_replace;
+use crate::ui::report::{Exit, findings, migration};
+use crate::ui::session::{Answer, Session};
+use crate::ui::step::Step;
+use crate::vfs::parent_of;
+
+#[derive(Debug, Args)]
+pub struct Migrate {
+    /// Store to read; omit it if you use --group-of
+    #[arg(value_name = "SRC", required_unless_present = "group_of")]
+    pub source: Option<PathBuf>,
+    /// Store to write; it must not exist yet
+    #[arg(value_name = "DST", required_unless_present = "group_of")]
+    pub target: Option<PathBuf>,
+    /// Copy each store PATH into DST as the group NAME
+    #[arg(long, value_name = "NAME=PATH", num_args = 1.., hide_short_help = true)]
+    #[arg(conflicts_with_all = ["from", "group", "unnamed"])]
+    pub group_of: Vec<OsString>,
+    /// Override the detected format of SRC
+    #[arg(long, value_name = "FORMAT", hide_short_help = true)]
+    #[arg(value_parser = one_of(&Format::ALL, Format::as_str))]
+    pub from: Option<Format>,
+    /// Format of DST
+    #[arg(long, value_name = "FORMAT", value_parser = target_format())]
+    pub to: Format,
+    #[command(flatten)]
+    pub group: GroupArgs,
+    #[command(flatten)]
+    pub consent: ConsentArgs,
+    /// Write everything in a redb source that is not the log into the new redb file FILE
+    ///
+    /// FILE gets the other tables, and keys such as last_applied. It is the store of the state
+    /// machine from then on. Needs --to fastlog.
+    #[arg(long, value_name = "FILE")]
+    #[arg(conflicts_with_all = ["group_of", "group", "unnamed", "other_tables_from"])]
+    pub other_tables_to: Option<PathBuf>,
+    /// Write everything in the redb file FILE that is not a log into DST too
+    ///
+    /// FILE is only read. A log that it still holds is left out, and DST gets its file format.
+    /// Needs --to redb.
+    #[arg(long, value_name = "FILE")]
+    #[arg(conflicts_with_all = ["group_of", "group", "unnamed", "redb_format"])]
+    pub other_tables_from: Option<PathBuf>,
+    /// Durability that a fastlog target opens with: -1 (low), 0 (mid), 1 (high)
+    #[arg(long, value_name = "LEVEL", allow_negative_numbers = true)]
+    #[arg(value_parser = durability())]
+    pub durability: Option<Durability>,
+    /// Schema of a redb target [default: the schema of the source, else raft-boltdb]
+    ///
+    /// This flag and --redb-format describe the target. The other --redb-* flags describe a redb
+    /// source. One exception: if SRC is not a redb file, --redb-schema describes the target.
+    #[arg(long, value_name = "NAME", help_heading = ADVANCED)]
+    #[arg(value_parser = PossibleValuesParser::new(schemas::all().map(schemas::Schema::name)))]
+    pub to_redb_schema: Option<String>,
+    /// File format of a redb target: 2 for programs on redb 2, 3 for newer ones [default: the
+    /// format of the source, else 3]
+    #[arg(long, value_name = "VERSION", help_heading = ADVANCED)]
+    #[arg(value_parser = one_of(&[RedbFormat::V2, RedbFormat::V3], redb_format_word))]
+    pub redb_format: Option<RedbFormat>,
+    /// Encoding of append times in a boltdb target: old for Dkron and Consul, new for Vault and
+    /// OpenBao [default: as in the source]
+    #[arg(long, value_name = "FORM", hide_short_help = true)]
+    #[arg(value_parser = one_of(&[TimeForm::Old, TimeForm::New], time_form_word))]
+    pub time_form: Option<TimeForm>,
+    #[command(flatten)]
+    pub target_args: TargetArgs,
+    #[command(flatten)]
+    pub reading: ReadingArgs,
+    #[command(flatten)]
+    pub store: StoreArgs,
+}
+
+pub fn run(session: &Session, arguments: &Migrate) -> Result<Exit> {
+    session.run("migrate", |answer| {
+        check_flags(arguments)?;
+        let (true, Some(source), Some(target)) =
+            (arguments.group_of.is_empty(), &arguments.source, &arguments.target)
+        else {
+            return grouped::migrate(session, arguments, answer);
+        };
+        let options = session.reading_options(arguments.reading);
+        let options = OpenOptions { format: arguments.from, ..options };
+        let opened = session.open_source(source, &options, &mut answer.sources)?;
+        let opened = with_newest_commit(&session.fs, &session.clock, opened)
+            .map_err(|error| session.opening_failure(source, error))?;
+        copy(session, arguments, &opened, (source, target), answer)?;
+        if !arguments.target_args.dry_run
+            && request(session, arguments).replaces(&opened.description, &answer.findings)
+        {
+            answer.next.steps(steps_to_replace(session.fs.as_ref(), &opened, target));
+        } else if !arguments.target_args.dry_run {
+            answer.next.steps(steps_to_switch(session, arguments, &opened.description, target));
+        }
+        Ok(())
+    })
+}
+
+/// The steps that switch a server to `target`. Empty unless `target` is a second log in the
+/// server's data directory. The server opens only one of the two logs, and often the old one.
+fn steps_to_switch(
+    session: &Session,
+    arguments: &Migrate,
+    description: &Description,
+    target: &Path,
+) -> Vec<Step> {
+    let Description { layout: Some(layout), store, format, .. } = description else {
+        return Vec::new();
+    };
+    let server = layout.product.server();
+    let folder = |log: &Path| session.fs.canonicalize(parent_of(log)).ok();
+    let can_open_both = [(store.as_path(), *format), (target, arguments.to)]
+        .into_iter()
+        .all(|(log, format)| layout.used_by(log, format).is_some());
+    let is_second_log = can_open_both && arguments.to != *format && folder(store) == folder(target);
+    let Some(new) = server.store(arguments.to).filter(|_| is_second_log) else {
+        return Vec::new();
+    };
+    let away = new_path(store, ".old");
+    vec![
+        Step::say(format!("to let {} use the new log, stop it, and then run this:", server.name)),
+        Step::run(format!("mv {} {away}", quoted_path(store))),
+        Step::say(format!("the configuration of {} then needs {}", server.name, new.configure)),
+    ]
+}
+
+fn request(session: &Session, arguments: &Migrate) -> Request {
+    let mut request = Request::to(arguments.to);
+    request.group = arguments.group.chosen();
+    request.allow_loss.clone_from(&arguments.consent.allow_loss);
+    request.accept.clone_from(&arguments.consent.accept);
+    request.dry_run = arguments.target_args.dry_run;
+    request.durability = arguments.durability;
+    request.time_form = arguments.time_form;
+    request.redb = session.flags.redb.schema();
+    request.to_redb_schema.clone_from(&arguments.to_redb_schema);
+    request.redb_format = arguments.redb_format;
+    request.wording = remedy::wording;
+    request
+}
+
+/// Rejects flags that do not apply to the target format.
+fn check_flags(arguments: &Migrate) -> Result<()> {
+    let flags = [
+        ("--durability", arguments.durability.is_some(), Format::FastLog),
+        ("--other-tables-to", arguments.other_tables_to.is_some(), Format::FastLog),
+        ("--other-tables-from", arguments.other_tables_from.is_some(), Format::Redb),
+        ("--redb-format", arguments.redb_format.is_some(), Format::Redb),
+        ("--to-redb-schema", arguments.to_redb_schema.is_some(), Format::Redb),
+        ("--time-form", arguments.time_form.is_some(), Format::BoltDb),
+    ];
+    let wrong =
+        flags.into_iter().find(|(_, is_given, format)| *is_given && arguments.to != *format);
+    let Some((flag, _, format)) = wrong else { return Ok(()) };
+    let message = format!("{flag} is only for targets of format {format}");
+    Err(Failure::new(Kind::Usage, message).hint(format!("leave it out, or use --to {format}")))
+}
+
+/// Copies the opened log, and reports the result or the plan.
+pub fn copy(
+    session: &Session,
+    arguments: &Migrate,
+    opened: &Opened,
+    (path, target_path): (&Path, &Path),
+    answer: &mut Answer<Migration>,
+) -> Result<()> {
+    session.print_evidence(&source_of(&opened.description));
+    let request = request(session, arguments);
+    refuse_unreadable_format(&request, opened, target_path)?;
+    let target = session.log_target(target_path, arguments.to, arguments.target_args.yes)?;
+    let options = request
+        .options(opened)
+        .map_err(|error| errors::for_store(error, &session.context(path)))?;
+    let targets = RealTargets { fs: &session.fs, clock: &session.clock };
+    let file = other_tables::chosen(session, arguments)?;
+    let migrated = request.run(opened, target, file, &targets, &mut session.watch());
+    let outcome = migrated.map_err(|error| {
+        let context =
+            session.context(other_tables::path_of_error(&error, arguments).unwrap_or(path));
+        let (mut failure, outcome) = errors::for_migrate(error, &context);
+        if let Some(outcome) = outcome {
+            if failure.kind == Kind::Loss {
+                let plan = &outcome.migration.plan;
+                failure.hints.splice(..0, other_tables::hints(&context, (opened, arguments), plan));
+            }
+            report(session, arguments, *outcome, Some(&failure), answer);
+        }
+        failure
+    })?;
+    let groups = outcome.migration.plan.groups.iter().map(|plan| plan.group.clone());
+    let groups: Vec<GroupId> = groups.collect();
+    report(session, arguments, outcome, None, answer);
+    if arguments.target_args.dry_run {
+        answer.next.push(session.context(path).without_dry_run());
+    } else {
+        // If the target is inside the source's data directory, that directory now holds two logs,
+        // so the suggested commands must name the source log itself.
+        let is_inside = target_path.starts_with(path);
+        let path = if is_inside { &opened.description.store } else { path };
+        answer.next.extend(next_commands(
+            session,
+            arguments,
+            (path, target_path),
+            (&options.sink, &groups),
+        ));
+        answer.chown =
+            other_tables::chown_hint(session, arguments, (&opened.description.store, target_path));
+    }
+    // If the source is damaged, `repair` may recover entries that the copy lacks.
+    answer
+        .next
+        .extend(remedy::repair_command(&answer.findings, &session.context(path).redb_flags()));
+    Ok(())
+}
+
+/// Refuses a format that the server of this data directory would not open.
+fn refuse_unreadable_format(request: &Request, opened: &Opened, target: &Path) -> Result<()> {
+    let Some(message) = request.missing_backend(&opened.description) else {
+        return Ok(());
+    };
+    let (log, target) = (quoted_path(&opened.description.store), quoted_path(target));
+    let to = request.to;
+    Err(Failure::new(Kind::Refused, message).hint("leave the log as it is").hint(format!(
+        "to convert it for another program: cp -r {log} copy, then raftlog migrate copy {target} \
+         --to {to}"
+    )))
+}
+
+/// The commands that verify a new target and compare it with its source. `groups` lists the groups
+/// in the target.
+fn next_commands(
+    session: &Session,
+    arguments: &Migrate,
+    (path, target): (&Path, &Path),
+    (sink, groups): (&SinkOptions, &[GroupId]),
+) -> Vec<String> {
+    let source_tables = session.flags.redb.schema();
+    let (source, target) = (quoted_path(path), quoted_path(target));
+    // If each group has its own file, raftlog recognises the files by the numbers in their names.
+    // For a single file, or for names without a number, the commands need `--redb-file-pattern`.
+    let is_numbered = |names: &Names, group: &GroupId| {
+        let name = names.table(group);
+        name.is_some_and(|name| name_pattern_of(Path::new(&name)).as_ref() == Some(names))
+    };
+    let has_several_files = schemas::of_target(sink).file_a_group && groups.len() > 1;
+    let needs_pattern = |names: &&Names| {
+        !has_several_files || !groups.iter().all(|group| is_numbered(names, group))
+    };
+    let pattern = sink.redb_files.as_ref().filter(needs_pattern).map(Names::pattern);
+    // The target uses either the source's tables or tables that raftlog detects without flags.
+    let has_same_tables = arguments.to != Format::Redb || sink.redb == source_tables;
+    let tables = if has_same_tables { source_tables.clone() } else { RedbSchema::default() };
+    let flags_fit_both = tables == source_tables;
+    let file_pattern = pattern.or(tables.file_pattern.clone());
+    let flags = redb_flags(&RedbSchema { file_pattern, ..tables });
+    let group = group_flag(arguments.group.chosen().as_ref());
+    let verify = match arguments.to {
+        Format::Redb => format!("raftlog verify {target}{flags}"),
+        _ => format!("raftlog verify {target}"),
+    };
+    // `diff` must read the same entries of the source as `migrate` did.
+    let alone = if arguments.reading.alone { " --alone" } else { "" };
+    let reading = match arguments.reading.reading.as_str() {
+        "meant" => String::new(),
+        reading => format!(" --reading {reading}"),
+    };
+    // `diff` reads both stores with the same flags, so it is suggested only if the same flags fit
+    // the source and the target.
+    let diff = flags_fit_both
+        .then(|| format!("raftlog diff {source} {target}{group}{flags}{alone}{reading}"));
+    [verify].into_iter().chain(diff).collect()
+}
+
+/// Reports a copy that was made or planned, or the plan of a copy that failed. The exit code is 3
+/// if the source has a warning or error that did not stop the copy and is not listed in `--accept`.
+fn report(
+    session: &Session,
+    arguments: &Migrate,
+    outcome: Outcome,
+    failure: Option<&Failure>,
+    answer: &mut Answer<Migration>,
+) {
+    let Outcome { migration, findings } = outcome;
+    answer.is_plan = arguments.target_args.dry_run;
+    answer.text = match failure.map(|failure| failure.kind.exit()) {
+        None => migration::done_text(&migration, &findings, session.elapsed_ms(), session.out),
+        Some(_) if answer.is_plan => migration::plan_text(&migration.plan, &findings, session.out),
+        Some(Exit::Findings) => findings::text(&findings, session.out),
+        Some(_) => migration::losses_text(&migration.plan, session.err),
+    };
+    answer.exit =
+        if request(session, arguments).has_warning(&findings) { Exit::Warnings } else { Exit::Ok };
+    answer.result = Some(migration);
+    answer.findings = findings;
+}

@@ -1,0 +1,80 @@
+//! `migrate --other-tables-to` and `--other-tables-from`, and the hints that lead to them.
+
+use std::path::Path;
+
+use crate::commands::migrate::Migrate;
+use crate::migrate::{Error, LossName, OtherTables, Plan};
+use crate::store::{Format, Opened, StoreError};
+use crate::ui::failure::{Context, Result};
+use crate::ui::quote::{new_path, quoted_path};
+use crate::ui::session::Session;
+use crate::ui::step::Step;
+
+/// The file for the other tables, if the operator named one.
+pub(super) fn chosen<'a>(
+    session: &Session,
+    arguments: &'a Migrate,
+) -> Result<Option<OtherTables<'a>>> {
+    if let Some(path) = &arguments.other_tables_to {
+        return Ok(Some(OtherTables::To(session.target(path, arguments.target_args.yes)?)));
+    }
+    let timeout = session.open_options().lock_timeout;
+    Ok(arguments.other_tables_from.as_deref().map(|path| OtherTables::From(path, timeout)))
+}
+
+/// The file of `--other-tables-from`, if `error` is about it and not about the source.
+pub(super) fn path_of_error<'a>(error: &Error, arguments: &'a Migrate) -> Option<&'a Path> {
+    let path: &Path = match error {
+        Error::Store(StoreError::Fault(fault)) => &fault.place.as_ref()?.file,
+        Error::Store(
+            StoreError::Locked { path, .. }
+            | StoreError::NotFound { path, .. }
+            | StoreError::Unsupported { path, .. },
+        ) => path,
+        _ => return None,
+    };
+    arguments.other_tables_from.as_deref().filter(|file| *file == path)
+}
+
+/// The hints that avoid a loss of this plan. They come before the hint that accepts it.
+pub(super) fn hints(
+    context: &Context,
+    (opened, arguments): (&Opened, &Migrate),
+    plan: &Plan,
+) -> Vec<Step> {
+    let is_refused = |name| plan.losses.iter().any(|loss| loss.name == name && !loss.accepted);
+    let store = &opened.description.store;
+    let can_split = (opened.store.format(), arguments.to) == (Format::Redb, Format::FastLog)
+        && matches!(opened.store.files(), [file] if file.path == *store);
+    if arguments.group.chosen().is_some() {
+        Vec::new()
+    } else if is_refused(LossName::OtherTables) && can_split {
+        let file = new_path(&store.with_file_name("state.redb"), "");
+        vec![Step::run(context.rerun_with(&format!("--other-tables-to {file}")))]
+    } else if !is_refused(LossName::StateMachine) && !is_refused(LossName::StaleStateMachine) {
+        Vec::new()
+    } else if arguments.other_tables_from.is_some() {
+        vec![Step::say(
+            "give --other-tables-from the redb file that this node's state machine used last",
+        )]
+    } else {
+        vec![
+            Step::run(context.rerun_with("--other-tables-from FILE")),
+            Step::say("FILE is the redb file that this node's state machine used last"),
+        ]
+    }
+}
+
+/// The `chown` command for everything that was written, if raftlog could not set the owner.
+pub(super) fn chown_hint(
+    session: &Session,
+    arguments: &Migrate,
+    (source, target): (&Path, &Path),
+) -> Option<String> {
+    let command =
+        session.chown_hint(arguments.other_tables_from.as_deref().unwrap_or(source), target)?;
+    Some(match &arguments.other_tables_to {
+        Some(file) => format!("{command} {}", quoted_path(file)),
+        None => command,
+    })
+}

@@ -1,0 +1,259 @@
+//! The command line. Each command has a file with its flags, which turns them into a job's options,
+//! and the job's outcome into a report and an exit code. The doc comments on commands and flags become
+//! the text of `--help`, the manual pages and the completions.
+
+mod backup;
+mod bench;
+mod compact;
+mod compare;
+mod completions;
+mod diff;
+mod explain;
+mod formats;
+mod help;
+mod inspect;
+mod man;
+mod migrate;
+mod recover;
+mod repair;
+mod restore;
+mod runbook;
+mod schema;
+mod simulate;
+mod verify;
+
+use std::ffi::OsString;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use clap::{ColorChoice, FromArgMatches, Parser, Subcommand, ValueEnum};
+
+use crate::ui::failure::{Failure, Kind, Result};
+use crate::ui::flags::{MessageArgs, OutputArgs, StoreArgs};
+use crate::ui::interruption::Interruption;
+use crate::ui::report::output::tell;
+use crate::ui::report::{Color, Exit, Paint};
+use crate::ui::session::Session;
+
+pub use help::command;
+
+/// Shows, verifies, backs up and converts Raft logs.
+///
+/// raftlog recognises a store by its content, not by its name. It never writes to a source. A
+/// target gets its name only when it is complete and has been compared with its source.
+#[derive(Debug, Parser)]
+#[command(name = "raftlog", version, disable_help_subcommand = true)]
+#[command(arg_required_else_help = true, subcommand_required = true)]
+struct Arguments {
+    /// When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)
+    #[arg(long, global = true, value_name = "WHEN", default_value = "auto")]
+    #[arg(display_order = 900, hide_short_help = true)]
+    color: Color,
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, Subcommand)]
+#[allow(clippy::large_enum_variant, reason = "a process creates only one")]
+enum Command {
+    /// Show a log, find its entries by key, text or time, or see what fills it
+    Inspect(inspect::Inspect),
+    /// Check whether stores or backups are sound
+    Verify(verify::Verify),
+    /// Copy a log into another format, and compare the copy with the source
+    Migrate(migrate::Migrate),
+    /// Shrink a log file that is mostly free space
+    Compact(compact::Compact),
+    /// Pack a store or data directory into an archive
+    Backup(backup::Backup),
+    /// Verify an archive, then write its files into a new directory
+    Restore(restore::Restore),
+    /// Compare two stores of any formats, entry by entry
+    Diff(diff::Diff),
+    /// Show what a power cut may destroy at each durability level
+    Simulate(simulate::Simulate),
+    /// Compare the stopped nodes of a cluster, and say which may lead
+    Compare(compare::Compare),
+    /// Bring back a cluster that lost most of its voters for good
+    Recover(recover::Recover),
+    /// Copy whatever is still readable from a damaged store into a new one
+    Repair(repair::Arguments),
+    /// Print a script that moves a whole cluster to another log format, and back
+    Runbook(runbook::Runbook),
+    /// Measure log engines and commands on this machine
+    Bench(bench::Bench),
+    /// List the formats that raftlog recognises, reads and writes
+    Formats {
+        #[command(flatten)]
+        output: OutputArgs,
+    },
+    /// Explain a code, an exit name or a loss, and what to do about it
+    Explain {
+        /// A rule (R114), an exit name or number (locked, 11), or a loss (appended-at) [default:
+        /// a list]
+        #[arg(value_name = "CODE")]
+        topic: Option<String>,
+    },
+    /// Print the JSON Schema of a command's output
+    Schema {
+        /// A command that prints JSON
+        #[arg(value_name = "NAME", value_parser = crate::ui::report::schema::NAMES)]
+        name: String,
+    },
+    /// Print the completion script for a shell
+    Completions {
+        /// The shell
+        #[arg(value_name = "SHELL")]
+        shell: completions::Shell,
+    },
+    /// Write the manual pages into a directory
+    Man {
+        /// Directory; it is created if it does not exist
+        #[arg(value_name = "DIR")]
+        dir: PathBuf,
+    },
+}
+
+/// Runs the program with the process's command-line arguments.
+pub fn run() -> ExitCode {
+    std::panic::set_hook(Box::new(|panic| {
+        let place = panic.location().map_or(String::new(), |place| format!(" ({place})"));
+        let payload = panic.payload();
+        let text = payload.downcast_ref::<&str>().copied();
+        let text = text.or_else(|| payload.downcast_ref::<String>().map(String::as_str));
+        let message = format!("a bug in raftlog{place}: {}", text.unwrap_or("no message"));
+        let failure = Failure::new(Kind::Internal, message);
+        let hint = "please report it, with the command and this message";
+        tell(&failure.hint(hint).text(Paint::PLAIN));
+    }));
+    let arguments: Vec<OsString> = std::env::args_os().skip(1).collect();
+    ExitCode::from(guarded(|| run_with(arguments)).code())
+}
+
+/// Turns a panic into exit code 70. Unwinding removes unfinished targets on the way.
+fn guarded(run: impl FnOnce() -> Exit) -> Exit {
+    catch_unwind(AssertUnwindSafe(run)).unwrap_or(Exit::Internal)
+}
+
+fn run_with(arguments: Vec<OsString>) -> Exit {
+    let program = std::iter::once(OsString::from("raftlog"));
+    let parsed = command()
+        .color(ColorChoice::Never)
+        .try_get_matches_from(program.chain(help::rewrite_help_command(&arguments)))
+        .and_then(|matches| Arguments::from_arg_matches(&matches));
+    let color = color_before_parsing(&arguments);
+    let mut session = Session::new(arguments, color);
+    let ended = match parsed {
+        Err(error) => print_help_or_usage_error(&session, &help::with_known_tip(error)),
+        Ok(parsed) => match Interruption::install() {
+            Ok(interruption) => {
+                session.interruption = interruption;
+                dispatch(&session, parsed.command)
+            }
+            Err(error) => Err(Failure::new(Kind::Io, "cannot listen for signals").cause(error)),
+        },
+    };
+    ended.unwrap_or_else(|failure| session.print_failure(&failure))
+}
+
+/// Prints the help or the version if it was requested, and otherwise the usage error.
+fn print_help_or_usage_error(session: &Session, error: &clap::Error) -> Result<Exit> {
+    let paint = if error.use_stderr() { session.err } else { session.out };
+    let text = error.render();
+    let text = if paint.is_colored() { text.ansi().to_string() } else { text.to_string() };
+    let text = paint.folded(&text);
+    if error.use_stderr() {
+        tell(&text);
+        return Ok(Exit::Usage);
+    }
+    session.print_text(&text)
+}
+
+fn dispatch(session: &Session, command: Command) -> Result<Exit> {
+    // Some commands have only these two parts of `StoreArgs`.
+    let with_output = |output, messages| {
+        session.with_flags(&StoreArgs { output, messages, ..StoreArgs::default() })
+    };
+    match command {
+        Command::Inspect(given) => {
+            inspect::run(&session.with_fastlog_archive(&given.store), &given)
+        }
+        Command::Verify(given) => verify::run(&session.with_fastlog_archive(&given.store), &given),
+        Command::Migrate(given) => {
+            migrate::run(&session.with_fastlog_archive(&given.store), &given)
+        }
+        Command::Compact(given) => compact::run(&session.with_flags(&given.store), &given),
+        Command::Backup(given) => backup::run(&session.with_flags(&given.store), &given),
+        Command::Restore(given) => restore::run(&with_output(given.output, given.messages), &given),
+        Command::Diff(given) => diff::run(&session.with_fastlog_archive(&given.store), &given),
+        Command::Simulate(given) => simulate::run(&session.with_flags(&given.store), &given),
+        Command::Compare(given) => compare::run(&session.with_flags(&given.store), &given),
+        Command::Recover(given) => recover::run(&session.with_flags(&given.compare.store), &given),
+        Command::Repair(given) => repair::run(&session.with_flags(&given.store), &given),
+        Command::Runbook(given) => runbook::run(session, &given),
+        Command::Bench(given) => bench::run(&with_output(given.output, given.messages), &given),
+        Command::Formats { output } => formats::run(&with_output(output, MessageArgs::default())),
+        Command::Explain { topic } => explain::run(session, topic.as_deref()),
+        Command::Schema { name } => schema::run(session, &name),
+        Command::Completions { shell } => completions::run(session, shell),
+        Command::Man { dir } => man::run(session, &dir),
+    }
+}
+
+/// The value of `--color`, extracted before parsing so that it also applies to parse errors.
+fn color_before_parsing(arguments: &[OsString]) -> Color {
+    let (mut color, ignore_case) = (Color::Auto, false);
+    let mut words = arguments.iter().filter_map(|argument| argument.to_str());
+    while let Some(word) = words.next() {
+        let value = match word.strip_prefix("--color=") {
+            Some(value) => Some(value),
+            None if word == "--color" => words.next(),
+            None => None,
+        };
+        color = value.and_then(|value| Color::from_str(value, ignore_case).ok()).unwrap_or(color);
+    }
+    color
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_command_tree_is_valid() {
+        command().debug_assert();
+    }
+
+    #[test]
+    fn a_panic_exits_with_70_after_unfinished_targets_are_removed() {
+        struct Partial<'a>(&'a std::cell::Cell<bool>);
+        impl Drop for Partial<'_> {
+            fn drop(&mut self) {
+                self.0.set(true);
+            }
+        }
+        let removed = std::cell::Cell::new(false);
+        let exit = guarded(|| {
+            let _partial = Partial(&removed);
+            panic!("on purpose");
+        });
+        assert_eq!(exit.code(), 70);
+        assert!(removed.get());
+        assert_eq!(guarded(|| Exit::Ok), Exit::Ok);
+    }
+
+    #[test]
+    fn every_command_begins_its_long_help_with_examples() {
+        for sub in command().get_subcommands() {
+            let name = sub.get_name();
+            let help = sub.clone().render_long_help().to_string();
+            let examples = help.find("Examples:\n  ").expect("examples");
+            let usage = help.find("Usage:").expect("usage");
+            assert!(examples < usage, "{name}: {help}");
+            assert!(help.contains(&format!("raftlog {name} ")) || name == "formats", "{name}");
+            let short = sub.clone().render_help().to_string();
+            assert!(!short.contains("Examples:"), "{name}: -h is short");
+        }
+    }
+}

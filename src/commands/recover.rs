@@ -1,0 +1,203 @@
+//! `recover`: plans the recovery of a cluster that lost a majority of its voters, and writes the
+//! `peers.json` that gives the surviving server its new membership.
+
+use std::path::Path;
+
+use clap::Args;
+
+use crate::commands::compare::{self, Compare};
+use crate::compare::nodes::Comparison;
+use crate::compare::recover::{self, Peers, Recovery, Refusal};
+use crate::model::Severity;
+use crate::model::remedy::{Advice, Remedy};
+use crate::node::{Node, Source};
+use crate::store::Level;
+use crate::ui::errors;
+use crate::ui::failure::{Failure, Kind, Result};
+use crate::ui::quote::{group_flag, quoted_path};
+use crate::ui::report::Paint;
+use crate::ui::report::{Exit, words};
+use crate::ui::session::Session;
+use crate::ui::step::Step;
+
+#[derive(Debug, Args)]
+pub struct Recover {
+    /// Write peers.json next to the log of the node to keep
+    #[arg(long)]
+    pub write: bool,
+    /// Id of the node to keep, if its files do not record it
+    #[arg(long, value_name = "ID")]
+    pub member: Option<String>,
+    #[command(flatten)]
+    pub compare: Compare,
+}
+
+pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
+    session.run("recover", |answer| {
+        let (comparison, stores) =
+            compare::open_and_compare(session, &arguments.compare, &mut answer.sources)?;
+        let all_unsupported =
+            recover::are_unsupported(stores.iter().flatten().map(|opened| &opened.description));
+        // Why each node that could not be opened is in the way, and what to do about it.
+        let nodes = arguments.compare.nodes.iter().zip(&stores);
+        let unopened: Vec<_> = nodes
+            .filter_map(|(path, opened)| Some((path, opened.as_ref().err()?.advice.clone())))
+            .collect();
+        // `plan` opens one of the nodes again, so their locks must be free.
+        drop(stores);
+        if all_unsupported {
+            return Err(refused(session, &Refusal::UnknownProgram, arguments));
+        }
+        let is_repair = |advice: &Advice| matches!(advice.remedy, Remedy::Repair(_));
+        if let Some((path, advice)) =
+            unopened.iter().find(|(_, advice)| !advice.as_ref().is_some_and(is_repair))
+        {
+            answer.advice.clone_from(advice);
+            let message = format!(
+                "{} cannot be read, and `repair` cannot help. Bring its log back, or give up the \
+                 node and leave it out of the command",
+                path.display()
+            );
+            let flags = session.flags.redb.as_flags();
+            let hint = format!("raftlog verify {}{flags}", quoted_path(path));
+            return Err(Failure::new(Kind::Refused, message).command(hint));
+        }
+        let planned = plan(session, arguments, &comparison);
+        let mut recovery = planned.inspect_err(|_| {
+            let errors = comparison
+                .outcome
+                .findings
+                .advised()
+                .filter(|(fault, _)| fault.severity == Severity::Error);
+            let unopened = unopened.iter().map(|(_, advice)| advice.as_ref());
+            answer.advice =
+                unopened.chain(errors.map(|(_, advice)| advice)).flatten().next().cloned();
+        })?;
+        if arguments.write {
+            let Some(peers) = &mut recovery.peers else {
+                let message = "this server uses no peers.json: to see the recovery steps, run the \
+                               command without --write";
+                return Err(Failure::new(Kind::Usage, message));
+            };
+            write(session, peers)?;
+        }
+        answer.text = text(&recovery, session.out);
+        answer.exit = if recovery.lost.is_empty() { Exit::Ok } else { Exit::Warnings };
+        let nodes = &arguments.compare.nodes;
+        answer.next.extend(nodes.iter().enumerate().map(|(at, path)| {
+            let number = if nodes.len() > 1 { (at + 1).to_string() } else { String::new() };
+            format!("raftlog backup {} NEW{number}.tar.gz", quoted_path(path))
+        }));
+        answer.result = Some(recovery);
+        Ok(())
+    })
+}
+
+/// Chooses the node to keep, and opens it again to read its identity from its files.
+fn plan(session: &Session, arguments: &Recover, comparison: &Comparison) -> Result<Recovery> {
+    let refused = |why| refused(session, &why, arguments);
+    let (verdict, best) = comparison.node_to_keep().map_err(refused)?;
+    let path = Path::new(&best.path);
+    let opened = session
+        .open(path, &session.open_options())
+        .map_err(|error| session.opening_failure(path, error))?;
+    let source = Source::from(&opened);
+    let node = Node::read(source, (Level::Quick, None), None, &mut session.watch())
+        .map_err(|error| errors::for_store(error, &session.context(path)))?;
+    let member = arguments.member.as_deref();
+    recover::plan((verdict, best), (&node, &opened.description), member).map_err(refused)
+}
+
+fn refused(session: &Session, why: &Refusal, arguments: &Recover) -> Box<Failure> {
+    let kind = match why {
+        Refusal::UnknownProgram => Kind::Unsupported,
+        Refusal::NoLog => Kind::NotFound,
+        _ => Kind::Refused,
+    };
+    let paths = arguments.compare.nodes.iter().map(|path| quoted_path(path));
+    let quoted = |path: &String| quoted_path(path.as_ref());
+    let group = group_flag(arguments.compare.group.chosen().as_ref());
+    let flags = session.flags.redb.as_flags();
+    Failure::new(kind, why.to_string()).hints([match why {
+        Refusal::UnknownMember { .. } => Step::say("say which member the node is: --member ID"),
+        Refusal::NoSuchMember { .. } => Step::say("name one of these members: --member ID"),
+        Refusal::Unreadable { path } => {
+            Step::run(format!("raftlog repair {} --out REPAIRED{flags}", quoted(path)))
+        }
+        Refusal::DoesNotStart { path, .. } => {
+            Step::run(format!("raftlog verify {}{flags}", quoted(path)))
+        }
+        _ => Step::run(format!(
+            "raftlog compare {}{group}{flags}",
+            paths.collect::<Vec<_>>().join(" ")
+        )),
+    }])
+}
+
+/// Writes `peers.json` where the server looks for it. The file gets the owner of the directory that
+/// it is written to.
+fn write(session: &Session, peers: &mut Peers) -> Result<()> {
+    for (path, text) in peers.files(session.fs.as_ref()) {
+        let raft = path.parent().unwrap_or(path);
+        let replace_partial = true;
+        let target = session.target(path, replace_partial)?.with_permissions_of(raft);
+        let target = target.map_err(|error| errors::for_target(error, session, path))?;
+        session.write_file(target, text)?;
+    }
+    peers.written = true;
+    Ok(())
+}
+
+fn text(recovery: &Recovery, paint: Paint) -> String {
+    let last_entry = match (recovery.last_index, recovery.last_term) {
+        (Some(index), Some(term)) => {
+            format!("its log ends with entry {} of term {term}", words::grouped(index.0))
+        }
+        _ => "it has the newest snapshot".to_owned(),
+    };
+    let mut text =
+        format!("keep   {}: {last_entry}\n", words::escaped_except_backslashes(&recovery.keep));
+    let lost: Vec<String> = recovery.lost.iter().map(words::range).collect();
+    if !lost.is_empty() {
+        text.push_str(&format!("lost   entries {}\n", lost.join(", ")));
+    }
+    match recovery.missing_voters {
+        0 => {}
+        1 => text.push_str("lost   entries that only the missing voter has\n"),
+        count => {
+            text.push_str(&format!("lost   entries that only the {count} missing voters have\n"));
+        }
+    }
+    let mut text = paint.folded(&text);
+    // The text of a file is copied, so its lines must not be folded.
+    let mut steps: Vec<(String, &str)> =
+        recovery.steps.iter().map(|step| (step.clone(), "")).collect();
+    // The first step is a backup. The operator writes `peers.json` after it, before any server
+    // starts.
+    steps.splice(
+        1..1,
+        recovery.peers.as_ref().map(|peers| (peers_step(peers), peers.text.as_str())),
+    );
+    for (number, (step, file)) in steps.iter().enumerate() {
+        text.push_str(&paint.folded(&format!("{}. {step}\n", number + 1)));
+        text.extend(
+            file.lines().map(|line| format!("     {}\n", words::escaped_except_backslashes(line))),
+        );
+    }
+    text
+}
+
+fn peers_step(peers: &Peers) -> String {
+    let path = words::path(&peers.path);
+    match (peers.written, &peers.beside) {
+        (true, _) => format!("{path} is written:"),
+        (false, None) => format!("write this to {path}, or run the command with --write:"),
+        (false, Some(info)) => {
+            let info = info.file_name().unwrap_or_default().to_string_lossy();
+            format!(
+                "write this to {path}, with a file {info} beside it, or run the command with \
+                 --write:"
+            )
+        }
+    }
+}

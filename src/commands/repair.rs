@@ -1,0 +1,242 @@
+//! `repair`: copies the readable parts of a damaged log to a new store, and suggests the next
+//! steps.
+
+use std::path::PathBuf;
+
+use clap::Args;
+
+use crate::compact::resolve_link;
+use crate::repair::{Patient, Repaired};
+use crate::repair::{Repair, Wholeness};
+use crate::store::Detected;
+use crate::store::detect::detect;
+use crate::store::open::can_salvage;
+use crate::store::open::reads;
+use crate::store::salvage::Salvage;
+use crate::store::{Damaged, Description, Format, OpenOptions, Snapshots, StoreError};
+use crate::ui::errors;
+use crate::ui::failure::{Kind, Result};
+use crate::ui::flags::*;
+use crate::ui::opening::{is_locked, source_of};
+use crate::ui::quote::{new_path, quoted_path, redb_flags};
+use crate::ui::remedy::NO_LOG_LEFT;
+use crate::ui::remedy::backup_step;
+use crate::ui::replacement::{is_at_server_log_path, replacement_commands, steps_to_move_back};
+use crate::ui::report::{Exit, Sources, repaired, words};
+use crate::ui::session::{Answer, Session};
+use crate::ui::step::Step;
+use crate::vfs::parent_of;
+
+#[derive(Debug, Args)]
+pub struct Arguments {
+    /// Damaged store; it is only read
+    #[arg(value_name = "SRC")]
+    pub source: PathBuf,
+    /// Store to write, in the same format; it must not exist yet
+    #[arg(long, value_name = "NEW")]
+    pub out: PathBuf,
+    /// Format of SRC, if too little is left to recognise it
+    #[arg(long, value_name = "FORMAT", hide_short_help = true)]
+    #[arg(value_parser = one_of(&Format::ALL, Format::as_str))]
+    pub from: Option<Format>,
+    #[command(flatten)]
+    pub target_args: TargetArgs,
+    #[command(flatten)]
+    pub store: StoreArgs,
+}
+
+pub fn run(session: &Session, arguments: &Arguments) -> Result<Exit> {
+    session.run("repair", |answer| repair(session, arguments, answer))
+}
+
+fn repair(session: &Session, arguments: &Arguments, answer: &mut Answer<Repair>) -> Result<()> {
+    let (path, dry_run) = (&arguments.source, arguments.target_args.dry_run);
+    let options = OpenOptions { format: arguments.from, ..session.open_options() };
+    let patient = open(session, arguments, &options).inspect_err(|_| {
+        answer.sources = Sources::One(session.describe_unopened_source(path, &options));
+    })?;
+    let Damaged { salvage, description, snapshots } = &patient.damaged;
+    let source = source_of(description);
+    session.print_evidence(&source);
+    let prints_stream = false;
+    session.warn_of_lock(description, prints_stream);
+    answer.sources = Sources::One(source);
+    let target = session.target(&arguments.out, arguments.target_args.yes)?;
+    let repaired =
+        patient.repair(&session.fs, &session.clock, target, dry_run, &mut session.watch());
+    // `outrun` is a database next to the log that has applied more entries than were recovered.
+    let restore = salvage.outrun().and_then(|outrun| errors::restore_commands(path, outrun));
+    let Repaired { repair, findings, advice, .. } = repaired.map_err(|error| {
+        let mut failure = errors::for_repair(error, &session.context(path));
+        if let (Kind::Damaged, Some(restore)) = (failure.kind, &restore) {
+            failure.hints.clone_from(restore);
+        }
+        failure
+    })?;
+    (answer.findings, answer.advice) = (findings, advice);
+    let (from, to) = (path.to_string_lossy(), arguments.out.to_string_lossy());
+    answer.text = repaired::text(&from, &to, &repair, &answer.findings, session.out);
+    answer.text.push_str(&uncopied_files_line(session, description, snapshots.as_ref()));
+    answer.is_plan = dry_run;
+    answer.exit = exit_of_repair(&repair, salvage.as_ref());
+    if dry_run {
+        answer.next.extend(repair.is_needed().then(|| session.context(path).without_dry_run()));
+    } else {
+        answer.next.extend(command_for_lost_entries(session, arguments, &repair));
+        answer
+            .next
+            .steps(restore.unwrap_or_else(|| next_steps(session, arguments, &patient, &repair)));
+        answer.chown = session.chown_hint(&description.store, &arguments.out);
+    }
+    answer.result = Some(repair);
+    Ok(())
+}
+
+fn open(session: &Session, arguments: &Arguments, options: &OpenOptions) -> Result<Patient> {
+    let path = &arguments.source;
+    let damaged = session.retry_while_locked(is_locked, |lock_timeout| {
+        let options = OpenOptions { lock_timeout, ..options.clone() };
+        session.with_opening_progress(|watch| {
+            Patient::open(&session.fs, &session.clock, path, &options, watch)
+        })
+    });
+    damaged.map_err(|error| {
+        let is_unknown = matches!(error, StoreError::NotFound { .. }) && options.format.is_none();
+        let mut failure = errors::for_store(error, &session.context(path));
+        match detect(&session.fs, path, options) {
+            Ok(Detected::Archive { .. }) => {
+                failure.hints =
+                    vec![Step::say("raftlog restore ARCHIVE DIR, and then repair that directory")];
+            }
+            Ok(Detected::Store(found))
+                if failure.kind == Kind::Unsupported
+                    && reads(found.format)
+                    && !can_salvage(found.format) =>
+            {
+                failure.hints =
+                    vec![Step::say(format!("do what `raftlog verify` advises, or {NO_LOG_LEFT}"))];
+            }
+            _ => {}
+        }
+        if !is_unknown || session.fs.metadata(path).is_err() {
+            return failure;
+        }
+        let opens = |format: &Format| {
+            let options = OpenOptions { format: Some(*format), ..options.clone() };
+            can_salvage(*format) && detect(&session.fs, path, &options).is_ok()
+        };
+        let formats = Format::ALL.into_iter().filter(opens).map(Format::as_str);
+        match formats.collect::<Vec<_>>().as_slice() {
+            [] => failure,
+            [format] => failure.hint(format!("if you know the format: --from {format}")),
+            [others @ .., last] => {
+                let others = others.join(", ");
+                failure.hint(format!("if you know the format: --from {others} or {last}"))
+            }
+        }
+    })
+}
+
+fn exit_of_repair(repair: &Repair, salvage: &dyn Salvage) -> Exit {
+    match repair.wholeness() {
+        Wholeness::Whole | Wholeness::Noted if !repair.beside.is_empty() => Exit::Findings,
+        Wholeness::Whole if salvage.left_out().is_empty() => Exit::Ok,
+        Wholeness::Whole | Wholeness::Noted => Exit::Warnings,
+        Wholeness::Unsound => Exit::Findings,
+        Wholeness::Unproven | Wholeness::Holes => Exit::Partial,
+    }
+}
+
+/// The command that shows the entries after the damage, which are missing from the result.
+fn command_for_lost_entries(
+    session: &Session,
+    arguments: &Arguments,
+    repair: &Repair,
+) -> Option<String> {
+    let (first, last) = (repair.left_in_source.first()?, repair.left_in_source.last()?);
+    Some(format!(
+        "raftlog inspect {}{} --entries --index {}..{} --payload auto",
+        quoted_path(&arguments.source),
+        session.flags.redb.as_flags(),
+        first.first(),
+        last.last()
+    ))
+}
+
+/// The commands to run after a repair, usually ending with `verify`. The commands first move the
+/// new log into the source's place in two cases: if the new log is complete, or if it depends on
+/// snapshots or a database next to the source. In the second case the move is needed because
+/// `verify` looks for those files only next to the log that it checks.
+fn next_steps(
+    session: &Session,
+    arguments: &Arguments,
+    patient: &Patient,
+    repair: &Repair,
+) -> Vec<Step> {
+    let Damaged { description, snapshots, .. } = &patient.damaged;
+    // `repair.told` describes the tables of the new store. Other commands need it, in the form of
+    // `--redb-` flags, to find the log in that store.
+    let verify = |path| {
+        Step::run(format!("raftlog verify {}{}", quoted_path(path), redb_flags(&repair.told)))
+    };
+    if repair.rejoin {
+        // The node has to rejoin its cluster with an empty directory, so suggest a backup first.
+        return vec![Step { say: None, ..backup_step(&arguments.source) }];
+    }
+    let fs = session.fs.as_ref();
+    let is_in_place = is_at_server_log_path(fs, description, &arguments.out);
+    if is_in_place || !repair.is_needed() {
+        return vec![verify(&arguments.source)];
+    }
+    let Ok(store) = resolve_link(fs, &description.store) else {
+        return vec![verify(&arguments.out)];
+    };
+    let logs = (store.as_path(), arguments.out.as_path());
+    let replace =
+        || Step::run(replacement_commands(fs, logs, parent_of(&arguments.out), ".damaged"));
+    if !patient.should_be_replaced(repair) || description.store.file_name().is_none() {
+        let mut next = vec![verify(&arguments.out)];
+        if patient.is_last_resort(repair) {
+            next.push(Step::say(
+                "to continue without the missing entries, stop the server and run:",
+            ));
+            next.push(replace());
+        }
+        return next;
+    }
+    let mut next = vec![replace()];
+    if let Some(snapshots) = snapshots {
+        let dir = parent_of(snapshots.dir());
+        next.extend(repair.set_aside.iter().map(|name| {
+            let old = new_path(&dir.join(name), ".damaged");
+            Step::run(format!("mv {} {old}", quoted_path(&snapshots.dir().join(name))))
+        }));
+    }
+    next.extend(steps_to_move_back(description));
+    next.push(verify(&arguments.source));
+    next
+}
+
+/// The report line that lists related files that were not copied. `repair` copies only the log.
+fn uncopied_files_line(
+    session: &Session,
+    description: &Description,
+    snapshots: Option<&Snapshots>,
+) -> String {
+    let has_archive = session.fs.metadata(&description.store.join("archive.path")).is_ok();
+    if description.format == Format::FastLog && has_archive {
+        let words = "the archived entries belong to the old log: keep that log to read them";
+        return format!("  left       {words}\n");
+    }
+    let snapshots = snapshots.filter(|_| description.format == Format::EtcdWal);
+    snapshots.map_or(String::new(), |snapshots| {
+        let files = match session.fs.metadata(&snapshots.dir().join("db")) {
+            Ok(_) => "the .snap files and the key-value store db",
+            Err(_) => "the .snap files",
+        };
+        let dir = words::path(snapshots.dir());
+        format!(
+            "  left out   {files} stay in {dir}: only the log is copied, and etcd needs them too\n"
+        )
+    })
+}

@@ -1,0 +1,99 @@
+//! `restore`: verifies an archive, and writes its files into a new directory.
+
+use std::io::{self, IsTerminal};
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+
+use crate::backup::{self, RestoreOptions, RestoreResult};
+use crate::commands::backup::failure_of;
+use crate::store::detect::candidates;
+use crate::ui::failure::{Failure, Kind, Result};
+use crate::ui::flags::{TargetArgs, *};
+use crate::ui::opening::{archive_source, is_stream};
+use crate::ui::pipe::is_piped;
+use crate::ui::quote::quoted_path;
+use crate::ui::report::{Exit, SourceFile, Sources, archive};
+use crate::ui::session::{Answer, Session, chown_command, exit_for_severity};
+
+#[derive(Debug, Args)]
+pub struct Restore {
+    /// Archive to read; - for standard input
+    pub archive: PathBuf,
+    /// Directory to create
+    pub dest: PathBuf,
+    #[command(flatten)]
+    pub target_args: TargetArgs,
+    #[command(flatten)]
+    pub output: OutputArgs,
+    #[command(flatten)]
+    pub messages: MessageArgs,
+}
+
+pub fn run(session: &Session, arguments: &Restore) -> Result<Exit> {
+    session.run("restore", |answer| restore_archive(session, arguments, answer))
+}
+
+fn restore_archive(
+    session: &Session,
+    arguments: &Restore,
+    answer: &mut Answer<RestoreResult>,
+) -> Result<()> {
+    let (path, dest) = (&arguments.archive, &arguments.dest);
+    let TargetArgs { dry_run, yes } = arguments.target_args;
+    let mut source = archive_source(path, Vec::new());
+    answer.sources = Sources::One(source.clone());
+    if is_stream(path) && io::stdin().is_terminal() {
+        let failure = Failure::new(Kind::Refused, "an archive cannot be read from a terminal");
+        let hint = format!("raftlog restore - {} < archive.tar.gz", quoted_path(dest));
+        return Err(failure.hint(hint));
+    }
+    let restore = |archive, replace_partial| {
+        let options = RestoreOptions { dry_run, replace_partial };
+        backup::restore(&session.fs, archive, dest, options, &mut session.watch())
+    };
+    let file = || backup::Source::File(path.clone());
+    let mut done = match is_piped(path) {
+        true => restore(backup::Source::Stream(session.open_pipe(path)?), yes),
+        false => restore(file(), yes),
+    };
+    // If the operator agrees to replace an unfinished target, try again. There is no retry for a
+    // pipe, which can be read only once.
+    if let (Err(backup::Error::Store(error)), false) = (&done, is_piped(path) || dry_run)
+        && session.may_replace(error, dest)
+    {
+        done = restore(file(), true);
+    }
+    let restored = done.map_err(|error| failure_of(session, error, path, dest))?;
+    let name = path.to_string_lossy();
+    if let Ok(found) = session.fs.metadata(path) {
+        source.files = vec![SourceFile { path: name.to_string(), size_bytes: found.size_bytes }];
+        answer.sources = Sources::One(source);
+    }
+    answer.text = archive::restore_text(&name, &restored, session.out);
+    answer.is_plan = dry_run;
+    let is_strict = false;
+    answer.exit = exit_for_severity(restored.findings.worst(), is_strict);
+    answer.chown = restored.owner.map(|owner| chown_command(owner, dest));
+    match dry_run {
+        true => answer.next.push(session.context(path).without_dry_run()),
+        false if restored.manifest.verdict.sound == Some(false) => {
+            answer.next.push(format!("raftlog verify {}", quoted_path(dest)));
+        }
+        false => answer.next.extend(inspect_commands(session, dest)),
+    }
+    answer.result = Some(restored.result);
+    answer.findings = restored.findings;
+    Ok(())
+}
+
+/// The commands that show what was restored to `dest`. There is one command per log.
+fn inspect_commands(session: &Session, dest: &Path) -> Vec<String> {
+    const LOGS_MAX: usize = 20;
+    let mut logs = candidates(&session.fs, dest, &session.open_options());
+    logs.truncate(LOGS_MAX);
+    if logs.is_empty() {
+        logs.push(dest.to_owned());
+    }
+    logs.iter().map(|log| format!("raftlog inspect {}", quoted_path(log))).collect()
+}

@@ -1,0 +1,113 @@
+//! `runbook`: prints a cluster procedure as a script or a playbook. The printed scripts call this
+//! command again, with `--in-use` and `--strays` to check a node's logs, and with `--placeholder`.
+
+use std::path::Path;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::Args;
+
+use crate::runbook::strays::{self, Places, Verdict};
+use crate::runbook::{self, Render, first_duplicate_name as first_duplicate};
+use crate::store::OpenOptions;
+use crate::store::redb::placeholder;
+use crate::ui::errors;
+use crate::ui::failure::{Failure, Kind, Result};
+use crate::ui::flags::{MessageArgs, StoreArgs, *};
+use crate::ui::report::Exit;
+use crate::ui::session::Session;
+
+#[derive(Debug, Args)]
+pub struct Runbook {
+    /// The procedure
+    #[arg(value_name = "NAME")]
+    #[arg(value_parser = one_of(&runbook::Name::ALL, runbook::Name::as_str))]
+    pub name: runbook::Name,
+    /// The nodes of the cluster, as NAME or NAME=DATA_DIR [default: one node]
+    #[arg(long, value_name = "NODE", value_delimiter = ',')]
+    pub nodes: Vec<runbook::Node>,
+    /// What to print: sh for the script, md for the script with explanations, ansible for a
+    /// playbook that runs it on each host, inventory for the hosts of that playbook [default: sh]
+    #[arg(long, value_name = "SHAPE")]
+    #[arg(value_parser = one_of(&runbook::Render::ALL, runbook::Render::as_str))]
+    pub render: Option<runbook::Render>,
+    /// For the printed scripts: list files in a node's log location that do not belong to the node
+    #[arg(long, hide = true, num_args = 3, value_names = ["LOG", "NEW_LOG", "OLD_LOG"])]
+    pub strays: Vec<PathBuf>,
+    /// For --strays: the name of the log to keep
+    #[arg(long, hide = true, value_name = "NAME", requires = "strays")]
+    pub keep: Option<String>,
+    /// For --strays: how long to wait for a log that is in use
+    #[arg(long, hide = true, value_name = "TIME", requires = "strays", value_parser = duration)]
+    pub patience: Option<Duration>,
+    /// For the printed scripts: exit with 11 if a server has this log open
+    #[arg(long, hide = true, value_name = "LOG")]
+    pub in_use: Option<PathBuf>,
+    /// For the printed scripts: write a placeholder at LOG, so that the old program does not start
+    #[arg(long, hide = true, num_args = 2, value_names = ["LOG", "NEW_LOG"])]
+    pub placeholder: Vec<PathBuf>,
+}
+
+pub fn run(session: &Session, arguments: &Runbook) -> Result<Exit> {
+    if let Some(log) = &arguments.in_use {
+        return Ok(match strays::process_using_log(session.fs.as_ref(), log) {
+            Ok(None) => Exit::Ok,
+            Ok(Some(_)) => Exit::Locked,
+            Err(_) => Exit::Io,
+        });
+    }
+    if let [log, new_log, kept] = arguments.strays.as_slice() {
+        return list_strays(session, arguments, Places { log, new_log, kept });
+    }
+    if let [log, new_log] = arguments.placeholder.as_slice() {
+        let replace_partial = true;
+        return match placeholder::create(session.target(log, replace_partial)?, new_log) {
+            Ok(()) => Ok(Exit::Ok),
+            Err(error) => Err(errors::for_store(error, &session.context(log))),
+        };
+    }
+    let render = arguments.render.unwrap_or(Render::Sh);
+    if let Some(name) = first_duplicate(&arguments.nodes) {
+        let failure = Failure::new(Kind::Usage, format!("{name} is named twice"));
+        return Err(failure.hint("give each node only once"));
+    }
+    if render == Render::Inventory && arguments.nodes.is_empty() {
+        let failure = Failure::new(Kind::Usage, "an inventory needs host names");
+        return Err(failure.hint("--nodes n1,n2,n3"));
+    }
+    let command = session.context("".as_ref()).without("--render");
+    let text = runbook::try_render(arguments.name, &arguments.nodes, render, &command);
+    session.print_text(
+        &text
+            .map_err(|error| Failure::new(Kind::Internal, error.to_string()).hint("report this"))?,
+    )
+}
+
+/// Prints the strays: logs and snapshots that are in a node's directory but do not belong to the
+/// node. The calling script expects one path per line.
+fn list_strays(session: &Session, arguments: &Runbook, places: Places<'_>) -> Result<Exit> {
+    let session = session.with_flags(&StoreArgs {
+        lock_timeout: arguments.patience.unwrap_or_default(),
+        messages: MessageArgs { quiet: true, ..MessageArgs::default() },
+        ..StoreArgs::default()
+    });
+    let mut open = |path: &Path| session.open(path, &OpenOptions::default());
+    let keep = arguments.keep.as_deref();
+    let found = strays::strays(session.fs.as_ref(), arguments.name, places, keep, &mut open);
+    match found {
+        Ok(Verdict::Strays(paths)) => {
+            let lines: String = paths.iter().map(|path| format!("{}\n", path.display())).collect();
+            session.print_text(&lines)
+        }
+        Ok(Verdict::Undecided { what, sides, names }) => {
+            let mut failure = Failure::new(Kind::Refused, what);
+            failure.seen = sides;
+            let keep: Vec<String> = names.iter().map(|name| format!("KEEP={name}")).collect();
+            Err(failure.hint(format!(
+                "say which log to keep: {}. Data that is only in the other log will be lost",
+                keep.join(" or ")
+            )))
+        }
+        Err(error) => Err(errors::for_store(error, &session.context(places.log))),
+    }
+}

@@ -1,0 +1,409 @@
+//! `simulate`: runs a log engine on a simulated disk, cuts the power, and reports which guarantees
+//! the engine broke.
+//!
+//! A mode is a combination of durability level, write order and flush policy. A case names one
+//! power cut of a simulation, so that it can be replayed.
+
+mod jobs;
+mod process;
+
+use std::cell::{Cell, RefCell};
+use std::io::ErrorKind;
+use std::ops::ControlFlow;
+use std::path::Path;
+use std::path::PathBuf;
+use std::str::FromStr as _;
+
+use clap::{Args, value_parser};
+
+use crate::event::{Event, Observer};
+use crate::model::{Durability, Severity};
+use crate::simulate::{
+    self, Case, DiskModel, Engine, Flushing, Mode, Options, Order, Outcome, ShapeText, Simulated,
+    StepList, TargetJob,
+};
+use crate::ui::errors;
+use crate::ui::failure::{Failure, Kind, Result};
+use crate::ui::flags::*;
+use crate::ui::opening::source_of;
+use crate::ui::quote::quoted_path;
+use crate::ui::report::output::{Output, tell};
+use crate::ui::report::{Exit, Source, document, simulation};
+use crate::ui::session::{Session, write_out};
+use crate::vfs::sim::{Profile, Seed, Torn};
+
+pub use jobs::job_or_none;
+
+#[derive(Debug, Args)]
+pub struct Simulate {
+    /// A store whose groups, sizes and terms the workload imitates; it is only read
+    pub path: Option<PathBuf>,
+    /// The log to test: FastLog, or tidwall/raft-fastlog for comparison
+    #[arg(long, value_name = "ENGINE", default_value = "fastlog", hide_short_help = true)]
+    #[arg(value_parser = one_of(&Engine::ALL, Engine::as_str))]
+    pub engine: Engine,
+    /// Durability levels to test: -1 (low), 0 (mid), 1 (high) [default: all]
+    #[arg(long, value_name = "LEVEL", value_delimiter = ',', allow_negative_numbers = true)]
+    #[arg(allow_hyphen_values = true, value_parser = durability())]
+    pub durability: Vec<Durability>,
+    /// Strategies to test [default: both]
+    #[arg(long, value_name = "STRATEGY", value_delimiter = ',', help_heading = ADVANCED)]
+    #[arg(value_parser = one_of(&Order::ALL, Order::as_str))]
+    pub strategy: Vec<Order>,
+    /// Flush policies to test: immediate, batch:ENTRIES,MS [default: immediate,batch:8,20]
+    #[arg(long, value_name = "POLICY", help_heading = ADVANCED)]
+    #[arg(value_parser = policies(Flushing::from_str))]
+    pub flush: Option<Policies<Flushing>>,
+    /// Workload seed, in hexadecimal
+    #[arg(long, value_name = "HEX", default_value = "7f3a", value_parser = seed)]
+    #[arg(conflicts_with = "replay", help_heading = ADVANCED)]
+    pub seed: Seed,
+    /// What the file system may do with unsynced writes [default: strict-posix]
+    #[arg(long, value_name = "PROFILE", value_delimiter = ',', hide_short_help = true)]
+    #[arg(value_parser = one_of(&Profile::ALL, Profile::as_str))]
+    pub profile: Vec<Profile>,
+    /// How a crash may mix two versions of a page
+    #[arg(long, value_name = "HOW", default_value = "sectors", help_heading = ADVANCED)]
+    #[arg(value_parser = one_of(&[Torn::No, Torn::Sectors, Torn::Bytes], Torn::as_str))]
+    pub torn: Torn,
+    /// Speed of the simulated disk: nvme, ssd, hdd, WRITE_US,SYNC_US or measured
+    ///
+    /// WRITE_US,SYNC_US are the write and sync latencies in microseconds. `measured` times the disk
+    /// that holds --dir, or the current directory if there is no --dir.
+    #[arg(long, value_name = "DISK", default_value = "nvme", value_parser = disk)]
+    pub disk: Disk,
+    /// Number of workload steps
+    #[arg(long, value_name = "N", default_value_t = 60)]
+    #[arg(value_parser = value_parser!(u16).range(2..=10_000), help_heading = ADVANCED)]
+    pub steps: u16,
+    /// How many crash points to test in each run, spread evenly: a number, or all
+    #[arg(long, value_name = "N", default_value = "all", value_parser = points)]
+    #[arg(help_heading = ADVANCED)]
+    pub points: Points,
+    /// Test N disk states at each crash point
+    ///
+    /// If a crash point has at most 8 times N possible states, all of them are tested.
+    #[arg(long, value_name = "N", default_value_t = crate::simulate::IMAGES)]
+    #[arg(value_parser = value_parser!(u64).range(1..=100_000), help_heading = ADVANCED)]
+    pub images: u64,
+    /// Do not assume power-safe overwrite: an interrupted write may damage bytes outside its range
+    ///
+    /// A violated guarantee then changes the exit code only with --strict.
+    #[arg(long, help_heading = ADVANCED)]
+    pub no_psow: bool,
+    /// Also cut the power of N nodes with the same log at the same moment (3 if N is left out)
+    #[arg(long, value_name = "N", num_args = 0..=1, default_missing_value = "3")]
+    #[arg(value_parser = node_count)]
+    pub cluster: Option<u32>,
+    /// Skip these workload steps, counted from 0: 3,7-9
+    #[arg(long, value_name = "LIST", help_heading = ADVANCED)]
+    pub without: Option<StepList>,
+    /// Truncate longer payloads to this many bytes
+    #[arg(long, value_name = "BYTES", help_heading = ADVANCED)]
+    pub payload_max: Option<u32>,
+    /// Replay a case without the store that its workload imitated; copy SHAPE from the printed case
+    #[arg(long, value_name = "SHAPE", conflicts_with = "path", allow_hyphen_values = true)]
+    #[arg(help_heading = ADVANCED)]
+    pub shape: Option<ShapeText>,
+    /// Instead of simulating, kill N real processes that write to --dir
+    #[arg(long, value_name = "N", requires = "dir", conflicts_with_all = ["replay", "report"])]
+    #[arg(value_parser = value_parser!(u64).range(1..))]
+    #[arg(conflicts_with_all = ["path", "cluster", "profile", "torn", "disk", "steps", "points"])]
+    #[arg(conflicts_with_all = ["images", "no_psow", "without", "payload_max", "shape"])]
+    #[arg(conflicts_with_all = ["no_faults", "jobs", "keep"], help_heading = ADVANCED)]
+    pub process: Option<u64>,
+    /// Directory for --process (empty or new); for --disk measured, a directory on the disk to
+    /// measure
+    #[arg(long, value_name = "DIR", help_heading = ADVANCED)]
+    pub dir: Option<PathBuf>,
+    // `simulate --process` starts itself with this flag, and kills the new process.
+    /// Run as a child process of --process, starting at this operation
+    #[arg(long, value_name = "N", hide = true, requires = "dir")]
+    pub child: Option<usize>,
+    /// Test power cuts only, without failing devices and damaged files
+    #[arg(long, help_heading = ADVANCED)]
+    pub no_faults: bool,
+    /// Commands during which the power is cut: migrate-FORMAT, backup, restore, repair, archive, or
+    /// none [default: all]
+    #[arg(long, value_name = "JOB", value_delimiter = ',', value_parser = job_or_none)]
+    #[arg(help_heading = ADVANCED)]
+    pub jobs: Vec<Option<TargetJob>>,
+    /// Also write the result as an HTML page into a new file
+    #[arg(long, value_name = "FILE.html", conflicts_with = "replay")]
+    pub report: Option<PathBuf>,
+    /// Run one case again, such as 7f3a:118:37 or 7f3a+sync-eio@42:9, with the flags printed next
+    /// to it
+    #[arg(long, value_name = "CASE", help_heading = ADVANCED)]
+    pub replay: Option<Case>,
+    /// With --replay: write what the crash left into a new directory, as real files
+    #[arg(long, value_name = "DIR", requires = "replay", help_heading = ADVANCED)]
+    pub keep: Option<PathBuf>,
+    /// Print every mode, fault and job before the summary
+    #[arg(long)]
+    pub details: bool,
+    /// Also exit with 1 on dangerous losses that the level allows, such as a lost vote
+    #[arg(long)]
+    pub strict: bool,
+    #[command(flatten)]
+    pub store: StoreArgs,
+}
+
+pub fn run(session: &Session, arguments: &Simulate) -> Result<Exit> {
+    let mut options = options_of(arguments);
+    if let (Some(from), Some(dir)) = (arguments.child, &arguments.dir) {
+        return process::run_child(&options, dir, from);
+    }
+    session.flags.output.refuse_stream("simulate")?;
+    let is_json = session.flags.output.is_json();
+    let mut output = Output::stdout();
+    let done = refuse_fastlog_flags(arguments).and_then(|()| {
+        options.disk = disk_model(session, arguments)?;
+        if let (Some(count), Some(dir)) = (arguments.process, &arguments.dir) {
+            return Ok((process::run(session, &options, count, dir)?, None));
+        }
+        let source = imitate_store(session, arguments, &mut options)?;
+        let done = match &arguments.replay {
+            Some(case) => replay(session, arguments, &options, case)?,
+            None => simulate(session, arguments, &options, &mut output)?,
+        };
+        Ok((done, source))
+    });
+    let ((outcome, text), source) = match done {
+        Ok(done) => done,
+        // Usage errors are reported on standard error only, never as JSON.
+        Err(failure) if !is_json || failure.kind == Kind::Usage => return Err(failure),
+        Err(failure) => {
+            let exit = session.print_failure(&failure);
+            let failed = simulation::failed(failure.note(), exit, session.elapsed_ms());
+            return Ok(session.exit_after(write_out(&document(&failed)), exit));
+        }
+    };
+    // A signal takes precedence over any finding. Broken guarantees are errors. Hazards (dangerous
+    // losses that the durability level allows) are warnings, and matter only with `--strict`.
+    let worst = outcome.findings.iter().map(|finding| finding.severity).max();
+    let exit = match (session.interruption.exit(), worst) {
+        (Some(exit), _) => exit,
+        (None, Some(Severity::Error)) => Exit::Findings,
+        (None, Some(Severity::Warning)) if arguments.strict => Exit::Findings,
+        (None, _) => Exit::Ok,
+    };
+    let has_reader = output.flush().is_continue();
+    let _reported_by_finish = output.write(&match is_json {
+        true => document(&simulation::envelope(&outcome, source, exit, session.elapsed_ms())),
+        false => text,
+    });
+    let written = output.finish();
+    let first = outcome.findings.first();
+    if let Some(finding) = first.filter(|_| has_reader && !session.flags.messages.quiet) {
+        tell(&format!("next: raftlog explain {}\n", finding.code));
+    }
+    session.print_duration();
+    Ok(session.exit_after(written, exit))
+}
+
+/// Rejects FastLog-only flags if the engine under test is raft-fastlog.
+fn refuse_fastlog_flags(arguments: &Simulate) -> Result<()> {
+    if arguments.engine == Engine::Fastlog {
+        return Ok(());
+    }
+    let flushings = arguments.flush.as_deref().unwrap_or_default();
+    let flag = match arguments {
+        Simulate { process: Some(_), .. } => "--process",
+        given if given.strategy.contains(&Order::MemFirst) => "--strategy mem-first",
+        _ if flushings.iter().any(|flushing| *flushing != Flushing::Immediate) => "--flush batch",
+        _ => return Ok(()),
+    };
+    let message = format!("--engine raft-fastlog has no {flag}");
+    let command = "raftlog simulate --engine raft-fastlog --durability -1,0,1";
+    Err(Failure::new(Kind::Usage, message).hint(command))
+}
+
+fn options_of(arguments: &Simulate) -> Options {
+    fn or_all<T: Copy>(given: &[T], all: &[T]) -> Vec<T> {
+        if given.is_empty() { all.to_vec() } else { given.to_vec() }
+    }
+    let levels = or_all(&arguments.durability, &Durability::ALL);
+    let orders = or_all(&arguments.strategy, &Order::ALL);
+    let flushings = arguments.flush.as_deref().unwrap_or_default();
+    let flushings = or_all(flushings, &[Flushing::Immediate, Flushing::SMALL_BATCH]);
+    let options = Options {
+        engine: arguments.engine,
+        modes: Mode::grid(&levels, &orders, &flushings),
+        profiles: or_all(&arguments.profile, &[Profile::StrictPosix]),
+        torn: arguments.torn,
+        seed: arguments.seed,
+        shape: simulate::Shape {
+            left_out: arguments.without.clone().unwrap_or_default(),
+            payload_max_bytes: arguments.payload_max.and_then(|most| usize::try_from(most).ok()),
+            ..simulate::Shape::usual(usize::from(arguments.steps))
+        },
+        points: arguments.points,
+        images: arguments.images,
+        faults: !arguments.no_faults,
+        jobs: jobs::jobs_to_test(&arguments.jobs),
+        psow: !arguments.no_psow,
+        cluster: arguments.cluster,
+        ..Options::default()
+    };
+    match arguments.engine {
+        Engine::Fastlog => options,
+        Engine::RaftFastlog => options.of_raft_fastlog(),
+    }
+}
+
+fn disk_model(session: &Session, arguments: &Simulate) -> Result<DiskModel> {
+    let dir = arguments.dir.as_deref().unwrap_or(Path::new("."));
+    match arguments.disk {
+        Some(disk) => Ok(disk),
+        None => simulate::measure_disk(session.fs.as_vfs(), &session.clock, dir)
+            .map_err(|error| errors::for_io(&error, &session.context(dir))),
+    }
+}
+
+/// Models the workload on a real log, if the operator gave a store or a workload shape. Returns a
+/// description of the store for the report, or `None` if no store was given.
+fn imitate_store(
+    session: &Session,
+    arguments: &Simulate,
+    options: &mut Options,
+) -> Result<Option<Source>> {
+    if let Some(shape) = &arguments.shape {
+        options.shape = shape.clone().applied_to(options.shape.clone());
+        options.source = Some("the store of the case".to_owned());
+    }
+    let Some(path) = &arguments.path else { return Ok(None) };
+    let opened = session
+        .open(path, &session.open_options())
+        .map_err(|error| session.opening_failure(path, error))?;
+    let failed = |error| errors::for_store(error, &session.context(path));
+    let log = opened.store.as_ref();
+    let shape = simulate::shape_of(log, options.shape.steps).map_err(failed)?;
+    options.busiest_second = simulate::busiest_second(log).map_err(failed)?;
+    options.shape = simulate::Shape {
+        groups: match options.engine {
+            Engine::Fastlog => shape.groups.clone(),
+            Engine::RaftFastlog => options.shape.groups.clone(),
+        },
+        left_out: options.shape.left_out.clone(),
+        payload_max_bytes: options.shape.payload_max_bytes,
+        ..shape
+    };
+    options.source = Some(format!("{}{}", quoted_path(path), session.flags.redb.as_flags()));
+    let source = source_of(&opened.description);
+    session.print_evidence(&source);
+    Ok(Some(source))
+}
+
+/// Simulates all modes. If `--details` was given, prints a row for each mode as it finishes.
+/// Returns the result, and the text that remains to be printed.
+fn simulate(
+    session: &Session,
+    arguments: &Simulate,
+    options: &Options,
+    output: &mut Output,
+) -> Result<(Outcome, String)> {
+    let replace_partial = true;
+    let report = arguments.report.as_deref();
+    let report = report.map(|path| session.target(path, replace_partial)).transpose()?;
+    let mut rows = simulation::Rows::new(options);
+    let groups = options.shape.groups.len() as u64;
+    let prints_modes = !session.flags.output.is_json() && arguments.details;
+    if prints_modes {
+        let _reported_by_finish = output.write(&simulation::header(options, session.out));
+        let _reported_by_finish = output.write(&rows.heading(session.out));
+        let _reported_by_finish = output.flush();
+    }
+    let watch = RefCell::new(session.watch());
+    let closed = Cell::new(false);
+    let mut observer = StopWhenClosed { watch: &watch, closed: &closed };
+    let outcome = simulate::simulate(options, &session.clock, &mut observer, &mut |mode| {
+        if prints_modes && !closed.get() {
+            let row = rows.row(mode, groups);
+            let written = watch.borrow().print_above_bar(|| match output.write(&row) {
+                ControlFlow::Continue(()) => output.flush(),
+                stop => stop,
+            });
+            closed.set(written.is_break());
+        }
+    });
+    drop(watch);
+    let each_mode = !arguments.strategy.is_empty() || arguments.flush.is_some();
+    if let Some(target) = report {
+        let command = session.context(target.path()).command_line();
+        session.write_file(target, &simulation::page(&outcome, each_mode, &command))?;
+    }
+    let details = prints_modes.then(|| simulation::footer(&outcome, session.out) + "\n");
+    let answer = simulation::answer(&outcome, each_mode, session.out);
+    Ok((outcome, details.unwrap_or_default() + &answer))
+}
+
+/// Stops a simulation when nobody reads what it prints.
+struct StopWhenClosed<'a, W> {
+    watch: &'a RefCell<W>,
+    closed: &'a Cell<bool>,
+}
+
+impl<W: Observer> Observer for StopWhenClosed<'_, W> {
+    fn on(&mut self, event: &Event) -> ControlFlow<()> {
+        match self.closed.get() {
+            true => ControlFlow::Break(()),
+            false => self.watch.borrow_mut().on(event),
+        }
+    }
+}
+
+fn replay(
+    session: &Session,
+    arguments: &Simulate,
+    options: &Options,
+    case: &Case,
+) -> Result<(Outcome, String)> {
+    // With `--jobs`, the case is a power cut during a job such as `migrate`. Otherwise it is a
+    // power cut while the engine was writing.
+    let job = options.jobs.first().filter(|_| !arguments.jobs.is_empty());
+    let is_one_run = match job {
+        Some(_) => options.jobs.len() == 1,
+        None => options.modes.len() == 1,
+    };
+    if !is_one_run || options.profiles.len() != 1 {
+        let message = "a case belongs to one mode or job: use the flags that were printed with it";
+        let hint = "--durability 1 --strategy disk-first --flush immediate";
+        return Err(Failure::new(Kind::Usage, message).hint(hint));
+    }
+    let options = &Options { seed: case.seed, ..options.clone() };
+    let found = match job {
+        Some(job) => simulate::replay_job(options, job, case),
+        None => simulate::replay(options, case),
+    };
+    let simulate::Found { replayed, findings, image, root } =
+        found.map_err(errors::for_simulation)?;
+    if let Some(dir) = &arguments.keep {
+        simulate::save_image(&image, &root, session.fs.as_vfs(), dir).map_err(
+            |error| match error.source.kind() {
+                ErrorKind::AlreadyExists => {
+                    let message = format!("{} already exists", dir.display());
+                    Failure::new(Kind::Refused, message).hint("use another name")
+                }
+                _ => errors::for_io(&error, &session.context(dir)),
+            },
+        )?;
+    }
+    let text = simulation::replayed(&replayed, &findings, session.out);
+    Ok((Outcome { result: Simulated::of_case(options, replayed), findings }, text))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::event::Unobserved;
+
+    #[test]
+    fn a_simulation_ends_when_nobody_reads_what_it_prints() {
+        let (watch, closed) = (RefCell::new(Unobserved), Cell::new(false));
+        let mut observer = StopWhenClosed { watch: &watch, closed: &closed };
+        let event = Event::Noted { message: String::new() };
+        assert!(observer.on(&event).is_continue());
+        closed.set(true);
+        assert!(observer.on(&event).is_break());
+    }
+}

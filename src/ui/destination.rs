@@ -1,0 +1,63 @@
+//! Refuses names for a backup that promise what raftlog does not do: encryption, another
+//! compression, or another machine.
+
+use std::path::Path;
+
+use crate::ui::failure::{Failure, Kind, Result};
+use crate::ui::quote::quoted_path;
+use crate::ui::report::words;
+use crate::vfs::{Fs, parent_of};
+
+/// Endings, and the command that turns raftlog's output into such a file.
+const FILTERS: [(&[&str], &str); 8] = [
+    (&["age"], "age -r RECIPIENT"),
+    (&["gpg", "pgp"], "gpg --encrypt -r RECIPIENT"),
+    (&["asc"], "gpg --encrypt --armor -r RECIPIENT"),
+    (&["enc", "aes"], "openssl enc -aes-256-cbc -pbkdf2"),
+    (&["xz", "txz"], "gunzip | xz"),
+    (&["bz2", "tbz2", "tbz"], "gunzip | bzip2"),
+    (&["lz4"], "gunzip | lz4"),
+    (&["lzma"], "gunzip | lzma"),
+];
+/// Archives that are not tar.
+const OTHER_ARCHIVES: [&str; 3] = ["zip", "7z", "rar"];
+
+pub fn refuse_false_promise(fs: &dyn Fs, source: &Path, dest: &Path) -> Result<()> {
+    let (name, quoted) = (dest.to_string_lossy(), quoted_path(dest));
+    let refused = |why: &str, rest: String| {
+        let hint = format!("raftlog backup {} {rest}", quoted_path(source));
+        Err(Failure::new(Kind::Refused, format!("{}: {why}", words::path(dest))).hint(hint))
+    };
+    let has_local_directory = name.contains('/') && fs.metadata(parent_of(dest)).is_ok();
+    if let Some((before, after)) = place_of(&name).filter(|_| !has_local_directory) {
+        let upload = match (before, after.strip_prefix("//")) {
+            ("s3", Some(_)) => format!("aws s3 cp - {quoted}"),
+            ("gs", Some(_)) => format!("gcloud storage cp - {quoted}"),
+            (_, Some(_)) => format!("curl --fail --upload-file - {quoted}"),
+            (host, None) => {
+                let command = format!("cat > {}", quoted_path(after.as_ref()));
+                format!("ssh {} {}", quoted_path(host.as_ref()), quoted_path(command.as_ref()))
+            }
+        };
+        let why = "this names another machine, but raftlog writes only local files (for a local name \
+                   with a colon, begin with ./)";
+        return refused(why, format!("- | {upload}"));
+    }
+    let ending = dest.extension().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
+    let why = format!("raftlog does not write .{ending}, only tar with gzip or zstd, unencrypted");
+    match FILTERS.iter().find(|(endings, _)| endings.contains(&&*ending)) {
+        Some((_, filter)) => refused(&why, format!("- | {filter} > {quoted}")),
+        None if OTHER_ARCHIVES.contains(&&*ending) => refused(&why, "NEW.tar.gz".to_owned()),
+        None => Ok(()),
+    }
+}
+
+/// Splits `host:path` and `scheme://path`, as scp does. A time of day in a name is no such colon.
+fn place_of(name: &str) -> Option<(&str, &str)> {
+    let (before, after) = name.split_once(':').filter(|(before, _)| !before.contains('/'))?;
+    let are_digits =
+        |two: Option<&[u8; 2]>| two.is_some_and(|two| two.iter().all(u8::is_ascii_digit));
+    let is_time =
+        are_digits(before.as_bytes().last_chunk()) && are_digits(after.as_bytes().first_chunk());
+    (before.contains('@') || !is_time && !before.is_empty()).then_some((before, after))
+}

@@ -1,0 +1,616 @@
+//! Converts library errors into the [`Failure`]s that commands print, adding hints: commands and
+//! sentences that tell the operator what to do. Each error type has a function, such as
+//! [`for_store`] for [`StoreError`], with an exhaustive match, so a new variant cannot be added
+//! without advice.
+
+use std::error::Error as _;
+use std::ffi::OsStr;
+use std::io::ErrorKind;
+use std::path::Path;
+use std::sync::Arc;
+
+use crate::backup::{self, Foreign};
+use crate::migrate::{self, ACCEPTABLE};
+use crate::model::remedy::{Advice, Remedy};
+use crate::model::{Fault, Findings, GroupId, IoError, Severity, Suffrage};
+use crate::node::advice;
+use crate::store::detect::{Packing, detect};
+use crate::store::etcd_wal::store_without_log;
+use crate::store::salvage::DatabaseAheadOfLog;
+use crate::store::{Choice, Detected, OpenOptions, Product, StoreError, with_suffix};
+use crate::ui::failure::{Context, Failure, Kind};
+use crate::ui::flags::time_form_word;
+use crate::ui::quote::{new_path, quoted, quoted_path};
+use crate::ui::remedy::{self, NO_LOG_LEFT};
+use crate::ui::report::{explain, words};
+use crate::ui::session::Session;
+use crate::ui::step::Step;
+use crate::vfs::os::OsFs;
+use crate::vfs::{Fs, Holder, parent_of};
+use crate::{bench, compare, inspect, repair, simulate, verify};
+
+pub fn for_io(error: &IoError, context: &Context) -> Box<Failure> {
+    /// The Linux errno for a failed disk read or write.
+    const EIO: i32 = 5;
+    let path = error.path.as_path();
+    // An unfinished target (suffix `.partial`) has already been removed by now, so hints name its
+    // parent directory.
+    let is_partial =
+        |ancestor: &&Path| ancestor.extension().is_some_and(|ending| ending == "partial");
+    let unfinished = path.ancestors().find(is_partial);
+    let parent = quoted_path(parent_of(unfinished.unwrap_or(path)));
+    // A file that could not be created does not exist, so hints name its directory.
+    let existing = quoted_path(if error.action == "create" { parent_of(path) } else { path });
+    let failed = |kind| {
+        let causes = std::iter::successors(error.source.source(), |&cause| cause.source());
+        let failure = Failure::new(kind, error.to_string()).cause(&error.source);
+        causes.fold(failure, |failure, cause| failure.cause(cause))
+    };
+    match error.source.kind() {
+        ErrorKind::NotFound => failed(Kind::NotFound).command(format!("ls -la {parent}")),
+        ErrorKind::StorageFull | ErrorKind::QuotaExceeded => {
+            failed(Kind::NoSpace).command(format!("df -h {parent}"))
+        }
+        ErrorKind::OutOfMemory => failed(Kind::Io)
+            .hint("raftlog needs about three times the size of the largest entry; see the limits:")
+            .command("ulimit -v; free -h"),
+        ErrorKind::FileTooLarge => {
+            failed(Kind::Io).hint("`ulimit -f` or the file system limits the file size")
+        }
+        ErrorKind::ReadOnlyFilesystem => failed(Kind::Io).command(format!("findmnt -T {existing}")),
+        ErrorKind::PermissionDenied => failed(Kind::Io)
+            .command(format!("ls -ld {existing}"))
+            .hint("run raftlog as the owner of the file or directory, or:")
+            .command(format!("sudo {}", context.command_line())),
+        _ if error.source.raw_os_error() == Some(EIO) => {
+            failed(Kind::Io).command("dmesg | tail").hint("look there for a failing disk")
+        }
+        _ => failed(Kind::Io).command(format!("ls -ld {existing}")),
+    }
+}
+
+/// The failure for damage after which the command cannot continue.
+fn for_fault(mut fault: Fault, mut advice: Option<Advice>, context: &Context) -> Box<Failure> {
+    if let Some(advice) = &mut advice {
+        advice.tell(&mut fault, remedy::wording);
+    }
+    let file = fault.place.as_ref().map_or(context.path.as_path(), |place| &place.file);
+    let mut failure = Failure::new(Kind::Damaged, format!("{}: {}", file.display(), fault.kind));
+    failure.place.clone_from(&fault.place);
+    failure.facts.extend(fault.kind.expected().map(|expected| ("expected", expected)));
+    failure.facts.extend(fault.kind.found().map(|found| ("found", found)));
+    failure.facts.push(("meaning", explain::risk(fault.code).to_owned()));
+    failure.hints = match &advice {
+        Some(advice) => remedy::hints(advice, &context.redb_flags()),
+        None => vec![Step::say(NO_LOG_LEFT)],
+    };
+    let code = fault.code.as_str();
+    (failure.fault, failure.advice) = (Some(fault), advice);
+    failure.docs(code)
+}
+
+/// Tells the operator to stop the server. If the server still has deleted files under `path` open,
+/// stopping it would lose them, so the hint explains how to save them instead.
+fn hint_to_stop_server(path: &Path) -> String {
+    match OsFs.deleted_file(path).and_then(|(holder, _)| holder.pid) {
+        Some(pid) => format!(
+            "process {pid} still has deleted files of this directory open. If somebody deleted \
+             them by mistake, do not end the process: pause it with kill -STOP {pid}, and copy \
+             each file that ls -l /proc/{pid}/fd marks as deleted"
+        ),
+        None => "or stop the server first".to_owned(),
+    }
+}
+
+/// What an operator can do with the log at `path` while the process `holder` uses it.
+fn hints_while_in_use(path: &Path, holder: &Holder) -> Vec<Step> {
+    let found = match recognise(path) {
+        Ok(Detected::Store(found)) => Some(found),
+        _ => None,
+    };
+    let is_named = |product: &Product| {
+        product.rules().process_name().is_some_and(|name| holder.name.as_deref() == Some(name))
+    };
+    let product_of_process = Product::ALL.into_iter().find(is_named);
+    let product = product_of_process.or_else(|| found.as_ref()?.product());
+    let mut hints = Vec::new();
+    if let Some(save) = product.and_then(Product::snapshot_command) {
+        // `recognise` does not read the commands in a log, so it reports an OpenBao log as Vault's.
+        // Here, only the process name can distinguish the two programs.
+        let may_be_openbao = product_of_process.is_none() && product == Some(Product::Vault);
+        let alternative = if may_be_openbao { " (or `bao`)" } else { "" };
+        hints.push(Step::say(format!(
+            "to back up the running server: {save}{alternative}, then raftlog verify backup.snap"
+        )));
+    } else if let Some(Product::Dkron | Product::Hashicorp) = product {
+        hints.push(Step::both(
+            "to back up the running server, use its own snapshot command. Dkron has none, but \
+             this command saves its jobs",
+            "curl http://localhost:8080/v1/jobs -o jobs.json",
+        ));
+    }
+    if found.is_some_and(|found| found.format.can_be_followed()) {
+        let path = quoted_path(path);
+        let follow = format!("raftlog inspect {path} --entries --follow");
+        hints.push(Step::both("to read the log while it is in use", follow));
+    }
+    hints
+}
+
+fn recognise(path: &Path) -> Result<Detected, StoreError> {
+    let fs: Arc<dyn Fs> = Arc::new(OsFs);
+    detect(&fs, path, &OpenOptions::default())
+}
+
+/// Hints for an etcd member that lost its log. Empty if `path` is not such a member.
+fn hints_for_etcd_without_log(path: &Path) -> Vec<Step> {
+    let Ok(Some(ahead)) = store_without_log(&OsFs, path) else { return Vec::new() };
+    if let Some(commands) = restore_commands(path, &ahead) {
+        return commands;
+    }
+    let mut hints = vec![
+        "the log of this etcd member is missing. If the other members have a leader, remove this \
+         member and add it again with an empty directory"
+            .to_owned(),
+    ];
+    hints.extend(ahead.restore.map(|restore| {
+        let database = quoted_path(&ahead.database);
+        format!(
+            "if the other members have no leader, `{restore} {database} --skip-hash-check` makes a \
+             new cluster; use the store of the member that applied the most entries"
+        )
+    }));
+    hints.into_iter().map(Step::say).collect()
+}
+
+/// The commands that rebuild an etcd member from its key-value store, which is ahead of the log.
+/// The rebuilt member starts a new cluster, so this returns `None` unless the old cluster has
+/// exactly one voter. It also returns `None` if the key-value store is damaged.
+pub fn restore_commands(path: &Path, ahead: &DatabaseAheadOfLog) -> Option<Vec<Step>> {
+    let mut voters = ahead.members.iter().filter(|one| one.suffrage == Suffrage::Voter);
+    let (Some(member), None) = (voters.next(), voters.next()) else { return None };
+    let new = new_path(path, ".restored");
+    let database = quoted_path(&ahead.database);
+    let mut restore = format!("{} {database} --skip-hash-check --data-dir {new}", ahead.restore?);
+    if !member.address.is_empty() {
+        let peer = quoted(member.address.as_ref());
+        restore.push_str(&format!(
+            " --initial-cluster default={peer} --initial-advertise-peer-urls {peer}"
+        ));
+    }
+    // The key-value store does not record which member it belongs to. So if the cluster also has
+    // learners, the operator must check that this member is the voter.
+    let warning = (ahead.members.len() > 1).then(|| {
+        "# only if this member is the voter; if it is a learner, remove it from the cluster and \
+         add it again"
+            .to_owned()
+    });
+    let commands = [restore, format!("raftlog verify {new}")].map(Step::run);
+    Some(warning.map(Step::say).into_iter().chain(commands).collect())
+}
+
+pub fn for_store(error: StoreError, context: &Context) -> Box<Failure> {
+    let message = |path: &Path, what: &str| format!("{}: {what}", path.display());
+    let options = OpenOptions { redb: context.redb.clone(), ..OpenOptions::default() };
+    let advice = advice::for_error(&context.fs, &context.path, &options, &error);
+    match error {
+        StoreError::Io(error) => for_io(&error, context),
+        StoreError::Fault(fault) => for_fault(*fault, advice, context),
+        StoreError::Hidden { fault, seen } => {
+            let mut failure = for_fault(*fault, advice, context);
+            failure.seen = at_most_twenty(seen);
+            let rerun = context.rerun_with("--redb-schema NAME");
+            failure
+                .hints
+                .insert(0, Step::say(format!("{rerun}    raftlog formats lists the names")));
+            failure
+        }
+        StoreError::Stopped => Failure::cancelled(context.signal_exit),
+        StoreError::Locked { ref path, .. }
+            if path.extension().is_some_and(|end| end == "partial") =>
+        {
+            Failure::new(Kind::Locked, format!("{error}, which is writing the same target"))
+                .hint("wait until that run has ended, or name another target")
+        }
+        StoreError::Locked { ref holder, .. } => Failure::new(Kind::Locked, error.to_string())
+            .command(context.rerun_with("--lock-timeout 30s"))
+            .hint(hint_to_stop_server(&context.path))
+            .hints(hints_while_in_use(&context.path, holder)),
+        StoreError::NotFound { path, reason, seen } => {
+            let mut failure = Failure::new(Kind::NotFound, message(&path, &reason));
+            // Every renamed segment must get its name back, so all are listed.
+            let lists_all = advice.as_ref().is_some_and(|it| it.remedy == Remedy::RenameSegments);
+            failure.seen = if lists_all { seen } else { at_most_twenty(seen) };
+            failure.advice = advice;
+            not_found(failure, &path, context)
+        }
+        StoreError::Unsupported { path, what, way_out } => {
+            Failure::new(Kind::Unsupported, message(&path, &what)).hint(way_out)
+        }
+        StoreError::Ambiguous { path, what, candidates, by } => {
+            let mut failure = Failure::new(Kind::Ambiguous, message(&path, &what));
+            failure.seen = at_most_twenty(candidates);
+            match by {
+                Choice::Table => failure.command(context.rerun_with("--redb-logs-table TABLE")),
+                Choice::Files(pattern) => {
+                    let flag = format!("--redb-file-pattern {}", quoted(OsStr::new(&pattern)));
+                    failure.command(context.rerun_with(&flag))
+                }
+                Choice::Path => failure.hint("give the path of the one you want"),
+            }
+        }
+        StoreError::Refused { path, what, way_out } => {
+            Failure::new(Kind::Refused, message(&path, &what)).hint(way_out)
+        }
+    }
+}
+
+/// Adds the hints to the `failure` for a `path` without a log.
+fn not_found(mut failure: Box<Failure>, path: &Path, context: &Context) -> Box<Failure> {
+    let without_log = hints_for_etcd_without_log(&context.path);
+    if !without_log.is_empty() {
+        failure.seen.push(
+            "the log may be on a disk that is not mounted, or in the directory set by etcd's \
+             --wal-dir: look there before you follow a hint"
+                .to_owned(),
+        );
+        return failure.hints(without_log);
+    }
+    let is_repair = context.arguments.iter().any(|argument| argument == "repair");
+    failure.advice.take_if(|advice| is_repair && matches!(advice.remedy, Remedy::Repair(_)));
+    if let Some(advice) = &failure.advice {
+        let hints = remedy::hints(advice, "");
+        return failure.hints(hints);
+    }
+    let without_from = context.without("--from");
+    if context.fs.metadata(path).is_err() {
+        failure.command(format!("ls -la {}", quoted_path(parent_of(path))))
+    } else if without_from == context.command_line() {
+        failure.command("raftlog formats")
+    } else if recognise(&context.path).is_ok() {
+        // `--from` names the wrong format.
+        failure.command(without_from)
+    } else {
+        failure.hint(NO_LOG_LEFT)
+    }
+}
+
+/// Shortens a list to 20 lines, because a longer one would push the error off the screen.
+fn at_most_twenty(mut lines: Vec<String>) -> Vec<String> {
+    const SHOWN: usize = 20;
+    let hidden = lines.len().saturating_sub(SHOWN);
+    if hidden > 0 {
+        lines.truncate(SHOWN);
+        lines.push(format!("and {} more", words::grouped(hidden as u64)));
+    }
+    lines
+}
+
+/// The failure for a target that cannot be written to `path`.
+pub fn for_target(error: StoreError, session: &Session, path: &Path) -> Box<Failure> {
+    let context = session.context(path);
+    let is_unfinished = is_unfinished(&error, path);
+    let parent = parent_of(path);
+    let mut failure = for_store(error, &context);
+    if is_unfinished {
+        failure.hints = vec![
+            Step::run(context.rerun_with("--yes")),
+            Step::say("or look at it first, then remove it"),
+        ];
+    } else if failure.kind == Kind::NotFound {
+        let command = if session.fs.metadata(parent).is_ok() { "ls -ld" } else { "mkdir -p" };
+        failure.hints = vec![Step::run(format!("{command} {}", quoted_path(parent)))];
+    }
+    failure
+}
+
+/// Whether `error` refused the target because an interrupted run left an unfinished one.
+pub fn is_unfinished(error: &StoreError, target: &Path) -> bool {
+    matches!(error, StoreError::Refused { path, .. } if *path == with_suffix(target, ".partial"))
+}
+
+fn list_groups(groups: impl Iterator<Item = GroupId>) -> Vec<String> {
+    at_most_twenty(groups.map(|group| format!("there is {}", words::group(&group))).collect())
+}
+
+fn for_missing_group(message: String, present: Vec<GroupId>, context: &Context) -> Box<Failure> {
+    let mut failure = Failure::new(Kind::NoSuchGroup, message);
+    failure.seen = list_groups(present.into_iter());
+    failure.command(context.on_path("inspect"))
+}
+
+pub fn for_inspect(error: inspect::Error, context: &Context) -> Box<Failure> {
+    let message = error.to_string();
+    match error {
+        inspect::Error::Store(error) => for_store(error, context),
+        inspect::Error::NoSuchGroup { present, .. } => for_missing_group(message, present, context),
+        inspect::Error::NoTimes { .. } => Failure::new(Kind::Unsupported, message).hint(
+            "choose entries by index instead of --since and --until: --index ~100 for the last 100",
+        ),
+        inspect::Error::Cancelled => Failure::cancelled(context.signal_exit),
+    }
+}
+
+pub fn for_verify(error: verify::Error, context: &Context) -> Box<Failure> {
+    let message = error.to_string();
+    match error {
+        verify::Error::Store(error) => for_store(error, context),
+        verify::Error::NoSuchGroup { present, .. } => for_missing_group(message, present, context),
+        verify::Error::Cancelled => Failure::cancelled(context.signal_exit),
+    }
+}
+
+pub fn for_compare(error: compare::Error, context: &Context) -> Box<Failure> {
+    let message = error.to_string();
+    match error {
+        compare::Error::Store(error) => for_store(error, context),
+        compare::Error::NoSuchGroup { present, .. } => for_missing_group(message, present, context),
+        compare::Error::NoSuchField { .. } => Failure::new(Kind::Usage, message).hint(
+            "fields are term, kind, payload, extensions, appended-at, snapshot, state, state:KEY",
+        ),
+        compare::Error::Cancelled => Failure::cancelled(context.signal_exit),
+    }
+}
+
+pub fn for_repair(error: repair::Error, context: &Context) -> Box<Failure> {
+    let message = error.to_string();
+    match error {
+        repair::Error::Store(error) => for_store(error, context),
+        repair::Error::Nothing { faults, .. } => {
+            let mut failure = Failure::new(Kind::Damaged, message);
+            failure.findings.extend(faults);
+            failure.hint(NO_LOG_LEFT)
+        }
+        repair::Error::Mismatch { set_aside, .. } => Failure::new(Kind::Mismatch, message)
+            .hint(format!("the output is kept in {}", quoted_path(&set_aside))),
+        repair::Error::Cancelled => Failure::cancelled(context.signal_exit),
+    }
+}
+
+/// Converts a `migrate` error. If the error carries an outcome, which holds the plan, that outcome
+/// is returned too.
+pub fn for_migrate(
+    error: migrate::Error,
+    context: &Context,
+) -> (Box<Failure>, Option<Box<migrate::Outcome>>) {
+    let message = error.to_string();
+    match error {
+        migrate::Error::Store(store) => (for_store(store, context), None),
+        migrate::Error::NoSuchGroup { present, .. } => {
+            (for_missing_group(message, present, context), None)
+        }
+        migrate::Error::Findings { outcome } => {
+            let failure = Failure::new(Kind::Damaged, message);
+            let failure = match acceptable_codes(&outcome.findings) {
+                Some(codes) => failure.command(context.rerun_with(&format!("--accept {codes}"))),
+                None => {
+                    failure.hint("convert a sound backup of this node, not the log of another node")
+                }
+            };
+            let repair = remedy::repair_command(&outcome.findings, &context.redb_flags());
+            (failure.hints(repair.map(Step::run)).command(context.on_path("verify")), Some(outcome))
+        }
+        migrate::Error::Unfit { outcome, .. } => {
+            let mut failure = Failure::new(Kind::Refused, message);
+            // A single group may fit even if all of them together do not.
+            let groups = &outcome.migration.plan.groups;
+            if groups.len() > 1 {
+                failure.seen = list_groups(groups.iter().map(|plan| plan.group.clone()));
+                failure = failure.command(context.rerun_with("--group NAME"));
+            }
+            (failure.command("raftlog formats").command(context.on_path("verify")), Some(outcome))
+        }
+        migrate::Error::Refused { outcome, .. } => {
+            let losses = outcome.migration.plan.losses.iter().filter(|loss| !loss.accepted);
+            let losses: Vec<&str> = losses.map(|loss| loss.name.as_str()).collect();
+            let mut failure = Failure::new(Kind::Loss, message)
+                .command(context.rerun_with(&format!("--allow-loss {}", losses.join(","))));
+            if let Some(first) = losses.first() {
+                failure = failure.docs(first);
+            }
+            (failure, Some(outcome))
+        }
+        migrate::Error::TimeForm { wanted, outcome, .. } => {
+            let flag = format!("--time-form {}", time_form_word(wanted));
+            let hint = match context.arguments.iter().any(|argument| argument == "compact") {
+                false => context.rerun_with(&flag),
+                // `compact` does not have this flag, so suggest `migrate`, which writes an equally
+                // small file.
+                true => {
+                    let (path, new) = (quoted_path(&context.path), new_path(&context.path, ".new"));
+                    format!("raftlog migrate {path} {new} --to boltdb {flag}")
+                }
+            };
+            (Failure::new(Kind::Refused, message).command(hint), Some(outcome))
+        }
+        migrate::Error::SourceChanged { .. } => (source_changed(message), None),
+        migrate::Error::Space { path, outcome, .. } => (no_space(message, &path), Some(outcome)),
+        migrate::Error::Mismatch { set_aside, .. } => {
+            let kept = quoted_path(&set_aside);
+            let failure = Failure::new(Kind::Mismatch, message)
+                .hint(format!("the target is kept as {kept}; the source is unchanged"))
+                .hint("try again on another disk, and report this");
+            (failure, None)
+        }
+        migrate::Error::Cancelled => (Failure::cancelled(context.signal_exit), None),
+    }
+}
+
+fn source_changed(message: String) -> Box<Failure> {
+    Failure::new(Kind::Locked, message).hint("stop the program that writes there, then try again")
+}
+
+fn no_space(message: String, target: &Path) -> Box<Failure> {
+    let parent = quoted_path(parent_of(target));
+    Failure::new(Kind::NoSpace, message).command(format!("df -h {parent}"))
+}
+
+/// The value for `--accept` that lets `migrate` copy a log with these findings. `None` if there are
+/// no errors, or if any error cannot be overridden.
+fn acceptable_codes(findings: &Findings) -> Option<String> {
+    let mut codes: Vec<&str> = Vec::new();
+    for fault in findings.kept().filter(|fault| fault.severity == Severity::Error) {
+        if !ACCEPTABLE.contains(&fault.code) {
+            return None;
+        }
+        if !codes.contains(&fault.code.as_str()) {
+            codes.push(fault.code.as_str());
+        }
+    }
+    (!codes.is_empty()).then(|| codes.join(","))
+}
+
+pub fn for_bench(error: bench::Error, context: &Context) -> Box<Failure> {
+    let message = error.to_string();
+    let free_space = || format!("df -h {}", quoted_path(&context.path));
+    match error {
+        bench::Error::Io(error) => for_io(&error, context),
+        bench::Error::Store(error) => for_store(error, context),
+        bench::Error::NoSpace { needed_bytes, free_bytes, .. } => {
+            let mut failure = Failure::new(Kind::NoSpace, message);
+            failure.facts.push(("expected", format!("{} free", words::size(needed_bytes))));
+            failure.facts.push(("found", words::size(free_bytes)));
+            failure.hint("measure less, or use another --dir").command(free_space())
+        }
+        bench::Error::Job { .. } | bench::Error::Engine { .. } => {
+            Failure::new(Kind::Io, message).command(free_space())
+        }
+        bench::Error::NoJob { .. } => Failure::new(Kind::Usage, message)
+            .hint("raftlog bench --jobs --log 100x128 --rounds 1    shows all names"),
+        bench::Error::Cancelled => Failure::cancelled(context.signal_exit),
+    }
+}
+
+/// Converts an error from `backup`, `restore` or archive verification.
+pub fn for_backup(error: backup::Error, context: &Context) -> Box<Failure> {
+    let message = error.to_string();
+    match error {
+        backup::Error::Store(error) => for_store(error, context),
+        // A signal ends the wait for a pipe with an error.
+        backup::Error::Io(_) if context.signal_exit.is_some() => {
+            Failure::cancelled(context.signal_exit)
+        }
+        backup::Error::Io(error) => for_io(&error, context),
+        backup::Error::Name { .. } => Failure::new(Kind::Unsupported, message)
+            .hint("rename the file, or move it out of the data directory"),
+        backup::Error::Changed { .. } => source_changed(message),
+        backup::Error::TooLarge { .. } => Failure::new(Kind::Unsupported, message)
+            .hint("back up the store alone, without the rest of the data directory"),
+        backup::Error::NoSpace { path, .. } => no_space(message, &path),
+        backup::Error::Damaged { path, findings } => {
+            let message = format!(
+                "{}: the archive is damaged or incomplete; nothing was written",
+                path.display()
+            );
+            let mut failure = Failure::new(Kind::Damaged, message);
+            failure.findings = findings;
+            let failure = failure.hint("use another copy of the archive");
+            if !path.is_file() {
+                return failure;
+            }
+            let [left, new] = [".left", ".repaired"].map(|ending| new_path(&path, ending));
+            let archive = quoted_path(&path);
+            let save = format!(
+                "mkdir {left}; tar -xf {archive} -C {left}; raftlog repair {left}/data --out {new}"
+            );
+            failure.hints([Step::both("if there is no other copy, save what is left", save)])
+        }
+        backup::Error::Unsupported { .. } => Failure::new(Kind::Unsupported, message)
+            .hint("use the version of raftlog that wrote it, or a newer one"),
+        backup::Error::Foreign { path, foreign } => {
+            Failure::new(Kind::Unsupported, message).hints(foreign_hints(&path, &foreign))
+        }
+        backup::Error::Mismatch { path, findings } => {
+            let message = format!("{} differs from what raftlog wrote", path.display());
+            let mut failure = Failure::new(Kind::Mismatch, message);
+            failure.findings = findings;
+            failure.hint("the file was kept; try again on another disk, and report this")
+        }
+        backup::Error::Cancelled => Failure::cancelled(context.signal_exit),
+    }
+}
+
+/// What to do with an archive that raftlog did not write.
+pub fn foreign_hints(path: &Path, foreign: &Foreign) -> Vec<Step> {
+    let is_stream = path == Path::new("-");
+    // The suggested commands read a file, so standard input must be saved to one first.
+    let path = if is_stream { Path::new("FILE") } else { path };
+    let quoted = quoted_path(path);
+    if let Some(unpacker) = foreign.encryption().map(Packing::unpacker) {
+        return ["verify -", "restore - NEW"]
+            .map(|then| Step::run(format!("{unpacker} {quoted} | raftlog {then}")))
+            .into();
+    }
+    match foreign {
+        // Only Vault and OpenBao seal snapshots.
+        Foreign::Snapshot { sealed: true, .. } => {
+            vec![Step::say(format!(
+                "vault operator raft snapshot restore {quoted}    with the cluster's keys"
+            ))]
+        }
+        Foreign::Snapshot { .. } => vec![
+            Step::say("restore it with the program that saved it:"),
+            Step::say(format!("consul snapshot restore {quoted}, or")),
+            Step::run(format!("nomad operator snapshot restore {quoted}")),
+        ],
+        Foreign::Etcd(_) => vec![Step::say(format!(
+            "etcdutl snapshot restore {quoted} --data-dir {}    (etcd 3.4 and older: etcdctl)",
+            new_path(Path::new("restored"), "")
+        ))],
+        Foreign::Tree { .. } => {
+            let new = new_path(Path::new("unpacked"), "");
+            vec![Step::run(format!(
+                "mkdir {new} && tar -xf {quoted} -C {new} && raftlog verify {new}"
+            ))]
+        }
+        Foreign::Other { is_compressed: true, .. } => {
+            let unpacked = path.file_stem().filter(|_| path.extension().is_some());
+            let new = new_path(unpacked.unwrap_or("unpacked".as_ref()).as_ref(), "");
+            let packing = match path.extension().and_then(|end| end.to_str()) {
+                Some("zst") => Packing::Zstd,
+                Some("xz") => Packing::Xz,
+                Some("bz2") => Packing::Bzip2,
+                _ => Packing::Gzip,
+            };
+            vec![Step::run(format!(
+                "{} {quoted} > {new} && raftlog verify {new}",
+                packing.unpacker()
+            ))]
+        }
+        Foreign::Other { .. } if is_stream => {
+            vec![Step::say("save it to a file, then: raftlog verify FILE")]
+        }
+        Foreign::Other { .. } => vec![Step::run(format!("raftlog inspect {quoted}"))],
+    }
+}
+
+pub fn for_simulation(error: simulate::Error) -> Box<Failure> {
+    let message = error.to_string();
+    match error {
+        simulate::Error::NoSuchCase { .. } => Failure::new(Kind::Usage, message)
+            .hint("repeat the command with all flags that were printed with the case"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::Server;
+
+    #[test]
+    fn restore_commands_are_offered_only_for_a_single_voter() {
+        let member = |id: &str, suffrage| {
+            let (id, address) = (id.to_owned(), format!("http://{id}:2380"));
+            Server { id, address, suffrage }
+        };
+        let members = vec![member("a", Suffrage::Nonvoter), member("b", Suffrage::Voter)];
+        let restore = Some("etcdutl snapshot restore");
+        let mut ahead = DatabaseAheadOfLog { database: "snap/db".into(), members, restore };
+        let commands = restore_commands(Path::new("node"), &ahead).expect("commands");
+        let commands: Vec<String> = commands.iter().map(Step::to_string).collect();
+        assert!(commands[0].starts_with("# only if this member is the voter"), "{commands:?}");
+        assert!(commands[1].contains("--initial-cluster default=http://b:2380 "), "{commands:?}");
+        ahead.members.push(member("c", Suffrage::Voter));
+        assert_eq!(restore_commands(Path::new("node"), &ahead), None);
+    }
+}

@@ -1,0 +1,342 @@
+//! The error type of all commands, [`Failure`] (what happened, where, and what to do next), and the
+//! [`Context`] from which suggested commands are built.
+
+use std::ffi::OsString;
+use std::path::PathBuf;
+
+use crate::model::remedy::Advice;
+use crate::model::{Fault, Findings, Place};
+use crate::store::RedbSchema;
+use crate::ui::quote::{REDB_FLAGS, quoted, quoted_path};
+use crate::ui::report::{ErrorNote, Exit, Paint, findings, words};
+use crate::ui::step::Step;
+use crate::vfs::Fs;
+use std::sync::Arc;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Kind {
+    Usage,
+    NotFound,
+    NoSuchGroup,
+    NoSuchTopic,
+    Locked,
+    Ambiguous,
+    Refused,
+    Loss,
+    Damaged,
+    Mismatch,
+    Io,
+    NoSpace,
+    Unsupported,
+    Internal,
+    Interrupted,
+    Terminated,
+}
+
+impl Kind {
+    /// The name in JSON output, and the exit code.
+    fn name_and_exit(self) -> (&'static str, Exit) {
+        match self {
+            Kind::Usage => ("usage", Exit::Usage),
+            Kind::NotFound => ("not-found", Exit::NotFound),
+            Kind::NoSuchGroup => ("no-such-group", Exit::NotFound),
+            Kind::NoSuchTopic => ("no-such-topic", Exit::NotFound),
+            Kind::Locked => ("locked", Exit::Locked),
+            Kind::Ambiguous => ("ambiguous", Exit::Refused),
+            Kind::Refused => ("refused", Exit::Refused),
+            Kind::Loss => ("loss", Exit::Refused),
+            Kind::Damaged => ("damaged", Exit::Findings),
+            Kind::Mismatch => ("mismatch", Exit::Mismatch),
+            Kind::Io => ("io", Exit::Io),
+            Kind::NoSpace => ("no-space", Exit::Io),
+            Kind::Unsupported => ("unsupported", Exit::Unsupported),
+            Kind::Internal => ("internal", Exit::Internal),
+            Kind::Interrupted => ("interrupted", Exit::Interrupted),
+            Kind::Terminated => ("terminated", Exit::Terminated),
+        }
+    }
+
+    pub fn exit(self) -> Exit {
+        self.name_and_exit().1
+    }
+}
+
+/// The result type for command code.
+pub type Result<T, E = Box<Failure>> = std::result::Result<T, E>;
+
+#[derive(Debug)]
+pub struct Failure {
+    pub kind: Kind,
+    /// One sentence.
+    pub message: String,
+    pub place: Option<Place>,
+    /// Details that are printed below the message, each as a label and a value. The labels are
+    /// `expected`, `found` and `meaning`; those that do not apply are left out.
+    pub facts: Vec<(&'static str, String)>,
+    /// The causes, the most direct one first.
+    pub causes: Vec<String>,
+    /// Paths that were examined, or items to choose from, one per line.
+    pub seen: Vec<String>,
+    /// What to do next, the most useful first.
+    pub hints: Vec<Step>,
+    /// The topic for `raftlog explain`.
+    pub docs: Option<String>,
+    pub findings: Findings,
+    /// The fault that `message` is about. JSON output also lists it among the findings; text output
+    /// does not repeat it.
+    pub fault: Option<Fault>,
+    /// The remedy of `fault`, or of whatever else `message` is about.
+    pub advice: Option<Advice>,
+}
+
+impl Failure {
+    /// Returns a box, because the struct is large.
+    pub fn new(kind: Kind, message: impl Into<String>) -> Box<Failure> {
+        // These failures need no topic for `raftlog explain`.
+        let explains_itself =
+            matches!(kind, Kind::Usage | Kind::NoSuchTopic | Kind::Interrupted | Kind::Terminated);
+        Box::new(Failure {
+            kind,
+            message: message.into(),
+            place: None,
+            facts: Vec::new(),
+            causes: Vec::new(),
+            seen: Vec::new(),
+            hints: Vec::new(),
+            docs: (!explains_itself).then(|| kind.exit().name().to_owned()),
+            findings: Findings::default(),
+            fault: None,
+            advice: None,
+        })
+    }
+
+    /// The failure for a command stopped by a signal. `exit` is that signal's exit code.
+    pub fn cancelled(exit: Option<Exit>) -> Box<Failure> {
+        let kind = match exit {
+            Some(Exit::Terminated) => Kind::Terminated,
+            _ => Kind::Interrupted,
+        };
+        Failure::new(kind, "stopped; nothing was changed, and no unfinished file is left")
+    }
+
+    pub fn hint(mut self: Box<Self>, hint: impl Into<String>) -> Box<Self> {
+        self.hints.push(Step::say(hint));
+        self
+    }
+
+    /// Adds a hint that is a shell command.
+    pub fn command(self: Box<Self>, command: impl Into<String>) -> Box<Self> {
+        self.hints([Step::run(command)])
+    }
+
+    /// The findings, including the fault that the message is about.
+    pub fn all_findings(&self) -> Findings {
+        let mut findings = self.findings.clone();
+        if let Some(fault) = &self.fault {
+            findings.add_advised(fault.clone(), self.advice.clone());
+        }
+        findings
+    }
+
+    pub fn hints(mut self: Box<Self>, hints: impl IntoIterator<Item = Step>) -> Box<Self> {
+        self.hints.extend(hints);
+        self
+    }
+
+    pub fn cause(mut self: Box<Self>, cause: impl ToString) -> Box<Self> {
+        self.causes.push(cause.to_string());
+        self
+    }
+
+    pub fn docs(mut self: Box<Self>, topic: &str) -> Box<Self> {
+        self.docs = Some(topic.to_owned());
+        self
+    }
+
+    /// The failure as it appears in JSON output.
+    pub fn note(&self) -> ErrorNote {
+        ErrorNote {
+            kind: self.kind.name_and_exit().0.to_owned(),
+            message: self.message.clone(),
+            causes: self.causes.clone(),
+            seen: self.seen.clone(),
+            hint: self.hints.first().map(Step::to_string),
+            place: self.place.clone(),
+        }
+    }
+
+    pub fn text(&self, paint: Paint) -> String {
+        let mut text = format!(
+            "{} {}\n",
+            paint.bad("error:"),
+            words::escaped_except_backslashes(&self.message)
+        );
+        let mut fact = |label: &str, value: &str| {
+            text.push_str(&format!(
+                "  {:<9} {}\n",
+                format!("{label}:"),
+                words::escaped_except_backslashes(value)
+            ));
+        };
+        if let Some(place) = &self.place {
+            let bytes = words::count(place.len_bytes, "byte", "bytes");
+            fact("place", &format!("offset {}, {bytes}", words::grouped(place.offset_bytes)));
+        }
+        for (label, value) in &self.facts {
+            fact(label, value);
+        }
+        for seen in &self.seen {
+            text.push_str(&format!("  {}\n", words::escaped_except_backslashes(seen)));
+        }
+        let mut text = paint.folded(&text) + &findings::text(&self.findings, paint);
+        for cause in &self.causes {
+            text.push_str(
+                &paint.folded(&format!("cause: {}\n", words::escaped_except_backslashes(cause))),
+            );
+        }
+        text.extend(
+            self.hints.iter().map(|hint| hint.escaped().lines(&paint.strong("hint:"), paint)),
+        );
+        if let Some(topic) = &self.docs {
+            text.push_str(&format!("docs: raftlog explain {topic}\n"));
+        }
+        text
+    }
+}
+
+/// The input for building hints: the command line, and the path that the failure is about.
+#[derive(Clone)]
+pub struct Context {
+    pub fs: Arc<dyn Fs>,
+    /// Where the command line says that the log is in a redb file.
+    pub redb: RedbSchema,
+    pub arguments: Vec<OsString>,
+    pub path: PathBuf,
+    /// The exit code, if a signal was received.
+    pub signal_exit: Option<Exit>,
+}
+
+impl Context {
+    /// The command line with the flags `more` added. `--dry-run` is kept, so that a hint never does
+    /// more than the operator asked for.
+    pub fn rerun_with(&self, more: &str) -> String {
+        // If `more` sets `--lock-timeout`, it replaces any shorter timeout that the command line
+        // already has.
+        let flag_to_replace = Some("--lock-timeout").filter(|flag| more.starts_with(flag));
+        let mut words = self.words_without(flag_to_replace);
+        // After `--`, a flag would be taken for a path.
+        let end = words.iter().position(|word| word == "--").unwrap_or(words.len());
+        words.insert(end, more.to_owned());
+        words.join(" ")
+    }
+
+    pub fn command_line(&self) -> String {
+        self.words_without(None).join(" ")
+    }
+
+    pub fn without_dry_run(&self) -> String {
+        let mut words = self.words_without(None);
+        words.retain(|word| word != "--dry-run");
+        words.join(" ")
+    }
+
+    /// The command line without `flag` and its value.
+    pub fn without(&self, flag: &str) -> String {
+        self.words_without(Some(flag)).join(" ")
+    }
+
+    fn words_without(&self, flag: Option<&str>) -> Vec<String> {
+        let mut words = vec!["raftlog".to_owned()];
+        let mut arguments = self.arguments.iter();
+        while let Some(argument) = arguments.next() {
+            let text = argument.to_string_lossy();
+            match flag.and_then(|flag| text.strip_prefix(flag)) {
+                Some("") => {
+                    let _value_of_flag = arguments.next();
+                }
+                Some(value) if value.starts_with('=') => {}
+                _ => words.push(quoted(argument)),
+            }
+        }
+        words
+    }
+
+    /// Another command for the same path.
+    pub fn on_path(&self, command: &str) -> String {
+        format!("raftlog {command} {}{}", quoted_path(&self.path), self.redb_flags())
+    }
+
+    /// The `--redb-*` flags from the command line, each with a leading space.
+    pub fn redb_flags(&self) -> String {
+        let mut flags = String::new();
+        let mut arguments = self.arguments.iter();
+        while let Some(argument) = arguments.next() {
+            let text = argument.to_string_lossy();
+            let flag = text.split_once('=').map_or(&*text, |(flag, _)| flag);
+            if !REDB_FLAGS.contains(&flag) {
+                continue;
+            }
+            flags.push_str(&format!(" {}", quoted(argument)));
+            if flag == text {
+                let value = arguments.next().map(|value| quoted(value));
+                flags.extend(value.map(|value| format!(" {value}")));
+            }
+        }
+        flags
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_kind_has_a_fixed_name_and_exit_code() {
+        let wanted = [
+            (Kind::Usage, "usage", 2),
+            (Kind::NotFound, "not-found", 10),
+            (Kind::NoSuchGroup, "no-such-group", 10),
+            (Kind::NoSuchTopic, "no-such-topic", 10),
+            (Kind::Locked, "locked", 11),
+            (Kind::Ambiguous, "ambiguous", 12),
+            (Kind::Refused, "refused", 12),
+            (Kind::Loss, "loss", 12),
+            (Kind::Damaged, "damaged", 1),
+            (Kind::Mismatch, "mismatch", 13),
+            (Kind::Io, "io", 14),
+            (Kind::NoSpace, "no-space", 14),
+            (Kind::Unsupported, "unsupported", 15),
+            (Kind::Internal, "internal", 70),
+            (Kind::Interrupted, "interrupted", 130),
+            (Kind::Terminated, "terminated", 143),
+        ];
+        for (kind, word, code) in wanted {
+            let (found, exit) = kind.name_and_exit();
+            assert_eq!((found, exit.code()), (word, code));
+        }
+    }
+
+    #[test]
+    fn hints_quote_the_command_line_and_keep_dry_run() {
+        let context = |arguments: &[&str], path: &str| Context {
+            arguments: arguments.iter().map(Into::into).collect(),
+            path: path.into(),
+            signal_exit: None,
+            fs: Arc::new(crate::vfs::os::OsFs),
+            redb: RedbSchema::default(),
+        };
+        let dry = context(&["migrate", "a b.redb", "--dry-run", "x"], "a b.redb");
+        assert_eq!(dry.rerun_with("--yes"), "raftlog migrate 'a b.redb' --dry-run x --yes");
+        assert_eq!(dry.without_dry_run(), "raftlog migrate 'a b.redb' x");
+        assert_eq!(dry.on_path("verify"), "raftlog verify 'a b.redb'");
+        let redb = ["verify", "--redb-codec=raw", "x", "--redb-logs-table", "my log", "-q"];
+        let wanted = "raftlog inspect x --redb-codec=raw --redb-logs-table 'my log'";
+        assert_eq!(context(&redb, "x").on_path("inspect"), wanted);
+        let with_timeouts = ["verify", "--lock-timeout", "1s", "x", "--lock-timeout=2s"];
+        let wanted = "raftlog verify x --lock-timeout 30s";
+        assert_eq!(context(&with_timeouts, "x").rerun_with("--lock-timeout 30s"), wanted);
+        let after_dashes = context(&["verify", "--", "-x"], "-x");
+        let wanted = "raftlog verify --lock-timeout 30s -- -x";
+        assert_eq!(after_dashes.rerun_with("--lock-timeout 30s"), wanted);
+    }
+}

@@ -1,0 +1,430 @@
+//! Flags that several commands share, and parsers for flag values.
+
+use std::path::Path;
+use std::time::Duration;
+
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use clap::{Args, ValueEnum};
+use jiff::{Span, SpanRelativeTo};
+
+use crate::inspect::PayloadMode;
+use crate::migrate::{ACCEPTABLE, LossName};
+use crate::model::{Code, Durability, GroupId, TimeForm};
+use crate::simulate::DiskModel;
+use crate::store::codec::ValueCodec;
+use crate::store::open::target_profile;
+use crate::store::redb::schemas::{self, Schema};
+use crate::store::{Format, Reading, RedbFormat, RedbSchema, SinkOptions};
+use crate::ui::quote::redb_flags;
+use crate::ui::report::progress;
+use crate::vfs::sim::Seed;
+
+/// The `--help` heading for rarely needed flags, such as those for unknown redb schemas, unusual
+/// logs and replaying a simulated crash.
+pub const ADVANCED: &str = "Advanced";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum OutputFormat {
+    /// For people
+    Text,
+    /// One JSON object
+    Json,
+    /// One JSON object per line (inspect --entries, --records)
+    Jsonl,
+    /// Comma-separated values (inspect --entries, --records)
+    Csv,
+}
+
+#[derive(Clone, Copy, Debug, Default, Args)]
+pub struct OutputArgs {
+    /// Print text, json, jsonl or csv
+    ///
+    /// text is for people, and the default. json is one object. jsonl (one object per line) and csv
+    /// are for inspect --entries and --records. The old name of this flag, --format, still works.
+    #[arg(long = "output", alias = "format", value_name = "SHAPE", conflicts_with = "json")]
+    #[arg(hide_possible_values = true)]
+    pub format: Option<OutputFormat>,
+    /// Short for --output json, or jsonl with inspect --entries and --records
+    #[arg(long, hide_short_help = true)]
+    pub json: bool,
+}
+
+#[derive(Clone, Copy, Debug, Default, Args)]
+pub struct MessageArgs {
+    /// How to show progress, on standard error
+    #[arg(long, value_name = "WHEN", default_value = "auto", hide_short_help = true)]
+    pub progress: progress::Mode,
+    /// Print only errors and what you asked for
+    #[arg(short, long, conflicts_with_all = ["verbose", "progress"])]
+    pub quiet: bool,
+    /// Also print how the format was recognised and how long the command took
+    #[arg(short, long, hide_short_help = true)]
+    pub verbose: bool,
+}
+
+/// The flags of every command that reads a store.
+#[derive(Clone, Debug, Default, Args)]
+pub struct StoreArgs {
+    #[command(flatten)]
+    pub redb: RedbArgs,
+    /// Wait this long for a store that is in use: 500ms, 5s, 2m
+    #[arg(long, value_name = "TIME", default_value = "0s", value_parser = duration)]
+    #[arg(hide_short_help = true)]
+    pub lock_timeout: Duration,
+    #[command(flatten)]
+    pub output: OutputArgs,
+    #[command(flatten)]
+    pub messages: MessageArgs,
+}
+
+#[derive(Clone, Copy, Debug, Default, Args)]
+pub struct ReadingArgs {
+    /// Ignore snapshots and other files next to the store
+    ///
+    /// These include leftover files, the log of a second backend, and a fastlog archive.
+    #[arg(long, hide_short_help = true)]
+    pub alone: bool,
+    /// How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that
+    /// the server restores at startup
+    #[arg(long, value_name = "READING", default_value = "meant", help_heading = ADVANCED)]
+    #[arg(value_parser = one_of(&Reading::ALL, Reading::as_str))]
+    pub reading: Reading,
+}
+
+/// The flags of every command that writes a target.
+#[derive(Clone, Copy, Debug, Args)]
+pub struct TargetArgs {
+    /// Check everything and print the plan, but write nothing
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Replace an interrupted run's output
+    #[arg(long)]
+    pub yes: bool,
+}
+
+/// What a copy may lose, and which rules its log may break.
+#[derive(Clone, Debug, Default, Args)]
+pub struct ConsentArgs {
+    /// Accept these losses
+    #[arg(long, value_name = "NAME", value_delimiter = ',', hide_short_help = true)]
+    #[arg(value_parser = one_of(LossName::ALL, LossName::as_str))]
+    pub allow_loss: Vec<LossName>,
+    /// Copy the log even if it breaks these rules
+    #[arg(long, value_name = "CODE", value_delimiter = ',', hide_short_help = true)]
+    #[arg(value_parser = one_of(&ACCEPTABLE, Code::as_str))]
+    pub accept: Vec<Code>,
+}
+
+#[derive(Clone, Debug, Default, Args)]
+pub struct GroupArgs {
+    /// Only the group with this name
+    #[arg(long, value_name = "NAME", conflicts_with = "unnamed")]
+    pub group: Option<String>,
+    /// Only the unnamed group, in a store that also has named groups
+    #[arg(long, help_heading = ADVANCED)]
+    pub unnamed: bool,
+}
+
+impl GroupArgs {
+    pub fn chosen(&self) -> Option<GroupId> {
+        match &self.group {
+            Some(name) => Some(GroupId::named(name)),
+            None => self.unnamed.then_some(GroupId::Unnamed),
+        }
+    }
+}
+
+/// Flags that say where a redb file keeps its log. They are for files in which raftlog cannot
+/// detect this by itself.
+#[derive(Clone, Debug, Default, Args)]
+pub struct RedbArgs {
+    /// Override the detected redb schema; `raftlog formats` lists the schemas
+    #[arg(long, value_name = "NAME", help_heading = ADVANCED)]
+    #[arg(value_parser = PossibleValuesParser::new(schemas::all().map(Schema::name)))]
+    pub redb_schema: Option<String>,
+    /// Table with the entries
+    #[arg(long, value_name = "TABLE", conflicts_with = "redb_group_pattern")]
+    #[arg(help_heading = ADVANCED)]
+    pub redb_logs_table: Option<String>,
+    /// Table with vote and term; {} stands for the group
+    #[arg(long, value_name = "TABLE", help_heading = ADVANCED)]
+    pub redb_conf_table: Option<String>,
+    /// Encoding of the entries
+    #[arg(long, value_name = "CODEC", help_heading = ADVANCED)]
+    #[arg(value_parser = one_of(ValueCodec::IN_REDB, ValueCodec::as_str))]
+    pub redb_codec: Option<ValueCodec>,
+    /// Name pattern for per-group entry tables, such as log-{}; {} stands for the group
+    #[arg(long, value_name = "PATTERN", help_heading = ADVANCED)]
+    pub redb_group_pattern: Option<String>,
+    /// Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group
+    #[arg(long, value_name = "PATTERN", value_parser = file_pattern, help_heading = ADVANCED)]
+    pub redb_file_pattern: Option<String>,
+}
+
+impl RedbArgs {
+    pub fn schema(&self) -> RedbSchema {
+        let given = self.clone();
+        RedbSchema {
+            schema: given.redb_schema,
+            logs_table: given.redb_logs_table,
+            conf_table: given.redb_conf_table,
+            codec: given.redb_codec,
+            group_pattern: given.redb_group_pattern,
+            file_pattern: given.redb_file_pattern,
+        }
+    }
+
+    /// The same flags as text, for a suggested command.
+    pub fn as_flags(&self) -> String {
+        redb_flags(&self.schema())
+    }
+}
+
+/// Parses one of the values in `all`. `word` returns a value's name on the command line.
+pub fn one_of<T>(all: &'static [T], word: fn(T) -> &'static str) -> impl TypedValueParser<Value = T>
+where
+    T: Copy + Send + Sync + 'static,
+{
+    one_of_described(all, word, |_, value| value)
+}
+
+/// As [`one_of`]. `describe` customises how each value appears in the help.
+fn one_of_described<T>(
+    all: &'static [T],
+    word: fn(T) -> &'static str,
+    describe: fn(T, PossibleValue) -> PossibleValue,
+) -> impl TypedValueParser<Value = T>
+where
+    T: Copy + Send + Sync + 'static,
+{
+    let value = |value: &T| describe(*value, PossibleValue::new(word(*value)));
+    PossibleValuesParser::new(all.iter().map(value)).try_map(move |text| {
+        let found = all.iter().copied().find(|value| word(*value) == text);
+        found.ok_or_else(|| format!("{text:?} is not in the list"))
+    })
+}
+
+/// Parses a target format. The help lists only formats that raftlog writes. Other formats are
+/// accepted here, so that the command can say why it does not write them.
+pub fn target_format() -> impl TypedValueParser<Value = Format> {
+    one_of_described(&Format::ALL, Format::as_str, |format, value| {
+        value.hide(target_profile(format, &SinkOptions::default(), Path::new("")).is_err())
+    })
+}
+
+pub fn redb_format_word(format: RedbFormat) -> &'static str {
+    match format {
+        RedbFormat::V2 => "2",
+        RedbFormat::V3 => "3",
+    }
+}
+
+/// The value of `--time-form` for this encoding of append times.
+pub fn time_form_word(form: TimeForm) -> &'static str {
+    match form {
+        TimeForm::Old => "old",
+        TimeForm::New => "new",
+    }
+}
+
+pub fn payload_mode() -> impl TypedValueParser<Value = PayloadMode> {
+    one_of_described(&PayloadMode::ALL, PayloadMode::as_str, |mode, value| {
+        value.help(match mode {
+            PayloadMode::None => "only the size",
+            PayloadMode::Digest => "the SHA-256",
+            PayloadMode::Hex => "all bytes in hexadecimal",
+            PayloadMode::Base64 => "all bytes in base64",
+            PayloadMode::Utf8 => {
+                "as text, or base64 if it is not text; etcd requests are decoded, with values \
+                 but without passwords"
+            }
+            PayloadMode::Auto => {
+                "decoded if raftlog knows the program, else base64; for etcd only the method, the \
+                 key and the size of the value; includes the secrets of Consul and Nomad"
+            }
+            PayloadMode::Readable => {
+                "for people: decoded with values, or as text; without tokens and passwords of \
+                 Consul, etcd and Nomad"
+            }
+        })
+    })
+}
+
+/// Parses a durability level: -1, 0 or 1, or `low`, `mid` or `high`.
+pub fn durability() -> impl TypedValueParser<Value = Durability> {
+    const LEVELS: [(&str, Durability); 3] =
+        [("-1", Durability::Low), ("0", Durability::Mid), ("1", Durability::High)];
+    let values = LEVELS.map(|(digits, level)| PossibleValue::new(digits).alias(level.as_str()));
+    PossibleValuesParser::new(values).try_map(|text| {
+        let has_name =
+            |(digits, level): &(&str, Durability)| *digits == text || level.as_str() == text;
+        let found = LEVELS.into_iter().find(has_name).map(|(_, level)| level);
+        found.ok_or_else(|| format!("{text:?} is not -1, 0 or 1"))
+    })
+}
+
+fn file_pattern(text: &str) -> Result<String, String> {
+    match text.contains("{}") {
+        true if text.contains('/') => Err("expected a file name, without a path".to_owned()),
+        true => Ok(text.to_owned()),
+        false => Err("write {} for the group, as in group-{}.redb".to_owned()),
+    }
+}
+
+// clap's derive treats an `Option` field as an optional flag, and a `Vec` field as a repeatable
+// one. The aliases below hide those types from clap, for flags whose single value is itself an
+// `Option` or a `Vec`.
+
+/// A list of flush policies.
+pub type Policies<T> = Vec<T>;
+
+/// Speed of the simulated disk. `None` means that the speed of the real disk is measured and used.
+pub type Disk = Option<DiskModel>;
+
+/// The number of points at which `simulate` cuts the power. `None` means every relevant point.
+pub type Points = Option<usize>;
+
+/// Parses a list of flush policies, each with `read`. Commas separate the policies, except for the
+/// comma inside `batch:ENTRIES,MS`.
+pub fn policies<T>(
+    read: fn(&str) -> Result<T, String>,
+) -> impl Fn(&str) -> Result<Policies<T>, String> + Clone {
+    move |text| {
+        let mut policies: Vec<String> = Vec::new();
+        for part in text.split(',') {
+            match policies.last_mut() {
+                Some(last) if last.starts_with("batch:") && !last.contains(',') => {
+                    last.push(',');
+                    last.push_str(part);
+                }
+                _ => policies.push(part.to_owned()),
+            }
+        }
+        policies.iter().map(|policy| read(policy)).collect()
+    }
+}
+
+pub fn seconds(text: &str) -> Result<f64, String> {
+    let is_plain = text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
+    let seconds = text.parse().ok().filter(|seconds| is_plain && (0.01..=3600.0).contains(seconds));
+    seconds.ok_or_else(|| "expected 0.01 to 3600 seconds, such as 0.25".to_owned())
+}
+
+/// Parses numbers with units, such as `500ms`, `1.5 s` or `1m30s`.
+pub fn duration(text: &str) -> Result<Duration, String> {
+    if text.parse::<f64>().is_ok() {
+        return Err("a unit is missing: 500ms, 5s, 2m".to_owned());
+    }
+    let span = text.trim().parse::<Span>().ok().filter(|span| !span.is_negative());
+    let span = span.ok_or("write a number and a unit: 500ms, 5s, 1m30s")?;
+    let duration = span.to_duration(SpanRelativeTo::days_are_24_hours()).ok();
+    duration
+        .and_then(|duration| duration.try_into().ok())
+        .ok_or_else(|| "this is too long".to_owned())
+}
+
+/// Parses hexadecimal digits, with or without `0x`.
+pub fn seed(text: &str) -> Result<Seed, String> {
+    let digits = text.strip_prefix("0x").unwrap_or(text);
+    let is_hex = digits.bytes().all(|byte| byte.is_ascii_hexdigit());
+    let seed = u64::from_str_radix(digits, 16).ok().filter(|_| is_hex).map(Seed);
+    seed.ok_or_else(|| "write 1 to 16 hexadecimal digits: 7f3a".to_owned())
+}
+
+/// Parses the value of `--cluster`. That value is optional, so a path that directly follows the
+/// flag is taken for the value. The error message therefore says where the path belongs.
+pub fn node_count(text: &str) -> Result<u32, String> {
+    match text.parse() {
+        Ok(count @ 1..=99) => Ok(count),
+        _ => Err("write a number from 1 to 99; a PATH goes before --cluster".to_owned()),
+    }
+}
+
+pub fn disk(text: &str) -> Result<Disk, String> {
+    if text == "measured" { Ok(None) } else { text.parse().map(Some) }
+}
+
+pub fn points(text: &str) -> Result<Points, String> {
+    match (text, text.parse()) {
+        ("all", _) => Ok(None),
+        (_, Ok(number)) if number > 0 => Ok(Some(number)),
+        _ => Err("write a number, or all".to_owned()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::str::FromStr as _;
+
+    use super::*;
+    use crate::bench::Flush;
+    use crate::bench::cell::parse_flush;
+    use crate::simulate::Flushing;
+
+    #[test]
+    fn redb_arguments_are_formatted_as_flags() {
+        let given = RedbArgs {
+            redb_logs_table: Some("my log".to_owned()),
+            redb_codec: Some(ValueCodec::Raw),
+            ..RedbArgs::default()
+        };
+        assert_eq!(given.as_flags(), " --redb-logs-table 'my log' --redb-codec raw");
+        assert_eq!(RedbArgs::default().as_flags(), "");
+    }
+
+    #[test]
+    fn a_list_of_flush_policies_can_hold_a_policy_with_a_comma() {
+        let custom = |threshold_entries, ms| Flush::Batch {
+            threshold_entries,
+            interval: Duration::from_millis(ms),
+        };
+        let all = vec![Flush::Immediate, custom(8, 20), Flush::BATCH, custom(9, 1)];
+        let (measured, simulated) = (policies(parse_flush), policies(Flushing::from_str));
+        assert_eq!(measured("immediate,batch:8,20,batch,batch:9,1"), Ok(all));
+        let read = simulated("immediate,batch:8,20,batch:1000,100").expect("a list");
+        let shown: Vec<String> = read.iter().map(ToString::to_string).collect();
+        assert_eq!(shown, ["immediate", "batch:8,20", "batch:1000,100"]);
+        for wrong in ["", "batch:8", "immediate,", "20", "batch,20", "batch:8,20,20"] {
+            assert!(measured(wrong).is_err(), "{wrong}");
+            assert!(simulated(wrong).is_err(), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn seconds_are_a_plain_number_in_bounds() {
+        assert_eq!(seconds("0.25"), Ok(0.25));
+        assert_eq!(seconds("3600"), Ok(3600.0));
+        for wrong in ["", "0", "0.001", "-1", "1e2", "inf", "NaN", "3601", "1s"] {
+            assert!(seconds(wrong).is_err(), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn durations_need_a_unit_and_must_not_overflow() {
+        assert_eq!(duration("500ms"), Ok(Duration::from_millis(500)));
+        assert_eq!(duration("5s"), Ok(Duration::from_secs(5)));
+        assert_eq!(duration("2m"), Ok(Duration::from_secs(120)));
+        assert_eq!(duration("1h"), Ok(Duration::from_secs(3600)));
+        assert_eq!(duration("5"), Err("a unit is missing: 500ms, 5s, 2m".to_owned()));
+        for (text, seconds) in
+            [("1m30s", 90.0), ("1min 30s", 90.0), ("1.5 s", 1.5), ("1h02m", 3720.0)]
+        {
+            assert_eq!(duration(text), Ok(Duration::from_secs_f64(seconds)));
+        }
+        for wrong in ["", "s", "-5s", "5ss", "18446744073709551615h"] {
+            assert!(duration(wrong).is_err(), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn seeds_are_hexadecimal_and_points_are_a_number_or_all() {
+        assert_eq!(seed("7f3a"), Ok(Seed(0x7f3a)));
+        assert_eq!(seed("0xFF"), Ok(Seed(255)));
+        for wrong in ["", "0x", "+1", "xyz", "12345678123456781"] {
+            assert!(seed(wrong).is_err(), "{wrong}");
+        }
+        assert_eq!(points("all"), Ok(None));
+        assert_eq!(points("12"), Ok(Some(12)));
+        assert!(points("0").is_err());
+    }
+}

@@ -1,0 +1,16 @@
+//! What the operator sees and types: flags that commands share, reports, errors and remedies.
+
+pub(crate) mod destination;
+pub(crate) mod errors;
+pub(crate) mod failure;
+pub(crate) mod flags;
+pub(crate) mod interruption;
+pub(crate) mod opening;
+pub(crate) mod pipe;
+pub(crate) mod quote;
+pub(crate) mod remedy;
+pub(crate) mod replacement;
+pub mod report;
+pub(crate) mod session;
+pub(crate) mod step;
+pub(crate) mod when;

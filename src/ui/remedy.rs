@@ -1,0 +1,434 @@
+//! Turns a [`Remedy`] into sentences and commands. No other file does.
+
+use std::path::{Path, PathBuf};
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::model::remedy::{
+    Advice, Disorder, FileChange, Loss, LostFile, Obstacle, Rejoin, Remedy, RepairEffect,
+    WithoutBackup,
+};
+use crate::model::{FaultKind, Findings};
+use crate::store::{rejoin, shell_command};
+use crate::ui::flags::time_form_word;
+use crate::ui::quote::{new_path, quoted_path};
+use crate::ui::step::Step;
+use crate::vfs::parent_of;
+
+/// The last resort, in short.
+pub use crate::store::NO_LOG_LEFT;
+
+const NOT_A_COPY: &str =
+    "If it is a copy from an earlier time, do not start a node of a cluster with it";
+const ADD_MEMBER: &str = "remove this member and add it again with an empty directory";
+const PACKS: &str = "`raftlog backup` packs the directory as it is";
+
+/// What to do about a finding.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[schemars(rename = "Remedy")]
+pub struct Told {
+    /// Its name, in kebab-case. The list of names may grow.
+    pub name: &'static str,
+    /// What is gone afterwards: `nothing`, `torn-write`, `unproven-entries`, `own-copy`,
+    /// `later-writes` or `own-copy-or-later-writes`.
+    pub loses: &'static str,
+    /// The steps, in order.
+    pub steps: Vec<Step>,
+    /// What a finding's message ends with, including the punctuation before it.
+    #[serde(skip)]
+    ending: String,
+}
+
+/// Puts `advice` into words. `flags` are the `--redb-*` flags that find the log, each with a leading space.
+#[deny(clippy::wildcard_enum_match_arm)]
+pub fn told(advice: &Advice, flags: &str) -> Told {
+    let subject = &*advice.subject;
+    let path = quoted_path(subject);
+    let backup = || backup_step(subject);
+    let sentence = |name, text: &str| (name, format!(". {text}"), vec![Step::say(text)]);
+    let (name, ending, steps) = match &advice.remedy {
+        Remedy::Repair(effect) => {
+            let command =
+                format!("raftlog repair {path} --out {}{flags}", new_path(subject, ".repaired"));
+            let (ending, say) = repair_words(*effect);
+            ("repair", ending, vec![Step::both(say, command)])
+        }
+        Remedy::Copy(format) => {
+            let command =
+                format!("raftlog migrate {path} {} --to {format}", new_path(subject, ".new"));
+            ("copy", String::new(), vec![Step::both("a copy is free of this fault", command)])
+        }
+        Remedy::RewriteTimes(log, form) => {
+            let flag = format!("--time-form {}", time_form_word(*form));
+            let (old, new) = (quoted_path(log), new_path(log, ".new"));
+            let command = format!("raftlog migrate {old} {new} --to boltdb {flag}");
+            let ending = format!("; `raftlog migrate` writes the other form with {flag}");
+            ("rewrite-times", ending, vec![Step::both("write the other form", command)])
+        }
+        Remedy::Convert { log, aside, new, format } => {
+            let [log, aside, new] = [log, aside, new].map(|path| quoted_path(path));
+            let command =
+                format!("mv {log} {aside} && raftlog migrate {aside} {new} --to {format}");
+            let step = Step::both("Move it away first, then convert it", command);
+            ("convert", format!(". {step}"), vec![step])
+        }
+        Remedy::Compare => {
+            let say = format!("compare it with another node: raftlog compare {path} OTHER_NODE");
+            ("compare", ": `raftlog compare`".to_owned(), vec![Step::say(say)])
+        }
+        Remedy::Rearrange(disorder, changes) => {
+            let (ending, steps) = rearranging(disorder, changes, subject);
+            ("rearrange", ending, steps)
+        }
+        Remedy::MoveAway(obstacle, paths) => {
+            let aside = new_path(&subject_name(subject), ".aside");
+            let files: Vec<String> = paths.iter().map(|path| quoted_path(path)).collect();
+            let command = format!("mkdir {aside} && mv {} {aside}/", files.join(" "));
+            let step = Step::both("move these out of the data directory", command);
+            ("move-away", moving_away(*obstacle, paths), vec![step])
+        }
+        Remedy::CutTail(file, len) => {
+            let cut = Step::both(
+                "cut off these bytes",
+                format!("truncate -s {len} {}", quoted_path(file)),
+            );
+            let ending = format!(
+                ". Before you start the node, save the log with `raftlog backup`, and then {cut}"
+            );
+            ("cut-tail", ending, vec![backup(), cut])
+        }
+        Remedy::SaveAndStop => {
+            let stop = "Do not start the node on it";
+            (
+                "save-and-stop",
+                format!(". Save the log with `raftlog backup`. {stop}"),
+                vec![backup(), Step::say(stop)],
+            )
+        }
+        Remedy::SaveOpenFiles { pid, file } => {
+            let (copy, steps) = saving_open_files(*pid, file.as_ref());
+            ("save-open-files", format!(". First copy the log: {copy}"), steps)
+        }
+        Remedy::RestoreFile(lost, file, otherwise) => {
+            let ending = restoring(*lost, *otherwise);
+            let step = Step::say(format!("{}: {}", file.display(), ending.1));
+            ("restore-file", ending.0.to_owned() + &ending.1, vec![step])
+        }
+        Remedy::RestoreLog => sentence("restore-log", "Restore the log that was here before"),
+        Remedy::Rejoin(how) => {
+            let text = rejoining(how);
+            ("rejoin", format!(". {text}"), vec![backup(), Step::say(text)])
+        }
+        Remedy::KeepAndRejoin { survivor } => {
+            let survivor = survivor.as_ref().map_or(String::new(), |it| format!("{it}, and "));
+            let text = rejoining(&Rejoin::default());
+            (
+                "rejoin",
+                format!(". Delete nothing: {survivor}{PACKS}. {text}"),
+                vec![backup(), Step::say(text)],
+            )
+        }
+        Remedy::KeepImport(unfinished) => {
+            let text = format!("An interrupted import has left {}: keep it", unfinished.display());
+            (
+                "keep-import",
+                format!(". Delete nothing: {PACKS}. {text}"),
+                vec![backup(), Step::say(text)],
+            )
+        }
+        Remedy::FindLog => sentence("find-log", "Its log may be stored elsewhere: see R117"),
+        Remedy::AddMemberAgain => sentence(
+            "add-member-again",
+            &format!(
+                "if the other members have a leader, {ADD_MEMBER}; a single member needs a backup"
+            ),
+        ),
+        Remedy::NewMember { is_only_member } => {
+            let text = match is_only_member {
+                true => "The store has everything that was applied, and this is the only member: \
+                         create a new member from it"
+                    .to_owned(),
+                false => format!(
+                    "If the other members have a leader, {ADD_MEMBER}. If not, `etcdutl snapshot restore` \
+                     with --skip-hash-check builds a new cluster from the store that applied the most entries"
+                ),
+            };
+            sentence("new-member", &text)
+        }
+        Remedy::NewReplica => sentence(
+            "new-replica",
+            "TiKV may fail to start with a region that lacks entries. Its other replicas have them: \
+             let PD create a new replica elsewhere, and remove this one with `tikv-ctl tombstone`",
+        ),
+        Remedy::RebuildReplica => {
+            sentence("rebuild-replica", "Let this replica be rebuilt from the others")
+        }
+        Remedy::RemoveStore => sentence(
+            "remove-store",
+            "Only if the log is lost for good, remove this store from the cluster, one store at a \
+             time: PD then makes new replicas",
+        ),
+        Remedy::RestoreOrContinue => sentence(
+            "restore-or-continue",
+            "this node is the only voter, so nobody else has the missing entries: restore a backup, \
+             or continue without them",
+        ),
+        Remedy::StartAfterLeader { has_other_voters } => {
+            let start = "start this node only when the others have a leader, which sends it the missing entries";
+            let text = match has_other_voters {
+                true => start.to_owned(),
+                false => format!("in a cluster, {start}; a single node needs a backup"),
+            };
+            sentence("start-after-leader", &text)
+        }
+        Remedy::NameDirectory(dir) => (
+            "name-directory",
+            String::new(),
+            vec![Step::run(format!("raftlog verify {}", quoted_path(dir)))],
+        ),
+        Remedy::NameOne(_) => sentence("name-one", "give the path of the one you want"),
+        Remedy::RenameSegments => {
+            sentence("rename-segments", "rename the files with mv, then try again")
+        }
+        Remedy::FindNames => sentence(
+            "find-names",
+            &format!(
+                "keep all files, and take their names from a backup or an old listing of the \
+                 directory. If you cannot find all names, {NO_LOG_LEFT}"
+            ),
+        ),
+        // The lint above keeps every known variant from getting here.
+        _ => ("unknown", String::new(), Vec::new()),
+    };
+    Told { name, loses: loss_name(advice.remedy.loses()), steps, ending }
+}
+
+/// The [`Wording`](crate::model::remedy::Wording) of the command line.
+pub fn wording(kind: &FaultKind, advice: &Advice) -> FaultKind {
+    let ending = told(advice, "").ending;
+    match kind.clone() {
+        FaultKind::Note { found } => FaultKind::Note { found: found + &ending },
+        FaultKind::Rule { expected, found } => FaultKind::Rule { expected, found: found + &ending },
+        FaultKind::Broken { message, expected, found } => {
+            FaultKind::Broken { message: message + &ending, expected, found }
+        }
+        // These have no free text. The JSON still has the remedy.
+        other => other,
+    }
+}
+
+/// The last step of a remedy in words, for a report that has said the rest.
+pub fn last_sentence(advice: &Advice) -> String {
+    told(advice, "").steps.pop().and_then(|step| step.say).unwrap_or_default()
+}
+
+/// The command of the first finding whose remedy `is_wanted`.
+pub fn command_for(
+    findings: &Findings,
+    flags: &str,
+    is_wanted: impl Fn(&Remedy) -> bool,
+) -> Option<String> {
+    let advice = findings
+        .advised()
+        .filter_map(|(_, advice)| advice)
+        .find(|advice| is_wanted(&advice.remedy))?;
+    told(advice, flags).steps.pop()?.command
+}
+
+/// The `repair` command, if it would recover more than a plain read.
+pub fn repair_command(findings: &Findings, flags: &str) -> Option<String> {
+    command_for(findings, flags, |remedy| matches!(remedy, Remedy::Repair(_)))
+}
+
+/// The hints of a command that cannot go on because of a fault with this remedy.
+pub fn hints(advice: &Advice, flags: &str) -> Vec<Step> {
+    let steps = told(advice, flags).steps;
+    match &advice.remedy {
+        Remedy::Repair(RepairEffect::Searches) => steps,
+        Remedy::Repair(_) => {
+            let commands = steps.into_iter().filter_map(|step| step.command).map(Step::run);
+            commands.chain([Step::say(NO_LOG_LEFT)]).collect()
+        }
+        // The other files in the data directory may hold the only copy of the data.
+        Remedy::KeepAndRejoin { .. } | Remedy::KeepImport(_) | Remedy::SaveAndStop => {
+            vec![Step::run(match advice.subject.is_dir() {
+                true => {
+                    format!("raftlog backup {}{flags} NEW.tar.gz", quoted_path(&advice.subject))
+                }
+                false => "raftlog backup DATA_DIR NEW.tar.gz".to_owned(),
+            })]
+        }
+        // The message has the commands.
+        Remedy::Rearrange(Disorder::Compressed, _) => vec![Step::say("unpack it, and try again")],
+        Remedy::SaveOpenFiles { .. } => vec![Step::say("copy the log before that process ends")],
+        Remedy::NameDirectory(_) | Remedy::RenameSegments | Remedy::FindNames => steps,
+        _ => vec![Step::say(NO_LOG_LEFT)],
+    }
+}
+
+/// How a node gets a new log.
+pub fn rejoining(how: &Rejoin) -> String {
+    rejoin(how.is_only_voter, how.other_log.as_slice())
+}
+
+fn loss_name(loss: Loss) -> &'static str {
+    match loss {
+        Loss::Nothing => "nothing",
+        Loss::TornWrite => "torn-write",
+        Loss::UnprovenEntries => "unproven-entries",
+        Loss::OwnCopy => "own-copy",
+        Loss::LaterWrites => "later-writes",
+        Loss::OwnCopyOrLaterWrites => "own-copy-or-later-writes",
+        _ => "unknown",
+    }
+}
+
+/// A name in the current directory for what is saved from `subject`.
+fn subject_name(subject: &Path) -> PathBuf {
+    subject.file_name().unwrap_or("node".as_ref()).into()
+}
+
+/// Saves a node before anything in it is changed.
+pub fn backup_step(subject: &Path) -> Step {
+    let archive = new_path(&subject_name(subject), ".tar.gz");
+    Step::both(
+        "save the node as it is",
+        format!("raftlog backup {} {archive}", quoted_path(subject)),
+    )
+}
+
+fn repair_words(effect: RepairEffect) -> (String, &'static str) {
+    let saves = "save what can be proven";
+    match effect {
+        RepairEffect::KeepsTransaction(number) => {
+            (format!(". `raftlog repair` keeps transaction {number}"), saves)
+        }
+        RepairEffect::DropsRecord => (
+            ". `raftlog repair` writes a log without this record".to_owned(),
+            "write a log without this record",
+        ),
+        RepairEffect::Decides => (
+            ". `raftlog repair` says what to do next".to_owned(),
+            "find out how far the log reaches",
+        ),
+        RepairEffect::Searches => (String::new(), "if this is a damaged log"),
+        _ => (String::new(), saves),
+    }
+}
+
+fn rearranging(disorder: &Disorder, changes: &[FileChange], subject: &Path) -> (String, Vec<Step>) {
+    let step = |say: &str| Step::both(say, shell_command(changes));
+    let (step, rest) = match disorder {
+        Disorder::Moved => (
+            step("If somebody moved the log there, move it back"),
+            format!(". {NOT_A_COPY}. {}", rejoining(&Rejoin::default())),
+        ),
+        Disorder::Nested(folder) => (
+            step("In this case, move the folder up before you start the server"),
+            format!(". If the data directory is {}, nothing is wrong", folder.display()),
+        ),
+        Disorder::Newer(other) => (
+            step(&format!(
+                "If {} is this node's log, back up the directory and swap the two",
+                quoted_path(other)
+            )),
+            format!(". {NOT_A_COPY}"),
+        ),
+        Disorder::Compressed => {
+            (step("Unpack it before you start the server"), format!(". {NOT_A_COPY}"))
+        }
+        Disorder::CompressedPart => {
+            (step("It may be the cause of other findings, so unpack it first"), String::new())
+        }
+        _ => (step("Put it back"), String::new()),
+    };
+    let (Disorder::Newer(other), Some(FileChange::Move(log, _))) = (disorder, changes.first())
+    else {
+        return (format!(". {step}{rest}"), vec![step]);
+    };
+    let diff = format!("raftlog diff {} {}", quoted_path(log), quoted_path(other));
+    (
+        format!(". `{diff}` shows what the older log lacks. {step}{rest}"),
+        vec![backup_step(subject), step],
+    )
+}
+
+fn moving_away(obstacle: Obstacle, paths: &[PathBuf]) -> String {
+    let first = paths.first().map_or(Path::new(""), PathBuf::as_path);
+    match obstacle {
+        Obstacle::VaultState => format!(
+            ". The log has every entry from 1 on: move {} away, and the server rebuilds it from the log",
+            first.display()
+        ),
+        Obstacle::BrokenSnapshots => format!(
+            ". The log has every entry from 1 on, so the server needs no snapshot: move the broken \
+             ones out of {}, and it starts from its log",
+            parent_of(first).display()
+        ),
+        Obstacle::SnapshotCopy => ": move the copy away".to_owned(),
+        Obstacle::EtcdStore => ". The log holds all entries from 1 on: move this file out of the \
+                                directory, and etcd applies these entries again"
+            .to_owned(),
+        Obstacle::EtcdSnapshots { from, are_newer } => {
+            let store = if first.ends_with("db") { "db and " } else { "" };
+            let snapshots = paths.iter().filter(|path| !path.ends_with("db"));
+            let names: Vec<_> =
+                snapshots.filter_map(|path| Some(path.file_name()?.to_string_lossy())).collect();
+            format!(
+                "; the log holds all entries from {from} on: move {store}the {}.snap files out of the \
+                 directory, and etcd applies these entries again. The .snap files to move are {}",
+                if are_newer { "newer " } else { "" },
+                names.join(", ")
+            )
+        }
+        _ => ": remove it before the next start".to_owned(),
+    }
+}
+
+fn saving_open_files(pid: u32, file: Option<&(PathBuf, PathBuf)>) -> (String, Vec<Step>) {
+    let pause = format!("kill -STOP {pid}");
+    let Some((open, log)) = file else {
+        let copy = format!("copy each file of the log that ls -l /proc/{pid}/fd calls deleted");
+        return (
+            format!("{pause}, and then {copy}"),
+            vec![Step::both("pause the process", pause), Step::say(copy)],
+        );
+    };
+    let copy = format!("{pause} && cp -p {} saved.db", open.display());
+    let (kill, back) = (format!("kill -KILL {pid}"), format!("mv saved.db {}", quoted_path(log)));
+    let text = format!(
+        "{copy}. If `raftlog verify saved.db` finds no error, end the process with {kill}, and then \
+         move the copy: {back}"
+    );
+    let steps = vec![
+        Step::both("pause the process, and copy the log", copy),
+        Step::both("go on only if the copy has no error", "raftlog verify saved.db"),
+        Step::both("end the process, and put the copy in place", format!("{kill} && {back}")),
+    ];
+    (text, steps)
+}
+
+/// The punctuation before the sentence, and the sentence.
+fn restoring(lost: LostFile, otherwise: WithoutBackup) -> (&'static str, String) {
+    let restore = match lost {
+        LostFile::Store => "restore the key-value store from a backup as recent as this log",
+        _ => "restore the file from a backup",
+    };
+    let otherwise = match otherwise {
+        WithoutBackup::MoveAway => {
+            let text = "Restore the store that belongs here. If there is none, move this one away; \
+                        `raftlog verify` then says what to do next";
+            return (". ", text.to_owned());
+        }
+        WithoutBackup::NewMember(command, applied) => format!(
+            ". This is the only member, so you can also make a new member from the store, with \
+             `{command}` and --skip-hash-check: the store has everything that was applied, up to {applied}"
+        ),
+        WithoutBackup::Nothing => {
+            ". This is the only member, so no other node has the data".to_owned()
+        }
+        _ => ", or remove the member from the cluster and let it join again".to_owned(),
+    };
+    ("; ", format!("{restore}{otherwise}"))
+}

@@ -1,0 +1,82 @@
+//! Tells the operator how to replace a log with the copy that `compact`, `migrate` or `repair`
+//! wrote. The shell commands are only printed, never run.
+
+use std::path::Path;
+
+use crate::compact::resolve_link;
+use crate::store::{Description, Opened};
+use crate::ui::quote::{new_path, quoted_path};
+use crate::ui::step::Step;
+use crate::vfs::{FileKind, Fs, parent_of};
+
+/// Instructions for replacing the log with its copy `out`. Empty if `out` is already where the
+/// server looks for its log, if the log is a stale copy, or if its path cannot be resolved.
+pub fn steps_to_replace(fs: &dyn Fs, opened: &Opened, out: &Path) -> Vec<Step> {
+    let description = &opened.description;
+    if is_at_server_log_path(fs, description, out) || description.is_old_copy() {
+        return Vec::new();
+    }
+    let Ok(store) = resolve_link(fs, &description.store) else { return Vec::new() };
+    let commands = replacement_commands(fs, (&store, out), parent_of(&store), ".old");
+    let mut steps = vec![Step::say("stop the server, and then run this:"), Step::run(commands)];
+    steps.extend(steps_to_move_back(description));
+    steps
+}
+
+/// Whether `new` was written where the server looks for its log, while the source log is elsewhere.
+pub fn is_at_server_log_path(fs: &dyn Fs, description: &Description, new: &Path) -> bool {
+    let place = description.server_place.as_ref().and_then(|place| fs.canonicalize(place).ok());
+    place.is_some() && place == fs.canonicalize(new).ok()
+}
+
+/// The steps that move a misplaced log to the path at which its server expects it.
+pub fn steps_to_move_back(description: &Description) -> Vec<Step> {
+    let Some(command) = &description.move_back else { return Vec::new() };
+    let condition = "if the log was only moved, move it back to where the server looks for it:";
+    vec![Step::say(condition), Step::run(command)]
+}
+
+/// The commands that replace the log `store` (not a symbolic link) with `new`. The old log is kept
+/// with `suffix` appended to its name.
+///
+/// If both logs are on one disk, the commands rename them with `mv`, and keep the old log in the
+/// directory `old_dir`.
+///
+/// Across disks, `mv` would copy without a sync and then delete, so a power cut could destroy both
+/// logs. The commands copy and sync instead:
+///
+/// - If the log is a directory, it is renamed within its parent directory, and the new log is
+///   copied to its place.
+/// - If the log is a file, its disk may have no room for a second one. So the old log is first
+///   copied next to the new log, and is then overwritten.
+/// - A mount point cannot be renamed. So it too is first copied next to the new log, and its
+///   contents are then replaced.
+pub fn replacement_commands(
+    fs: &dyn Fs,
+    (store, new): (&Path, &Path),
+    old_dir: &Path,
+    suffix: &str,
+) -> String {
+    let metadata = |path: &Path| fs.metadata(path).ok();
+    let disk = |path: &Path| metadata(path).map(|found| found.identity.0);
+    let is_directory = metadata(store).is_some_and(|found| found.kind == FileKind::Dir);
+    let kept_in = |dir: &Path| new_path(&dir.join(store.file_name().unwrap_or_default()), suffix);
+    let [log, copy] = [store, new].map(quoted_path);
+    let is_mount_point = disk(store) != disk(parent_of(store));
+    // `&&` stops the sequence at the first failure.
+    if disk(store) == disk(new) && !is_mount_point {
+        return format!("mv {log} {} && mv {copy} {log}", kept_in(old_dir));
+    }
+    if is_directory && !is_mount_point {
+        let old = kept_in(parent_of(store));
+        return format!("mv {log} {old} && cp -a {copy} {log} && sync -f {log}");
+    }
+    let old = kept_in(parent_of(new));
+    if is_directory {
+        return format!(
+            "cp -a {log} {old} && sync -f {old} && find {log} -mindepth 1 -delete && \
+             cp -a {copy}/. {log} && sync -f {log}"
+        );
+    }
+    format!("cp -p {log} {old} && sync {old} && cp {copy} {log} && sync {log}")
+}

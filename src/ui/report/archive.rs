@@ -1,0 +1,115 @@
+//! Shows the results of `backup` and `restore` as text.
+
+use crate::backup::{Backup, BackupPlan, GroupNote, Restored};
+use crate::model::{Findings, GroupId};
+use crate::ui::report::verdict::recorded_verdict_text;
+use crate::ui::report::{Paint, findings, words};
+
+/// A finished backup as text.
+pub fn backup_text(source: &str, backup: &Backup, found: &Findings, paint: Paint) -> String {
+    let result = &backup.result;
+    // An archive that goes to standard output cannot be read back.
+    let checked = if result.archive == "-" { "streamed" } else { "read back and compared" };
+    let sha256 = result.sha256.as_ref();
+    format!(
+        "{}  {} -> {}   {} in an archive of {}, {checked}\n{}      store   {}\n{}{}",
+        paint.good("done"),
+        words::escaped_except_backslashes(source),
+        words::escaped_except_backslashes(&result.archive),
+        files_text(result.files, result.bytes),
+        words::size(result.archive_bytes.unwrap_or_default()),
+        sha256.map_or(String::new(), |sha256| format!("      sha256  {sha256}\n")),
+        recorded_verdict_text(&backup.verdict),
+        groups_text(&result.groups),
+        findings::text(found, paint)
+    )
+}
+
+/// The plan of a backup as text.
+pub fn plan_text(source: &str, plan: &BackupPlan, paint: Paint) -> String {
+    let result = &plan.result;
+    let mut text = format!(
+        "{}  {} -> {}   would pack {}\n",
+        paint.strong("plan"),
+        words::escaped_except_backslashes(source),
+        words::escaped_except_backslashes(&result.archive),
+        files_text(result.files, result.bytes)
+    );
+    let description = &plan.description;
+    let layout = description.layout.as_ref().map_or(String::new(), |layout| {
+        let node = layout.node.as_deref().map_or(String::new(), |node| format!(" node {node}"));
+        format!(" in a data directory of {}{}", layout.product.server().name, words::escaped(&node))
+    });
+    text.push_str(&format!("      store   {}{layout}\n", description.format.as_str()));
+    if let Some(reason) = &plan.not_judged {
+        text.push_str(&format!("      rules   cannot be checked: {}\n", words::escaped(reason)));
+    }
+    text.push_str(&groups_text(&result.groups));
+    text.extend(plan.files.iter().map(|(name, bytes)| file_line(name, *bytes)));
+    text + &findings::text(&plan.findings, paint)
+}
+
+/// The warning after a restore.
+///
+/// A server started on an old copy votes as if it had never seen the later entries, so a majority
+/// can elect a leader that lacks committed entries.
+const OLD_COPY: &str = "note  this copy lacks all entries and votes from after the backup. If \
+                        other nodes of the cluster kept running, do not start a server on this \
+                        copy: let the node join again\n";
+
+/// A finished restore, or the plan of one, as text.
+pub fn restore_text(archive: &str, restored: &Restored, paint: Paint) -> String {
+    let (result, manifest) = (&restored.result, &restored.manifest);
+    let files = files_text(result.files, result.bytes);
+    let (status, files) = match restored.dry {
+        true => (paint.strong("plan"), format!("would write {files}; the archive is complete")),
+        false => (paint.good("done"), format!("{files}, compared")),
+    };
+    let mut text = format!(
+        "{status}  {} -> {}   {files}\n      {} of {}, backed up {}\n      store   {}\n{}",
+        words::escaped_except_backslashes(archive),
+        words::escaped_except_backslashes(&result.target),
+        words::escaped(&manifest.format),
+        words::escaped(&manifest.source),
+        words::escaped(&manifest.created_at),
+        recorded_verdict_text(&manifest.verdict),
+        groups_text(&manifest.groups)
+    );
+    let planned = manifest.files.iter().filter(|_| restored.dry);
+    text.extend(planned.map(|file| file_line(&file.path, file.size_bytes)));
+    text + OLD_COPY + &findings::text(&restored.findings, paint)
+}
+
+/// Formats a file count and size: `2 files, 512 B`.
+fn files_text(files: u64, bytes: u64) -> String {
+    format!("{}, {}", words::count(files, "file", "files"), words::size(bytes))
+}
+
+fn file_line(name: &str, bytes: u64) -> String {
+    format!("      {:>10}  {}\n", words::size(bytes), words::escaped_except_backslashes(name))
+}
+
+fn groups_text(groups: &[GroupNote]) -> String {
+    const SHOWN: usize = 5;
+    let line = |group: &GroupNote| {
+        let name = group.group.as_deref().map_or(String::new(), |name| {
+            format!("group {}: ", words::group(&GroupId::named(name)))
+        });
+        let entries = match (group.first_index, group.last_index) {
+            (Some(first), Some(last)) => {
+                format!("entries {} … {}", words::grouped(first), words::grouped(last))
+            }
+            _ => "no entries".to_owned(),
+        };
+        let term = group.hard_state.term;
+        let term = term.map_or(String::new(), |term| format!(", current term {term}"));
+        format!("      log     {name}{entries}{term}\n")
+    };
+    let mut text: String = groups.iter().take(SHOWN).map(line).collect();
+    if groups.len() > SHOWN {
+        let hidden = (groups.len() - SHOWN) as u64;
+        let hidden = words::count(hidden, "more group", "more groups");
+        text.push_str(&format!("      and {hidden}\n"));
+    }
+    text
+}

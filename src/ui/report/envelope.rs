@@ -1,0 +1,364 @@
+//! The JSON that commands print: either one object that wraps the result (the envelope), or a
+//! stream with one object per line.
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::model::remedy::Advice;
+use crate::model::{Fault, Findings, GroupId, LogIndex, Place, Severity, Term};
+use crate::ui::remedy::{self, Told};
+use crate::ui::report::{Exit, ExitNote};
+
+/// The name and version of this program.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct Tool {
+    /// Always `raftlog`.
+    pub name: &'static str,
+    /// Its version.
+    pub version: &'static str,
+}
+
+impl Tool {
+    /// This program.
+    pub const THIS: Tool = Tool { name: "raftlog", version: env!("CARGO_PKG_VERSION") };
+}
+
+/// What a command read.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct Source {
+    /// The path as it was given.
+    pub path: String,
+    /// Its format; null if it was not recognised.
+    pub format: Option<String>,
+    /// How the format was recognised.
+    pub evidence: Vec<String>,
+    /// The data directory that the source is or belongs to, if one was recognised.
+    pub layout: Option<SourceLayout>,
+    /// The source's files.
+    pub files: Vec<SourceFile>,
+}
+
+impl Source {
+    /// A source with a path and no other details.
+    pub fn unknown(path: String) -> Source {
+        Source { path, format: None, evidence: Vec::new(), layout: None, files: Vec::new() }
+    }
+
+    /// The size of all its files.
+    pub fn size_bytes(&self) -> u64 {
+        self.files.iter().fold(0, |sum, file| sum.saturating_add(file.size_bytes))
+    }
+}
+
+/// A recognised data directory.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct SourceLayout {
+    /// The program that owns the directory.
+    pub product: String,
+    /// The display name of that program.
+    #[serde(skip)]
+    pub name: &'static str,
+    /// The node that owns the directory; null if unknown.
+    pub node: Option<String>,
+    /// Whether `node` was only guessed from a directory name.
+    pub node_by_name_only: bool,
+    /// The program that uses this store, and with which settings; null if no known program does.
+    pub opened: Option<String>,
+}
+
+/// A file of a source.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct SourceFile {
+    /// Its path.
+    pub path: String,
+    /// Its size.
+    pub size_bytes: u64,
+}
+
+/// An error, warning or note about a source.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct Finding {
+    /// The rule, for `raftlog explain`.
+    pub code: crate::model::Code,
+    /// The severity of this occurrence.
+    pub severity: Severity,
+    /// What is wrong, in one line.
+    pub message: String,
+    /// The group name; null for the unnamed group, or if the finding is not specific to a group.
+    pub group: Option<GroupId>,
+    /// The index of the entry.
+    pub index: Option<LogIndex>,
+    /// The term of the entry.
+    pub term: Option<Term>,
+    /// File, offset and length.
+    pub place: Option<Place>,
+    /// The expected value.
+    pub expected: Option<String>,
+    /// The actual value.
+    pub found: Option<String>,
+    /// A command that explains the finding.
+    pub hint: Option<String>,
+}
+
+impl From<&Fault> for Finding {
+    fn from(fault: &Fault) -> Finding {
+        Finding {
+            code: fault.code,
+            severity: fault.severity,
+            message: fault.kind.to_string(),
+            group: fault.group.clone(),
+            index: fault.index,
+            term: fault.term,
+            place: fault.place.clone(),
+            expected: fault.kind.expected(),
+            found: fault.kind.found(),
+            hint: Some(format!("raftlog explain {}", fault.code)),
+        }
+    }
+}
+
+/// The number of findings, and the duration of the command.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct Summary {
+    /// The total number of findings. At most 1,000 of each code are listed.
+    pub findings_total: u64,
+    /// The number of errors.
+    pub errors: u64,
+    /// The number of warnings.
+    pub warnings: u64,
+    /// The number of findings that are neither errors nor warnings.
+    pub infos: u64,
+    /// Milliseconds since the start of the program.
+    pub elapsed_ms: u64,
+}
+
+impl Summary {
+    /// The counts of `findings`.
+    pub fn of(findings: &Findings, elapsed_ms: u64) -> Summary {
+        Summary {
+            findings_total: findings.total(),
+            errors: findings.errors(),
+            warnings: findings.warnings(),
+            infos: findings.infos(),
+            elapsed_ms,
+        }
+    }
+}
+
+/// Why a command could not finish.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct ErrorNote {
+    /// The kind of failure, in kebab-case.
+    pub kind: String,
+    /// What went wrong, in one line.
+    pub message: String,
+    /// The errors that caused it, the direct cause first.
+    pub causes: Vec<String>,
+    /// What was examined, or the options to choose from.
+    pub seen: Vec<String>,
+    /// What to do next: often a command.
+    pub hint: Option<String>,
+    /// File, offset and length.
+    pub place: Option<Place>,
+}
+
+/// What a command prints with `--json`.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct Envelope<R, S = Summary, F = Finding> {
+    /// `raftlog.<command>/<major>`: within a major version, fields may be added but are never
+    /// renamed.
+    pub schema: String,
+    /// The program that printed this.
+    pub tool: Tool,
+    /// The command.
+    pub command: &'static str,
+    /// What was read; null if there are several sources, or none.
+    pub source: Option<Source>,
+    /// What was read, if there are several sources.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sources: Option<Vec<Source>>,
+    /// The result; null if there is none.
+    pub result: Option<R>,
+    /// Finding counts and elapsed time.
+    pub summary: S,
+    /// The findings, sorted by file, offset and index.
+    pub findings: Vec<F>,
+    /// The `chown` command to run as root, if the written files could not get the right owner.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub chown: Option<String>,
+    /// Why the command could not finish; null if it did.
+    pub error: Option<ErrorNote>,
+    /// The exit code and its name.
+    #[serde(flatten)]
+    pub exit: ExitNote,
+}
+
+/// The sources that a command read.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Sources {
+    /// No source.
+    #[default]
+    None,
+    /// One source.
+    One(Source),
+    /// Several sources.
+    Many(Vec<Source>),
+}
+
+impl<R, S, F> Envelope<R, S, F> {
+    /// An envelope with no sources, result or error.
+    pub(super) fn empty(
+        command: &'static str,
+        summary: S,
+        findings: Vec<F>,
+        exit: Exit,
+    ) -> Envelope<R, S, F> {
+        Envelope {
+            schema: format!("raftlog.{command}/1"),
+            tool: Tool::THIS,
+            command,
+            source: None,
+            sources: None,
+            result: None,
+            summary,
+            findings,
+            chown: None,
+            error: None,
+            exit: exit.into(),
+        }
+    }
+}
+
+impl<R> Envelope<R> {
+    /// The envelope of `command`.
+    pub fn new(
+        command: &'static str,
+        sources: Sources,
+        result: Option<R>,
+        findings: Findings,
+        error: Option<ErrorNote>,
+        exit: Exit,
+        elapsed_ms: u64,
+    ) -> Envelope<R> {
+        let summary = Summary::of(&findings, elapsed_ms);
+        let (source, sources) = match sources {
+            Sources::None => (None, None),
+            Sources::One(source) => (Some(source), None),
+            Sources::Many(sources) => (None, Some(sources)),
+        };
+        let findings =
+            findings.worded(remedy::wording).into_sorted().iter().map(Finding::from).collect();
+        let empty = Envelope::empty(command, summary, findings, exit);
+        Envelope { source, sources, result, error, ..empty }
+    }
+}
+
+/// A value with a remedy beside its own fields. The released types cannot gain a field.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[schemars(rename = "Advised{T}")]
+pub(crate) struct Advised<T> {
+    #[serde(flatten)]
+    pub(crate) value: T,
+    /// What to do about it; absent if there is nothing to do, or raftlog does not know what.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) remedy: Option<Told>,
+}
+
+/// What a command that reads logs prints with `--json`.
+pub(crate) type AdvisedEnvelope<R> = Advised<Envelope<R, Summary, Advised<Finding>>>;
+
+impl<R> AdvisedEnvelope<R> {
+    /// Replaces the findings of `envelope`. `flags` are the `--redb-*` flags for suggested commands.
+    pub(crate) fn new(
+        envelope: Envelope<R>,
+        findings: Findings,
+        advice: Option<&Advice>,
+        flags: &str,
+    ) -> Self {
+        let told = |advice: Option<&Advice>| advice.map(|advice| remedy::told(advice, flags));
+        let findings = findings.worded(remedy::wording).into_sorted_advised().into_iter();
+        let findings = findings.map(|(fault, advice)| Advised {
+            value: Finding::from(&fault),
+            remedy: told(advice.as_ref()),
+        });
+        let Envelope {
+            schema,
+            tool,
+            command,
+            source,
+            sources,
+            result,
+            summary,
+            chown,
+            error,
+            exit,
+            ..
+        } = envelope;
+        let findings = findings.collect();
+        let value = Envelope {
+            schema,
+            tool,
+            command,
+            source,
+            sources,
+            result,
+            summary,
+            findings,
+            chown,
+            error,
+            exit,
+        };
+        Advised { value, remedy: told(advice) }
+    }
+}
+
+/// The first line of a stream.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[serde(tag = "type", rename = "source")]
+pub struct SourceLine {
+    /// What is read.
+    #[serde(flatten)]
+    pub source: Source,
+}
+
+/// A finding as a line of a stream. It comes before the items that follow the damage.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[serde(tag = "type", rename = "finding")]
+pub struct FindingLine {
+    /// The finding.
+    #[serde(flatten)]
+    pub finding: Finding,
+}
+
+/// The last line of a stream.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[serde(tag = "type", rename = "summary")]
+pub struct SummaryLine {
+    /// The number of lines with entries or records.
+    pub items: u64,
+    /// Finding counts and elapsed time.
+    #[serde(flatten)]
+    pub summary: Summary,
+    /// Why the command could not finish; null if it did.
+    pub error: Option<ErrorNote>,
+    /// The exit code and its name.
+    #[serde(flatten)]
+    pub exit: ExitNote,
+}
+
+/// Appends a value to `buffer` as one line of JSON, newline included.
+pub fn line<T: Serialize>(value: &T, buffer: &mut Vec<u8>) {
+    let before = buffer.len();
+    // This cannot fail: all keys are strings, and writing to a vector always succeeds.
+    if serde_json::to_writer(&mut *buffer, value).is_err() {
+        buffer.truncate(before);
+        return;
+    }
+    buffer.push(b'\n');
+}
+
+/// A value as indented JSON, newline included.
+pub fn document<T: Serialize>(value: &T) -> String {
+    // This cannot fail, for the same reasons as in `line`.
+    serde_json::to_string_pretty(value).map_or_else(|_| String::new(), |text| text + "\n")
+}

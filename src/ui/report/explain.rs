@@ -1,0 +1,203 @@
+//! The explanations that `raftlog explain` prints for finding codes, exit codes, migration losses
+//! and simulation checks. The texts are in `docs/codes.md`.
+
+use crate::model::Code;
+use crate::simulate::Check;
+use crate::ui::report::table::labelled;
+use crate::ui::report::words::wrap;
+use crate::ui::report::{Exit, Paint};
+
+pub(crate) use crate::migrate::LossName;
+
+/// The source of the texts. Each topic has a heading and three bullets: cause, risk and remedy.
+/// The cause and the remedy may end in a nested list.
+const PAGE: &str = include_str!("../../../docs/codes.md");
+
+/// Cause, risk and remedy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Explanation {
+    /// Why it happens.
+    pub cause: &'static str,
+    /// What can go wrong because of it.
+    pub risk: &'static str,
+    /// What to do about it.
+    pub remedy: &'static str,
+}
+
+/// Something that can be explained.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Topic {
+    /// A rule of `verify`.
+    Rule(Code),
+    /// An exit code of the program.
+    Exit(Exit),
+    /// Data that `migrate` would lose, because the target format cannot hold it.
+    Loss(LossName),
+    /// A check of `simulate`: something that must be true after a crash.
+    Check(Check),
+}
+
+impl Topic {
+    /// Every topic.
+    pub fn all() -> Vec<Topic> {
+        let rules = Code::ALL.iter().map(|code| Topic::Rule(*code));
+        let exits = Exit::ALL.iter().map(|exit| Topic::Exit(*exit));
+        let losses = LossName::ALL.iter().map(|loss| Topic::Loss(*loss));
+        let checks = Check::ALL.iter().map(|check| Topic::Check(*check));
+        rules.chain(exits).chain(losses).chain(checks).collect()
+    }
+
+    /// The topics that `word` names: the code of a rule or check in upper or lower case, the name
+    /// or number of an exit code, or the name of a loss.
+    pub fn named(word: &str) -> Vec<Topic> {
+        let is_named = |topic: &Topic| match topic {
+            Topic::Rule(_) | Topic::Check(_) => topic.name().eq_ignore_ascii_case(word),
+            Topic::Exit(exit) => exit.name() == word || exit.code().to_string() == word,
+            Topic::Loss(loss) => loss.as_str() == word,
+        };
+        Topic::all().into_iter().filter(is_named).collect()
+    }
+
+    fn name(self) -> &'static str {
+        match self {
+            Topic::Rule(code) => code.as_str(),
+            Topic::Exit(exit) => exit.name(),
+            Topic::Loss(loss) => loss.as_str(),
+            Topic::Check(check) => check.as_str(),
+        }
+    }
+
+    /// The start of the topic's heading in [`PAGE`].
+    fn heading_start(self) -> String {
+        match self {
+            Topic::Exit(exit) => format!("{} ({})", exit.name(), exit.code()),
+            _ => self.name().to_owned(),
+        }
+    }
+
+    /// The topic's texts in [`PAGE`]. A test makes sure that every topic has all three.
+    fn explanation(self) -> Explanation {
+        let start = self.heading_start();
+        let is_own = |section: &&str| {
+            let heading = section.lines().next().unwrap_or_default();
+            heading.split(':').next() == Some(start.as_str())
+        };
+        let section = PAGE.split("\n### ").find(is_own).unwrap_or_default();
+        let part = |label: &str| {
+            let mut parts = section.split("\n- ").flat_map(|part| part.split("\n\n"));
+            parts.find_map(|part| part.strip_prefix(label)).unwrap_or_default().trim_end()
+        };
+        Explanation {
+            cause: part("**Cause:** "),
+            risk: part("**Risk:** "),
+            remedy: part("**Remedy:** "),
+        }
+    }
+
+    /// The explanation as text.
+    pub fn text(self, paint: Paint) -> String {
+        /// Maximum line width, with or without a terminal. Longer lines are hard to read.
+        const COLUMNS: usize = 96;
+        let about = match self {
+            Topic::Rule(code) => {
+                format!("{}   (usually {})", code.title(), code.severity().as_str())
+            }
+            Topic::Exit(exit) => format!("exit code {}", exit.code()),
+            Topic::Loss(_) => "data that migrate may lose".to_owned(),
+            Topic::Check(check) => format!("{}: {}   (simulate)", check.word(), check.title()),
+        };
+        let mut text = format!("{}  {about}\n", paint.strong(self.name()));
+        let width = paint.width.unwrap_or(COLUMNS).min(COLUMNS);
+        let text_width = width.saturating_sub("  remedy  ".len()).max(20);
+        let Explanation { cause, risk, remedy } = self.explanation();
+        for (label, words) in [("  cause", cause), ("  risk", risk), ("  remedy", remedy)] {
+            let wrapped = wrap_with_list(words, text_width);
+            text.push_str(&labelled(Paint::PLAIN, label, "  remedy".len(), &wrapped));
+        }
+        text
+    }
+}
+
+/// Wraps a paragraph and the nested list after it. The lines of a list item are indented.
+fn wrap_with_list(words: &str, width: usize) -> String {
+    let wrap_line = |line: &str| match line.strip_prefix("  - ") {
+        Some(item) => format!("- {}", wrap(item, Some(width - "- ".len())).join("\n  ")),
+        None => wrap(line, Some(width)).join("\n"),
+    };
+    words.lines().map(wrap_line).collect::<Vec<_>>().join("\n")
+}
+
+/// The risk that a finding of rule `code` poses, as one paragraph.
+pub fn risk(code: Code) -> &'static str {
+    Topic::Rule(code).explanation().risk
+}
+
+/// The list of everything that can be explained.
+pub fn list() -> String {
+    let mut text = String::from("rules\n");
+    for code in Code::ALL {
+        text.push_str(&format!("  {code}  {}\n", code.title()));
+    }
+    text.push_str("exit names (or their numbers)\n ");
+    for exit in Exit::ALL {
+        text.push_str(&format!(" {} ({})", exit.name(), exit.code()));
+    }
+    text.push_str("\nchecks of simulate\n");
+    for check in Check::ALL {
+        text.push_str(&format!("  {check}  {}\n", check.title()));
+    }
+    text.push_str("losses\n ");
+    for loss in LossName::ALL {
+        text.push_str(&format!(" {loss}"));
+    }
+    text.push('\n');
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_page_lists_exactly_the_topics_each_with_cause_risk_and_remedy() {
+        let headings: Vec<&str> =
+            PAGE.lines().filter_map(|line| line.strip_prefix("### ")).collect();
+        let wanted: Vec<String> = Topic::all()
+            .into_iter()
+            .map(|topic| match topic {
+                Topic::Rule(code) => format!("{code}: {}", code.title()),
+                Topic::Check(check) => format!("{check}: {}", check.title()),
+                _ => topic.heading_start(),
+            })
+            .collect();
+        assert_eq!(headings, wanted, "headings of docs/codes.md");
+        for topic in Topic::all() {
+            let Explanation { cause, risk, remedy } = topic.explanation();
+            assert!(!risk.contains('\n'), "error messages print the risk as one line: {risk}");
+            for words in [cause, risk, remedy] {
+                assert!(
+                    words.len() > 4 && words.ends_with('.'),
+                    "{}: {words:?}",
+                    topic.heading_start()
+                );
+            }
+        }
+    }
+
+    #[test]
+    fn a_list_is_printed_item_by_item_with_a_hanging_indent() {
+        let wrapped = wrap_with_list("Two cases:\n  - one two three\n  - four", 10);
+        assert_eq!(wrapped, "Two cases:\n- one two\n  three\n- four");
+        let text = Topic::Rule(Code::R110).text(Paint::PLAIN);
+        assert_eq!(text.matches("\n          - ").count(), 5, "{text}");
+    }
+
+    #[test]
+    fn topics_are_found_by_name_number_and_code_in_either_case() {
+        assert_eq!(Topic::named("r114"), [Topic::Rule(Code::R114)]);
+        assert_eq!(Topic::named("11"), [Topic::Exit(Exit::Locked)]);
+        let cancelled = [Topic::Exit(Exit::Interrupted), Topic::Exit(Exit::Terminated)];
+        assert_eq!(Topic::named("cancelled"), cancelled);
+        assert!(Topic::named("R999").is_empty());
+    }
+}

@@ -1,0 +1,237 @@
+//! Shows findings as text. A finding is a [`Fault`]: a code that names the broken rule, what is
+//! wrong, and where.
+
+use std::collections::BTreeMap;
+use std::collections::BTreeSet;
+
+use crate::model::{Code, Fault, FaultKind, Findings, Severity};
+use crate::ui::remedy;
+use crate::ui::report::words::wrap;
+use crate::ui::report::{Paint, words};
+
+/// Maximum number of findings per code in text output. JSON lists up to 1,000.
+const LISTED_PER_CODE: u64 = 10;
+
+/// Indentation that aligns a finding's continuation lines with its message.
+const INDENT: usize = 14;
+
+/// Maximum line width when the output is not a terminal. If the location of a finding does not fit,
+/// it is printed on a separate line.
+const LINE_COLUMNS: usize = 120;
+
+/// The findings as text, sorted by severity (highest first), file, offset and index. After the
+/// first 10 of each code, the rest are only counted.
+pub fn text(findings: &Findings, paint: Paint) -> String {
+    let mut faults = findings.clone().worded(remedy::wording).into_sorted();
+    faults.sort_by_key(|fault| std::cmp::Reverse(fault.severity));
+    let mut listed: BTreeMap<Code, u64> = BTreeMap::new();
+    let mut text = String::new();
+    for fault in &faults {
+        let listed = listed.entry(fault.code).or_default();
+        *listed += 1;
+        if *listed <= LISTED_PER_CODE {
+            text.push_str(&lines(fault, paint));
+        }
+    }
+    for code in listed.keys() {
+        let hidden = findings.count(*code).saturating_sub(LISTED_PER_CODE);
+        if hidden > 0 {
+            text.push_str(&format!("{:<7} {code}  … and {} more\n", "", words::grouped(hidden)));
+        }
+    }
+    text
+}
+
+/// Whether [`text`] shows `fault`.
+pub(crate) fn is_listed(findings: &Findings, fault: &Fault) -> bool {
+    findings.count(fault.code) <= LISTED_PER_CODE && findings.kept().any(|kept| kept == fault)
+}
+
+#[doc(hidden)]
+pub use crate::compat::findings::*;
+
+/// Like [`text`], but info-level findings are only counted, in one line with their codes.
+pub fn brief(findings: &Findings, paint: Paint) -> String {
+    let mut text = text(&findings.clone().without_infos(), paint);
+    let infos = findings.kept().filter(|fault| fault.severity == Severity::Info);
+    let mut codes: Vec<&str> = infos.map(|fault| fault.code.as_str()).collect();
+    codes.dedup();
+    if !codes.is_empty() {
+        let number = words::count(findings.infos(), "info", "infos");
+        text.push_str(&format!("{number} about the source: {}\n", codes.join(", ")));
+    }
+    text
+}
+
+/// One finding: severity, code, what is wrong and where, and below it what was expected.
+pub fn lines(fault: &Fault, paint: Paint) -> String {
+    let word = format!("{:<7}", fault.severity.as_str());
+    let severity = match fault.severity {
+        Severity::Error => paint.bad(word),
+        Severity::Warning => paint.warning(word),
+        Severity::Info => word,
+    };
+    let message =
+        format!("{}{}", subject(fault), words::escaped_except_backslashes(&fault.kind.to_string()));
+    let place = fault.place.as_ref().map(words::place);
+    let fits_on_line = place.as_ref().is_none_or(|place| {
+        INDENT + message.chars().count() + place.chars().count() + 3
+            <= paint.width.unwrap_or(LINE_COLUMNS)
+    });
+    let width = paint.width.map(|width| width.saturating_sub(INDENT).max(20));
+    let message = wrap(&message, width).join(&format!("\n{:INDENT$}", ""));
+    let mut text = format!("{severity} {}  {message}", fault.code);
+    let mut details = details(&fault.kind);
+    match place {
+        Some(place) if fits_on_line => text.push_str(&format!("   {}", paint.faint(place))),
+        Some(place) => details.insert(0, ("place", place)),
+        None => {}
+    }
+    text.push('\n');
+    for (label, value) in details {
+        const LABEL: usize = 10;
+        let value = wrap(&value, width.map(|width| width.saturating_sub(LABEL).max(20)));
+        let value = value.join(&format!("\n{:1$}", "", INDENT + LABEL));
+        text.push_str(&format!("{:INDENT$}{label:<LABEL$}{value}\n", ""));
+    }
+    text
+}
+
+fn subject(fault: &Fault) -> String {
+    let group = fault.group.as_ref().filter(|group| group.name().is_some());
+    let parts = [
+        group.map(|group| format!("group {}", words::group(group))),
+        fault.index.map(|index| format!("index {index}")),
+        fault.term.map(|term| format!("term {term}")),
+    ];
+    let parts: Vec<String> = parts.into_iter().flatten().collect();
+    if parts.is_empty() { String::new() } else { format!("{}: ", parts.join(", ")) }
+}
+
+/// Facts that the message does not contain.
+fn details(kind: &FaultKind) -> Vec<(&'static str, String)> {
+    match kind {
+        FaultKind::Checksum { expected, found, .. } => {
+            vec![
+                ("expected", words::escaped_except_backslashes(expected)),
+                ("found", words::escaped_except_backslashes(found)),
+            ]
+        }
+        FaultKind::Field { expected, .. }
+        | FaultKind::Rule { expected, .. }
+        | FaultKind::Broken { expected, .. } => {
+            vec![("expected", words::escaped_except_backslashes(expected))]
+        }
+        FaultKind::Bounds { .. }
+        | FaultKind::Short { .. }
+        | FaultKind::Cycle { .. }
+        | FaultKind::Count { .. }
+        | FaultKind::Missing { .. }
+        | FaultKind::Note { .. } => Vec::new(),
+    }
+}
+
+/// Counts such as `1 error, 2 warnings`; `None` if there are no findings.
+pub fn counts(findings: &Findings) -> Option<String> {
+    counts_of(findings.errors(), findings.warnings(), findings.infos())
+}
+
+pub(super) fn counts_of(errors: u64, warnings: u64, infos: u64) -> Option<String> {
+    let counts =
+        [(errors, "error", "errors"), (warnings, "warning", "warnings"), (infos, "info", "infos")];
+    let counts = counts.into_iter().filter(|(number, ..)| *number > 0);
+    let counts: Vec<_> =
+        counts.map(|(number, one, many)| words::count(number, one, many)).collect();
+    (!counts.is_empty()).then(|| counts.join(", "))
+}
+
+/// The commands that explain the three most severe codes.
+pub fn explain_commands(findings: &Findings) -> Vec<String> {
+    let mut codes: Vec<(Severity, Code)> =
+        findings.kept().map(|fault| (fault.severity, fault.code)).collect();
+    codes.sort_by(|a, b| b.0.cmp(&a.0).then(a.1.cmp(&b.1)));
+    let mut seen = BTreeSet::new();
+    codes.retain(|(_, code)| seen.insert(*code));
+    codes.into_iter().take(3).map(|(_, code)| format!("raftlog explain {code}")).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::model::{GroupId, LogIndex, Place};
+
+    fn checksum() -> Fault {
+        let place = Place {
+            file: Arc::from(Path::new("a\u{1b}.redb")),
+            offset_bytes: 8192,
+            len_bytes: 4096,
+        };
+        Fault::new(
+            Code::R119,
+            FaultKind::Checksum {
+                what: "a leaf page",
+                expected: "aa".to_owned(),
+                found: "bb".to_owned(),
+            },
+        )
+        .at(place)
+        .in_group(&GroupId::named("evil\u{1b}[31m"))
+        .at_index(LogIndex(7))
+    }
+
+    #[test]
+    fn a_finding_has_message_place_and_values_without_control_characters() {
+        assert_eq!(
+            lines(&checksum(), Paint::PLAIN),
+            "error   R119  group \"evil\\x1b[31m\", index 7: checksum mismatch in a leaf page   \
+             a\\x1b.redb @ 8,192 + 4,096\n\
+             \x20             expected  aa\n\
+             \x20             found     bb\n"
+        );
+    }
+
+    #[test]
+    fn a_long_finding_wraps_with_a_hanging_indent_and_its_location_on_a_separate_line() {
+        let mut narrow = Paint::PLAIN;
+        narrow.width = Some(50);
+        insta::assert_snapshot!(lines(&checksum(), narrow), @r#"
+        error   R119  group "evil\x1b[31m", index 7:
+                      checksum mismatch in a leaf page
+                      place     a\x1b.redb @ 8,192 + 4,096
+                      expected  aa
+                      found     bb
+        "#);
+    }
+
+    #[test]
+    fn errors_come_first_and_unlisted_findings_are_counted() {
+        let mut findings = Findings::default();
+        findings.add(Fault::new(Code::R126, FaultKind::Note { found: "begins at 7".to_owned() }));
+        // Only 1,000 findings of one code are kept, but all are counted.
+        for _ in 0..1_200 {
+            findings.add(checksum());
+        }
+        let text = text(&findings, Paint::PLAIN);
+        assert!(text.starts_with("error   R119"), "{text}");
+        assert_eq!(text.matches("error   R119").count(), 10);
+        assert!(text.contains("info    R126  begins at 7\n"), "{text}");
+        assert!(text.contains("R119  … and 1,190 more\n"), "{text}");
+        let brief = brief(&findings, Paint::PLAIN);
+        assert!(brief.contains("R119  … and 1,190 more\n"), "{brief}");
+        assert!(brief.ends_with("1 info about the source: R126\n"), "{brief}");
+        assert_eq!(counts(&findings).as_deref(), Some("1,200 errors, 1 info"));
+        assert_eq!(explain_commands(&findings), ["raftlog explain R119", "raftlog explain R126"]);
+    }
+
+    #[test]
+    fn a_code_with_several_severities_is_explained_once() {
+        let mut findings = Findings::default();
+        findings.add(checksum());
+        findings.add(Fault { code: Code::R122, severity: Severity::Error, ..checksum() });
+        findings.add(Fault { severity: Severity::Warning, ..checksum() });
+        assert_eq!(explain_commands(&findings), ["raftlog explain R119", "raftlog explain R122"]);
+    }
+}

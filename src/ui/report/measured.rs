@@ -1,0 +1,83 @@
+//! Shows the result of `bench`: the speed of log engines and of raftlog's own jobs. Each is
+//! compared with a baseline called the limit, such as writing the same bytes with bare system
+//! calls.
+
+mod page;
+mod workloads;
+
+use crate::bench::{BenchResult, JobRow, Machine, Peer};
+use crate::ui::report::measured::workloads::{met_or_missed, with_range};
+use crate::ui::report::table::Grid;
+use crate::ui::report::{Paint, words};
+
+pub use page::html;
+
+/// The figures as tables, one for each workload or log.
+pub fn text(result: &BenchResult, paint: Paint) -> String {
+    let mut text = format!("{}\n", machine(&result.machine, result.rounds));
+    text.push_str(&workloads::text(result, paint));
+    let mut logs: Vec<&str> = result.jobs.iter().map(|row| row.log.as_str()).collect();
+    logs.dedup();
+    for log in logs {
+        text.push_str(&format!("\n{}\n", paint.strong(log)));
+        let mut grid =
+            Grid::new(&["job", ">seconds", ">limit", ">times limit", ">target", "", ">memory"]);
+        let rows: Vec<&JobRow> = result.jobs.iter().filter(|row| row.log == log).collect();
+        for row in &rows {
+            grid.row([
+                row.job.clone(),
+                format!("{:.2}", row.seconds.median),
+                format!("{:.2}", row.limit_seconds.median),
+                with_range(&row.times_limit),
+                words::or_dash(row.target_times_limit.map(|target| format!("{target:.2}"))),
+                row.met.map_or("", met_or_missed).to_owned(),
+                words::or_dash(row.rss_bytes.map(words::size)),
+            ]);
+        }
+        text.push_str(&grid.render(paint, "  "));
+        text.push_str(&limits_text(&rows));
+        text.extend(rows.iter().filter_map(|row| pace(row)));
+        text.extend(rows.iter().filter_map(|row| peer(row)));
+    }
+    text
+}
+
+fn limits_text(rows: &[&JobRow]) -> String {
+    let mut limits: Vec<(&str, Vec<&str>)> = Vec::new();
+    for row in rows {
+        match limits.iter_mut().find(|(limit, _)| *limit == row.limit) {
+            Some((_, jobs)) => jobs.push(&row.job),
+            None => limits.push((&row.limit, vec![&row.job])),
+        }
+    }
+    let line =
+        |(limit, jobs): &(&str, Vec<&str>)| format!("  limit of {}: {limit}\n", jobs.join(", "));
+    limits.iter().map(line).collect()
+}
+
+/// The line with a job's rate in entries per second, if the job has a target for it.
+fn pace(row: &JobRow) -> Option<String> {
+    let pace = row.pace.as_ref()?;
+    let rate = &pace.entries_per_s;
+    let [median, min, max, target] =
+        [rate.median, rate.min, rate.max, pace.target].map(|rate| rate / 1e6);
+    Some(format!(
+        "  {} processes {median:.2} ({min:.2}-{max:.2}) million entries/s; target {target:.1} {}\n",
+        row.job,
+        met_or_missed(pace.met)
+    ))
+}
+
+/// How much faster a job is than another program.
+fn peer(row: &JobRow) -> Option<String> {
+    let Peer { job, times_faster, target, met } = row.peer.as_ref()?;
+    let (times, met) = (with_range(times_faster), met_or_missed(*met));
+    Some(format!("  {} is {times} times as fast as {job}; target {target:.1} {met}\n", row.job))
+}
+
+fn machine(machine: &Machine, rounds: u64) -> String {
+    let model = machine.cpu_model.as_deref().map_or("unknown processor".to_owned(), words::escaped);
+    let memory = machine.memory_bytes.map(|bytes| format!(", {} of memory", words::size(bytes)));
+    let rounds = words::count(rounds, "round", "rounds");
+    format!("{} x {model}{}; {rounds}, medians", machine.cpus, memory.unwrap_or_default())
+}

@@ -1,0 +1,100 @@
+//! Shows the plan and the result of `migrate` as text.
+
+use crate::migrate::{GroupPlan, Migration, Plan};
+use crate::model::{Findings, IndexRange};
+use crate::ui::report::table::detail;
+use crate::ui::report::{Paint, findings, words};
+
+/// The plan of a dry run as text.
+pub fn plan_text(plan: &Plan, found: &Findings, paint: Paint) -> String {
+    let mut text = format!("{}   {} -> {}\n", paint.strong("plan"), plan.from, plan.to);
+    let mut line = |label: &str, value: &str| text.push_str(&detail(label, value));
+    match plan.groups.as_slice() {
+        [only] => line("entries", &group_words(only)),
+        groups => {
+            let sum = |of: fn(&GroupPlan) -> u64| groups.iter().map(of).sum::<u64>();
+            let entries = words::count(sum(|group| group.entries), "entry", "entries");
+            let payload = words::size(sum(|group| group.payload_bytes));
+            let count = words::count(groups.len() as u64, "group", "groups");
+            line("entries", &format!("{entries} in {count}, {payload} of payload"));
+            for group in groups {
+                line("", &format!("{}: {}", words::group(&group.group), group_words(group)));
+            }
+        }
+    }
+    let (target, needed) =
+        (words::escaped_except_backslashes(&plan.target), words::size(plan.space_needed_bytes));
+    let free = plan.space_free_bytes.map(|free| format!("{} free", words::size(free)));
+    let free = free.unwrap_or("free space unknown".to_owned());
+    line("writes", &format!("{target}, at most {needed}; {free}"));
+    for note in &plan.notes {
+        line("note", &words::escaped_except_backslashes(note));
+    }
+    if !plan.accepted.is_empty() {
+        line("accepts", &plan.accepted.join(", "));
+    }
+    text + &losses_text(plan, paint) + &findings::brief(found, paint)
+}
+
+/// The losses, one per line.
+pub fn losses_text(plan: &Plan, paint: Paint) -> String {
+    if plan.losses.is_empty() {
+        return format!("{}\n", paint.good("loses nothing"));
+    }
+    let mut text = format!("{}\n", paint.strong("loses"));
+    for loss in &plan.losses {
+        let (name, count) = (loss.name.as_str(), words::grouped(loss.count));
+        let accepted =
+            if loss.accepted { "accepted".to_owned() } else { paint.warning("not accepted") };
+        text.push_str(&format!("  {name:<18}  {count:>9}  {accepted}: {}\n", loss.meaning));
+    }
+    text
+}
+
+fn group_words(group: &GroupPlan) -> String {
+    let state_keys = words::count(group.state_keys, "state key", "state keys");
+    if group.entries == 0 {
+        return format!("none, {state_keys}");
+    }
+    let range = group.first_index.zip(group.last_index);
+    let range = range.and_then(|(first, last)| IndexRange::new(first, last));
+    let holes = match range.map_or(0, |range| range.count().saturating_sub(group.entries)) {
+        0 => String::new(),
+        holes => format!(" ({} missing)", words::count(holes, "index", "indexes")),
+    };
+    format!(
+        "{}, {}{holes}, {} of payload, {state_keys}",
+        words::index_span(group.first_index, group.last_index),
+        words::count(group.entries, "entry", "entries"),
+        words::size(group.payload_bytes)
+    )
+}
+
+/// What a finished migration did, as text. `elapsed_ms` is how long the whole command took.
+pub fn done_text(migration: &Migration, found: &Findings, elapsed_ms: u64, paint: Paint) -> String {
+    let plan = &migration.plan;
+    let (Some(copied), Some(compared)) = (&migration.copied, &migration.compared) else {
+        // A dry run copies nothing.
+        return plan_text(plan, found, paint);
+    };
+    let mut text = format!(
+        "{}  {} -> {}   {}, {}, every field compared: {}\n      {}   {} in {}, synced   {}\n",
+        paint.good("done"),
+        plan.from,
+        plan.to,
+        words::count(compared.entries, "entry", "entries"),
+        words::count(compared.state_keys, "state key", "state keys"),
+        if compared.equal { "equal" } else { "DIFFERENT" },
+        words::escaped_except_backslashes(&plan.target),
+        words::size(copied.bytes),
+        words::count(copied.files, "file", "files"),
+        words::duration(elapsed_ms)
+    );
+    if !plan.losses.is_empty() {
+        text.push_str(&losses_text(plan, paint));
+    }
+    for note in &plan.notes {
+        text.push_str(&format!("note  {}\n", words::escaped_except_backslashes(note)));
+    }
+    text + &findings::brief(found, paint)
+}

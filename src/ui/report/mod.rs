@@ -1,0 +1,37 @@
+//! Renders command results as text, tables, JSON, CSV and HTML, and shows progress and
+//! explanations. Nothing here reads a log.
+
+pub mod archive;
+pub mod cluster;
+pub mod difference;
+mod envelope;
+mod exit;
+pub mod explain;
+pub mod findings;
+mod formats;
+pub mod html;
+pub mod measured;
+pub mod migration;
+pub mod output;
+pub mod overview;
+pub mod progress;
+pub mod repaired;
+pub mod schema;
+pub mod simulation;
+pub mod stream;
+mod style;
+mod table;
+mod verdict;
+pub mod words;
+
+pub(crate) use envelope::{Advised, AdvisedEnvelope};
+pub use envelope::{
+    Envelope, ErrorNote, Finding, FindingLine, Source, SourceFile, SourceLayout, SourceLine,
+    Sources, Summary, SummaryLine, Tool, document, line,
+};
+pub use exit::{Exit, ExitNote};
+pub use formats::{FormatLimits, FormatLine, Formats, Groups, SchemaLine};
+pub use output::Output;
+pub use progress::Progress;
+pub use style::{Color, Paint, Stream};
+pub use verdict::{StoreVerdict, Verdicts};

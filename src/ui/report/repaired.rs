@@ -1,0 +1,259 @@
+//! Shows the result of `repair` as text: what was saved, what is missing, and what to do next.
+
+use crate::model::remedy::{Advice, Remedy};
+use crate::model::{Findings, GroupId};
+use crate::repair::{GroupRepair, Repair, Wholeness};
+use crate::ui::remedy::{NO_LOG_LEFT, last_sentence};
+use crate::ui::report::table::detail;
+use crate::ui::report::{Paint, findings, words};
+use std::path::Path;
+
+/// Maximum number of groups that are described; the others are only counted.
+const GROUPS_SHOWN: usize = 10;
+
+/// Explains why some entries or state in the repaired log could not be proven correct.
+fn unproven_words(repair: &Repair) -> &'static str {
+    match repair.format.as_str() {
+        "fastlog" | "raft-engine" | "raft-fastlog" => {
+            "not proven, because the damage may have changed this part: compare with another node's log"
+        }
+        _ => "could not be checked: the page checksum is lost, so corruption would go unnoticed",
+    }
+}
+
+/// Renders the result of repairing `source` into `out`.
+pub fn text(source: &str, out: &str, repair: &Repair, found: &Findings, paint: Paint) -> String {
+    let (source, out) =
+        (words::escaped_except_backslashes(source), words::escaped_except_backslashes(out));
+    let mut text = format!("{}   {source} -> {out}   {}\n", verdict(repair, paint), repair.format);
+    let mut line = |label: &str, value: &str| text.push_str(&detail(label, value));
+    let entries = |count| words::count(count, "entry", "entries");
+    let run = words::index_span(repair.first_index, repair.last_index);
+    let saved = words::entries_with_payload(repair.entries, repair.payload_bytes);
+    line("entries", &format!("{run}   {saved}"));
+    for (count, what) in [
+        (repair.from_commit_before, "recovered from the previous database commit"),
+        (repair.from_orphans, "recovered from orphaned pages"),
+        (repair.unchecked, unproven_words(repair)),
+    ] {
+        if count > 0 {
+            line("", &format!("{} {what}", entries(count)));
+        }
+    }
+    if !repair.mended.is_empty() {
+        let count = words::count(repair.mended.len() as u64, "location", "locations");
+        line("corrected", &format!("{count} had wrong bytes, which are fixed in the new log"));
+    }
+    let effect = if repair.misses_entries() { "" } else { "; no entry is missing because of it" };
+    for renewed in &repair.renewed {
+        line("renewed", &(words::escaped_except_backslashes(&renewed.reason) + effect));
+    }
+    for state in state_lines(repair) {
+        line("state", &state);
+    }
+    let lost_names = repair.lost_names();
+    if let Some(first) = lost_names.first() {
+        let groups = match lost_names.len() {
+            1 => format!("a group lost its name and is now called {first}"),
+            count => format!("{count} groups lost their names; the first is now called {first}"),
+        };
+        let effect = "the server will not find a renamed group, so it starts an empty log and \
+                      forgets its vote";
+        line("renamed", &format!("{groups}: {effect}"));
+    }
+    let lost_files = repair.lost_files.iter().map(|file| words::escaped_except_backslashes(file));
+    for missing in missing_lines(repair).into_iter().chain(lost_files) {
+        line("missing", &missing);
+    }
+    if let (Some(first), Some(last)) = (repair.left_in_source.first(), repair.left_in_source.last())
+    {
+        let range = words::index_span(Some(first.first()), Some(last.last()));
+        let count = entries(repair.left_in_source.iter().map(|range| range.count()).sum());
+        line(
+            "left out",
+            &format!("{range}   {count} after the damage: they are only in the source, so keep it"),
+        );
+    }
+    // The snapshot is only mentioned if entries are missing, because it can replace missing entries
+    // but not a missing vote.
+    if repair.misses_entries() {
+        line("snapshot", &snapshot_words(repair));
+        if let Some(remedy) = repair.remedy() {
+            line("next", &words::escaped_except_backslashes(&next_step(repair, remedy)));
+        }
+    } else if repair.remedy().is_some() {
+        // Only the term and the vote are lost.
+        line("next", NO_LOG_LEFT);
+    }
+    if !repair.is_needed() {
+        let next = match repair.beside.is_empty() {
+            true => "the log needs no repair",
+            false => "the log needs no repair: follow the error's advice, and verify again",
+        };
+        line("next", next);
+    }
+    if let Some(first) = repair.set_aside.first().filter(|_| !repair.rejoin) {
+        let count = words::count(repair.set_aside.len() as u64, ".snap file", ".snap files");
+        let first = words::escaped_except_backslashes(first);
+        line(
+            "set aside",
+            &format!("{count} not matching the new log; keep them away from the server: {first}"),
+        );
+    }
+    for (name, rows) in &repair.other_contents {
+        let (name, rows) =
+            (words::escaped_except_backslashes(name), words::count(*rows, "row", "rows"));
+        line("left out", &format!("{name}: {rows}, not part of a Raft log"));
+    }
+    if repair.unproven > 0 {
+        let count = words::count(repair.unproven, "copy", "copies");
+        line(
+            "left out",
+            &format!("{count} of missing entries, because they could not be verified"),
+        );
+    }
+    if repair.broken_rules > 0 {
+        let count = words::count(repair.broken_rules, "error", "errors");
+        let effect = "carried over from the source; repair cannot correct such errors";
+        line("not sound", &format!("{count} {effect}"));
+    }
+    if repair.dropped_total > 0 {
+        line("left out", &words::count(repair.dropped_total, "damaged piece", "damaged pieces"));
+    }
+    text + &findings::brief(found, paint)
+}
+
+fn verdict(repair: &Repair, paint: Paint) -> String {
+    match repair.wholeness() {
+        Wholeness::Whole | Wholeness::Noted if !repair.beside.is_empty() => {
+            paint.bad("the log is complete, but the server will not start: see the error")
+        }
+        Wholeness::Whole => paint.good("whole"),
+        Wholeness::Noted if !repair.other_contents.is_empty() => {
+            paint.warning("the log appears complete; other tables were left out")
+        }
+        Wholeness::Noted if repair.is_exact() => {
+            paint.warning("whole: the damage did not touch the log")
+        }
+        Wholeness::Noted => paint.warning("whole, as far as raftlog can tell"),
+        Wholeness::Unproven => {
+            paint.bad("NOT PROVEN: nothing seems to be missing, but a part could not be checked")
+        }
+        Wholeness::Unsound => paint.bad("NOT SOUND, like the source"),
+        Wholeness::Holes => paint.bad("PARTIAL"),
+    }
+}
+
+/// Describes how far the newest snapshot covers the missing entries.
+fn snapshot_words(repair: &Repair) -> String {
+    let Some(last) = repair.holes_covered_to.filter(|_| !repair.covered_by_snapshot) else {
+        let covers = if repair.covered_by_snapshot { "covers" } else { "does not cover" };
+        return format!("{covers} what is missing");
+    };
+    let lacks = match (repair.state == "newest", repair.open_end) {
+        (false, true) => "no term, no vote and no later entries",
+        (false, false) => "no term and no vote",
+        (true, _) => "no later entries",
+    };
+    format!("covers the holes only: it has everything up to {last}, but {lacks}")
+}
+
+/// Advice for the operator: who may have the missing entries, or how to continue without them.
+fn next_step(repair: &Repair, remedy: Remedy) -> String {
+    let advice = last_sentence(&Advice::usual(remedy.clone(), Path::new("").into()));
+    match remedy {
+        _ if !repair.lost_names().is_empty() => {
+            format!("do not start a node on this log; use it only to read entries. {advice}")
+        }
+        Remedy::Rejoin(_) => format!(
+            "no server can use this log: hashicorp/raft fails with \"log not found\". {advice}. Use the \
+             new log only to read entries from it"
+        ),
+        Remedy::NewMember { .. } => format!(
+            "no server can use this log: etcd's key-value store has applied more entries, and etcd \
+             would drop new writes until the log catches up. {advice}"
+        ),
+        Remedy::RestoreOrContinue if repair.holes_covered_to.is_some() => {
+            "the snapshot has the entries in the holes. This node is the only voter, so nobody \
+             else has any missing entries after the snapshot: restore a backup, or continue \
+             without these entries"
+                .to_owned()
+        }
+        _ => advice,
+    }
+}
+
+/// Calls `lines` for the first [`GROUPS_SHOWN`] groups, and adds a line that counts the others.
+/// If the store has several groups, each line begins with the name of its group.
+fn lines_of_groups<'r>(
+    repair: &Repair,
+    mut groups: impl Iterator<Item = &'r GroupRepair>,
+    lines: impl Fn(&GroupRepair) -> Vec<String>,
+) -> Vec<String> {
+    let mut all = Vec::new();
+    for group in groups.by_ref().take(GROUPS_SHOWN) {
+        let id = group.group.as_deref().map_or(GroupId::Unnamed, GroupId::named);
+        let name = match repair.groups.len() {
+            0 | 1 => String::new(),
+            _ => format!("group {}: ", words::group(&id)),
+        };
+        all.extend(lines(group).iter().map(|line| format!("{name}{line}")));
+    }
+    let others = groups.count() as u64;
+    all.extend(
+        (others > 0).then(|| format!("and {}", words::count(others, "more group", "more groups"))),
+    );
+    all
+}
+
+/// Describes where the term, vote and other keys were recovered from. If there are several groups,
+/// lists only those whose newest state was lost or could not be checked.
+fn state_lines(repair: &Repair) -> Vec<String> {
+    if repair.groups.len() < 2 || repair.state == "newest" {
+        return vec![state_words(&repair.state, repair)];
+    }
+    let older = repair.groups.iter().filter(|group| group.state != "newest");
+    lines_of_groups(repair, older, |group| vec![state_words(&group.state, repair)])
+}
+
+fn state_words(state: &str, repair: &Repair) -> String {
+    match state {
+        "newest" => "term, vote and other keys, as last saved".to_owned(),
+        "unproven" => format!("term, vote and other keys {}", unproven_words(repair)),
+        "commit-before" => {
+            "term, vote and other keys from before the damage: a later vote may be missing"
+                .to_owned()
+        }
+        _ => "term and vote are lost: a server would start in term 0 and may vote twice".to_owned(),
+    }
+}
+
+fn missing_lines(repair: &Repair) -> Vec<String> {
+    let lacks = |group: &&GroupRepair| group.holes_total > 0 || group.open_begin || group.open_end;
+    lines_of_groups(repair, repair.groups.iter().filter(lacks), missing_entries)
+}
+
+fn missing_entries(group: &GroupRepair) -> Vec<String> {
+    const HOLES_SHOWN: usize = 5;
+    let mut lines: Vec<String> = group.holes.iter().take(HOLES_SHOWN).map(words::range).collect();
+    let hidden = group.holes_total.saturating_sub(lines.len() as u64);
+    if hidden > 0 {
+        lines.push(format!("and {}", words::count(hidden, "more hole", "more holes")));
+    }
+    lines.extend(group.open_begin.then(|| "possibly entries before the first one".to_owned()));
+    lines.extend(group.open_end.then(|| "possibly entries after the last one".to_owned()));
+    lines
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_unlisted_hole_is_singular() {
+        let lines =
+            |holes_total| missing_entries(&GroupRepair { holes_total, ..GroupRepair::default() });
+        assert_eq!(lines(1), ["and 1 more hole"]);
+        assert_eq!(lines(1_000), ["and 1,000 more holes"]);
+    }
+}

@@ -1,0 +1,65 @@
+//! JSON Schemas for all JSON output, derived from the types that are serialised.
+
+use schemars::{JsonSchema, Schema, schema_for};
+use serde::Serialize;
+
+use crate::ui::report::{
+    Advised, AdvisedEnvelope, Envelope, FindingLine, Formats, SourceLine, SummaryLine, Verdicts,
+};
+use crate::{backup, bench, compare, inspect, migrate, repair, simulate};
+
+/// Commands that print JSON.
+pub const NAMES: [&str; 13] = [
+    "inspect", "verify", "migrate", "compact", "backup", "restore", "diff", "compare", "recover",
+    "simulate", "repair", "formats", "bench",
+];
+
+/// What `inspect` prints: the envelope of an overview, or each line of a stream.
+#[derive(Serialize, JsonSchema)]
+#[serde(untagged)]
+#[allow(dead_code, reason = "only its schema is used")]
+enum Inspect {
+    Overview(Box<AdvisedEnvelope<inspect::Overview>>),
+    Source(SourceLine),
+    Entry(Box<inspect::EntryLine>),
+    Record(Box<inspect::RecordLine>),
+    Finding(Box<Advised<FindingLine>>),
+    Summary(SummaryLine),
+}
+
+/// The schema of what `command` prints, or `None` if it prints no JSON.
+pub fn of(command: &str) -> Option<Schema> {
+    let mut schema = match command {
+        "inspect" => schema_for!(Inspect),
+        "verify" => schema_for!(AdvisedEnvelope<Verdicts>),
+        "migrate" | "compact" => schema_for!(AdvisedEnvelope<migrate::Migration>),
+        "backup" => schema_for!(AdvisedEnvelope<backup::BackupResult>),
+        "restore" => schema_for!(AdvisedEnvelope<backup::RestoreResult>),
+        "diff" => schema_for!(AdvisedEnvelope<compare::Difference>),
+        "compare" => schema_for!(AdvisedEnvelope<compare::nodes::Cluster>),
+        "recover" => schema_for!(AdvisedEnvelope<compare::recover::Recovery>),
+        "repair" => schema_for!(AdvisedEnvelope<repair::Repair>),
+        "formats" => schema_for!(AdvisedEnvelope<Formats>),
+        "simulate" => schema_for!(
+            Envelope<simulate::Simulated, simulate::Summary, simulate::Finding>
+        ),
+        "bench" => schema_for!(AdvisedEnvelope<bench::BenchResult>),
+        _ => return None,
+    };
+    schema.insert("title".to_owned(), format!("raftlog.{command}/1").into());
+    Some(schema)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_commands_that_print_json_have_a_schema() {
+        for name in NAMES {
+            let schema = of(name).expect("a schema");
+            assert!(schema.as_object().is_some_and(|schema| schema.len() > 2), "{name}");
+        }
+        assert!(of("explain").is_none());
+    }
+}

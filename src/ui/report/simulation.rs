@@ -1,0 +1,473 @@
+//! Shows the result of `simulate`: a row for each mode as soon as its result is known, a chart, and
+//! findings.
+//!
+//! A mode is a durability level with a strategy and a flush policy. Its promise bounds what a crash
+//! may lose. A point is a moment at which the power is cut. An image is a disk state that a power
+//! cut can leave behind. A case is one simulated crash, which can be replayed.
+
+mod answer;
+mod page;
+
+use crate::model::Severity;
+use crate::simulate::{
+    Bound, CALLERS, Engine, Finding, ModeResult, Options, Outcome, Replayed, Simulated, Summary,
+};
+use crate::ui::report::table::{Grid, StreamingTable};
+use crate::ui::report::{Envelope, ErrorNote, Exit, Paint, Source, words};
+
+pub use answer::text as answer;
+pub use page::page;
+
+/// Width of the chart: the number of text columns between the marks of the slowest and the fastest
+/// mode.
+const CHART_COLUMNS: usize = 56;
+/// Maximum number of lines in each list of a replayed case: the I/O calls, and what the disk did.
+const LINES_SHOWN: usize = 40;
+
+/// The JSON output of `simulate`.
+pub fn envelope(
+    outcome: &Outcome,
+    source: Option<Source>,
+    exit: Exit,
+    elapsed_ms: u64,
+) -> Envelope<&Simulated, Summary, Finding> {
+    let summary = outcome.result.summary(&outcome.findings, elapsed_ms);
+    let empty = Envelope::empty("simulate", summary, outcome.findings.clone(), exit);
+    Envelope { source, result: Some(&outcome.result), ..empty }
+}
+
+/// The JSON output of a simulation that failed.
+pub fn failed(
+    error: ErrorNote,
+    exit: Exit,
+    elapsed_ms: u64,
+) -> Envelope<Simulated, Summary, Finding> {
+    let summary = Summary { elapsed_ms, ..Summary::default() };
+    Envelope { error: Some(error), ..Envelope::empty("simulate", summary, Vec::new(), exit) }
+}
+
+/// The lines above the table: what is simulated, and what is assumed.
+pub fn header(options: &Options, paint: Paint) -> String {
+    let engine = match options.engine {
+        Engine::Fastlog => String::new(),
+        other => format!("engine {}   ", other.as_str()),
+    };
+    let profiles: Vec<&str> = options.profiles.iter().map(|profile| profile.as_str()).collect();
+    let source = options.source.as_ref();
+    let source = source.map_or(String::new(), |path| format!("   workload modelled on {path}"));
+    format!(
+        "{engine}{}   seed {:x}   {}   {}   torn {}{source}\n{}\n",
+        paint.strong(format!("profile {}", profiles.join(","))),
+        options.seed.0,
+        words::count(options.shape.groups.len() as u64, "group", "groups"),
+        words::count(options.shape.steps as u64, "step", "steps"),
+        options.torn.as_str(),
+        paint.faint(format!("assumes: {}", options.assumptions().join(", "))),
+    )
+}
+
+/// The table with a row for each mode.
+pub struct Rows {
+    columns: StreamingTable,
+    has_several_profiles: bool,
+}
+
+impl Rows {
+    /// Creates the table. It has a profile column only if `options` selects several profiles.
+    pub fn new(options: &Options) -> Rows {
+        let has_several_profiles = options.profiles.len() > 1;
+        let mut columns = vec![(">level", 5)];
+        columns.extend(has_several_profiles.then_some(("profile", 12)));
+        columns.extend([
+            ("strategy", 10),
+            ("flush", 10),
+            (">points", 6),
+            (">images", 7),
+            (">recovered", 9),
+            ("lost min/p50/p99/max", 20),
+            (">window ms", 9),
+            ("may lose", 17),
+            ("groups", 6),
+            ("promise kept", 0),
+        ]);
+        Rows { columns: StreamingTable::new(&columns), has_several_profiles }
+    }
+
+    /// The header row.
+    pub fn heading(&mut self, paint: Paint) -> String {
+        self.columns.header(paint)
+    }
+
+    /// The row of a mode.
+    pub fn row(&mut self, mode: &ModeResult, groups: u64) -> String {
+        let mut cells = vec![mode.durability.to_string()];
+        if self.has_several_profiles {
+            cells.push(mode.profile.to_owned());
+        }
+        cells.extend([mode.strategy.to_owned(), flush_words(mode)]);
+        cells.extend(loss_cells(mode));
+        cells.extend([format!("{} of {groups}", mode.groups_hit), promise_cell(mode)]);
+        self.columns.row(&cells)
+    }
+}
+
+/// The cells for points, images, recovered images, lost entries, loss window and promised limit.
+fn loss_cells(mode: &ModeResult) -> [String; 6] {
+    let lost = &mode.lost;
+    [
+        words::grouped(mode.points_enumerated),
+        words::grouped(mode.images_distinct),
+        words::grouped(mode.recovered_ok),
+        format!("{} / {} / {} / {}", lost.min, lost.p50, lost.p99, lost.max),
+        words::grouped(mode.window_ms.max),
+        loss_limit(&mode.promise.power),
+    ]
+}
+
+fn promise_cell(mode: &ModeResult) -> String {
+    match mode.violations {
+        0 => "yes".to_owned(),
+        count => format!("NO ({})", words::grouped(count)),
+    }
+}
+
+fn stopped_note(result: &Simulated, paint: Paint) -> String {
+    match result.complete {
+        true => String::new(),
+        false => format!("{}\n", paint.warning("stopped: these are the results so far")),
+    }
+}
+
+/// What a power cut may lose according to the promise of a mode.
+fn loss_limit(bound: &Bound) -> String {
+    let entries = |count| words::count(count, "entry", "entries");
+    match (bound.entries, bound.ms) {
+        (Some(0), _) => "nothing".to_owned(),
+        (Some(count), Some(ms)) => format!("{}, {} ms", entries(count), words::grouped(ms)),
+        (Some(count), None) => entries(count),
+        (None, Some(ms)) => format!("{} ms", words::grouped(ms)),
+        (None, None) => "no bound".to_owned(),
+    }
+}
+
+fn flush_words(mode: &ModeResult) -> String {
+    match (mode.flush.threshold, mode.flush.interval_ms) {
+        (Some(threshold), Some(interval)) => format!("batch:{threshold},{interval}"),
+        _ => mode.flush.policy.to_owned(),
+    }
+}
+
+/// A mode's flush policy, followed by its profile if several profiles were simulated.
+fn flush_and_profile(mode: &ModeResult, result: &Simulated) -> String {
+    match result.profile.contains(',') {
+        true => format!("{} {}", flush_words(mode), mode.profile),
+        false => flush_words(mode),
+    }
+}
+
+fn mode_name(mode: &ModeResult, result: &Simulated) -> String {
+    format!("{} {} {}", mode.durability, mode.strategy, flush_and_profile(mode, result))
+}
+
+fn is_raft_fastlog(result: &Simulated) -> bool {
+    result.engine == Engine::RaftFastlog.as_str()
+}
+
+/// The text below the table: totals, chart, faults, other jobs and findings.
+pub fn footer(outcome: &Outcome, paint: Paint) -> String {
+    let result = &outcome.result;
+    let sum = |of: fn(&ModeResult) -> u64| result.modes.iter().map(of).sum::<u64>();
+    let refused = words::grouped(sum(|mode| mode.refused));
+    let votes = sum(|mode| mode.lost_votes_or_terms);
+    let effects = if is_raft_fastlog(result) {
+        let resurrected = words::grouped(sum(|mode| mode.resurrected));
+        format!(
+            "the loader rejects {refused} images and resurrects deleted entries in {resurrected} \
+             images; votes lost in {}",
+            words::count(votes, "image", "images")
+        )
+    } else {
+        let lost = match sum(ModeResult::hazards) {
+            // A lost vote counts as a hazard only if its mode did not promise to keep it. So if
+            // more votes were lost than there are hazards, a promise was broken.
+            hazards if votes > hazards => "a PROMISED vote was lost".to_owned(),
+            0 => "no vote lost".to_owned(),
+            hazards => {
+                format!("votes lost at level -1 in {}", words::count(hazards, "image", "images"))
+            }
+        };
+        let torn = words::grouped(sum(|mode| mode.torn_tails));
+        format!("torn tails removed: {torn}   logs refused as damaged: {refused}   {lost}")
+    };
+    format!(
+        "\n{effects}\n{}{}{}\n{}{}{} images recovered and checked, {} a second\n",
+        chart(result, paint),
+        faults(result, paint),
+        jobs(result, paint),
+        findings_text(&outcome.findings, paint),
+        stopped_note(result, paint),
+        words::grouped(result.images_recovered),
+        words::grouped(result.images_per_s),
+    )
+}
+
+fn fault_table(result: &Simulated) -> Grid {
+    let mut grid = Grid::new(&["fault", ">tried", ">masked", ">refused", ">ambiguous", ">silent"]);
+    for row in &result.faults {
+        let counts = [row.tried, row.masked, row.refused, row.ambiguous, row.silent];
+        grid.row([vec![row.fault.to_owned()], counts.map(words::grouped).to_vec()].concat());
+    }
+    grid
+}
+
+fn faults(result: &Simulated, paint: Paint) -> String {
+    let tries_each_call = |mode: &ModeResult| mode.durability == 1 && mode.strategy == "disk-first";
+    let modes = &result.modes;
+    let calls = match (modes.iter().any(tries_each_call), modes.iter().all(tries_each_call)) {
+        (true, true) => "at each call",
+        (true, false) => "at each call (level 1, disk-first) or at random calls (other modes)",
+        (false, _) => "at random calls",
+    };
+    let title = format!("device faults injected {calls}, and damage done to the closed log");
+    titled_table(&title, &fault_table(result), paint)
+}
+
+/// The table that shows the state of the target after a power cut in a job such as `migrate`.
+fn job_table(result: &Simulated) -> Grid {
+    let mut grid =
+        Grid::new(&["job", ">points", ">images", ">no target", ">complete target", ">partial"]);
+    for row in &result.jobs {
+        let counts = [row.points, row.images_distinct, row.absent, row.whole, row.partial];
+        grid.row([vec![row.job.to_owned()], counts.map(words::grouped).to_vec()].concat());
+    }
+    grid
+}
+
+fn jobs(result: &Simulated, paint: Paint) -> String {
+    let profile = result.jobs.first().map(|row| row.profile).unwrap_or_default();
+    let with_profile = match result.profile.contains(',') {
+        true => format!(", under {profile}"),
+        false => String::new(),
+    };
+    let title = format!("other jobs, with a power cut at each call{with_profile}");
+    titled_table(&title, &job_table(result), paint)
+}
+
+/// Renders a table under a title, or an empty string if the table has no rows.
+fn titled_table(title: &str, grid: &Grid, paint: Paint) -> String {
+    match grid.is_empty() {
+        true => String::new(),
+        false => format!("\n{}\n{}", paint.strong(title), grid.render(paint, "  ")),
+    }
+}
+
+/// The table that shows what a cluster loses when all nodes lose power at once.
+fn clusters(result: &Simulated, paint: Paint) -> String {
+    let modes: Vec<_> =
+        result.modes.iter().filter_map(|mode| Some((mode, mode.cluster.as_ref()?))).collect();
+    let Some((_, first)) = modes.first() else { return String::new() };
+    let mut grid = Grid::new(&[
+        ">level",
+        "strategy",
+        "flush",
+        ">cuts",
+        ">with loss",
+        "committed lost p50/p99/max",
+        ">may vote twice",
+    ]);
+    for (mode, cluster) in &modes {
+        grid.row([
+            mode.durability.to_string(),
+            mode.strategy.to_owned(),
+            flush_and_profile(mode, result),
+            words::grouped(cluster.cuts),
+            words::grouped(cluster.cuts_with_loss),
+            format!(
+                "{} / {} / {}",
+                cluster.committed_lost_p50, cluster.committed_lost_p99, cluster.committed_lost_max
+            ),
+            words::grouped(cluster.double_votes),
+        ]);
+    }
+    let title = format!("{} nodes with the same log, one power cut", first.nodes);
+    format!("\n{}\n{}\n{}\n", paint.strong(title), grid.render(paint, "  "), levels_text(result))
+}
+
+/// Says what a cluster loses at each durability level. Dkron's flag `--raft-duration` sets the
+/// level of raft-fastlog, not that of FastLog. So a result for FastLog ends with the command that
+/// simulates raft-fastlog instead.
+fn levels_text(result: &Simulated) -> String {
+    let has_disk_first = result.modes.iter().any(|mode| mode.strategy == "disk-first");
+    let level = |level: i8| {
+        // If both strategies were tested, use disk-first, because raft-fastlog also writes before
+        // it acknowledges.
+        let is_used = |mode: &&ModeResult| {
+            mode.durability == level && (!has_disk_first || mode.strategy == "disk-first")
+        };
+        let modes = result.modes.iter().filter(is_used);
+        let clusters: Vec<_> = modes.filter_map(|mode| mode.cluster.as_ref()).collect();
+        let lost = clusters.iter().map(|cluster| cluster.committed_lost_max).max()?;
+        let votes: u64 = clusters.iter().map(|cluster| cluster.double_votes).sum();
+        let lost = match lost {
+            0 => "no committed entry".to_owned(),
+            lost => format!("up to {}", words::count(lost, "committed entry", "committed entries")),
+        };
+        let twice = if votes > 0 { ", and a node may vote twice" } else { "" };
+        Some(format!("level {level} loses {lost}{twice}"))
+    };
+    let levels: Vec<String> = [1, 0, -1].into_iter().filter_map(level).collect();
+    let cut = format!("when all nodes lose power together, {}", levels.join("; "));
+    if !is_raft_fastlog(result) {
+        let strategy = if has_disk_first { "disk-first" } else { "mem-first" };
+        let has_profiles = result.profile.contains(',');
+        let profile = if has_profiles { ", under the worst profile" } else { "" };
+        return format!(
+            "FastLog, {strategy}{profile}: {cut}.\nDkron's --raft-duration is for another format: \
+             raftlog simulate --engine raft-fastlog --cluster"
+        );
+    }
+    let refusal = match result.modes.iter().any(|mode| mode.refused > 0) {
+        true => "; a node cannot start if its log fails to load",
+        false => "",
+    };
+    format!("for Dkron's --raft-duration: {cut}{refusal}")
+}
+
+/// Renders the result of a run that kills processes instead of simulating power cuts.
+pub fn processes(outcome: &Outcome, paint: Paint) -> String {
+    let Some(process) = &outcome.result.process else { return String::new() };
+    let kept = match process.violations {
+        0 => "every promise for killed processes was kept",
+        _ => "a promise for killed processes was BROKEN",
+    };
+    format!(
+        "{}   {} acknowledged, {} recovered, {} lost\n{kept}\n{}{}this does not test power cuts: the \
+         system keeps unwritten data when a process dies, so a missing sync never shows here\n",
+        paint.strong(words::count(process.rounds, "process killed", "processes killed")),
+        words::count(process.acknowledged, "operation", "operations"),
+        words::grouped(process.recovered),
+        words::grouped(process.lost),
+        findings_text(&outcome.findings, paint),
+        stopped_note(&outcome.result, paint),
+    )
+}
+
+/// Describes the load under which `entries_per_s` was measured.
+fn callers_text(result: &Simulated) -> String {
+    match is_raft_fastlog(result) {
+        true => "one caller".to_owned(),
+        false => format!("{CALLERS} callers at once, with the default queue"),
+    }
+}
+
+/// The modes, sorted so that those that lose the least come first.
+fn modes_by_loss(result: &Simulated) -> Vec<&ModeResult> {
+    let mut modes: Vec<&ModeResult> = result.modes.iter().collect();
+    modes.sort_by_key(|mode| (mode.lost.p99, mode.entries_per_s));
+    modes
+}
+
+/// A chart of loss against throughput. Each mode has a line, and faster modes are further right.
+fn chart(result: &Simulated, paint: Paint) -> String {
+    if result.modes.is_empty() {
+        return String::new();
+    }
+    let speed = |mode: &ModeResult| mode.entries_per_s.max(1) as f64;
+    let slowest = result.modes.iter().map(speed).fold(f64::MAX, f64::min);
+    let fastest = result.modes.iter().map(speed).fold(1.0, f64::max);
+    let scale = (fastest / slowest).ln().max(f64::MIN_POSITIVE);
+    let disk = &result.disk;
+    let mut text = format!(
+        "\n{}   simulated disk {}: write {} us, sync {} us; {}\n",
+        paint.strong("entries lost, p99"),
+        disk.model,
+        disk.write_us,
+        disk.sync_us,
+        callers_text(result),
+    );
+    for mode in modes_by_loss(result) {
+        let share = (speed(mode) / slowest).ln() / scale;
+        let column = (share.clamp(0.0, 1.0) * CHART_COLUMNS as f64) as usize;
+        text.push_str(&format!(
+            "{:>17} | {}* {}  {}/s\n",
+            words::grouped(mode.lost.p99),
+            " ".repeat(column),
+            mode_name(mode, result),
+            words::grouped(mode.entries_per_s),
+        ));
+    }
+    text
+}
+
+fn findings_text(findings: &[Finding], paint: Paint) -> String {
+    let mut text = String::new();
+    for finding in findings {
+        let label = match finding.severity {
+            Severity::Error => paint.bad("error:"),
+            _ => paint.warning("hazard:"),
+        };
+        let place = finding.index.map_or(String::new(), |index| {
+            let group = words::or_dash(finding.group.as_ref().map(words::group));
+            let term = finding.term.map_or(String::new(), |term| format!(", term {term}"));
+            format!(": group {group}, index {index}{term}")
+        });
+        text.push_str(&format!(
+            "{label} {} {}{place}   {} ({})\n",
+            finding.code,
+            words::escaped(&finding.message),
+            words::count(finding.count, "image", "images"),
+            finding.mode
+        ));
+        text.extend(finding.details.iter().map(|line| format!("  {}\n", words::escaped(line))));
+        text.extend(finding.command.iter().map(|command| format!("  replay: {command}\n")));
+    }
+    text
+}
+
+/// A replayed case with all its details.
+pub fn replayed(replayed: &Replayed, findings: &[Finding], paint: Paint) -> String {
+    let mut text = format!(
+        "{}   profile {}   {}\n",
+        paint.strong(format!("case {}", replayed.case)),
+        replayed.profile,
+        replayed.mode,
+    );
+    if let Some(fault) = &replayed.fault {
+        text.push_str(&format!("  fault:     {fault}\n"));
+    }
+    text.push_str(&format!("  crash:     {}\n", replayed.before));
+    // The line is left out if there is neither a count nor a finding, as when a damaged log was
+    // rightly refused.
+    if replayed.job.is_none() && (replayed.recovered.is_some() || !findings.is_empty()) {
+        let recovered = replayed.recovered.map_or_else(|| "none".to_owned(), words::grouped);
+        text.push_str(&format!(
+            "  recovered: {recovered} of {} operations, {} promised\n",
+            words::grouped(replayed.accepted),
+            words::grouped(replayed.promised),
+        ));
+    }
+    text.push_str(&format!("  verdict:   {}\n", words::escaped(&replayed.verdict)));
+    if let Some(bad) = &replayed.first_bad {
+        let heading = format!("truncated at: {} @ {}", bad.file, words::grouped(bad.offset_bytes));
+        text.push_str(&format!("{}\n", paint.strong(heading)));
+        // A line shows 16 bytes, with two digits each.
+        for line in bad.hex.as_bytes().chunks(32) {
+            let bytes = line.chunks(2).map(String::from_utf8_lossy);
+            text.push_str(&format!("  {}\n", bytes.collect::<Vec<_>>().join(" ")));
+        }
+    }
+    for (title, lines) in [
+        ("last calls before the crash", &replayed.calls),
+        ("what the disk did", &replayed.decisions),
+    ] {
+        text.push_str(&format!("{}\n", paint.strong(title)));
+        let hidden = lines.len().saturating_sub(LINES_SHOWN);
+        let shown = lines.iter().take(LINES_SHOWN);
+        text.extend(shown.map(|line| format!("  {}\n", words::escaped(line))));
+        if hidden > 0 {
+            let hidden = words::grouped(hidden as u64);
+            text.push_str(&format!("  and {hidden} more; --json shows them all\n"));
+        }
+    }
+    text + &findings_text(findings, paint)
+}

@@ -1,0 +1,460 @@
+//! Prints the output of `inspect --entries` and `inspect --records`: one line for each item, as
+//! soon as it is read. An item is either a log entry or a record (a unit of storage in a file).
+
+use std::io;
+use std::ops::ControlFlow;
+use std::path::Path;
+
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use crate::inspect::{
+    Base64, Checksum, Data, EntryItem, EntryLine, Filter, Hex, PayloadMode, PayloadView,
+    RecordItem, RecordLine, Status, json_escaped,
+};
+use crate::model::{EntryKind, Fault, Findings, Place};
+use crate::ui::remedy::Told;
+use crate::ui::report::Advised;
+use crate::ui::report::output::{Output, Pipe, Stopped, tell};
+use crate::ui::report::table::StreamingTable;
+use crate::ui::report::{
+    ErrorNote, Exit, Finding, FindingLine, Paint, Source, SourceFile, SourceLine, Summary,
+    SummaryLine, findings, line, words,
+};
+
+/// The output format of a stream.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Form {
+    /// Aligned columns.
+    Text,
+    /// One JSON object per line.
+    Jsonl,
+    /// Comma-separated values under a header.
+    Csv,
+}
+
+/// The kind of items in a stream.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Items {
+    /// Entries, with payloads shown in the given mode.
+    Entries(PayloadMode),
+    /// Records.
+    Records,
+}
+
+/// Prints a stream of entries or records to stdout.
+pub struct Stream {
+    output: Output,
+    writer: Writer,
+    shown_count: u64,
+    found: Findings,
+}
+
+enum Writer {
+    Text(Text),
+    Jsonl,
+    Csv { names: Vec<&'static str>, writer: Box<csv::Writer<Pipe>> },
+}
+
+/// How items are printed as text.
+struct Text {
+    columns: StreamingTable,
+    items: Items,
+    with_group: bool,
+    paint: Paint,
+    /// Texts to highlight, escaped like the payloads in which they are found.
+    highlighted: Vec<String>,
+}
+
+impl Stream {
+    /// Creates a stream. The text form has a group column only if `with_group` is set.
+    pub fn new(output: Output, form: Form, items: Items, with_group: bool, paint: Paint) -> Stream {
+        let writer = match form {
+            Form::Text => {
+                let columns = StreamingTable::new(&headings(items, with_group));
+                let highlighted = Vec::new();
+                Writer::Text(Text { columns, items, with_group, paint, highlighted })
+            }
+            Form::Jsonl => Writer::Jsonl,
+            Form::Csv => {
+                let writer = Box::new(csv::Writer::from_writer(output.pipe()));
+                Writer::Csv { names: csv_names(items), writer }
+            }
+        };
+        Stream { output, writer, shown_count: 0, found: Findings::default() }
+    }
+
+    /// Highlights the search terms of `filter`, if colour is enabled.
+    pub fn highlight(&mut self, filter: &Filter) {
+        if let Writer::Text(text) = &mut self.writer {
+            let wanted = filter.text.iter().chain(&filter.key).filter(|text| !text.is_empty());
+            // Decoded payloads are shown as JSON, which escapes some characters.
+            let forms = wanted.flat_map(|text| [text.clone(), json_escaped(text)]);
+            text.highlighted = forms.map(|text| words::escaped_except_backslashes(&text)).collect();
+        }
+    }
+
+    /// Prints what comes before the first item, and flushes it at once.
+    ///
+    /// # Errors
+    /// When the background flusher cannot be started.
+    pub fn begin(&mut self, source: &Source) -> io::Result<ControlFlow<()>> {
+        self.output.flush_periodically()?;
+        let flow = match &mut self.writer {
+            Writer::Text(text) => {
+                if text.items == Items::Records {
+                    let place_column = 0;
+                    text.columns.widen(place_column, place_column_width(source));
+                }
+                self.output.write(&text.paint.folded(&text.columns.header(text.paint)))
+            }
+            Writer::Jsonl => {
+                let first = SourceLine { source: source.clone() };
+                self.output.fill(|buffer| line(&first, buffer))
+            }
+            Writer::Csv { names, writer } => csv_row(writer, names),
+        };
+        Ok(if flow.is_break() { flow } else { self.output.flush() })
+    }
+
+    /// Prints an item for `--entries`. Returns `Break` when nothing more can be written.
+    pub fn entry(&mut self, item: &EntryItem<'_>) -> ControlFlow<()> {
+        match item {
+            EntryItem::Finding(fault) => self.finding(fault, None),
+            EntryItem::Entry(entry) => self.item(*entry, entry_cells),
+        }
+    }
+
+    /// Prints an item for `--records`. Returns `Break` when nothing more can be written.
+    pub fn record(&mut self, item: &RecordItem<'_>) -> ControlFlow<()> {
+        match item {
+            RecordItem::Finding(fault) => self.finding(fault, None),
+            RecordItem::Record(record) => {
+                self.item(*record, |record, text| cells(record, &RECORD_COLUMNS, text))
+            }
+        }
+    }
+
+    fn item<T: Serialize>(
+        &mut self,
+        item: &T,
+        cells: fn(&T, &Text) -> Vec<String>,
+    ) -> ControlFlow<()> {
+        self.shown_count += 1;
+        match &mut self.writer {
+            Writer::Text(text) => {
+                let cells = cells(item, text);
+                let row = text.columns.row(&cells);
+                self.output.write(&if text.paint.width.is_some() {
+                    text.paint.folded(&row)
+                } else {
+                    row
+                })
+            }
+            Writer::Jsonl => self.output.fill(|buffer| line(item, buffer)),
+            Writer::Csv { names, writer } => csv_row(writer, csv_fields(item, names)),
+        }
+    }
+
+    /// Prints a finding between the items. CSV has no column for it, so it goes to standard error.
+    pub(crate) fn finding(&mut self, fault: &Fault, remedy: Option<Told>) -> ControlFlow<()> {
+        self.found.add(fault.clone());
+        match &self.writer {
+            Writer::Text(text) => self.output.write(&findings::lines(fault, text.paint)),
+            Writer::Jsonl => {
+                let finding =
+                    Advised { value: FindingLine { finding: Finding::from(fault) }, remedy };
+                self.output.fill(|buffer| line(&finding, buffer))
+            }
+            Writer::Csv { .. } => {
+                tell(&findings::lines(fault, Paint::PLAIN));
+                ControlFlow::Continue(())
+            }
+        }
+    }
+
+    /// Flushes buffered output. Returns `Break` when nothing more can be written.
+    pub fn flush(&mut self) -> ControlFlow<()> {
+        self.output.flush()
+    }
+
+    /// Number of entries or records printed so far.
+    pub fn shown_count(&self) -> u64 {
+        self.shown_count
+    }
+
+    /// Findings so far.
+    pub fn findings(&self) -> &Findings {
+        &self.found
+    }
+
+    /// Ends the stream.
+    ///
+    /// # Errors
+    /// When this or any earlier write failed.
+    pub fn end(
+        mut self,
+        items: u64,
+        summary: Summary,
+        error: Option<ErrorNote>,
+        exit: Exit,
+    ) -> Result<(), Stopped> {
+        if let Writer::Jsonl = self.writer {
+            let last = SummaryLine { items, summary, error, exit: exit.into() };
+            // If this write fails, `finish` reports it.
+            let _flow = self.output.fill(|buffer| line(&last, buffer));
+        }
+        self.output.finish()
+    }
+}
+
+/// A column of text: its heading, its initial width, and a function that formats an item's cell.
+/// A `>` before the heading aligns the column to the right.
+type Column<T> = (&'static str, usize, fn(&T, Paint) -> String);
+
+const ENTRY_COLUMNS: [Column<EntryLine>; 7] = [
+    ("group", 8, |entry, _| words::group(&entry.group)),
+    (">index", 7, |entry, _| entry.index.to_string()),
+    (">term", 4, |entry, _| entry.term.to_string()),
+    ("kind", 13, |entry, _| match entry.kind_code {
+        Some(code) if entry.kind == EntryKind::Unknown => format!("unknown({code})"),
+        _ => entry.kind.as_str().to_owned(),
+    }),
+    (">size", 9, |entry, _| words::size(entry.size_bytes)),
+    ("appended at", 24, |entry, _| {
+        words::or_dash(entry.appended_at.map(|time| shown_time(&time.to_string())))
+    }),
+    (">ext", 3, |entry, _| entry.extensions_bytes.to_string()),
+];
+
+const RECORD_COLUMNS: [Column<RecordLine>; 7] = [
+    // Wide enough for a short name, an offset and a length.
+    ("place", 32, |record, _| words::place(&record.place)),
+    ("record", 17, |record, _| words::escaped(&record.record_kind)),
+    ("group", 8, |record, _| words::or_dash(record.group.as_ref().map(words::group))),
+    ("indexes", 13, |record, _| match (record.first_index, record.last_index) {
+        (None, None) => "-".to_owned(),
+        (first, last) => words::index_span(first, last),
+    }),
+    (">entries", 7, |record, _| words::grouped(record.entries)),
+    ("checksum", 8, |record, _| match record.checksum {
+        Checksum::Bad => "BAD".to_owned(),
+        checksum => checksum.as_str().to_owned(),
+    }),
+    ("status", 0, |record, paint| {
+        let word = record.status.as_str();
+        let status = match record.status {
+            Status::Live => word.to_owned(),
+            Status::Damaged => paint.bad(word),
+            _ => paint.warning(word),
+        };
+        status + &state_words(record)
+    }),
+];
+
+/// The headings of the text form with their widths. Payloads come last.
+fn headings(items: Items, with_group: bool) -> Vec<(&'static str, usize)> {
+    fn of<T>(columns: &[Column<T>]) -> Vec<(&'static str, usize)> {
+        columns.iter().map(|(heading, width, _)| (*heading, *width)).collect()
+    }
+    let mut headings = match items {
+        Items::Entries(_) => of(&ENTRY_COLUMNS),
+        Items::Records => of(&RECORD_COLUMNS),
+    };
+    headings.retain(|(heading, _)| with_group || *heading != "group");
+    match items {
+        Items::Entries(PayloadMode::None) | Items::Records => {}
+        Items::Entries(PayloadMode::Digest) => headings.push(("sha256", 0)),
+        Items::Entries(_) => headings.push(("data", 0)),
+    }
+    headings
+}
+
+fn cells<T>(item: &T, columns: &[Column<T>], text: &Text) -> Vec<String> {
+    let shown = columns.iter().filter(|(heading, ..)| text.with_group || *heading != "group");
+    shown.map(|(_, _, cell)| cell(item, text.paint)).collect()
+}
+
+/// A width for the column `place` that fits nearly every record: the width needed by a record of
+/// 64 KiB at the end of a file.
+fn place_column_width(source: &Source) -> usize {
+    let of_file = |file: &SourceFile| {
+        let (file, offset_bytes) = (Path::new(&file.path).into(), file.size_bytes);
+        words::place(&Place { file, offset_bytes, len_bytes: 65_536 }).chars().count()
+    };
+    source.files.iter().map(of_file).max().unwrap_or(0)
+}
+
+fn entry_cells(entry: &EntryLine, text: &Text) -> Vec<String> {
+    let mut cells = cells(entry, &ENTRY_COLUMNS, text);
+    if let Items::Entries(payload) = text.items
+        && payload != PayloadMode::None
+    {
+        let data = payload_text(&entry.payload);
+        // Only automatically decoded data is shortened to fit the line. Bytes that the user asked
+        // for explicitly are printed in full.
+        cells.push(match text.paint.width {
+            Some(width) if payload == PayloadMode::Auto => {
+                shorten(&data, text.columns.last_column_width(width).max(20))
+            }
+            _ if text.paint.is_colored() => highlight(&data, &text.highlighted, text.paint),
+            _ => data,
+        });
+    }
+    cells
+}
+
+/// Highlights every occurrence of `texts` in `data`.
+fn highlight(data: &str, texts: &[String], paint: Paint) -> String {
+    let mut shown = String::with_capacity(data.len());
+    let mut rest = data;
+    let first_in = |rest: &str| {
+        let found = texts.iter().filter_map(|text| Some((rest.find(text.as_str())?, text.len())));
+        // If several texts begin at the same offset, highlight the longest.
+        found.min_by_key(|(at, len)| (*at, std::cmp::Reverse(*len)))
+    };
+    while let Some((at, len)) = first_in(rest) {
+        let (before, from) = rest.split_at(at);
+        let (text, after) = from.split_at(len);
+        shown.push_str(before);
+        shown.push_str(&paint.found(text));
+        rest = after;
+    }
+    shown + rest
+}
+
+/// Shortens `2026-11-21T08:36:01.417000000Z` to `2026-11-21 08:36:01.417Z`.
+pub fn shown_time(time: &str) -> String {
+    match time.get(..23) {
+        Some(to_milliseconds) => format!("{}Z", to_milliseconds.replace('T', " ")),
+        None => time.to_owned(),
+    }
+}
+
+fn shorten(text: &str, columns: usize) -> String {
+    if text.chars().count() <= columns {
+        return text.to_owned();
+    }
+    let kept: String = text.chars().take(columns.saturating_sub(1)).collect();
+    format!("{kept}…")
+}
+
+fn payload_text(payload: &PayloadView) -> String {
+    let hex = |Hex(bytes): &Hex| data_encoding::HEXLOWER.encode(bytes);
+    // Without the label, base64 could be mistaken for text.
+    let base64 = |Base64(bytes): &Base64| format!("base64:{}", data_encoding::BASE64.encode(bytes));
+    let nil = || "nil".to_owned();
+    let data = payload.data.as_ref().map(|data| match data {
+        Data::Text(text) => format!("\"{}\"", words::escaped_except_backslashes(text)),
+        Data::Decoded(value) => {
+            let decoder = payload.decoder.map_or(String::new(), |decoder| format!("{decoder} "));
+            // JSON has already escaped line breaks.
+            decoder + &words::escaped_except_backslashes(&decoded_text(payload.decoder, value))
+        }
+    });
+    let extensions_hex = payload.extensions_hex.as_ref().and_then(Option::as_ref);
+    let extensions_b64 = payload.extensions_b64.as_ref().and_then(Option::as_ref);
+    let parts = [
+        payload.sha256.as_ref().map(hex),
+        data,
+        payload.data_hex.as_ref().map(|data| data.as_ref().map_or_else(nil, hex)),
+        payload.data_b64.as_ref().map(|data| data.as_ref().map_or_else(nil, base64)),
+        extensions_hex.map(|extensions| format!("ext:{}", hex(extensions))),
+        extensions_b64.map(|extensions| format!("ext:{}", base64(extensions))),
+    ];
+    let shown = parts.into_iter().flatten().filter(|part| !part.is_empty());
+    shown.collect::<Vec<_>>().join("  ")
+}
+
+/// Decoded contents as JSON. Consul and Nomad write every field of every struct, so empty fields
+/// are left out.
+fn decoded_text(decoder: Option<&str>, value: &Value) -> String {
+    match (decoder, value["message"].as_str(), value.get("body")) {
+        (Some("consul" | "nomad"), Some(message), Some(body)) => {
+            let mut body = body.clone();
+            remove_empty(&mut body);
+            format!("{message} {body}")
+        }
+        _ => value.to_string(),
+    }
+}
+
+fn remove_empty(value: &mut Value) {
+    let empty = [Value::Null, json!(""), json!([]), json!({})];
+    match value {
+        Value::Array(list) => list.iter_mut().for_each(remove_empty),
+        Value::Object(fields) => {
+            fields.values_mut().for_each(remove_empty);
+            fields.retain(|_, value| !empty.contains(value));
+        }
+        _ => {}
+    }
+}
+
+/// Term, vote and commit index of a record, which are printed after its status.
+fn state_words(record: &RecordLine) -> String {
+    let Some(term) = record.term else { return String::new() };
+    let Some(commit) = record.commit else { return format!("   term {term}") };
+    // Only etcd records have votes, and etcd shows ids in hexadecimal.
+    match record.vote.as_ref().and_then(|vote| vote.parse::<u64>().ok()) {
+        Some(vote) => format!("   term {term}, vote {vote:x}, commit {commit}"),
+        None => format!("   term {term}, no vote, commit {commit}"),
+    }
+}
+
+/// The CSV column names, which match the JSON field names.
+fn csv_names(items: Items) -> Vec<&'static str> {
+    let header = match items {
+        Items::Records => {
+            "file,offset_bytes,len_bytes,record_kind,group,first_index,last_index,entries,checksum,\
+             status,term,vote,commit"
+        }
+        Items::Entries(_) => "group,index,term,kind,size_bytes,appended_at,extensions_bytes",
+    };
+    let payload = match items {
+        Items::Records | Items::Entries(PayloadMode::None) => "",
+        Items::Entries(PayloadMode::Digest) => "sha256",
+        Items::Entries(PayloadMode::Hex) => "data_hex,extensions_hex",
+        Items::Entries(PayloadMode::Base64) => "data_b64,extensions_b64",
+        Items::Entries(PayloadMode::Utf8 | PayloadMode::Auto) => "data,data_b64",
+        Items::Entries(PayloadMode::Readable) => "data",
+    };
+    header.split(',').chain(payload.split_terminator(',')).collect()
+}
+
+/// Returns the named fields of `item` as text. Names are also looked up in its `place` field.
+fn csv_fields(item: &impl Serialize, names: &[&str]) -> Vec<String> {
+    let json = serde_json::to_value(item).unwrap_or_default();
+    let field = |name: &&str| match json.get(name).or_else(|| json["place"].get(name)) {
+        None | Some(Value::Null) => String::new(),
+        Some(Value::String(text)) => as_plain_text(text),
+        Some(Value::Number(number)) => number.to_string(),
+        Some(value) => as_plain_text(&value.to_string()),
+    };
+    names.iter().map(field).collect()
+}
+
+/// A cell that no spreadsheet takes for a formula, and no terminal for a command.
+fn as_plain_text(text: &str) -> String {
+    let is_formula = text.trim_start().starts_with(['=', '+', '-', '@']) || text.starts_with('\t');
+    let mut cell = String::from(if is_formula { "'" } else { "" });
+    for letter in text.chars() {
+        match letter.is_control() && !matches!(letter, '\n' | '\t') {
+            // This form keeps a cell with JSON valid.
+            true => cell.push_str(&format!("\\u{:04x}", u32::from(letter))),
+            false => cell.push(letter),
+        }
+    }
+    cell
+}
+
+fn csv_row<T: AsRef<[u8]>>(
+    writer: &mut csv::Writer<Pipe>,
+    fields: impl IntoIterator<Item = T>,
+) -> ControlFlow<()> {
+    // `Output::finish` reports why the pipe failed.
+    match writer.write_record(fields).and_then(|()| writer.flush().map_err(csv::Error::from)) {
+        Ok(()) => ControlFlow::Continue(()),
+        Err(_) => ControlFlow::Break(()),
+    }
+}

@@ -1,0 +1,194 @@
+//! The verdict of `verify` on a store or an archive.
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::backup::{self, Foreign};
+use crate::model::Findings;
+use crate::ui::report::table::detail;
+use crate::ui::report::{ErrorNote, Paint, findings, words};
+use crate::verify;
+
+/// `result` of `verify`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct Verdicts {
+    /// One for each PATH, in the order given.
+    pub stores: Vec<StoreVerdict>,
+}
+
+/// The verdict on one PATH.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct StoreVerdict {
+    /// The path as the operator gave it.
+    pub path: String,
+    /// Its format; `archive` for an archive; null when it was not recognised.
+    pub format: Option<String>,
+    /// `quick` or `full`.
+    pub level: String,
+    /// Whether there is neither an error nor a warning; false if there is no verdict.
+    pub sound: bool,
+    /// Groups verified, or recorded in the archive.
+    pub groups: u64,
+    /// Entries that could be decoded.
+    pub entries: u64,
+    /// Bytes of their payloads.
+    pub payload_bytes: u64,
+    /// Bytes of the files that were verified.
+    pub checked_bytes: u64,
+    /// Bytes of an incomplete write at the end of the log.
+    pub torn_bytes: u64,
+    /// Number of structures of each kind in the files, such as pages or segments.
+    pub containers: BTreeMap<String, u64>,
+    /// Only for a backup: the verdict on the store when it was backed up.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub recorded: Option<backup::Verdict>,
+    /// Only for an archive that was not written by `raftlog backup`: what kind of archive it is.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub foreign: Option<String>,
+    /// Why there is no verdict; null if there is one.
+    pub error: Option<ErrorNote>,
+}
+
+impl StoreVerdict {
+    /// The verdict on a store that was verified.
+    pub fn of_store(verdict: verify::Verdict) -> StoreVerdict {
+        StoreVerdict {
+            path: verdict.path,
+            format: Some(verdict.format),
+            level: verdict.level,
+            sound: verdict.sound,
+            groups: verdict.groups,
+            entries: verdict.entries,
+            payload_bytes: verdict.payload_bytes,
+            checked_bytes: verdict.checked_bytes,
+            torn_bytes: verdict.torn_bytes,
+            containers: verdict.containers,
+            ..StoreVerdict::default()
+        }
+    }
+
+    /// The verdict on an archive that was verified. `sound` means no errors and no warnings.
+    pub fn of_archive(
+        path: String,
+        level: String,
+        checked: &backup::Checked,
+        sound: bool,
+    ) -> StoreVerdict {
+        let manifest = checked.manifest.as_ref();
+        StoreVerdict {
+            path,
+            format: Some("archive".to_owned()),
+            level,
+            sound,
+            groups: manifest.map_or(0, |manifest| manifest.groups.len() as u64),
+            checked_bytes: checked.checked_bytes,
+            containers: BTreeMap::from([("files".to_owned(), checked.files)]),
+            recorded: manifest.map(|manifest| manifest.verdict.clone()),
+            foreign: checked.foreign.as_ref().map(Foreign::words),
+            ..StoreVerdict::default()
+        }
+    }
+
+    /// The result for a store or archive that could not be verified.
+    pub fn of_failure(path: String, level: String, error: ErrorNote) -> StoreVerdict {
+        StoreVerdict { path, level, error: Some(error), ..StoreVerdict::default() }
+    }
+
+    /// The verdict as text, with the findings; `elapsed_ms` is how long this PATH took.
+    pub fn text(&self, found: &Findings, elapsed_ms: u64, paint: Paint) -> String {
+        let format = self.format.as_ref().map_or(String::new(), |format| format!("   {format}"));
+        let path = paint.strong(words::escaped_except_backslashes(&self.path));
+        let is_store_unchecked =
+            self.recorded.as_ref().is_some_and(|recorded| recorded.sound.is_none());
+        let answer = match found.errors() {
+            0 if is_store_unchecked => {
+                paint.warning("the archive is complete, but its store was not checked")
+            }
+            _ => answer(found, paint),
+        };
+        let mut text = format!("{path}{format}   {answer}\n");
+        if self.error.is_some() {
+            text.push_str("  because of this damage, nothing else can be read\n");
+            return text + &findings::text(found, paint);
+        }
+        let count = |(plural, number): (&String, &u64)| {
+            let singular = match (plural.strip_suffix("ies"), plural.strip_suffix("ches")) {
+                (Some(stem), _) => format!("{stem}y"),
+                (_, Some(stem)) => format!("{stem}ch"),
+                _ => plural.strip_suffix('s').unwrap_or(plural).to_owned(),
+            };
+            words::count(*number, &singular, plural)
+        };
+        let counts = self.containers.iter().filter(|(_, number)| **number > 0).map(count);
+        let counts = counts.collect::<Vec<_>>().join(", ");
+        let counts = if counts.is_empty() { "empty" } else { &counts };
+        let level_note = match self.level.as_str() {
+            "quick" => "; --level quick does not read all payloads",
+            _ => "",
+        };
+        let checksum_note = match self.format.as_deref() {
+            // Without checksums, a changed byte may go unnoticed.
+            Some("boltdb") => "; BoltDB has no checksums",
+            _ => "",
+        };
+        let checked = words::size(self.checked_bytes);
+        let mut line = |label: &str, value: &str| text.push_str(&detail(label, value));
+        line("contents", &format!("{counts}; {checked} verified{level_note}{checksum_note}"));
+        if let Some(foreign) = &self.foreign {
+            line("archive", &words::escaped_except_backslashes(foreign));
+        }
+        match &self.recorded {
+            // A warning among the findings says why the store was not verified.
+            Some(_) if is_store_unchecked => {}
+            Some(recorded) => line("store", &recorded_verdict_text(recorded)),
+            // Nothing is known about the entries in an archive without a manifest.
+            None if self.format.as_deref() == Some("archive") && self.groups == 0 => {}
+            None => {
+                let entries = words::count(self.entries, "entry", "entries");
+                let groups = words::count(self.groups, "group", "groups");
+                let payload = words::size(self.payload_bytes);
+                line("entries", &format!("{entries} of {groups}, {payload} of payload"));
+            }
+        }
+        if self.torn_bytes > 0 {
+            line("torn tail", &words::size(self.torn_bytes));
+        }
+        let elapsed = paint.faint(format!("in {}", words::duration(elapsed_ms)));
+        text + &findings::text(found, paint) + &format!("  {elapsed}\n")
+    }
+}
+
+fn answer(found: &Findings, paint: Paint) -> String {
+    match findings::counts(found) {
+        None => paint.good("sound"),
+        Some(counts) if found.errors() > 0 => paint.bad(format!("NOT SOUND: {counts}")),
+        // Some warnings mean that certain server releases will not start, so do not reassure.
+        Some(counts) if found.warnings() > 0 => {
+            paint.warning(format!("findings to look at: {counts}"))
+        }
+        Some(counts) => format!("{}, {counts}", paint.good("sound")),
+    }
+}
+
+/// The verdict on a store, as its archive records it.
+pub(super) fn recorded_verdict_text(recorded: &backup::Verdict) -> String {
+    if let Some(reason) = &recorded.not_judged {
+        return format!(
+            "raftlog could not check it when it was backed up: {}",
+            words::escaped(reason)
+        );
+    }
+    // The wording matches that of `answer`.
+    match findings::counts_of(recorded.errors, recorded.warnings, 0) {
+        None => {
+            let level = recorded.level.as_deref().unwrap_or("unknown");
+            format!("sound when it was backed up (verified {level})")
+        }
+        Some(counts) if recorded.errors > 0 => {
+            format!("NOT SOUND when it was backed up: {counts}")
+        }
+        Some(counts) => format!("findings to look at when it was backed up: {counts}"),
+    }
+}

@@ -1,0 +1,400 @@
+//! [`Session`], the context that every command runs in. It also prints results and failures.
+
+use std::ffi::OsString;
+use std::io::{self, IsTerminal, stderr, stdin};
+use std::ops::ControlFlow;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::Serialize;
+
+use crate::event::{Event, Observer};
+use crate::model::remedy::Advice;
+use crate::model::{Findings, IoError, Severity};
+use crate::store::target::missing_owner;
+use crate::store::{OpenOptions, StoreError, with_suffix};
+use crate::ui::errors;
+use crate::ui::failure::{Context, Failure, Kind, Result};
+use crate::ui::flags::{OutputArgs, OutputFormat, ReadingArgs, StoreArgs};
+use crate::ui::interruption::Interruption;
+use crate::ui::quote::quoted_path;
+use crate::ui::report::Advised;
+use crate::ui::report::output::{Output, Stopped, tell};
+use crate::ui::report::{
+    Color, Envelope, Exit, Paint, Progress, Sources, Stream, document, progress, words,
+};
+use crate::ui::step::{Next, Step};
+use crate::vfs::os::{OsClock, OsFs};
+use crate::vfs::{Clock, Fs, Owner};
+
+#[derive(Clone)]
+pub struct Session {
+    pub fs: Arc<dyn Fs>,
+    pub clock: OsClock,
+    pub interruption: Interruption,
+    /// Colours and width for standard output.
+    pub out: Paint,
+    /// Colours and width for standard error.
+    pub err: Paint,
+    /// The flags that many commands share. Flags that a command does not accept keep their
+    /// defaults.
+    pub flags: StoreArgs,
+    /// Whether a fastlog and its archive are read as one log.
+    pub with_fastlog_archive: bool,
+    arguments: Vec<OsString>,
+    started: Duration,
+}
+
+/// The output of a command that prints one result rather than a stream of lines. The command fills
+/// it in as it goes, so that the JSON output names the sources even if the command fails.
+pub struct Answer<R> {
+    pub sources: Sources,
+    pub result: Option<R>,
+    pub findings: Findings,
+    /// Why the command could not finish. There may still be something to show.
+    pub failure: Option<Box<Failure>>,
+    pub exit: Exit,
+    pub text: String,
+    /// Whether the text is a plan. A plan is printed to standard output whatever the exit code is.
+    pub is_plan: bool,
+    /// Commands worth running next.
+    pub next: Next,
+    /// What the node needs after this command, for the JSON.
+    pub advice: Option<Advice>,
+    /// The `chown` command that root has to run, if raftlog could not set the target's owner.
+    pub chown: Option<String>,
+}
+
+impl<R> Answer<R> {
+    pub fn new(sources: Sources) -> Answer<R> {
+        Answer {
+            sources,
+            result: None,
+            findings: Findings::default(),
+            failure: None,
+            exit: Exit::Ok,
+            text: String::new(),
+            is_plan: false,
+            next: Next::default(),
+            advice: None,
+            chown: None,
+        }
+    }
+}
+
+impl Session {
+    pub fn new(arguments: Vec<OsString>, color: Color) -> Session {
+        Session {
+            fs: Arc::new(OsFs),
+            clock: OsClock,
+            interruption: Interruption::default(),
+            out: Paint::of(Stream::Stdout, color),
+            err: Paint::of(Stream::Stderr, color),
+            flags: StoreArgs::default(),
+            with_fastlog_archive: false,
+            arguments,
+            started: now(),
+        }
+    }
+
+    pub fn with_flags(&self, flags: &StoreArgs) -> Session {
+        Session { flags: flags.clone(), ..self.clone() }
+    }
+
+    /// As [`Session::with_flags`], for a command that reads a fastlog and its archive as one log.
+    pub fn with_fastlog_archive(&self, flags: &StoreArgs) -> Session {
+        Session { with_fastlog_archive: true, ..self.with_flags(flags) }
+    }
+
+    pub fn with_fs(&self, fs: Arc<dyn Fs>) -> Session {
+        Session { fs, ..self.clone() }
+    }
+
+    pub fn open_options(&self) -> OpenOptions {
+        OpenOptions { redb: self.flags.redb.schema(), ..OpenOptions::default() }
+    }
+
+    pub fn reading_options(&self, given: ReadingArgs) -> OpenOptions {
+        OpenOptions { reading: given.reading, alone: given.alone, ..self.open_options() }
+    }
+
+    /// The context for building hints about `path`.
+    pub fn context(&self, path: &Path) -> Context {
+        Context {
+            fs: Arc::clone(&self.fs),
+            redb: self.flags.redb.schema(),
+            arguments: self.arguments.clone(),
+            path: path.to_owned(),
+            signal_exit: self.interruption.exit(),
+        }
+    }
+
+    pub fn elapsed_ms(&self) -> u64 {
+        let elapsed = now().saturating_sub(self.started);
+        u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX)
+    }
+
+    /// An observer that shows progress, and stops the job after a signal. When the observer is
+    /// dropped, its progress bar disappears.
+    pub fn watch(&self) -> Watch {
+        self.watch_with(self.flags.messages.progress)
+    }
+
+    /// As [`Session::watch`], but with `mode` instead of the value of `--progress`.
+    pub fn watch_with(&self, mode: progress::Mode) -> Watch {
+        let is_quiet = self.flags.messages.quiet;
+        let mode = if is_quiet { progress::Mode::Never } else { mode };
+        let progress = Progress::new(mode, !is_quiet, &now);
+        Watch { progress, interruption: self.interruption.clone() }
+    }
+
+    /// Repeats `attempt` while it fails because of a lock. Gives up after a signal, or when
+    /// `--lock-timeout` expires. The argument to `attempt` is how long it may wait for the lock.
+    pub fn retry_while_locked<T, E>(
+        &self,
+        is_locked: impl Fn(&E) -> bool,
+        mut attempt: impl FnMut(Duration) -> Result<T, E>,
+    ) -> Result<T, E> {
+        /// Maximum duration of one attempt. Signals are checked between attempts.
+        const ATTEMPT_MAX: Duration = Duration::from_millis(200);
+        let began = now();
+        loop {
+            let time_left = self.flags.lock_timeout.saturating_sub(now().saturating_sub(began));
+            let done = attempt(time_left.min(ATTEMPT_MAX));
+            let is_final_attempt = time_left <= ATTEMPT_MAX || self.interruption.exit().is_some();
+            if is_final_attempt || !done.as_ref().is_err_and(&is_locked) {
+                return done;
+            }
+        }
+    }
+
+    /// If `error` reports an unfinished `target` left by an interrupted run, asks the operator
+    /// whether to replace it. Without a terminal the answer is no.
+    pub fn may_replace(&self, error: &StoreError, target: &Path) -> bool {
+        let has_terminal = stdin().is_terminal() && stderr().is_terminal();
+        if !has_terminal || !errors::is_unfinished(error, target) {
+            return false;
+        }
+        let unfinished = words::path(&with_suffix(target, ".partial"));
+        tell(&format!("An interrupted run left {unfinished}. Replace it? [y/N] "));
+        let mut answer = String::new();
+        stdin().read_line(&mut answer).is_ok() && matches!(answer.trim(), "y" | "Y" | "yes")
+    }
+
+    /// Runs a command that prints one result, not a stream of lines, and returns the exit code.
+    /// `job` fills in the answer.
+    pub fn run<R: Serialize>(
+        &self,
+        command: &'static str,
+        job: impl FnOnce(&mut Answer<R>) -> Result<()>,
+    ) -> Result<Exit> {
+        self.flags.output.refuse_stream(command)?;
+        let mut answer = Answer::new(Sources::None);
+        if let Err(failure) = job(&mut answer) {
+            // A usage error is reported on standard error only, except that these three commands
+            // also put it into their JSON, where existing scripts may read it.
+            let is_in_json = matches!(command, "backup" | "bench" | "recover");
+            if failure.kind == Kind::Usage && !is_in_json {
+                return Err(failure);
+            }
+            answer.exit = failure.kind.exit();
+            answer.failure = Some(failure);
+        }
+        Ok(self.print(command, answer))
+    }
+
+    /// Prints `text` as the command's entire output.
+    pub fn print_text(&self, text: &str) -> Result<Exit> {
+        Ok(self.exit_after(write_out(text), Exit::Ok))
+    }
+
+    /// Turns an I/O error into a failure. `action` names the operation that failed on `path`.
+    pub fn io_failure(
+        &self,
+        action: &'static str,
+        path: &Path,
+    ) -> impl FnOnce(io::Error) -> Box<Failure> {
+        move |error| errors::for_io(&IoError::new(action, path, error), &self.context(path))
+    }
+
+    /// Prints a failure on standard error only, and returns its exit code.
+    pub fn print_failure(&self, failure: &Failure) -> Exit {
+        tell(&failure.text(self.err));
+        failure.kind.exit()
+    }
+
+    fn print<R: Serialize>(&self, command: &'static str, answer: Answer<R>) -> Exit {
+        /// Commands that print no result on success under `--quiet`, because the exit code is
+        /// enough.
+        const SILENT: [&str; 6] = ["verify", "migrate", "compact", "backup", "restore", "repair"];
+        /// Commands whose result has text to copy, which must keep its lines.
+        const UNFOLDED: [&str; 1] = ["recover"];
+        let exit = answer.exit;
+        let is_quiet = self.flags.messages.quiet;
+        let is_silent =
+            is_quiet && exit == Exit::Ok && !answer.is_plan && SILENT.contains(&command);
+        // If a command failed without a plan to show, no text goes to standard output. The failure
+        // is explained on standard error. JSON is written in any case.
+        let has_answer = !exit.is_failure() || answer.is_plan;
+        let is_json = self.flags.output.is_json();
+        let written = match is_json {
+            true => write_out(&self.envelope(command, &answer)),
+            false if has_answer && !is_silent && !UNFOLDED.contains(&command) => {
+                write_out(&self.out.folded(&answer.text))
+            }
+            false if has_answer && !is_silent => write_out(&answer.text),
+            false => Ok(()),
+        };
+        if matches!(written, Err(Stopped::Closed)) && answer.failure.is_none() {
+            // Keep the exit code even if nobody reads the text, because a script may rely on it.
+            return exit;
+        }
+        if !is_json && !has_answer {
+            tell(&self.err.folded(&answer.text));
+        }
+        if let Some(failure) = &answer.failure {
+            self.print_failure(failure);
+        }
+        if let Some(chown) = &answer.chown {
+            let step = Step::both("the server may not be able to open this; run as root", chown);
+            tell(&step.lines(&self.err.warning("owner:"), self.err));
+        }
+        if !is_quiet {
+            for (at, next) in answer.next.0.iter().enumerate() {
+                tell(&next.lines(if at == 0 { "next:" } else { "     " }, self.err));
+            }
+        }
+        self.print_duration();
+        self.exit_after(written, exit)
+    }
+
+    /// With `--verbose`, prints how long the command took.
+    pub fn print_duration(&self) {
+        if self.flags.messages.verbose {
+            tell(&format!("took {}\n", words::duration(self.elapsed_ms())));
+        }
+    }
+
+    fn envelope<R: Serialize>(&self, command: &'static str, answer: &Answer<R>) -> String {
+        let mut findings = answer.findings.clone();
+        if let Some(failure) = &answer.failure {
+            findings.merge(failure.all_findings());
+        }
+        let mut envelope = Envelope::new(
+            command,
+            answer.sources.clone(),
+            answer.result.as_ref(),
+            findings.clone(),
+            answer.failure.as_ref().map(|failure| failure.note()),
+            answer.exit,
+            self.elapsed_ms(),
+        );
+        envelope.chown.clone_from(&answer.chown);
+        let advice =
+            answer.advice.as_ref().or(answer.failure.as_ref().and_then(|it| it.advice.as_ref()));
+        document(&Advised::new(
+            envelope,
+            findings,
+            advice,
+            &self.context(Path::new("")).redb_flags(),
+        ))
+    }
+
+    /// The `chown` command that gives `target` the owner of `source`. `None` if `target` already
+    /// has this owner.
+    pub fn chown_hint(&self, source: &Path, target: &Path) -> Option<String> {
+        // If an owner cannot be read, omit the hint instead of failing: the target is already
+        // complete.
+        let owner = missing_owner(self.fs.as_ref(), source, target).ok()??;
+        Some(chown_command(owner, target))
+    }
+
+    /// The exit code after writing to standard output. If writing failed, the error is printed and
+    /// its exit code is returned. Otherwise the result is `exit`, even if the reader left early, as
+    /// `head` does: a script may rely on the code of a finding or a failure. The one exception is a
+    /// command that was cancelled only because the reader left: its result is [`Exit::Ok`].
+    pub fn exit_after(&self, written: Result<(), Stopped>, exit: Exit) -> Exit {
+        match written {
+            // The command was cancelled, but no such signal arrived. So the closed pipe was the
+            // cause, and that is not an error.
+            Err(Stopped::Closed)
+                if matches!(exit, Exit::Interrupted | Exit::Terminated)
+                    && self.interruption.exit() != Some(exit) =>
+            {
+                Exit::Ok
+            }
+            Ok(()) | Err(Stopped::Closed) => exit,
+            Err(Stopped::Failed(error)) => {
+                let failure =
+                    Failure::new(Kind::Io, "cannot write to standard output").cause(error);
+                self.print_failure(
+                    &failure.hint("check where the output goes, and the free space: df -h ."),
+                )
+            }
+        }
+    }
+}
+
+fn now() -> Duration {
+    OsClock.monotonic()
+}
+
+pub fn chown_command(owner: Owner, path: &Path) -> String {
+    format!("chown -R {owner} {}", quoted_path(path))
+}
+
+pub fn write_out(text: &str) -> Result<(), Stopped> {
+    let mut output = Output::stdout();
+    let _reported_by_finish = output.write(text);
+    output.finish()
+}
+
+/// Shows progress, and stops a job after a signal.
+pub struct Watch {
+    progress: Progress<'static>,
+    interruption: Interruption,
+}
+
+impl Watch {
+    /// Prints something above the progress bar, and keeps the bar.
+    pub fn print_above_bar<T>(&self, print: impl FnOnce() -> T) -> T {
+        self.progress.with_bar_hidden(print)
+    }
+}
+
+impl Observer for Watch {
+    fn on(&mut self, event: &Event) -> ControlFlow<()> {
+        self.progress.on(event);
+        match self.interruption.exit() {
+            None => ControlFlow::Continue(()),
+            Some(_) => ControlFlow::Break(()),
+        }
+    }
+}
+
+/// The exit code for a command whose most severe finding is `worst`.
+pub fn exit_for_severity(worst: Option<Severity>, is_strict: bool) -> Exit {
+    match worst {
+        Some(Severity::Error) => Exit::Findings,
+        Some(Severity::Warning) if is_strict => Exit::Findings,
+        Some(Severity::Warning) => Exit::Warnings,
+        Some(Severity::Info) | None => Exit::Ok,
+    }
+}
+
+impl OutputArgs {
+    pub fn is_json(self) -> bool {
+        self.json || self.format == Some(OutputFormat::Json)
+    }
+
+    /// Refuses `--output jsonl` and `csv` for a command that prints one result.
+    pub fn refuse_stream(self, command: &str) -> Result<()> {
+        if !matches!(self.format, Some(OutputFormat::Jsonl | OutputFormat::Csv)) {
+            return Ok(());
+        }
+        let message = format!("{command} prints one object: --output is text or json");
+        let hint = "jsonl and csv are for inspect --entries and --records";
+        Err(Failure::new(Kind::Usage, message).hint("--output json").hint(hint))
+    }
+}

@@ -1,0 +1,125 @@
+//! One thing that the operator should do: a sentence, a shell command, or both.
+
+use std::fmt::{self, Display};
+
+use schemars::JsonSchema;
+use serde::Serialize;
+use unicode_width::UnicodeWidthStr;
+
+use crate::ui::report::{Paint, words};
+
+/// One thing to do.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct Step {
+    /// What to do, or under which condition; null if the command says it all.
+    pub say: Option<String>,
+    /// The command for `sh`; null if the step needs a person.
+    pub command: Option<String>,
+}
+
+impl Step {
+    pub fn say(sentence: impl Into<String>) -> Step {
+        Step { say: Some(sentence.into()), command: None }
+    }
+
+    pub fn run(command: impl Into<String>) -> Step {
+        Step { say: None, command: Some(command.into()) }
+    }
+
+    pub fn both(sentence: impl Into<String>, command: impl Into<String>) -> Step {
+        Step { say: Some(sentence.into()), command: Some(command.into()) }
+    }
+
+    /// The step after a `label` of five columns. On a terminal it is wrapped between words, and a
+    /// command so that it can still be copied into a shell.
+    pub fn lines(&self, label: &str, paint: Paint) -> String {
+        const INDENT: &str = "      ";
+        let whole = self.to_string();
+        let Some(width) = paint.width.filter(|width| INDENT.len() + whole.width() > *width) else {
+            return format!("{label} {whole}\n");
+        };
+        let width = width.saturating_sub(INDENT.len()).max(20);
+        let colon = if self.command.is_some() { ":" } else { "" };
+        let said =
+            self.say.iter().flat_map(|say| words::wrap(&format!("{say}{colon}"), Some(width)));
+        let lines: Vec<String> =
+            said.chain(self.command.iter().flat_map(|it| continued(it, width))).collect();
+        format!("{label} {}\n", lines.join(&format!("\n{INDENT}")))
+    }
+
+    /// Without characters that a terminal would obey.
+    pub fn escaped(&self) -> Step {
+        let escaped =
+            |text: &Option<String>| text.as_deref().map(words::escaped_except_backslashes);
+        Step { say: escaped(&self.say), command: escaped(&self.command) }
+    }
+}
+
+impl Display for Step {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let parts: Vec<&str> = self.say.iter().chain(&self.command).map(String::as_str).collect();
+        out.write_str(&parts.join(": "))
+    }
+}
+
+/// Breaks a command between its arguments, with the shell's backslash. Quoted text stays whole.
+fn continued(command: &str, width: usize) -> Vec<String> {
+    const CONTINUATION: &str = " \\";
+    let (mut is_quoted, mut is_escaped) = (false, false);
+    let arguments = command.split(|letter| {
+        let was_escaped = std::mem::replace(&mut is_escaped, !is_quoted && letter == '\\');
+        is_quoted ^= letter == '\'' && !was_escaped;
+        letter == ' ' && !is_quoted && !was_escaped
+    });
+    let mut lines: Vec<String> = Vec::new();
+    for argument in arguments {
+        match lines.last_mut() {
+            Some(line) if line.width() + 1 + argument.width() + CONTINUATION.len() <= width => {
+                line.extend([" ", argument]);
+            }
+            Some(line) => {
+                line.push_str(CONTINUATION);
+                lines.push(argument.to_owned());
+            }
+            None => lines.push(argument.to_owned()),
+        }
+    }
+    lines
+}
+
+/// What is worth doing after a command.
+#[derive(Default)]
+pub struct Next(pub Vec<Step>);
+
+impl Next {
+    pub fn push(&mut self, command: String) {
+        self.0.push(Step::run(command));
+    }
+
+    pub fn extend(&mut self, commands: impl IntoIterator<Item = String>) {
+        self.0.extend(commands.into_iter().map(Step::run));
+    }
+
+    pub fn steps(&mut self, steps: impl IntoIterator<Item = Step>) {
+        self.0.extend(steps);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_command_is_continued_outside_its_quotes() {
+        let mut narrow = Paint::PLAIN;
+        narrow.width = Some(30);
+        let step = Step::both("if you can", r"mv 'it'\''s a long name of a log' new && sync");
+        insta::assert_snapshot!(step.lines("hint:", narrow), @r"
+        hint: if you can:
+              mv \
+              'it'\''s a long name of a log' \
+              new && sync
+        ");
+        assert_eq!(step.lines("hint:", Paint::PLAIN), format!("hint: {step}\n"));
+    }
+}

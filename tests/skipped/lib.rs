@@ -1,0 +1,22 @@
+//! A test that lacks something calls [`skip`]. It passes, but `count.rs` lists it at the end of the run.
+
+#![allow(clippy::disallowed_methods)]
+
+use std::fs::OpenOptions;
+use std::io::Write;
+use std::path::PathBuf;
+
+/// Records that the running test, or a part of it, is skipped, and why.
+pub fn skip(reason: &str) {
+    let test = std::thread::current().name().unwrap_or("a test").to_owned();
+    // The test harness would hide what `eprintln!` prints.
+    writeln!(std::io::stderr(), "skipped: {test}: {reason}").expect("standard error");
+    let mut list = OpenOptions::new().create(true).append(true).open(list()).expect("the list");
+    list.write_all(format!("{reason}\t{test}\n").as_bytes()).expect("the list");
+}
+
+/// The list of this run. All test programs of a run have the same parent, Cargo.
+pub fn list() -> PathBuf {
+    let program = std::env::current_exe().expect("the test program");
+    program.with_file_name(format!("skipped-{}", std::os::unix::process::parent_id()))
+}
