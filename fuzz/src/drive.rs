@@ -104,7 +104,9 @@ fn check_heads(store: &dyn Store, group: &GroupId, entries: &[Entry]) {
         return fail("property heads-count", details);
     }
     for (head, entry) in heads.iter().zip(entries) {
-        let expected = entry.head(head.place.clone());
+        let mut expected = entry.head(head.place.clone());
+        // An encrypted payload is not returned, but its head has its length.
+        expected.payload_len_bytes += store.withheld_bytes(entry.index).unwrap_or(0);
         if expected != *head {
             return fail("property heads-differ", format!("{head:?}\n{expected:?}"));
         }
@@ -274,7 +276,8 @@ fn check_repair(fs: &Arc<dyn Fs>, path: &Path, sound_entries: Option<u64>, unrea
     }
     let is_complete =
         matches!(repair.wholeness(), repair::Wholeness::Whole | repair::Wholeness::Noted);
-    if unreadable && is_complete && repair.entries == 0 {
+    // If a checksum proves a correction, the log may really be empty.
+    if unreadable && is_complete && repair.entries == 0 && repair.mended.is_empty() {
         fail("property repair-whole-of-nothing", String::new());
     }
     // `told` holds the `--redb-` flags that `repair` reports. They are needed to open a repaired
@@ -331,7 +334,10 @@ pub fn store(target: &str, input: &Input, choice: u32) {
                 Some(_) => {}
                 None => {
                     check_heads(opened.store.as_ref(), &group, &entries);
-                    check_range(opened.store.as_ref(), &group, &entries);
+                    // A search cannot find what damage has put out of order.
+                    if errors == 0 || opened.store.format() != Format::RocksDb {
+                        check_range(opened.store.as_ref(), &group, &entries);
+                    }
                 }
             }
             groups.push((group, entries));
@@ -343,7 +349,13 @@ pub fn store(target: &str, input: &Input, choice: u32) {
                 let details = format!("{} verified, {count} read", verified.verdict.entries);
                 fail("property count", details);
             }
-            sound_entries = Some(count as u64);
+            // A repair leaves out the entries of a write that was never completed.
+            let finished = |(group, entries): &(GroupId, Vec<Entry>)| {
+                let from = opened.store.unfinished_from(group);
+                entries.iter().filter(|entry| from.is_none_or(|from| entry.index < from)).count()
+                    as u64
+            };
+            sound_entries = Some(groups.iter().map(finished).sum());
         }
         inspect_all(&opened);
         let _ = opened.store.check(Level::Quick, &mut |_| std::ops::ControlFlow::Continue(()));

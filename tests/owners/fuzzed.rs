@@ -3,7 +3,8 @@
 use std::fs;
 
 use crate::support::etcd::{frame, segment};
-use crate::support::{archives, printed_by, text};
+use crate::support::stores::write_bolt_log;
+use crate::support::{archives, inspect_entries, json, printed_by, text};
 
 const SEGMENT: &str = "0000000000000000-0000000000000000.wal";
 const METADATA: &[u8] = &[8, 1, 0x10, 2];
@@ -38,4 +39,30 @@ fn a_torn_metadata_record_is_damage() {
     let start = [4, 0, 0, 0, 0, 0, 0, 0x85, 8, 4, 0x10, 0, 0, 0, 0, 0, 0];
     fs::write(temp.path().join(SEGMENT), [&start[..], &frame(&[8; 100])[..50]].concat()).unwrap();
     printed_by(1, &["verify", text(temp.path())]);
+}
+
+#[test]
+fn a_first_entry_whose_key_is_damaged_is_reported_missing() {
+    let temp = tempfile::tempdir().unwrap();
+    let [log, out] = ["raft.db", "out"].map(|name| temp.path().join(name));
+    let entries: Vec<(u64, u64)> = (1..=200).map(|index| (index, 1)).collect();
+    write_bolt_log(&log, &entries);
+    let place = &inspect_entries(&log, &["--index", "1"], &[0])[0]["place"];
+    let page = place["offset_bytes"].as_u64().unwrap() as usize / 4096 * 4096;
+    let mut bytes = fs::read(&log).unwrap();
+    // The first element of the leaf gives four bytes of its key to its value.
+    assert_eq!(bytes[page + 24], 8);
+    (bytes[page + 24], bytes[page + 28]) = (4, bytes[page + 28] + 4);
+    fs::write(&log, bytes).unwrap();
+    let repair = &json(4, &["repair", text(&log), "--out", text(&out), "--json"])["result"];
+    assert!(repair["open_begin"] == true && repair["entries"] == 199, "{repair:#}");
+}
+
+#[test]
+fn a_fastlog_group_that_lost_its_schema_and_first_entry_is_repaired() {
+    let temp = tempfile::tempdir().unwrap();
+    archives::unpack("lost-schema", temp.path());
+    let [log, out] = ["lost-schema", "out"].map(|name| temp.path().join(name));
+    let repair = &json(4, &["repair", text(&log), "--out", text(&out), "--json"])["result"];
+    assert_eq!(repair["entries"], 14);
 }
