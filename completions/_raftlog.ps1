@@ -308,6 +308,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
         }
         'raftlog;recover' {
             [CompletionResult]::new('--member', '--member', [CompletionResultType]::ParameterName, 'Id of the node to keep, if its files do not record it')
+            [CompletionResult]::new('--server', '--server', [CompletionResultType]::ParameterName, 'The server that owns the nodes, if nothing in them shows it')
             [CompletionResult]::new('--group', '--group', [CompletionResultType]::ParameterName, 'Only the group with this name')
             [CompletionResult]::new('--redb-schema', '--redb-schema', [CompletionResultType]::ParameterName, 'Override the detected redb schema; `raftlog formats` lists the schemas')
             [CompletionResult]::new('--redb-logs-table', '--redb-logs-table', [CompletionResultType]::ParameterName, 'Table with the entries')

@@ -709,7 +709,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__recover)
-            opts="-q -v -h --write --member --group --unnamed --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --lock-timeout --output --json --progress --quiet --verbose --color --help"
+            opts="-q -v -h --write --member --server --group --unnamed --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --lock-timeout --output --json --progress --quiet --verbose --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -717,6 +717,10 @@ _raftlog() {
             case "${prev}" in
                 --member)
                     COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --server)
+                    COMPREPLY=($(compgen -W "dkron consul nomad vault openbao" -- "${cur}"))
                     return 0
                     ;;
                 --group)

@@ -295,6 +295,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
         }
         &'raftlog;recover'= {
             cand --member 'Id of the node to keep, if its files do not record it'
+            cand --server 'The server that owns the nodes, if nothing in them shows it'
             cand --group 'Only the group with this name'
             cand --redb-schema 'Override the detected redb schema; `raftlog formats` lists the schemas'
             cand --redb-logs-table 'Table with the entries'

@@ -860,6 +860,11 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -s q -l quiet -
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -s v -l verbose -d 'Also print how the format was recognised and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l member -d 'Id of the node to keep, if its files do not record it' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l server -d 'The server that owns the nodes, if nothing in them shows it' -r -f -a "dkron\t''
+consul\t''
+nomad\t''
+vault\t''
+openbao\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l group -d 'Only the group with this name' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''

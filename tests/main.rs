@@ -35,4 +35,5 @@ mod runbook;
 mod scripts;
 mod support;
 mod tidy;
+mod troubles;
 mod vfs_locks;

@@ -240,6 +240,15 @@ fn all_groups_of_a_nacos_server_are_read_together() {
     }
 }
 
+/// Gives a SOFAJRaft group a snapshot of term 1 without files and members.
+fn add_snapshot(group: &Path, index: u8) {
+    let dir = group.join(format!("snapshot/snapshot_{index}"));
+    fs::create_dir_all(&dir).expect("a directory");
+    let meta =
+        [b"\0\0\0\x19jraft.LocalSnapshotPbMeta\0\0\0\x06".as_slice(), &[10, 4, 8, index, 16, 1]];
+    fs::write(dir.join("__raft_snapshot_meta"), meta.concat()).expect("a file");
+}
+
 /// When Nacos does not start, operators often empty or delete the `log` directory.
 #[test]
 fn verify_reports_what_is_lost_and_what_remains_after_a_nacos_log_is_deleted() {
@@ -255,7 +264,7 @@ fn verify_reports_what_is_lost_and_what_remains_after_a_nacos_log_is_deleted() {
             group
         };
         let lost = add_group(JRAFT, "naming_a");
-        fs::create_dir_all(lost.join("snapshot/snapshot_40")).expect("a directory");
+        add_snapshot(&lost, 40);
         fs::remove_dir_all(lost.join("log")).expect("removed");
         if !is_removed {
             fs::create_dir(lost.join("log")).expect("a directory");
@@ -311,8 +320,8 @@ fn verify_reports_a_compacted_nacos_log_without_its_snapshot() {
     fs::rename(unpacked.parent().expect("a group"), &group).expect("moved");
     assert!(verify_output(&group, 1).contains("its snapshot is missing: SOFAJRaft does not start"));
     for (index, code) in [(19, 1), (20, 0)] {
-        fs::create_dir_all(group.join(format!("snapshot/snapshot_{index}"))).expect("a directory");
-        assert_eq!(verify_output(&group, code).contains("only reaches 19"), code == 1);
+        add_snapshot(&group, index);
+        assert_eq!(verify_output(&group, code).contains("snapshot ends at 19"), code == 1);
     }
 }
 

@@ -84,6 +84,8 @@ fn read_entries(store: &dyn Store, group: &GroupId) -> (Vec<Entry>, Option<Strin
             for entry in found.take(ENTRIES_MAX) {
                 match entry {
                     Ok(located) => entries.push(located.entry),
+                    // An entry of an incomplete write is no damage.
+                    Err(StoreError::Fault(fault)) if fault.severity < Severity::Error => {}
                     Err(error) => {
                         first_error.get_or_insert(error.to_string());
                     }

@@ -110,6 +110,7 @@ fn refuse_unfit(opened: &Opened) -> Result<()> {
             let defrag = Step::both("to shrink etcd's database member/snap/db", "etcdctl defrag");
             Failure::new(Kind::Unsupported, format!("{format}: {why}"))
                 .hints(is_etcd.then_some(defrag))
+                .hints(opened.store.space_notes().iter().map(|note| Step::say(note.to_string())))
                 .command(format!("raftlog inspect {}", quoted_path(&opened.description.path)))
         }
         Unfit::OtherContents(name) => refuse(&format!(

@@ -178,7 +178,8 @@ fn show_overview(
     let context = session.context(path);
     answer.next.push(context.on_path("verify") + &group_flag(group.as_ref()));
     answer.next.extend(remedy::repair_command(&findings, &context.redb_flags()));
-    answer.next.extend(compact::suggestion(session.fs.as_ref(), &opened));
+    let compact = compact::suggestion(session.fs.as_ref(), &opened);
+    answer.next.extend(compact.filter(|_| findings.errors() == 0));
     answer.next.extend(explain_commands(&findings));
     answer.sources = Sources::One(source);
     answer.result = Some(overview);

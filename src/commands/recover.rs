@@ -11,14 +11,19 @@ use crate::compare::recover::{self, Peers, Recovery, Refusal};
 use crate::model::Severity;
 use crate::model::remedy::{Advice, Remedy};
 use crate::node::{Node, Source};
-use crate::store::Level;
+use crate::store::{Level, Product};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
+use crate::ui::flags::one_of;
 use crate::ui::quote::{group_flag, quoted_path};
 use crate::ui::report::Paint;
 use crate::ui::report::{Exit, words};
 use crate::ui::session::Session;
 use crate::ui::step::Step;
+
+/// The servers whose directories may look like any program's.
+const SERVERS: [Product; 5] =
+    [Product::Dkron, Product::Consul, Product::Nomad, Product::Vault, Product::OpenBao];
 
 #[derive(Debug, Args)]
 pub struct Recover {
@@ -28,6 +33,10 @@ pub struct Recover {
     /// Id of the node to keep, if its files do not record it
     #[arg(long, value_name = "ID")]
     pub member: Option<String>,
+    /// The server that owns the nodes, if nothing in them shows it
+    #[arg(long, value_name = "NAME", hide_short_help = true)]
+    #[arg(value_parser = one_of(&SERVERS, Product::as_str))]
+    pub server: Option<Product>,
     #[command(flatten)]
     pub compare: Compare,
 }
@@ -83,6 +92,12 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
         }
         answer.text = text(&recovery, session.out);
         answer.exit = if recovery.lost.is_empty() { Exit::Ok } else { Exit::Warnings };
+        let kept = recovery.lost.iter().filter(|lost| Some(lost.last()) <= recovery.last_index);
+        answer.next.extend(kept.take(1).map(|lost| {
+            let (node, first, last) =
+                (quoted_path(recovery.keep.as_ref()), lost.first(), lost.last());
+            format!("raftlog inspect {node} --entries --index {first}..{last} --payload auto")
+        }));
         let nodes = &arguments.compare.nodes;
         answer.next.extend(nodes.iter().enumerate().map(|(at, path)| {
             let number = if nodes.len() > 1 { (at + 1).to_string() } else { String::new() };
@@ -96,15 +111,19 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
 /// Chooses the node to keep, and opens it again to read its identity from its files.
 fn plan(session: &Session, arguments: &Recover, comparison: &Comparison) -> Result<Recovery> {
     let refused = |why| refused(session, &why, arguments);
-    let (verdict, best) = comparison.node_to_keep().map_err(refused)?;
+    let member = arguments.member.as_deref();
+    let renamed = member.and_then(|id| recover::renamed_voter(&comparison.outcome.cluster, id));
+    let (verdict, best) = renamed.map_or_else(|| comparison.node_to_keep(), Ok).map_err(refused)?;
     let path = Path::new(&best.path);
     let opened = session
         .open(path, &session.open_options())
         .map_err(|error| session.opening_failure(path, error))?;
     let source = Source::from(&opened);
-    let node = Node::read(source, (Level::Quick, None), None, &mut session.watch())
+    let mut node = Node::read(source, (Level::Quick, None), None, &mut session.watch())
         .map_err(|error| errors::for_store(error, &session.context(path)))?;
-    let member = arguments.member.as_deref();
+    if node.product.is_none_or(|product| product == Product::Hashicorp) {
+        node.product = arguments.server.or(node.product);
+    }
     recover::plan((verdict, best), (&node, &opened.description), member).map_err(refused)
 }
 
@@ -121,6 +140,10 @@ fn refused(session: &Session, why: &Refusal, arguments: &Recover) -> Box<Failure
     Failure::new(kind, why.to_string()).hints([match why {
         Refusal::UnknownMember { .. } => Step::say("say which member the node is: --member ID"),
         Refusal::NoSuchMember { .. } => Step::say("name one of these members: --member ID"),
+        Refusal::UnknownProgram => Step::say("if one of these servers owns the nodes, name it: --server NAME"),
+        Refusal::CanLead(nodes) if nodes.len() == 1 && arguments.compare.nodes.len() == 1 => Step::say(
+            "if the id in its configuration has changed, set it back, or give the new one: --member ID",
+        ),
         Refusal::Unreadable { path } => {
             Step::run(format!("raftlog repair {} --out REPAIRED{flags}", quoted(path)))
         }

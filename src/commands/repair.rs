@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use clap::Args;
 
 use crate::compact::resolve_link;
+use crate::model::remedy::{Advice, Remedy};
 use crate::repair::{Patient, Repaired};
 use crate::repair::{Repair, Wholeness};
 use crate::store::Detected;
@@ -19,8 +20,7 @@ use crate::ui::failure::{Kind, Result};
 use crate::ui::flags::*;
 use crate::ui::opening::{is_locked, source_of};
 use crate::ui::quote::{new_path, quoted_path, redb_flags};
-use crate::ui::remedy::NO_LOG_LEFT;
-use crate::ui::remedy::backup_step;
+use crate::ui::remedy::{self, NO_LOG_LEFT, backup_step};
 use crate::ui::replacement::{is_at_server_log_path, replacement_commands, steps_to_move_back};
 use crate::ui::report::{Exit, Sources, repaired, words};
 use crate::ui::session::{Answer, Session};
@@ -64,18 +64,25 @@ fn repair(session: &Session, arguments: &Arguments, answer: &mut Answer<Repair>)
     let target = session.target(&arguments.out, arguments.target_args.yes)?;
     let repaired =
         patient.repair(&session.fs, &session.clock, target, dry_run, &mut session.watch());
-    // `outrun` is a database next to the log that has applied more entries than were recovered.
-    let restore = salvage.outrun().and_then(|outrun| errors::restore_commands(path, outrun));
     let Repaired { repair, findings, advice, .. } = repaired.map_err(|error| {
         let mut failure = errors::for_repair(error, &session.context(path));
-        if let (Kind::Damaged, Some(restore)) = (failure.kind, &restore) {
-            failure.hints.clone_from(restore);
+        if failure.kind == Kind::Damaged {
+            let advice = patient.without_log(session.fs.as_ref());
+            if let Some(steps) = steps_without_log(&advice) {
+                failure.hints = steps;
+            }
+            failure.advice = Some(advice);
         }
         failure
     })?;
+    // The report has the sentences.
+    let commands =
+        |steps: Vec<Step>| steps.into_iter().filter_map(|it| it.command).map(Step::run).collect();
+    let restore = advice.as_ref().and_then(steps_without_log).map(commands);
     (answer.findings, answer.advice) = (findings, advice);
     let (from, to) = (path.to_string_lossy(), arguments.out.to_string_lossy());
-    answer.text = repaired::text(&from, &to, &repair, &answer.findings, session.out);
+    let outcome = (&repair, answer.advice.as_ref());
+    answer.text = repaired::text_with_advice(&from, &to, outcome, &answer.findings, session.out);
     answer.text.push_str(&uncopied_files_line(session, description, snapshots.as_ref()));
     answer.is_plan = dry_run;
     answer.exit = exit_of_repair(&repair, salvage.as_ref());
@@ -90,6 +97,13 @@ fn repair(session: &Session, arguments: &Arguments, answer: &mut Answer<Repair>)
     }
     answer.result = Some(repair);
     Ok(())
+}
+
+/// The steps of a remedy that does without the new log, and has commands of its own.
+fn steps_without_log(advice: &Advice) -> Option<Vec<Step>> {
+    let has_commands =
+        matches!(advice.remedy, Remedy::MemberFromStore { .. } | Remedy::StartOnSnapshot(..));
+    has_commands.then(|| remedy::hints(advice, ""))
 }
 
 fn open(session: &Session, arguments: &Arguments, options: &OpenOptions) -> Result<Patient> {
@@ -179,7 +193,7 @@ fn next_steps(
     let verify = |path| {
         Step::run(format!("raftlog verify {}{}", quoted_path(path), redb_flags(&repair.told)))
     };
-    if repair.rejoin {
+    if repair.rejoin || matches!(repair.remedy(), Some(Remedy::Rejoin(_))) {
         // The node has to rejoin its cluster with an empty directory, so suggest a backup first.
         return vec![Step { say: None, ..backup_step(&arguments.source) }];
     }
@@ -194,12 +208,15 @@ fn next_steps(
     let logs = (store.as_path(), arguments.out.as_path());
     let replace =
         || Step::run(replacement_commands(fs, logs, parent_of(&arguments.out), ".damaged"));
-    if !patient.should_be_replaced(repair) || description.store.file_name().is_none() {
+    let starts_after_leader =
+        matches!(repair.remedy(), Some(Remedy::StartAfterLeader { has_other_voters: true }));
+    if !(patient.should_be_replaced(repair) || starts_after_leader)
+        || description.store.file_name().is_none()
+    {
         let mut next = vec![verify(&arguments.out)];
         if patient.is_last_resort(repair) {
-            next.push(Step::say(
-                "to continue without the missing entries, stop the server and run:",
-            ));
+            let what = if repair.misses_entries() { "the missing entries" } else { "the vote" };
+            next.push(Step::say(format!("to continue without {what}, stop the server and run:")));
             next.push(replace());
         }
         return next;

@@ -9,7 +9,7 @@ use clap::Args;
 
 use crate::backup::{self, Foreign};
 use crate::commands::compact;
-use crate::model::remedy::Remedy;
+use crate::model::remedy::{Advice, Remedy};
 use crate::model::{Code, Findings, GroupId};
 use crate::store::detect::detect;
 use crate::store::{Detected, Level, OpenOptions, StoreError};
@@ -21,9 +21,11 @@ use crate::ui::pipe::is_piped;
 use crate::ui::quote::{group_flag, new_path, quoted_path};
 use crate::ui::remedy;
 use crate::ui::report::findings::explain_commands;
-use crate::ui::report::{Exit, Source, SourceFile, Sources, StoreVerdict, Verdicts, words};
+use crate::ui::report::start::{self, VerdictWithStart, VerdictsWithStart};
+use crate::ui::report::{Exit, Source, SourceFile, Sources, StoreVerdict, words};
 use crate::ui::session::{Answer, Session, exit_for_severity};
-use crate::verify::{self, Options};
+use crate::ui::step::Step;
+use crate::verify::{self, Options, Start};
 
 #[derive(Debug, Args)]
 pub struct Verify {
@@ -57,6 +59,7 @@ struct Judged {
     /// The groups of the store. A finding may name a group that is not listed here, if that group's
     /// log is missing.
     groups: Vec<GroupId>,
+    start: Option<Start>,
 }
 
 pub fn run(session: &Session, arguments: &Verify) -> Result<Exit> {
@@ -69,7 +72,7 @@ pub fn run(session: &Session, arguments: &Verify) -> Result<Exit> {
         for path in &arguments.paths {
             let (began, mut source) = (session.elapsed_ms(), source_at(path));
             let judged = judge(session, arguments, (path, &mut source))
-                .unwrap_or_else(|failure| not_judged(arguments, path, failure));
+                .unwrap_or_else(|failure| not_judged(session, arguments, path, failure));
             results.push((source, judged, session.elapsed_ms().saturating_sub(began)));
             if session.interruption.exit().is_some() {
                 break;
@@ -86,24 +89,27 @@ fn report(
     session: &Session,
     arguments: &Verify,
     results: Vec<(Source, Judged, u64)>,
-    answer: &mut Answer<Verdicts>,
+    answer: &mut Answer<VerdictsWithStart>,
 ) {
     answer.exit =
         results.iter().map(|(_, judged, _)| judged.exit).fold(Exit::Ok, Exit::more_serious);
-    let (mut sources, mut verdicts, mut compact) = (Vec::new(), Verdicts::default(), None);
+    let (mut sources, mut verdicts, mut compact) = (Vec::new(), VerdictsWithStart::default(), None);
     let mut steps = Vec::new();
     for ((source, judged, elapsed_ms), path) in results.into_iter().zip(&arguments.paths) {
         session.print_evidence(&source);
         // Only suggest `compact` for a sound store.
         compact = compact.or(judged.compact.clone().filter(|_| judged.findings.is_sound()));
+        let lines = judged.start.as_ref().map_or(String::new(), |it| start::text(it, session.out));
         if judged.failure.is_none() {
             if !answer.text.is_empty() {
                 answer.text.push('\n');
             }
-            let text = judged.verdict.text(&judged.findings, elapsed_ms, session.out);
+            let text = judged.verdict.text_with(&lines, &judged.findings, elapsed_ms, session.out);
             answer.text.push_str(&text);
-            let next = next_step(&session.context(path), &judged);
-            steps.extend(next.map(|step| (judged.findings.worst(), step)));
+            let next = next_steps(&session.context(path), &judged);
+            steps.extend((!next.is_empty()).then(|| (judged.findings.worst(), next)));
+        } else {
+            answer.text.push_str(&lines);
         }
         match judged.failure {
             // The failure that decides the exit code is printed last, the others in the order of
@@ -118,11 +124,12 @@ fn report(
         }
         answer.findings.merge(judged.findings);
         sources.push(source);
-        verdicts.stores.push(judged.verdict);
+        let flags = session.context(path).redb_flags();
+        verdicts.stores.push(VerdictWithStart::new(judged.verdict, judged.start, &flags));
     }
     // `min_by_key` picks the first store if several are equally bad.
     let worst = steps.into_iter().min_by_key(|(severity, _)| Reverse(*severity));
-    answer.next.extend(worst.map(|(_, step)| step));
+    answer.next.steps(worst.into_iter().flat_map(|(_, steps)| steps));
     answer.next.extend(compact);
     answer.next.extend(explain_commands(&answer.findings));
     answer.sources = match (arguments.paths.len(), sources.pop()) {
@@ -130,6 +137,23 @@ fn report(
         (_, last) => Sources::Many(sources.into_iter().chain(last).collect()),
     };
     answer.result = Some(verdicts);
+}
+
+/// The steps of the remedy that gets the server started, unless a finding has told them already.
+fn next_steps(context: &Context, judged: &Judged) -> Vec<Step> {
+    let advice = judged.start.as_ref().and_then(|start| start.advice.as_ref());
+    let is_new = |advice: &&Advice| match advice.remedy {
+        Remedy::Repair(_) | Remedy::Copy(_) | Remedy::RewriteTimes(..) => false,
+        Remedy::MoveAway(..) | Remedy::WriteNodeId(..) | Remedy::WriteCurrent(_) => true,
+        _ => judged.failure.is_none() && judged.verdict.error.is_none() && !advice.is_untold(),
+    };
+    let steps =
+        advice.filter(is_new).map(|advice| remedy::told(advice, &context.redb_flags()).steps);
+    next_step(context, judged)
+        .map(Step::run)
+        .into_iter()
+        .chain(steps.into_iter().flatten())
+        .collect()
 }
 
 /// The command to suggest next. The command either salvages the log, fixes the most severe finding,
@@ -196,7 +220,20 @@ fn judge(
             Ok(Detected::Store(_)) => {
                 return judge_store(session, arguments, &options, (path, source));
             }
-            Err(error) => return Err(errors::for_store(error, &session.context(path))),
+            Err(error) => {
+                let state = verify::verify_state_file(
+                    &session.fs,
+                    path,
+                    arguments.level,
+                    &mut session.watch(),
+                );
+                return match state
+                    .map_err(|error| errors::for_verify(error, &session.context(path)))?
+                {
+                    Some(outcome) => Ok(Judged::of(outcome, arguments)),
+                    None => Err(errors::for_store(error, &session.context(path))),
+                };
+            }
         }
     }
     *source = archive_source(path, evidence);
@@ -215,18 +252,35 @@ fn judge_store(
     })?;
     *source = source_of(&opened.description);
     let options = Options { level: arguments.level, group: arguments.group.chosen() };
-    let mut outcome = verify::verify((&opened).into(), &options, &mut session.watch())
-        .map_err(|error| errors::for_verify(error, &session.context(path)))?;
+    let fs = session.fs.as_ref();
+    let (mut outcome, start) =
+        verify::verify_with_start(fs, (&opened).into(), &options, &mut session.watch())
+            .map_err(|error| errors::for_verify(error, &session.context(path)))?;
     let unpacked = backup::check_unpacked(session.fs.as_ref(), path, &mut session.watch());
-    outcome.add(unpacked.map_err(|error| errors::for_backup(error, &session.context(path)))?);
+    let unpacked = unpacked.map_err(|error| errors::for_backup(error, &session.context(path)))?;
+    // Files that differ from their backup may be the ones that the server needs.
+    let start = start.filter(|start| unpacked.is_sound() || start.answer != verify::Answer::Yes);
+    outcome.add(unpacked);
     Ok(Judged {
-        exit: exit_for_severity(outcome.findings.worst(), arguments.strict),
-        verdict: StoreVerdict::of_store(outcome.verdict),
-        findings: outcome.findings,
-        failure: None,
-        compact: compact::suggestion(session.fs.as_ref(), &opened),
+        compact: compact::suggestion(fs, &opened),
         groups: opened.store.groups().unwrap_or_default(),
+        start,
+        ..Judged::of(outcome, arguments)
     })
+}
+
+impl Judged {
+    fn of(outcome: verify::Outcome, arguments: &Verify) -> Judged {
+        Judged {
+            exit: exit_for_severity(outcome.findings.worst(), arguments.strict),
+            verdict: StoreVerdict::of_store(outcome.verdict),
+            findings: outcome.findings,
+            failure: None,
+            compact: None,
+            groups: Vec::new(),
+            start: None,
+        }
+    }
 }
 
 fn judge_archive(
@@ -272,6 +326,7 @@ fn judge_archive(
         failure: None,
         compact: None,
         groups: Vec::new(),
+        start: None,
     })
 }
 
@@ -315,8 +370,11 @@ fn judge_tree(
     })?;
     let options = session.reading_options(arguments.reading);
     let mut inner_source = source_at(path);
-    let judged = judge_store(&session.with_fs(fs), arguments, &options, (path, &mut inner_source));
-    let mut judged = judged.unwrap_or_else(|failure| not_judged(arguments, path, failure));
+    let inner = session.with_fs(fs);
+    let judged = judge_store(&inner, arguments, &options, (path, &mut inner_source));
+    let mut judged = judged.unwrap_or_else(|failure| not_judged(&inner, arguments, path, failure));
+    // The steps of a remedy cannot work on files inside an archive.
+    judged.start.iter_mut().for_each(|start| start.advice = None);
     source.evidence = inner_source.evidence;
     source.layout = inner_source.layout;
     judged.compact = None;
@@ -331,7 +389,15 @@ fn judge_tree(
 
 /// The result for a path that could not be verified. If the cause is damage, it is reported as a
 /// verdict rather than a failure.
-fn not_judged(arguments: &Verify, path: &Path, mut failure: Box<Failure>) -> Judged {
+fn not_judged(
+    session: &Session,
+    arguments: &Verify,
+    path: &Path,
+    mut failure: Box<Failure>,
+) -> Judged {
+    let cause = (failure.fault.as_ref(), failure.advice.as_ref());
+    let is_in_files = matches!(failure.kind, Kind::Damaged | Kind::NotFound);
+    let start = is_in_files.then(|| Start::of_unopened(&session.fs, path, cause)).flatten();
     let (path, level) = (path.to_string_lossy().into_owned(), arguments.level.as_str());
     let verdict = StoreVerdict::of_failure(path, level.to_owned(), failure.note());
     let exit = failure.kind.exit();
@@ -339,5 +405,5 @@ fn not_judged(arguments: &Verify, path: &Path, mut failure: Box<Failure>) -> Jud
     (failure.findings, failure.fault) = (Findings::default(), None);
     let is_verdict = failure.kind == Kind::Damaged && findings.total() > 0;
     let failure = (!is_verdict).then_some(failure);
-    Judged { verdict, findings, failure, exit, compact: None, groups: Vec::new() }
+    Judged { verdict, findings, failure, exit, compact: None, groups: Vec::new(), start }
 }

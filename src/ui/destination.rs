@@ -9,7 +9,7 @@ use crate::ui::report::words;
 use crate::vfs::{Fs, parent_of};
 
 /// Endings, and the command that turns raftlog's output into such a file.
-const FILTERS: [(&[&str], &str); 8] = [
+const FILTERS: [(&[&str], &str); 12] = [
     (&["age"], "age -r RECIPIENT"),
     (&["gpg", "pgp"], "gpg --encrypt -r RECIPIENT"),
     (&["asc"], "gpg --encrypt --armor -r RECIPIENT"),
@@ -18,6 +18,10 @@ const FILTERS: [(&[&str], &str); 8] = [
     (&["bz2", "tbz2", "tbz"], "gunzip | bzip2"),
     (&["lz4"], "gunzip | lz4"),
     (&["lzma"], "gunzip | lzma"),
+    (&["lz"], "gunzip | lzip"),
+    (&["lzo"], "gunzip | lzop"),
+    (&["br"], "gunzip | brotli"),
+    (&["z"], "gunzip | compress"),
 ];
 /// Archives that are not tar.
 const OTHER_ARCHIVES: [&str; 3] = ["zip", "7z", "rar"];
@@ -55,9 +59,8 @@ pub fn refuse_false_promise(fs: &dyn Fs, source: &Path, dest: &Path) -> Result<(
 /// Splits `host:path` and `scheme://path`, as scp does. A time of day in a name is no such colon.
 fn place_of(name: &str) -> Option<(&str, &str)> {
     let (before, after) = name.split_once(':').filter(|(before, _)| !before.contains('/'))?;
-    let are_digits =
-        |two: Option<&[u8; 2]>| two.is_some_and(|two| two.iter().all(u8::is_ascii_digit));
-    let is_time =
-        are_digits(before.as_bytes().last_chunk()) && are_digits(after.as_bytes().first_chunk());
+    // Two digits on either side, and no third: `db01:20261226.tgz` is on a host.
+    let digits = |text: &mut dyn Iterator<Item = u8>| text.take_while(u8::is_ascii_digit).count();
+    let is_time = digits(&mut before.bytes().rev()) >= 2 && digits(&mut after.bytes()) == 2;
     (before.contains('@') || !is_time && !before.is_empty()).then_some((before, after))
 }

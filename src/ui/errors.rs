@@ -12,11 +12,11 @@ use std::sync::Arc;
 use crate::backup::{self, Foreign};
 use crate::migrate::{self, ACCEPTABLE};
 use crate::model::remedy::{Advice, Remedy};
-use crate::model::{Fault, Findings, GroupId, IoError, Severity, Suffrage};
+use crate::model::{Fault, Findings, GroupId, IoError, Severity};
 use crate::node::advice;
 use crate::store::detect::{Packing, detect};
 use crate::store::etcd_wal::store_without_log;
-use crate::store::salvage::DatabaseAheadOfLog;
+use crate::store::servers::member_from_store;
 use crate::store::{Choice, Detected, OpenOptions, Product, StoreError, with_suffix};
 use crate::ui::failure::{Context, Failure, Kind};
 use crate::ui::flags::time_form_word;
@@ -145,8 +145,8 @@ fn recognise(path: &Path) -> Result<Detected, StoreError> {
 /// Hints for an etcd member that lost its log. Empty if `path` is not such a member.
 fn hints_for_etcd_without_log(path: &Path) -> Vec<Step> {
     let Ok(Some(ahead)) = store_without_log(&OsFs, path) else { return Vec::new() };
-    if let Some(commands) = restore_commands(path, &ahead) {
-        return commands;
+    if let Some(remedy @ Remedy::MemberFromStore { .. }) = member_from_store(&OsFs, path) {
+        return remedy::hints(&Advice::usual(remedy, path.into()), "");
     }
     let mut hints = vec![
         "the log of this etcd member is missing. If the other members have a leader, remove this \
@@ -161,32 +161,6 @@ fn hints_for_etcd_without_log(path: &Path) -> Vec<Step> {
         )
     }));
     hints.into_iter().map(Step::say).collect()
-}
-
-/// The commands that rebuild an etcd member from its key-value store, which is ahead of the log.
-/// The rebuilt member starts a new cluster, so this returns `None` unless the old cluster has
-/// exactly one voter. It also returns `None` if the key-value store is damaged.
-pub fn restore_commands(path: &Path, ahead: &DatabaseAheadOfLog) -> Option<Vec<Step>> {
-    let mut voters = ahead.members.iter().filter(|one| one.suffrage == Suffrage::Voter);
-    let (Some(member), None) = (voters.next(), voters.next()) else { return None };
-    let new = new_path(path, ".restored");
-    let database = quoted_path(&ahead.database);
-    let mut restore = format!("{} {database} --skip-hash-check --data-dir {new}", ahead.restore?);
-    if !member.address.is_empty() {
-        let peer = quoted(member.address.as_ref());
-        restore.push_str(&format!(
-            " --initial-cluster default={peer} --initial-advertise-peer-urls {peer}"
-        ));
-    }
-    // The key-value store does not record which member it belongs to. So if the cluster also has
-    // learners, the operator must check that this member is the voter.
-    let warning = (ahead.members.len() > 1).then(|| {
-        "# only if this member is the voter; if it is a learner, remove it from the cluster and \
-         add it again"
-            .to_owned()
-    });
-    let commands = [restore, format!("raftlog verify {new}")].map(Step::run);
-    Some(warning.map(Step::say).into_iter().chain(commands).collect())
 }
 
 pub fn for_store(error: StoreError, context: &Context) -> Box<Failure> {
@@ -589,28 +563,5 @@ pub fn for_simulation(error: simulate::Error) -> Box<Failure> {
     match error {
         simulate::Error::NoSuchCase { .. } => Failure::new(Kind::Usage, message)
             .hint("repeat the command with all flags that were printed with the case"),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::model::Server;
-
-    #[test]
-    fn restore_commands_are_offered_only_for_a_single_voter() {
-        let member = |id: &str, suffrage| {
-            let (id, address) = (id.to_owned(), format!("http://{id}:2380"));
-            Server { id, address, suffrage }
-        };
-        let members = vec![member("a", Suffrage::Nonvoter), member("b", Suffrage::Voter)];
-        let restore = Some("etcdutl snapshot restore");
-        let mut ahead = DatabaseAheadOfLog { database: "snap/db".into(), members, restore };
-        let commands = restore_commands(Path::new("node"), &ahead).expect("commands");
-        let commands: Vec<String> = commands.iter().map(Step::to_string).collect();
-        assert!(commands[0].starts_with("# only if this member is the voter"), "{commands:?}");
-        assert!(commands[1].contains("--initial-cluster default=http://b:2380 "), "{commands:?}");
-        ahead.members.push(member("c", Suffrage::Voter));
-        assert_eq!(restore_commands(Path::new("node"), &ahead), None);
     }
 }

@@ -6,14 +6,16 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::model::remedy::{
-    Advice, Disorder, FileChange, Loss, LostFile, Obstacle, Rejoin, Remedy, RepairEffect,
+    Advice, Disorder, FileChange, Loss, Lost, LostFile, Obstacle, Rejoin, Remedy, RepairEffect,
     WithoutBackup,
 };
-use crate::model::{FaultKind, Findings};
-use crate::store::{rejoin, shell_command};
+use crate::model::{FaultKind, Findings, LogIndex};
+use crate::store::servers::Description;
+use crate::store::{quoted, rejoin, shell_command};
 use crate::ui::flags::time_form_word;
 use crate::ui::quote::{new_path, quoted_path};
 use crate::ui::step::Step;
+use crate::vfs::os::OsFs;
 use crate::vfs::parent_of;
 
 /// The last resort, in short.
@@ -33,11 +35,34 @@ pub struct Told {
     /// What is gone afterwards: `nothing`, `torn-write`, `unproven-entries`, `own-copy`,
     /// `later-writes` or `own-copy-or-later-writes`.
     pub loses: &'static str,
+    /// The entries that are gone afterwards, as far as their indexes are known.
+    pub lost: Vec<LostEntries>,
     /// The steps, in order.
     pub steps: Vec<Step>,
     /// What a finding's message ends with, including the punctuation before it.
     #[serde(skip)]
     ending: String,
+}
+
+/// Entries that a remedy gives up.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct LostEntries {
+    /// The first index.
+    pub first: LogIndex,
+    /// The last index; null if it stands for all later entries, of which there may be none.
+    pub last: Option<LogIndex>,
+}
+
+impl LostEntries {
+    fn of(lost: &Lost) -> Option<LostEntries> {
+        match lost {
+            Lost::Range(range) => {
+                Some(LostEntries { first: range.first(), last: Some(range.last()) })
+            }
+            Lost::After(last) => Some(LostEntries { first: last.next()?, last: None }),
+            _ => None,
+        }
+    }
 }
 
 /// Puts `advice` into words. `flags` are the `--redb-*` flags that find the log, each with a leading space.
@@ -49,22 +74,32 @@ pub fn told(advice: &Advice, flags: &str) -> Told {
     let sentence = |name, text: &str| (name, format!(". {text}"), vec![Step::say(text)]);
     let (name, ending, steps) = match &advice.remedy {
         Remedy::Repair(effect) => {
-            let command =
-                format!("raftlog repair {path} --out {}{flags}", new_path(subject, ".repaired"));
+            let command = format!(
+                "raftlog repair {path} --out {}{flags}",
+                new_path(&beside(subject), ".repaired")
+            );
             let (ending, say) = repair_words(*effect);
             ("repair", ending, vec![Step::both(say, command)])
         }
         Remedy::Copy(format) => {
-            let command =
-                format!("raftlog migrate {path} {} --to {format}", new_path(subject, ".new"));
-            ("copy", String::new(), vec![Step::both("a copy is free of this fault", command)])
+            let command = format!(
+                "raftlog migrate {path} {} --to {format}",
+                new_path(&beside(subject), ".new")
+            );
+            let swap =
+                Step::say("stop the server, move its log away, and put the copy in its place");
+            ("copy", String::new(), vec![Step::both("a copy is free of this fault", command), swap])
         }
         Remedy::RewriteTimes(log, form) => {
             let flag = format!("--time-form {}", time_form_word(*form));
             let (old, new) = (quoted_path(log), new_path(log, ".new"));
             let command = format!("raftlog migrate {old} {new} --to boltdb {flag}");
             let ending = format!("; `raftlog migrate` writes the other form with {flag}");
-            ("rewrite-times", ending, vec![Step::both("write the other form", command)])
+            {
+                let swap = format!("mv {old} {} && mv {new} {old}", new_path(log, ".old"));
+                let swap = Step::both("stop the server, and put the copy in place", swap);
+                ("rewrite-times", ending, vec![Step::both("write the other form", command), swap])
+            }
         }
         Remedy::Convert { log, aside, new, format } => {
             let [log, aside, new] = [log, aside, new].map(|path| quoted_path(path));
@@ -84,7 +119,7 @@ pub fn told(advice: &Advice, flags: &str) -> Told {
         Remedy::MoveAway(obstacle, paths) => {
             let aside = new_path(&subject_name(subject), ".aside");
             let files: Vec<String> = paths.iter().map(|path| quoted_path(path)).collect();
-            let command = format!("mkdir {aside} && mv {} {aside}/", files.join(" "));
+            let command = format!("mkdir -p {aside} && mv {} {aside}/", files.join(" "));
             let step = Step::both("move these out of the data directory", command);
             ("move-away", moving_away(*obstacle, paths), vec![step])
         }
@@ -198,10 +233,82 @@ pub fn told(advice: &Advice, flags: &str) -> Told {
                  directory. If you cannot find all names, {NO_LOG_LEFT}"
             ),
         ),
+        Remedy::Start(last) => {
+            let text = starting(*last);
+            ("start", format!(". Delete nothing: {PACKS}. {text}"), vec![backup(), Step::say(text)])
+        }
+        Remedy::StartOnSnapshot(log, last) => {
+            let text = format!("Move the log away. {}", starting(*last));
+            let aside = new_path(&subject_name(subject), ".damaged");
+            let step = Step::both(&text, format!("mv {} {aside}", quoted_path(log)));
+            ("start", format!(". {text}"), vec![backup(), step])
+        }
+        Remedy::WriteCurrent(manifest) => {
+            let name = quoted(manifest.file_name().unwrap_or_default());
+            let command =
+                format!("echo {name} > {}", quoted_path(&manifest.with_file_name("CURRENT")));
+            let step = Step::both("write the name of the only MANIFEST into CURRENT", command);
+            ("write-current", String::new(), vec![backup(), step])
+        }
+        Remedy::WriteNodeId(file, ids) => {
+            let step = match ids.as_slice() {
+                [id] => Step::both(
+                    "write the id of the only member into the file",
+                    format!("printf %s {} > {}", quoted(id.as_ref()), quoted_path(file)),
+                ),
+                ids => Step::say(format!(
+                    "write into {} the one of these ids that no other node has: {}",
+                    file.display(),
+                    ids.join(", ")
+                )),
+            };
+            ("write-node-id", String::new(), vec![step])
+        }
+        Remedy::MemberFromStore { command, store, peer, applied } => {
+            let text = format!(
+                "The store has everything that was applied, and this is the only member: create a \
+                 new member from it. That loses the entries after {applied}"
+            );
+            let steps = [Step::say(&text)].into_iter().chain(new_member(command, store, peer));
+            ("new-member", format!(". {text}"), steps.collect())
+        }
+        Remedy::DeleteTextLogs(dir) => {
+            let dir = quoted_path(dir);
+            let step = Step::both(
+                "stop the server, and delete it",
+                format!("rm -f {dir}/LOG {dir}/LOG.old.*"),
+            );
+            ("delete-text-logs", format!(": {step}"), vec![step])
+        }
         // The lint above keeps every known variant from getting here.
         _ => ("unknown", String::new(), Vec::new()),
     };
-    Told { name, loses: loss_name(advice.remedy.loses()), steps, ending }
+    let lost = advice.lost.iter().filter_map(LostEntries::of).collect();
+    Told { name, loses: loss_name(advice.remedy.loses()), lost, steps, ending }
+}
+
+fn starting(last: LogIndex) -> String {
+    format!(
+        "If a backup reaches beyond entry {last}, restore it. If not, and if no other server has \
+         joined since, start this one as it is: only entries after {last} are lost"
+    )
+}
+
+/// The commands that put a new etcd member in the place of the one whose store is `store`.
+fn new_member(restore: &str, store: &Path, peer: &str) -> [Step; 3] {
+    let member = parent_of(parent_of(store));
+    let node = beside(parent_of(member));
+    let (new, old) = (new_path(&node, ".restored"), new_path(&node, ".damaged"));
+    let mut restore =
+        format!("{restore} {} --skip-hash-check --data-dir {new}", quoted_path(store));
+    if !peer.is_empty() {
+        let peer = quoted(peer.as_ref());
+        restore +=
+            &format!(" --initial-cluster default={peer} --initial-advertise-peer-urls {peer}");
+    }
+    let member = quoted_path(member);
+    let swap = format!("mv {member} {old} && mv {new}/member {member}");
+    [restore, format!("raftlog verify {new}"), swap].map(Step::run)
 }
 
 /// The [`Wording`](crate::model::remedy::Wording) of the command line.
@@ -220,7 +327,7 @@ pub fn wording(kind: &FaultKind, advice: &Advice) -> FaultKind {
 
 /// The last step of a remedy in words, for a report that has said the rest.
 pub fn last_sentence(advice: &Advice) -> String {
-    told(advice, "").steps.pop().and_then(|step| step.say).unwrap_or_default()
+    told(advice, "").steps.into_iter().rev().find_map(|step| step.say).unwrap_or_default()
 }
 
 /// The command of the first finding whose remedy `is_wanted`.
@@ -233,7 +340,7 @@ pub fn command_for(
         .advised()
         .filter_map(|(_, advice)| advice)
         .find(|advice| is_wanted(&advice.remedy))?;
-    told(advice, flags).steps.pop()?.command
+    told(advice, flags).steps.into_iter().find_map(|step| step.command)
 }
 
 /// The `repair` command, if it would recover more than a plain read.
@@ -251,7 +358,10 @@ pub fn hints(advice: &Advice, flags: &str) -> Vec<Step> {
             commands.chain([Step::say(NO_LOG_LEFT)]).collect()
         }
         // The other files in the data directory may hold the only copy of the data.
-        Remedy::KeepAndRejoin { .. } | Remedy::KeepImport(_) | Remedy::SaveAndStop => {
+        Remedy::KeepAndRejoin { .. }
+        | Remedy::KeepImport(_)
+        | Remedy::SaveAndStop
+        | Remedy::Start(_) => {
             vec![Step::run(match advice.subject.is_dir() {
                 true => {
                     format!("raftlog backup {}{flags} NEW.tar.gz", quoted_path(&advice.subject))
@@ -262,14 +372,19 @@ pub fn hints(advice: &Advice, flags: &str) -> Vec<Step> {
         // The message has the commands.
         Remedy::Rearrange(Disorder::Compressed, _) => vec![Step::say("unpack it, and try again")],
         Remedy::SaveOpenFiles { .. } => vec![Step::say("copy the log before that process ends")],
-        Remedy::NameDirectory(_) | Remedy::RenameSegments | Remedy::FindNames => steps,
+        Remedy::NameDirectory(_)
+        | Remedy::RenameSegments
+        | Remedy::FindNames
+        | Remedy::MemberFromStore { .. }
+        | Remedy::StartOnSnapshot(..) => steps,
         _ => vec![Step::say(NO_LOG_LEFT)],
     }
 }
 
 /// How a node gets a new log.
 pub fn rejoining(how: &Rejoin) -> String {
-    rejoin(how.is_only_voter, how.other_log.as_slice())
+    let afterwards = how.afterwards.map_or(String::new(), |sentence| format!(". {sentence}"));
+    rejoin(how.is_only_voter, how.other_log.as_slice()) + &afterwards
 }
 
 fn loss_name(loss: Loss) -> &'static str {
@@ -284,18 +399,29 @@ fn loss_name(loss: Loss) -> &'static str {
     }
 }
 
-/// A name in the current directory for what is saved from `subject`.
-fn subject_name(subject: &Path) -> PathBuf {
-    subject.file_name().unwrap_or("node".as_ref()).into()
+/// `path` under a name to which a suffix can be added: `.` has none.
+fn beside(path: &Path) -> PathBuf {
+    match path.file_name() {
+        Some(_) => path.to_owned(),
+        None => path.canonicalize().unwrap_or_else(|_| path.to_owned()),
+    }
 }
 
-/// Saves a node before anything in it is changed.
+/// A name for what is saved from `subject`: in the current directory, unless that is inside it.
+fn subject_name(subject: &Path) -> PathBuf {
+    let node = subject.canonicalize().unwrap_or_else(|_| subject.to_owned());
+    match Path::new(".").canonicalize().is_ok_and(|here| here.starts_with(&node)) {
+        true => node,
+        false => beside(subject).file_name().unwrap_or("node".as_ref()).into(),
+    }
+}
+
+/// Saves a node before anything in it is changed: all of it, also if only its log was named.
 pub fn backup_step(subject: &Path) -> Step {
-    let archive = new_path(&subject_name(subject), ".tar.gz");
-    Step::both(
-        "save the node as it is",
-        format!("raftlog backup {} {archive}", quoted_path(subject)),
-    )
+    let node = Description::around(&OsFs, subject).data_dir;
+    let node = node.as_deref().unwrap_or(subject);
+    let archive = new_path(&subject_name(node), ".tar.gz");
+    Step::both("save the node as it is", format!("raftlog backup {} {archive}", quoted_path(node)))
 }
 
 fn repair_words(effect: RepairEffect) -> (String, &'static str) {
@@ -357,15 +483,14 @@ fn rearranging(disorder: &Disorder, changes: &[FileChange], subject: &Path) -> (
 fn moving_away(obstacle: Obstacle, paths: &[PathBuf]) -> String {
     let first = paths.first().map_or(Path::new(""), PathBuf::as_path);
     match obstacle {
-        Obstacle::VaultState => format!(
-            ". The log has every entry from 1 on: move {} away, and the server rebuilds it from the log",
-            first.display()
-        ),
         Obstacle::BrokenSnapshots => format!(
             ". The log has every entry from 1 on, so the server needs no snapshot: move the broken \
              ones out of {}, and it starts from its log",
             parent_of(first).display()
         ),
+        Obstacle::Vote => {
+            ". This node is the only voter and needs no vote: move the file away".to_owned()
+        }
         Obstacle::SnapshotCopy => ": move the copy away".to_owned(),
         Obstacle::EtcdStore => ". The log holds all entries from 1 on: move this file out of the \
                                 directory, and etcd applies these entries again"

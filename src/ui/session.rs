@@ -19,7 +19,7 @@ use crate::ui::failure::{Context, Failure, Kind, Result};
 use crate::ui::flags::{OutputArgs, OutputFormat, ReadingArgs, StoreArgs};
 use crate::ui::interruption::Interruption;
 use crate::ui::quote::quoted_path;
-use crate::ui::report::Advised;
+use crate::ui::report::AdvisedEnvelope;
 use crate::ui::report::output::{Output, Stopped, tell};
 use crate::ui::report::{
     Color, Envelope, Exit, Paint, Progress, Sources, Stream, document, progress, words,
@@ -293,10 +293,10 @@ impl Session {
         envelope.chown.clone_from(&answer.chown);
         let advice =
             answer.advice.as_ref().or(answer.failure.as_ref().and_then(|it| it.advice.as_ref()));
-        document(&Advised::new(
+        document(&AdvisedEnvelope::new(
             envelope,
             findings,
-            advice,
+            (advice, answer.next.0.clone()),
             &self.context(Path::new("")).redb_flags(),
         ))
     }

@@ -96,6 +96,7 @@ fn a_lost_log_is_explained_in_these_words() {
     insta::assert_snapshot!(format!("{:#}", remedies(&report)[0]), @r#"
     {
       "loses": "own-copy-or-later-writes",
+      "lost": [],
       "name": "rejoin",
       "steps": [
         {

@@ -183,7 +183,7 @@ fn nodes_that_lost_their_logs_must_not_elect_a_leader() {
     let finding = (&report["findings"][0]["code"], &report["findings"][0]["severity"]);
     assert_eq!((code, finding), (1, (&json!(NO_TERM), &json!("error"))), "{report:#}");
     // The node with all entries is the one to keep.
-    let all = ["recover", text(n1), text(n2), text(n3), "--member", "n1"];
+    let all = ["recover", text(n1), text(n2), text(n3), "--member", "n1", "--server", "dkron"];
     let (_, _, err) = result_of(&raftlog(all));
     assert!(err.contains(&format!("raftlog backup {} NEW3.tar.gz", text(n3))), "{err}");
     let (code, report) = run_json(&all);
@@ -245,7 +245,7 @@ fn a_majority_of_only_the_old_voters_needs_a_recovery() {
     // Even if member 4 were repaired, members 2, 3 and 4 would not be a majority of the new voters.
     let (_, out, err) = result_of(&raftlog(["compare", m2, m3, m4]));
     let (code, plan, refusal) = result_of(&raftlog(["recover", m2, m3, m4]));
-    assert!(code == 0 && plan.contains("--force-new-cluster"), "{plan}{refusal}");
+    assert!(code == 3 && plan.contains("--force-new-cluster"), "{plan}{refusal}");
     assert!(out.contains("NO MAJORITY") && err.contains("raftlog recover"), "{out}{err}");
     // Members 1, 2 and 4 are a majority of both the old and the new voters, so repairing member 4
     // is enough.

@@ -178,8 +178,9 @@ fn consul_and_vault_layouts_are_not_mistaken_for_nomad() {
     fs::write(consul.join("serf/local.snapshot"), "text").expect("file");
     fs::write(consul.join("node-id"), "1c6e2a3e-0000-4000-8000-000000000001\n").expect("file");
     let (code, report) = run_json(&["inspect", text(&consul)]);
-    // Consul cannot read the append times in this Nomad log, and the node id matches no member.
-    assert_eq!((code, problem_codes(&report)), (3, vec![SERVER_REFUSES, UNKNOWN_MEMBERS]));
+    // Consul cannot read the append times in this Nomad log, the node id matches no member, and a
+    // request has a type that Consul lacks.
+    assert_eq!((code, problem_codes(&report)), (3, vec![SERVER_REFUSES, UNKNOWN_MEMBERS, "R130"]));
     let layout = &report["source"]["layout"];
     assert_eq!(layout["product"], "consul");
     assert_eq!(layout["node"], "1c6e2a3e-0000-4000-8000-000000000001");

@@ -291,7 +291,7 @@ fn an_empty_log_file_is_reported() {
         let (code, findings, shown) = verify(path);
         assert_eq!((code, findings), (1, pairs(&[(DAMAGED_DATABASE, "error")])));
         assert!(shown.contains("the file is empty; a power cut"), "{shown}");
-        assert!(shown.contains("let the node join again"), "{shown}");
+        assert!(shown.contains("only entries after 40 are lost"), "{shown}");
     }
 }
 
@@ -323,9 +323,9 @@ fn a_missing_log_is_an_error_and_its_directory_is_still_backed_up() {
         fs::rename(&moved, temp.path().join("elsewhere")).expect("moved");
         let (code, findings, shown) = verify(&dir);
         assert_eq!((code, findings), (1, pairs(&[(DAMAGED_DATABASE, "error")])), "{shown}");
-        for words in
-            ["the log is missing. Do not start the server", advice, "let the node join again"]
-        {
+        // Only a snapshot shows that there is no other voter.
+        let way_on = if shown.contains("next to it") { "is the only voter" } else { "join again" };
+        for words in ["the log is missing", advice, way_on] {
             assert!(shown.contains(words), "{words}: {shown}");
         }
         let archive = temp.path().join("all.tar.gz");
@@ -765,6 +765,9 @@ fn compaction_is_suggested_for_a_log_with_a_lot_of_free_space() {
     let (_, _, err) = result_of(&raftlog(["inspect", text(&dir)]));
     assert!(!err.contains("compact"), "not worth it: {err}");
     file.set_len(20 << 30).expect("a longer file");
+    let (_, _, err) = result_of(&raftlog(["inspect", text(&dir)]));
+    assert!(!err.contains("compact"), "a hole takes no space: {err}");
+    std::os::unix::fs::FileExt::write_all_at(&file, &vec![1; 8 << 20], 2 << 20).expect("written");
     let (code, shown, err) = result_of(&raftlog(["inspect", text(&dir)]));
     assert_eq!(code, 0, "{shown}{err}");
     let next = format!("raftlog compact {0} --out {0}.new", text(&log));

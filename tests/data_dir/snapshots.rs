@@ -232,7 +232,7 @@ fn damage_to_the_openbao_database_is_an_error() {
         );
         assert_eq!(report["source"]["layout"]["product"], "openbao", "{what}");
         let message = report["findings"][0]["message"].as_str().expect("words");
-        assert!(message.contains("the server rebuilds it from the log"), "{what}: {message}");
+        assert!(message.contains("restore a backup"), "{what}: {message}");
     }
     fs::write(&state, &intact).expect("restored");
     assert_eq!(run_json(&["verify", text(&dir)]).0, 0);

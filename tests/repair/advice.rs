@@ -58,7 +58,7 @@ fn the_only_voter_can_continue_without_the_missing_entries() {
 }
 
 #[test]
-fn the_only_voter_without_its_vote_needs_a_backup() {
+fn the_only_voter_goes_on_without_its_vote() {
     let dir = tempfile::tempdir().expect("directory");
     archives::unpack("dkron-single", dir.path());
     let node = dir.path().join("dkron-single");
@@ -69,7 +69,7 @@ fn the_only_voter_without_its_vote_needs_a_backup() {
     }
     let output = printed_by(4, &["repair", text(&node), "--out", text(&dir.path().join("new"))]);
     assert!(output.contains("term and vote are lost") && !output.contains("missing "), "{output}");
-    assert!(output.contains("restore a backup if this is the only voter"), "{output}");
+    assert!(output.contains("its vote does not matter") && output.contains("mv "), "{output}");
 }
 
 /// The source path may be `.` or `..`, or end with the slash that shell completion adds to a

@@ -381,7 +381,8 @@ fn an_etcd_member_that_lost_the_end_of_its_log_is_restored_from_its_key_value_st
         text(&root)
     );
     assert!(report.contains(&restore), "{report}");
-    assert!(!report.contains("mv ") && !report.contains("peer "), "{report}");
+    let swap = format!("mv {0}/member {0}.damaged && mv {0}.restored/member", text(&root));
+    assert!(report.contains(&swap) && !report.contains("peer "), "{report}");
     let (code, report, err) = result_of(&raftlog(["verify", text(&root)]));
     assert!(code == 1 && err.contains("raftlog repair"), "{report}{err}");
 }

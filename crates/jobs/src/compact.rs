@@ -5,9 +5,10 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use crate::model::{IoError, Severity};
+use crate::store::StoreFile;
 use crate::store::target::remove_tree;
 use crate::store::{Opened, with_suffix};
-use crate::vfs::{FileKind, Fs, Holder, Writers, parent_of};
+use crate::vfs::{FileKind, Fs, Holder, OpenMode, Writers, parent_of};
 
 /// Why a log must not be compacted.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,13 +56,29 @@ pub fn saving(fs: &dyn Fs, opened: &Opened) -> Option<Saving> {
         return None;
     }
     let space = opened.store.space().ok()?;
-    let free_bytes = space.file_bytes.saturating_sub(space.live_bytes);
-    (free_bytes > space.file_bytes / 2 && free_bytes > FREE_BYTES_MIN).then(|| {
+    let stored = opened.store.files().iter().map(|file| stored_bytes(fs, file)).sum::<u64>();
+    // A server would reserve this much again at its next write.
+    let reserved = opened.description.product().map_or(0, |it| it.rules().reserved_bytes());
+    let file_bytes = space.file_bytes.saturating_sub(reserved).min(stored);
+    let free_bytes = file_bytes.saturating_sub(space.live_bytes);
+    (free_bytes > file_bytes / 2 && free_bytes > FREE_BYTES_MIN).then(|| {
         // A copy can take more space than the live pages, but rarely twice as much.
         let needed_bytes = space.live_bytes.saturating_mul(2).saturating_add(FREE_BYTES_MIN);
         let room_bytes = fs.free_bytes(parent_of(&opened.description.store)).ok().flatten();
         Saving { has_room: room_bytes.is_none_or(|room| room >= needed_bytes) }
     })
+}
+
+/// The size of a file without its holes.
+fn stored_bytes(fs: &dyn Fs, file: &StoreFile) -> u64 {
+    let Ok(opened) = fs.open(&file.path, OpenMode::Read) else { return file.size_bytes };
+    let (mut at, mut total) = (0, 0);
+    while let Ok(Some(range)) = opened.stored_from(at)
+        && range.end > at
+    {
+        (at, total) = (range.end, total + range.end.saturating_sub(range.start));
+    }
+    total
 }
 
 /// Resolves `store` if it is a symbolic link. Callers replace the file or directory that the link

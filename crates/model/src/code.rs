@@ -82,6 +82,8 @@ codes! {
     R126 Info "the log begins above 1, and raftlog has read no snapshot of the earlier entries"
     R127 Error "index that the format cannot hold"
     R128 Info "data that cannot be checked, because the format has no checksum or no lock"
+    R129 Info "files that take space, and why"
+    R130 Warning "an entry that does harm at the next start"
 }
 
 impl fmt::Display for Code {

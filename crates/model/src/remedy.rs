@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use crate::{Fault, FaultKind, TimeForm};
+use crate::{Fault, FaultKind, IndexRange, LogIndex, TimeForm};
 
 /// What to do about a fault.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -86,6 +86,27 @@ pub enum Remedy {
     RenameSegments,
     /// Find the names of the segments in a backup or an old listing.
     FindNames,
+    /// Start the only voter on what it has, which reaches this entry, unless a backup reaches further.
+    Start(LogIndex),
+    /// As `Start`, after this log was moved away: the snapshot reaches this entry.
+    StartOnSnapshot(PathBuf, LogIndex),
+    /// RocksDB: write the name of this MANIFEST into the file `CURRENT` beside it.
+    WriteCurrent(PathBuf),
+    /// Write the node's id into this file. It is one of these.
+    WriteNodeId(PathBuf, Vec<String>),
+    /// etcd: make the only member anew from its key-value store.
+    MemberFromStore {
+        /// The beginning of etcd's command for this.
+        command: &'static str,
+        /// The store.
+        store: PathBuf,
+        /// The member's peer URL.
+        peer: String,
+        /// The last entry that the store has applied.
+        applied: LogIndex,
+    },
+    /// Delete these text logs, which no server reads.
+    DeleteTextLogs(PathBuf),
 }
 
 /// What a repair does about one fault.
@@ -126,10 +147,10 @@ pub enum Disorder {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Obstacle {
-    /// Vault's state, which it rebuilds from a complete log.
-    VaultState,
     /// Broken snapshots beside a complete log.
     BrokenSnapshots,
+    /// The damaged vote of an only voter.
+    Vote,
     /// The copy of a snapshot.
     SnapshotCopy,
     /// An empty file that would be opened instead of the log.
@@ -177,12 +198,14 @@ pub struct Rejoin {
     pub is_only_voter: Option<bool>,
     /// Another log in the data directory, which the server may use instead.
     pub other_log: Option<PathBuf>,
+    /// What its server needs after the start, as a sentence.
+    pub afterwards: Option<&'static str>,
 }
 
 impl Rejoin {
     /// For a node with these other logs in its data directory.
     pub fn new(is_only_voter: Option<bool>, other_logs: &[PathBuf]) -> Rejoin {
-        Rejoin { is_only_voter, other_log: other_logs.first().cloned() }
+        Rejoin { is_only_voter, other_log: other_logs.first().cloned(), afterwards: None }
     }
 }
 
@@ -251,6 +274,9 @@ impl Remedy {
             | R::NameDirectory(_)
             | R::NameOne(_)
             | R::RenameSegments
+            | R::WriteNodeId(..)
+            | R::WriteCurrent(_)
+            | R::DeleteTextLogs(_)
             | R::FindNames => Loss::Nothing,
             R::Rejoin(Rejoin { is_only_voter: Some(false), .. })
             | R::RestoreFile(_, _, WithoutBackup::Rejoin)
@@ -260,6 +286,9 @@ impl Remedy {
             R::Rejoin(Rejoin { is_only_voter: Some(true), .. })
             | R::RestoreFile(..)
             | R::RestoreLog
+            | R::Start(_)
+            | R::StartOnSnapshot(..)
+            | R::MemberFromStore { .. }
             | R::NewMember { is_only_member: true }
             | R::RestoreOrContinue => Loss::LaterWrites,
             R::Rejoin(Rejoin { is_only_voter: None, .. })
@@ -271,6 +300,16 @@ impl Remedy {
     }
 }
 
+/// Entries that are gone after a remedy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Lost {
+    /// These.
+    Range(IndexRange),
+    /// Any that came after this one.
+    After(LogIndex),
+}
+
 /// The remedy of a finding, and the store to which it applies.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -279,6 +318,8 @@ pub struct Advice {
     pub remedy: Remedy,
     /// The store or data directory, as the caller named it.
     pub subject: Arc<Path>,
+    /// The entries that it gives up, as far as they are known by index.
+    pub lost: Vec<Lost>,
     /// Whether the finding's message should still get the remedy added.
     is_untold: bool,
 }
@@ -286,12 +327,20 @@ pub struct Advice {
 impl Advice {
     /// A remedy that was found together with its fault, and belongs into its message.
     pub fn specific(remedy: Remedy, subject: Arc<Path>) -> Advice {
-        Advice { remedy, subject, is_untold: true }
+        Advice { is_untold: true, ..Advice::usual(remedy, subject) }
     }
 
     /// The usual remedy for a code.
     pub fn usual(remedy: Remedy, subject: Arc<Path>) -> Advice {
-        Advice { remedy, subject, is_untold: false }
+        let lost = match remedy {
+            Remedy::Start(last)
+            | Remedy::StartOnSnapshot(_, last)
+            | Remedy::MemberFromStore { applied: last, .. } => {
+                vec![Lost::After(last)]
+            }
+            _ => Vec::new(),
+        };
+        Advice { remedy, subject, lost, is_untold: false }
     }
 
     /// Whether [`Advice::tell`] would add it to a message.

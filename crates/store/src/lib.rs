@@ -33,11 +33,11 @@ pub mod servers;
 pub mod target;
 
 pub use api::{
-    Checked, Choice, ENCRYPTED_PAYLOADS, Entries, Format, HASHICORP_MEMBERSHIPS, HeadPiece,
-    HeadRuns, Heads, Holds, Level, Located, LocatedHead, LogSource, OpenOptions, OpeningStep,
-    OpeningWatch, Profile, Reading, Record, RecordChecksum, RecordRaftState, RecordScan,
-    RecordStatus, RedbFormat, RedbOrigin, RedbSchema, SUPERSEDED_RECORDS, SinkOptions, Space,
-    Store, StoreError, StoreFile, VoteForm, follow, unwatched,
+    Checked, Choice, ENCRYPTED_PAYLOADS, Entries, Format, GroupSnapshot, HASHICORP_MEMBERSHIPS,
+    HeadPiece, HeadRuns, Heads, Holds, Level, Located, LocatedHead, LogSource, OpenOptions,
+    OpeningStep, OpeningWatch, Profile, Reading, Record, RecordChecksum, RecordRaftState,
+    RecordScan, RecordStatus, RedbFormat, RedbOrigin, RedbSchema, SUPERSEDED_RECORDS, SinkOptions,
+    Space, Store, StoreError, StoreFile, VoteForm, follow, unwatched,
 };
 #[cfg(any(feature = "memory", test))]
 pub use formats::memory;

@@ -491,8 +491,9 @@ fn conflict_text(conflict: &Conflict, paint: Paint) -> String {
         ),
         ConflictKind::Impossible => format!(
             "{}  at index {index}: {path_a} and {path_b} both have an entry of term {}, but their \
-             logs differ here or before. Raft cannot cause this: one log was modified or \
-             belongs to another cluster. Do not start both\n",
+             logs differ here or before. Raft cannot cause this: one log was modified, \
+             belongs to another cluster, or is from before a recovery (peers.json, etcd's \
+             --force-new-cluster). Do not start both\n",
             paint.bad("CONFLICT"),
             a.term
         ),

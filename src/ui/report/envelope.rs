@@ -8,6 +8,7 @@ use crate::model::remedy::Advice;
 use crate::model::{Fault, Findings, GroupId, LogIndex, Place, Severity, Term};
 use crate::ui::remedy::{self, Told};
 use crate::ui::report::{Exit, ExitNote};
+use crate::ui::step::Step;
 
 /// The name and version of this program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
@@ -265,14 +266,22 @@ pub(crate) struct Advised<T> {
 }
 
 /// What a command that reads logs prints with `--json`.
-pub(crate) type AdvisedEnvelope<R> = Advised<Envelope<R, Summary, Advised<Finding>>>;
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[schemars(rename = "AdvisedEnvelope")]
+pub(crate) struct AdvisedEnvelope<R> {
+    #[serde(flatten)]
+    envelope: Advised<Envelope<R, Summary, Advised<Finding>>>,
+    /// What is worth doing next, in order; absent if nothing is.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    next: Vec<Step>,
+}
 
 impl<R> AdvisedEnvelope<R> {
     /// Replaces the findings of `envelope`. `flags` are the `--redb-*` flags for suggested commands.
     pub(crate) fn new(
         envelope: Envelope<R>,
         findings: Findings,
-        advice: Option<&Advice>,
+        (advice, next): (Option<&Advice>, Vec<Step>),
         flags: &str,
     ) -> Self {
         let told = |advice: Option<&Advice>| advice.map(|advice| remedy::told(advice, flags));
@@ -308,7 +317,7 @@ impl<R> AdvisedEnvelope<R> {
             error,
             exit,
         };
-        Advised { value, remedy: told(advice) }
+        AdvisedEnvelope { envelope: Advised { value, remedy: told(advice) }, next }
     }
 }
 

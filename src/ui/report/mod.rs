@@ -18,6 +18,7 @@ pub mod progress;
 pub mod repaired;
 pub mod schema;
 pub mod simulation;
+pub(crate) mod start;
 pub mod stream;
 mod style;
 mod table;

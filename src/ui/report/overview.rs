@@ -126,7 +126,7 @@ fn headline(source: &Source, format: &str) -> String {
     let Some(layout) = &source.layout else { return format!("Raft log in {format}") };
     let node = layout.node.as_ref();
     let node = node.map_or(String::new(), |node| format!(", node {}", words::escaped(node)));
-    let by_name = if layout.node_by_name_only { " (from the directory name)" } else { "" };
+    let by_name = if layout.node_by_name_only { " (a guess from the directory name)" } else { "" };
     format!("{} data directory{node}{by_name}", layout.name)
 }
 

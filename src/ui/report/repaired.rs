@@ -3,7 +3,7 @@
 use crate::model::remedy::{Advice, Remedy};
 use crate::model::{Findings, GroupId};
 use crate::repair::{GroupRepair, Repair, Wholeness};
-use crate::ui::remedy::{NO_LOG_LEFT, last_sentence};
+use crate::ui::remedy::last_sentence;
 use crate::ui::report::table::detail;
 use crate::ui::report::{Paint, findings, words};
 use std::path::Path;
@@ -23,6 +23,18 @@ fn unproven_words(repair: &Repair) -> &'static str {
 
 /// Renders the result of repairing `source` into `out`.
 pub fn text(source: &str, out: &str, repair: &Repair, found: &Findings, paint: Paint) -> String {
+    let advice = repair.remedy().map(|remedy| Advice::usual(remedy, Path::new("").into()));
+    text_with_advice(source, out, (repair, advice.as_ref()), found, paint)
+}
+
+/// Like [`text`], with the advice that the data directory allows.
+pub(crate) fn text_with_advice(
+    source: &str,
+    out: &str,
+    (repair, advice): (&Repair, Option<&Advice>),
+    found: &Findings,
+    paint: Paint,
+) -> String {
     let (source, out) =
         (words::escaped_except_backslashes(source), words::escaped_except_backslashes(out));
     let mut text = format!("{}   {source} -> {out}   {}\n", verdict(repair, paint), repair.format);
@@ -78,12 +90,9 @@ pub fn text(source: &str, out: &str, repair: &Repair, found: &Findings, paint: P
     // but not a missing vote.
     if repair.misses_entries() {
         line("snapshot", &snapshot_words(repair));
-        if let Some(remedy) = repair.remedy() {
-            line("next", &words::escaped_except_backslashes(&next_step(repair, remedy)));
-        }
-    } else if repair.remedy().is_some() {
-        // Only the term and the vote are lost.
-        line("next", NO_LOG_LEFT);
+    }
+    if let Some(advice) = advice {
+        line("next", &words::escaped_except_backslashes(&next_step(repair, advice)));
     }
     if !repair.is_needed() {
         let next = match repair.beside.is_empty() {
@@ -159,17 +168,26 @@ fn snapshot_words(repair: &Repair) -> String {
 }
 
 /// Advice for the operator: who may have the missing entries, or how to continue without them.
-fn next_step(repair: &Repair, remedy: Remedy) -> String {
-    let advice = last_sentence(&Advice::usual(remedy.clone(), Path::new("").into()));
+fn next_step(repair: &Repair, advice: &Advice) -> String {
+    let (remedy, advice) = (&advice.remedy, last_sentence(advice));
     match remedy {
         _ if !repair.lost_names().is_empty() => {
             format!("do not start a node on this log; use it only to read entries. {advice}")
+        }
+        Remedy::Rejoin(_) if !repair.rejoin => {
+            format!("do not start the node with the new log: it may vote twice. {advice}")
+        }
+        Remedy::RestoreOrContinue if !repair.misses_entries() => {
+            "this node is the only voter, so its vote does not matter: use the new log".to_owned()
+        }
+        Remedy::StartOnSnapshot(..) => {
+            format!("no server can use this log, and this node is the only voter. {advice}")
         }
         Remedy::Rejoin(_) => format!(
             "no server can use this log: hashicorp/raft fails with \"log not found\". {advice}. Use the \
              new log only to read entries from it"
         ),
-        Remedy::NewMember { .. } => format!(
+        Remedy::NewMember { .. } | Remedy::MemberFromStore { .. } => format!(
             "no server can use this log: etcd's key-value store has applied more entries, and etcd \
              would drop new writes until the log catches up. {advice}"
         ),

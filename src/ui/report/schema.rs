@@ -3,8 +3,9 @@
 use schemars::{JsonSchema, Schema, schema_for};
 use serde::Serialize;
 
+use crate::ui::report::start::VerdictsWithStart;
 use crate::ui::report::{
-    Advised, AdvisedEnvelope, Envelope, FindingLine, Formats, SourceLine, SummaryLine, Verdicts,
+    Advised, AdvisedEnvelope, Envelope, FindingLine, Formats, SourceLine, SummaryLine,
 };
 use crate::{backup, bench, compare, inspect, migrate, repair, simulate};
 
@@ -31,7 +32,7 @@ enum Inspect {
 pub fn of(command: &str) -> Option<Schema> {
     let mut schema = match command {
         "inspect" => schema_for!(Inspect),
-        "verify" => schema_for!(AdvisedEnvelope<Verdicts>),
+        "verify" => schema_for!(AdvisedEnvelope<VerdictsWithStart>),
         "migrate" | "compact" => schema_for!(AdvisedEnvelope<migrate::Migration>),
         "backup" => schema_for!(AdvisedEnvelope<backup::BackupResult>),
         "restore" => schema_for!(AdvisedEnvelope<backup::RestoreResult>),

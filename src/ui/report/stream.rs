@@ -427,6 +427,8 @@ fn csv_fields(item: &impl Serialize, names: &[&str]) -> Vec<String> {
     let json = serde_json::to_value(item).unwrap_or_default();
     let field = |name: &&str| match json.get(name).or_else(|| json["place"].get(name)) {
         None | Some(Value::Null) => String::new(),
+        // Base64 must stay decodable, and without brackets a formula can call nothing.
+        Some(Value::String(text)) if name.ends_with("_b64") => text.clone(),
         Some(Value::String(text)) => as_plain_text(text),
         Some(Value::Number(number)) => number.to_string(),
         Some(value) => as_plain_text(&value.to_string()),

@@ -98,6 +98,17 @@ impl StoreVerdict {
 
     /// The verdict as text, with the findings; `elapsed_ms` is how long this PATH took.
     pub fn text(&self, found: &Findings, elapsed_ms: u64, paint: Paint) -> String {
+        self.text_with("", found, elapsed_ms, paint)
+    }
+
+    /// Like [`StoreVerdict::text`], with more `lines` before the findings.
+    pub(crate) fn text_with(
+        &self,
+        lines: &str,
+        found: &Findings,
+        elapsed_ms: u64,
+        paint: Paint,
+    ) -> String {
         let format = self.format.as_ref().map_or(String::new(), |format| format!("   {format}"));
         let path = paint.strong(words::escaped_except_backslashes(&self.path));
         let is_store_unchecked =
@@ -111,7 +122,7 @@ impl StoreVerdict {
         let mut text = format!("{path}{format}   {answer}\n");
         if self.error.is_some() {
             text.push_str("  because of this damage, nothing else can be read\n");
-            return text + &findings::text(found, paint);
+            return text + lines + &findings::text(found, paint);
         }
         let count = |(plural, number): (&String, &u64)| {
             let singular = match (plural.strip_suffix("ies"), plural.strip_suffix("ches")) {
@@ -144,7 +155,8 @@ impl StoreVerdict {
             Some(_) if is_store_unchecked => {}
             Some(recorded) => line("store", &recorded_verdict_text(recorded)),
             // Nothing is known about the entries in an archive without a manifest.
-            None if self.format.as_deref() == Some("archive") && self.groups == 0 => {}
+            None if matches!(self.format.as_deref(), Some("archive" | "vault-state"))
+                && self.groups == 0 => {}
             None => {
                 let entries = words::count(self.entries, "entry", "entries");
                 let groups = words::count(self.groups, "group", "groups");
@@ -156,7 +168,7 @@ impl StoreVerdict {
             line("torn tail", &words::size(self.torn_bytes));
         }
         let elapsed = paint.faint(format!("in {}", words::duration(elapsed_ms)));
-        text + &findings::text(found, paint) + &format!("  {elapsed}\n")
+        text + lines + &findings::text(found, paint) + &format!("  {elapsed}\n")
     }
 }
 

@@ -7,19 +7,29 @@ use crate::store::Opened;
 use crate::vfs::{FileKind, Fs, parent_of};
 
 /// Where servers keep the state that replaces the beginning of their log.
-const STATE: [&str; 8] =
-    ["snapshots", "snapshot", "snap", "vault.db", "db", "tablets", "p", "state_machine"];
-/// Where SOFAJRaft keeps its term and vote.
-const VOTE: &str = "meta-data";
+const STATE: [&str; 10] = [
+    "snapshots",
+    "snapshot",
+    "snap",
+    "vault.db",
+    "db",
+    "tablets",
+    "p",
+    "state_machine",
+    "rsnapshots",
+    "wsnapshots",
+];
+/// Where programs keep their term and vote outside the log.
+const VOTE: [&str; 4] = ["meta-data", "raft_meta", "meta/raft_meta", "stable.dat"];
 /// Other files that decide whether a server starts, and as which node.
-const OTHERS: [&str; 6] = ["node-id", "peers.info", "peers.json", "keystore", "raft_meta", "meta"];
+const OTHERS: [&str; 5] = ["node-id", "peers.info", "peers.json", "keystore", "meta"];
 
 /// Whether `path` is a file of the server whose log is `log`: it has one of the known names, in a
 /// directory on the way to the log, or lies below such a name. A task of Nomad can create links
 /// elsewhere in the data directory, and those must never be followed.
 pub(super) fn belongs_to_server(path: &Path, log: &Path) -> bool {
     path.ancestors().any(|one| {
-        let is_known = STATE.iter().chain(&OTHERS).chain(&[VOTE]).any(|name| one.ends_with(name));
+        let is_known = STATE.iter().chain(&OTHERS).chain(&VOTE).any(|name| one.ends_with(name));
         // Nacos has a directory for each group below the path of its log.
         let is_near = |dir: &Path| log.starts_with(dir) || dir.parent() == Some(log);
         is_known && one.parent().is_some_and(is_near)
@@ -47,7 +57,7 @@ pub(super) fn left_out_fault(fs: &dyn Fs, root: &Path, opened: &Opened) -> Optio
     // An empty log may follow a snapshot too.
     let needs_state =
         groups.iter().any(|group| first_of(group).is_none_or(|first| first > LogIndex(1)));
-    let names = STATE.iter().filter(|_| needs_state).chain(&[VOTE]);
+    let names = STATE.iter().filter(|_| needs_state).chain(&VOTE);
     let outside = beside.ancestors().filter(|dir| dir.starts_with(&top) && !dir.starts_with(&root));
     let paths = outside.flat_map(|dir| names.clone().map(move |name| dir.join(name)));
     let left_out: Vec<PathBuf> =

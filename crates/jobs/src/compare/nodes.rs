@@ -362,9 +362,8 @@ fn compare_nodes(
     let mut left_out = Vec::new();
     let mut failure = None;
     for node in nodes {
-        let read = node
-            .opened
-            .map(|source| node::Node::read(source, (Level::Quick, None), None, observer));
+        let read =
+            node.opened.map(|source| node::Node::read(source, (Level::Full, None), None, observer));
         let (content, reason) = match read {
             Ok(Ok(content)) => {
                 let (damage, broken) =

@@ -101,7 +101,7 @@ pub enum Refusal {
     },
     /// The program is unknown, or raftlog does not know how its clusters are recovered.
     #[error(
-        "raftlog can recover clusters of Dkron, Consul, Nomad, Vault, OpenBao and etcd; the \
+        "raftlog can recover clusters of Dkron, Consul, Nomad, Vault, OpenBao, rqlite and etcd; the \
          log comes from another program, or an unknown one"
     )]
     UnknownProgram,
@@ -141,7 +141,13 @@ pub fn is_supported(product: Product) -> bool {
 
 /// Whether no node's program is one that can be recovered.
 pub fn are_unsupported<'o>(mut nodes: impl Iterator<Item = &'o Description>) -> bool {
-    nodes.all(|node| node.product().is_some_and(|product| !is_supported(product)))
+    // The operator may name the server of an unknown program, and some servers have their own way.
+    let is_hopeless = |product: Product| {
+        product != Product::Hashicorp
+            && !is_supported(product)
+            && product.rules().own_recovery().is_none()
+    };
+    nodes.all(|node| node.product().is_some_and(is_hopeless))
 }
 
 impl Peers {
@@ -231,6 +237,20 @@ pub(crate) fn choice_with_joint_groups<'c>(
     Ok((verdict, best))
 }
 
+/// The node, if it is the only one given and the only voter, and its log knows it by another id than
+/// `member`. It needs a recovery although it could lead under its old id.
+pub fn renamed_voter<'c>(
+    cluster: &'c Cluster,
+    member: &str,
+) -> Option<(&'c GroupVerdict, &'c NodeView)> {
+    let ([verdict], [node]) = (cluster.groups.as_slice(), cluster.nodes.as_slice()) else {
+        return None;
+    };
+    let is_renamed = node.member.as_deref().is_some_and(|id| id != member);
+    (verdict.voters == Some(1) && !verdict.may_lead.is_empty() && is_renamed)
+        .then_some((verdict, node))
+}
+
 /// Plans how to restart `node` as a single-node cluster. `description` describes its store, and
 /// `member` is the id that the operator gave.
 ///
@@ -244,10 +264,13 @@ pub fn plan(
     let product = node.product.ok_or(Refusal::UnknownProgram)?;
     let (name, keep) = (product.server().name, &best.path);
     let is_forced = product.rules().recovery() == Some(servers::Recovery::ForceNewCluster);
-    let (peers, start) = match product.server().peers {
+    if let Some(why) = product.rules().own_recovery() {
+        return Err(Refusal::Doubtful { path: keep.clone(), why: why.to_owned() });
+    }
+    let (peers, start) = match product.server().peers.filter(|_| is_supported(product)) {
         Some(rules) => {
             let server = own_server((node, best), member)?;
-            let raft_dir = description.store.parent().unwrap_or(&description.store);
+            let raft_dir = product.rules().peers_dir(&description.store);
             let peers = Peers {
                 path: raft_dir.join("peers.json"),
                 text: peers_json(&server),
@@ -275,18 +298,25 @@ pub fn plan(
              receive everything"
         }
     };
+    // etcd discards what it does not know to be committed, although a leader may have acknowledged it.
+    let commit = node.log(&best.group).and_then(|log| log.state.hard.commit).filter(|_| is_forced);
+    let discarded = commit.and_then(|commit| IndexRange::new(commit.next()?, best.last_index?));
+    let afterwards = product.rules().after_start().map(str::to_owned);
     Ok(Recovery {
         keep: keep.clone(),
         last_index: best.last_index,
         last_term: best.last_term,
-        lost: best.lacks.clone(),
+        lost: discarded.into_iter().chain(best.lacks.iter().copied()).collect(),
         missing_voters: verdict.servers.saturating_sub(verdict.given),
         peers,
-        steps: vec![
+        steps: [
             "back up every node that is left, before you start one".to_owned(),
             start,
             join.to_owned(),
-        ],
+        ]
+        .into_iter()
+        .chain(afterwards)
+        .collect(),
     })
 }
 
@@ -306,6 +336,22 @@ fn own_server((node, best): (&Node, &NodeView), member: Option<&str>) -> Result<
         }
         (id, member) => id.or(member),
     };
+    // The only member goes on under the id that it has now.
+    if let ([only], Some(id)) = (servers, member) {
+        return Ok(Server { id: id.to_owned(), ..only.clone() });
+    }
+    let by_name = node.identity.as_ref().filter(|_| by_files.is_none());
+    if let Some((named, member)) = by_name.zip(member)
+        && named.id != member
+        && members.iter().any(|id| id == member)
+    {
+        let why = format!(
+            "the directory is named after member {}, not {member}. With the id of another member the \
+             node would never lead: if it is {member}, rename the directory",
+            named.id
+        );
+        return Err(Refusal::Doubtful { path, why });
+    }
     let found = servers.iter().find(|server| Some(server.id.as_str()) == id);
     match (found, by_files) {
         (Some(server), _) => Ok(server.clone()),

@@ -20,6 +20,7 @@ use serde_json::Value;
 use crate::model::{Dialect, Entry, EntryKind, Server};
 
 pub(crate) use etcd::{IdNotation, JointStep, apply_change, joint_step};
+pub(crate) use program::unknown_request;
 pub use program::{Program, RequestType, request_type};
 
 #[doc(hidden)]

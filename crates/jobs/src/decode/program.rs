@@ -86,6 +86,19 @@ pub fn request_type(program: Program, payload: &[u8]) -> Option<RequestType> {
     }
 }
 
+/// The type of a request of Consul or Nomad, if no known release has it and it must not be skipped.
+/// The numbers that their enterprise editions use count as known.
+pub(crate) fn unknown_request(program: Program, payload: &[u8]) -> Option<u8> {
+    let (kind, is_ignorable) = messages::kind(payload)?;
+    let is_known = match program {
+        Program::Consul => names::consul(kind).is_some() || kind >= 64,
+        Program::Nomad => names::nomad(kind).is_some() || (63..=74).contains(&kind),
+        _ => true,
+    };
+    let is_request = matches!(payload.get(1), Some(0x80..=0x8f | 0xde | 0xdf));
+    (is_request && !is_known && !is_ignorable).then_some(kind)
+}
+
 impl From<(&'static str, u64)> for RequestType {
     fn from((name, number): (&'static str, u64)) -> RequestType {
         RequestType { name: name.into(), number: Some(number) }

@@ -10,6 +10,7 @@ use crate::inspect::{
     Stats, TermStats, TimesView, chosen_groups, requests,
 };
 use crate::model::{EntryHead, EntryKind, GroupId};
+use crate::node::advice::advise;
 use crate::node::{self, HeadVisitor, Log, Node};
 use crate::store::{Description, Level};
 
@@ -81,6 +82,8 @@ pub fn overview_of_node(
     // `node.broken` holds all findings that are not in `node.damage`. Those of severity `Info` are
     // dropped, because the overview shows the same facts.
     findings.merge(node.broken.without_infos());
+    findings.extend(store.space_notes());
+    advise(source, &mut findings);
     // `told` is a one-line explanation of the recovery for the operator.
     let recovery = node.recovery.map(|recovery| recovery.told);
     let view = |log: Log| GroupView {

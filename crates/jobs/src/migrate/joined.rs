@@ -1,7 +1,7 @@
 //! Copies many stores into one target. The log of each store becomes a group.
 
 use std::fmt::Display;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use crate::event::Observer;
 use crate::migrate::request::outcome_of;
@@ -12,7 +12,7 @@ use crate::model::{Code, Fault, FaultKind, GroupId, IndexRange, LogIndex};
 use crate::node::advice::Advisor;
 use crate::store::target::Target;
 use crate::store::{
-    Format, GroupedStore, MemberAndCluster, Opened, SinkOptions, Store, StoreError,
+    Description, Format, GroupedStore, MemberAndCluster, Opened, SinkOptions, Store, StoreError,
 };
 
 /// Several stores, read as the groups of one.
@@ -24,8 +24,7 @@ pub struct Joined {
 
 struct Member {
     name: GroupId,
-    path: PathBuf,
-    advisor: Advisor,
+    description: Description,
 }
 
 impl Joined {
@@ -39,11 +38,7 @@ impl Joined {
             let note = snapshots.as_ref().and_then(unmigrated_snapshots_note);
             notes.lines.extend(note.map(|note| format!("{}: {note}", escaped(&name))));
             stores.push((name.clone(), store));
-            members.push(Member {
-                name,
-                advisor: Advisor::of(&description),
-                path: description.store,
-            });
+            members.push(Member { name, description });
         }
         note_same_members(&stores, &mut notes);
         Ok(Joined { store: GroupedStore::new(stores)?, members, notes })
@@ -51,7 +46,7 @@ impl Joined {
 
     /// The file or directory of each store. The target gets the owner of the first.
     pub fn paths(&self) -> impl Iterator<Item = &Path> {
-        self.members.iter().map(|member| member.path.as_path())
+        self.members.iter().map(|member| member.description.store.as_path())
     }
 
     /// The position of the store from which a group of the target comes.
@@ -91,7 +86,7 @@ impl Joined {
             migration.plan.notes.extend(self.notes.lines.iter().cloned());
             findings.advise(|fault| {
                 let member = self.members.get(self.position_of(fault.group.as_ref()?)?)?;
-                member.advisor.advice(fault, self.store.remedy(fault))
+                Advisor::of(&member.description).advice(fault, self.store.remedy(fault))
             });
             findings.extend(self.notes.copies.iter().cloned());
         }

@@ -136,10 +136,16 @@ fn recovery(
     let is_named = |id: &String| servers.iter().any(|server| server.id == *id);
     let place = fault.place.clone();
     if let Some(id) = id.filter(|id| !is_named(id)) {
-        let message = format!(
-            "peers.json does not name this node, {id}: after the next start it will never vote or \
-             lead, and a snapshot will replace its log"
-        );
+        let effect =
+            "after the next start it will never vote or lead, and a snapshot will replace its log";
+        let is_guess = node.identity.as_ref().is_some_and(|it| it.evidence != Evidence::Files);
+        let message = match is_guess {
+            true => format!(
+                "peers.json does not name {id}, which raftlog guesses to be this node. That is right \
+                 if its configuration now has one of the ids in the file. If it is still {id}, then {effect}"
+            ),
+            false => format!("peers.json does not name this node, {id}: {effect}"),
+        };
         return Some(with_recovery(
             Fault { place, ..membership_fault(message, id.clone(), &ids(servers)) },
             OBSTACLE,

@@ -1,6 +1,8 @@
 //! Finds out which member of its cluster a node is, from its log, its files and the name of its
 //! directory.
 
+use std::collections::BTreeSet;
+
 use crate::model::{Candidate, Server, Vote};
 use crate::node::{Log, Membership, Node};
 use crate::store::raft_engine::{is_peer, peer_address};
@@ -93,7 +95,16 @@ pub(super) fn find(
     let absolute = std::path::absolute(dir).unwrap_or_default();
     let dir_names: Vec<&str> =
         absolute.iter().rev().take(2).filter_map(|name| name.to_str()).collect();
-    (infer_identity(logs, &dir_names), None)
+    let ending = description.and_then(|it| it.product()?.rules().id_ending(&it.store));
+    let members = logs.iter().flat_map(|log| log.membership.iter().chain(&log.earlier));
+    let ids = members.flat_map(|membership| &membership.servers).map(|server| server.id.as_str());
+    let by_ending: BTreeSet<&str> =
+        ids.filter(|id| ending.as_ref().is_some_and(|end| id.ends_with(end))).collect();
+    let names = match by_ending.len() {
+        1 => Vec::from_iter(by_ending),
+        _ => dir_names,
+    };
+    (infer_identity(logs, &names), None)
 }
 
 /// Infers which member a node is from its log and from `dir_names`: the names of the data directory
@@ -149,6 +160,12 @@ pub(super) fn candidate_name(vote: &Vote, has_hex_ids: bool) -> Option<String> {
 
 /// Whether a vote went to this server.
 pub(super) fn is_vote_for(vote: &Vote, server: &Server, has_hex_ids: bool) -> bool {
+    // SeaweedFS votes for HOST:PORT.GRPC_PORT.
+    let has_second_port = |name: &str| {
+        name.rsplit_once('.').is_some_and(|(id, port)| {
+            id == server.id && id.contains(':') && port.parse::<u16>().is_ok()
+        })
+    };
     candidate_name(vote, has_hex_ids)
-        .is_some_and(|name| name == server.id || name == server.address)
+        .is_some_and(|name| name == server.id || name == server.address || has_second_port(&name))
 }

@@ -63,6 +63,14 @@ impl Log {
         self.membership.as_ref().or(self.earlier.first())
     }
 
+    /// Whether the node is the only member. `None` if no membership could be read.
+    pub(crate) fn is_only_voter(&self) -> Option<bool> {
+        let membership = self.membership.as_ref()?;
+        let has_other_voters = membership.voter_sets().iter().any(|voters| voters.len() > 1);
+        // Beside one voter, this node may be the one without a vote.
+        (has_other_voters || membership.servers.len() == 1).then_some(!has_other_voters)
+    }
+
     /// Term and index of the last entry, by which an election compares logs. If the snapshot is
     /// ahead of the log, the snapshot's last entry is used. `None` if there is neither an entry nor
     /// a snapshot.
@@ -212,6 +220,12 @@ impl LogReader {
         let mut memberships = memberships.unwrap_or_default();
         memberships
             .extend(newest.and_then(|newest| Membership::of_snapshot_with_joint(newest, &state)));
+        let of_group = store.snapshot_of(&group).filter(|it| !it.servers.is_empty());
+        memberships.extend(of_group.map(|it| Membership {
+            since: LogId { index: it.note.index, term: it.note.term },
+            servers: it.servers.clone(),
+            joint: it.joint.clone(),
+        }));
         memberships.sort_by_key(|membership| Reverse(membership.since.index));
         let mut memberships = memberships.into_iter();
         let founders = match self.first {

@@ -10,6 +10,7 @@ mod identity;
 mod log;
 mod membership;
 mod reader;
+mod requests;
 mod times;
 
 use std::collections::BTreeMap;
@@ -128,6 +129,10 @@ impl Node {
         all
     }
 
+    pub(crate) fn writes_own_first_entry(&self) -> bool {
+        self.product.is_some_and(|product| product.rules().writes_own_first_entry())
+    }
+
     /// The log of `group`.
     pub fn log(&self, group: &GroupId) -> Option<&Log> {
         self.logs.iter().find(|log| log.group == *group)
@@ -154,7 +159,9 @@ impl Node {
 
     /// Like [`Node::obstacle`], with the remedy.
     pub(crate) fn advised_obstacle(&self, group: &GroupId) -> Option<(&Fault, Option<&Advice>)> {
-        let has_snapshot = self.log(group).is_some_and(|log| log.state.snapshot.is_some());
+        let has_snapshot = self
+            .log(group)
+            .is_some_and(|log| log.snapshots_in_view && log.state.snapshot.is_some());
         let is_obstacle = |(fault, _): &(&Fault, _)| {
             let affects_group = fault.group.as_ref().is_none_or(|of| of == group);
             // A server ignores a damaged snapshot (R109) if another one is sound. It also ignores
@@ -162,6 +169,8 @@ impl Node {
             let is_ignored = (fault.code == Code::R109 && has_snapshot) || fault.code == Code::R127;
             fault.severity == Severity::Error && affects_group && !is_ignored
         };
-        self.damage.advised().chain(self.broken.advised()).find(is_obstacle)
+        // A damaged snapshot is the cause of the gap that it leaves.
+        let obstacles = self.damage.advised().chain(self.broken.advised()).filter(is_obstacle);
+        obstacles.min_by_key(|(fault, _)| fault.code != Code::R109)
     }
 }

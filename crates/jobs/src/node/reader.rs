@@ -12,6 +12,7 @@ use crate::model::{
 };
 use crate::node::advice::advise_with;
 use crate::node::log::LogReader;
+use crate::node::requests::UnknownRequests;
 use crate::node::times::UnreadableTimes;
 use crate::node::{HeadVisitor, Log, Node, Source, StoreCheckStats, contradictions, identity};
 use crate::rules::{Checker, Surroundings};
@@ -92,7 +93,7 @@ pub(super) fn read(
         reader.snapshot_faults.into_iter().filter(|fault| Some(fault) != peers_fault);
     node.broken.extend(snapshot_faults.chain(contradictions));
     for findings in [&mut node.damage, &mut node.broken] {
-        advise_with(source, &reader.remedies, findings);
+        advise_with(source, &reader.remedies, &node.logs, findings);
     }
     Ok(node)
 }
@@ -290,6 +291,8 @@ impl<'s> Reader<'s> {
         surroundings.purge_mark = purge_mark(state, profile);
         surroundings.is_gapless = store.format().is_gapless();
         surroundings.unfinished_from = store.unfinished_from(group);
+        surroundings.membership_in_snapshot |=
+            store.snapshot_of(group).is_some_and(|snapshot| !snapshot.servers.is_empty());
         if *group == GroupId::Unnamed {
             surroundings.snapshots_in_view = self.snapshots.in_view;
             surroundings.membership_in_snapshot |=
@@ -319,6 +322,9 @@ impl<'s> Reader<'s> {
             self.ignore_foreign_snapshot(&state);
             self.snapshots.record_newest_in(&mut state);
         }
+        let of_group = self.source.store.snapshot_of(&group);
+        state.snapshot = of_group.map(|snapshot| snapshot.note.clone()).or(state.snapshot);
+        let mut requests = UnknownRequests::of(self.source, &state);
         let mut surroundings = self.surroundings(&group, &state);
         adjust(&mut surroundings);
         let mut checker = Checker::new(&group, &state, surroundings);
@@ -331,12 +337,15 @@ impl<'s> Reader<'s> {
             EntryVisitor::Head(visit) => (None, Some(visit), None),
             EntryVisitor::Entry(visit) => (None, None, Some(visit)),
         };
-        let pieces = if unreadable_times.is_some() || visit_entry.is_some() {
+        let pieces = if unreadable_times.is_some() || requests.is_some() || visit_entry.is_some() {
             store.entries(&group, IndexRange::ALL).map(|entries| {
                 Box::new(entries.map(|located| {
                     let located = located?;
                     if let Some(times) = &mut unreadable_times {
                         times.add(&located);
+                    }
+                    if let Some(requests) = &mut requests {
+                        requests.add(&located.entry);
                     }
                     if let Some(visit) = &mut visit_entry {
                         visit(&located.entry);
@@ -383,12 +392,14 @@ impl<'s> Reader<'s> {
             }
         }
         self.rule_findings.extend(unreadable_times.and_then(|times| times.fault(&self.remedies)));
+        self.rule_findings.extend(requests.and_then(UnknownRequests::fault));
         checker.finish_with(&mut self.rule_findings, &|index| place_of(store, &group, index));
         let newest = self.snapshots.newest.as_ref().filter(|_| group == GroupId::Unnamed);
         // A snapshot's size is known only for a snapshot next to the log. Use that size only if
         // this snapshot is newer than the one that the log itself records.
         let beside = newest.filter(|newest| recorded_snapshot < Some(newest.index));
-        let snapshot_bytes = beside.map(|newest| newest.size_bytes);
+        let snapshot_bytes =
+            beside.map(|newest| newest.size_bytes).or(of_group.map(|it| it.size_bytes));
         Ok(Log { snapshot_bytes, ..log.finish(self.source, (group, state), newest)? })
     }
 

@@ -364,7 +364,8 @@ impl Job<'_> {
         remedies: &Remedies,
         observer: &mut dyn Observer,
     ) -> Result<(), Error> {
-        let needs_other_voters = repair.misses_entries() && !repair.covered_by_snapshot;
+        let needs_other_voters =
+            repair.wholeness() == Wholeness::Holes && !repair.covered_by_snapshot;
         let is_error = |fault: &Fault| fault.severity == Severity::Error;
         repair.beside.extend(snapshots.faults.iter().filter(|fault| is_error(fault)).cloned());
         let options = OpenOptions { redb: self.redb.clone(), ..OpenOptions::default() };
@@ -379,10 +380,14 @@ impl Job<'_> {
             }
             Err(_) => return Ok(()),
         };
+        // A new member from etcd's store has all that the store has applied.
+        let in_store = opened.store.applied().filter(|_| self.salvage.outrun().is_some());
         let (holes, mut readable) = (&repair.holes, Vec::<IndexRange>::new());
         let mut add_readable = |_: &GroupId, head: &EntryHead| {
             let next = holes.partition_point(|hole| hole.last() < head.index);
-            if !holes.get(next).is_some_and(|hole| hole.contains(head.index)) {
+            if !holes.get(next).is_some_and(|hole| hole.contains(head.index))
+                || Some(head.index) <= in_store
+            {
                 return;
             }
             let is_full = readable.len() == HOLES_MAX;

@@ -1,16 +1,18 @@
 //! A whole repair: the damaged store with its data directory, the verdict, and what to do next.
 
+use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
 
 use crate::event::Observer;
-use crate::model::remedy::{Advice, Rejoin, Remedies, Remedy};
+use crate::model::remedy::{Advice, Lost, Rejoin, Remedies, Remedy};
 use crate::model::{Findings, Severity};
 use crate::node::advice::Advisor;
 use crate::repair::{Error, Job, Repair, Wholeness, findings, run_noting};
 use crate::store::open::open_damaged_noting;
+use crate::store::servers::member_from_store;
 use crate::store::target::Target;
-use crate::store::{Damaged, Format, OpenOptions, OpeningWatch, RedbSchema, StoreError};
+use crate::store::{Damaged, Format, Level, OpenOptions, OpeningWatch, RedbSchema, StoreError};
 use crate::vfs::{Clock, Fs};
 
 /// A store that was opened for repair.
@@ -79,9 +81,49 @@ impl Patient {
             let specific = self.remedies.of(fault).or_else(|| salvage.remedy(fault));
             advisor.advice(fault, specific.or_else(|| snapshots?.remedy(fault)))
         });
-        let advice =
-            repair.remedy().map(|remedy| Advice::usual(remedy, description.path.as_path().into()));
+        let from_store = || member_from_store(fs.as_ref(), &description.path);
+        let remedy = repair.remedy().map(|remedy| match remedy {
+            Remedy::NewMember { .. } => {
+                from_store().filter(|it| *it != Remedy::AddMemberAgain).unwrap_or(remedy)
+            }
+            Remedy::Rejoin(Rejoin { is_only_voter: Some(true), other_log: None, .. }) => {
+                self.start_on_snapshot().unwrap_or_else(|| advisor.completed(remedy, None))
+            }
+            _ => advisor.completed(remedy, None),
+        });
+        let advice = remedy.map(|remedy| {
+            let mut advice = Advice::usual(remedy, description.path.as_path().into());
+            if advice.remedy == Remedy::RestoreOrContinue {
+                advice.lost = repair.lost();
+            }
+            advice
+        });
         Ok(Repaired { repair, findings, advice })
+    }
+
+    /// How the node goes on if nothing of its log can be saved.
+    pub fn without_log(&self, fs: &dyn Fs) -> Advice {
+        let description = &self.damaged.description;
+        let from_store =
+            self.damaged.salvage.outrun().and_then(|_| member_from_store(fs, &description.path));
+        let rejoin = Remedy::Rejoin(Rejoin::new(None, &description.other_logs));
+        let remedy = from_store.or_else(|| self.start_on_snapshot());
+        let remedy = remedy.unwrap_or_else(|| Advisor::of(description).completed(rejoin, None));
+        Advice::usual(remedy, description.path.as_path().into())
+    }
+
+    /// An only voter on hashicorp/raft needs no log beside its snapshot.
+    fn start_on_snapshot(&self) -> Option<Remedy> {
+        let Damaged { description, snapshots, .. } = &self.damaged;
+        let server = description.product()?.rules();
+        let is_plain = description.other_logs.is_empty() && description.server_place.is_none();
+        let snapshots = snapshots
+            .as_ref()
+            .filter(|_| is_plain && server.is_known() && server.facts().peers.is_some())?;
+        let newest =
+            snapshots.check(Level::Quick, &mut |_| ControlFlow::Continue(())).ok()?.newest?;
+        (newest.servers.len() == 1)
+            .then(|| Remedy::StartOnSnapshot(description.store.clone(), newest.index))
     }
 
     /// Whether the new log should take the place of the source: if it is complete, or if only the
@@ -106,7 +148,7 @@ impl Patient {
         let description = &self.damaged.description;
         repair.voters == Some(1)
             && repair.entries > 0
-            && repair.misses_entries()
+            && repair.wholeness() == Wholeness::Holes
             && description.data_dir.is_some()
             && description.server_place.is_none()
     }
@@ -120,13 +162,23 @@ impl Repair {
         names.filter(|name| name.strip_prefix("lost-").is_some_and(is_number)).collect()
     }
 
+    /// The entries that a node lacks if it goes on with the new log.
+    fn lost(&self) -> Vec<Lost> {
+        let holes = self.holes.iter().filter(|hole| Some(hole.last()) > self.holes_covered_to);
+        let end = self.last_index.max(self.holes_covered_to).unwrap_or_default();
+        holes.copied().map(Lost::Range).chain(self.open_end.then_some(Lost::After(end))).collect()
+    }
+
     /// How the node gets what the new log lacks. `None` if it needs nothing.
     pub fn remedy(&self) -> Option<Remedy> {
         let is_only_voter = self.voters.map(|voters| voters == 1);
         let rejoin = Remedy::Rejoin(Rejoin::new(is_only_voter, &self.other_logs));
         if !self.misses_entries() {
             let lacks_only_state = self.wholeness() == Wholeness::Holes && self.groups.len() == 1;
-            return (lacks_only_state && !self.rejoin).then_some(rejoin);
+            // An only voter cannot give its vote to two candidates.
+            let remedy =
+                if is_only_voter == Some(true) { Remedy::RestoreOrContinue } else { rejoin };
+            return (lacks_only_state && !self.rejoin).then_some(remedy);
         }
         let is = |format: Format| self.format == format.as_str();
         (!self.covered_by_snapshot).then(|| match (self.rejoin, is(Format::EtcdWal)) {
@@ -136,6 +188,8 @@ impl Repair {
             _ if is(Format::RaftEngine) => Remedy::NewReplica,
             _ if is_only_voter == Some(true) => Remedy::RestoreOrContinue,
             (false, true) => Remedy::AddMemberAgain,
+            // It may vote twice, whenever it starts.
+            (false, false) if self.state == "lost" => rejoin,
             (false, false) => Remedy::StartAfterLeader { has_other_voters: self.voters.is_some() },
         })
     }

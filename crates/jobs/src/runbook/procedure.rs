@@ -5,7 +5,7 @@ mod program;
 mod wal;
 
 use self::program::{ANY_REDB_PROGRAM, DKRON, Program};
-use crate::store::releases::Trouble;
+use crate::store::releases::{Release, Releases, Trouble};
 use crate::store::{Format, Product};
 
 /// The name of a procedure.
@@ -158,6 +158,7 @@ impl Procedure {
             notes.iter().map(|note| format!("    say 'note: {note}'")).collect();
         let mut placeholders = self.program.placeholders();
         placeholders.extend([
+            ("oldest", self.oldest_release()),
             ("title", self.title.to_owned()),
             ("purpose", self.purpose.to_owned()),
             ("before", notes.join("\n")),
@@ -184,6 +185,17 @@ impl Procedure {
             ("old_name", format!("{}.{}", from.path, from.ending)),
         ]);
         placeholders
+    }
+
+    /// The first release that opens the new log; empty if all do.
+    fn oldest_release(&self) -> String {
+        let store = self.program.product.and_then(|product| product.server().store(self.to.format));
+        match store.map(|store| store.releases) {
+            Some(Releases::From(Release(major, minor, patch))) => {
+                format!("{major}.{minor}.{patch}")
+            }
+            _ => String::new(),
+        }
     }
 
     /// What an operator must know before the maintenance window, one line each: which releases open

@@ -257,7 +257,7 @@ pub fn strays(
             let continues_old = own_may_be_new_log
                 && (own.bounds_of(group)?.map(IndexRange::first) > old_end
                     || own.purged_in(group)? >= old_end);
-            if !continues_old {
+            if !continues_old && !is_tail_replaced(&own, &kept, group)? {
                 lost += count_unique_commands(&own, &kept, group)?[1];
             }
         }
@@ -303,6 +303,29 @@ pub fn strays(
     let paths = foreign.iter().filter_map(|snapshot| Some(dir.as_ref()?.join(&snapshot.id)));
     strays.extend(paths);
     Ok(Verdict::Strays(strays))
+}
+
+/// Whether `own` has all of `old` but a tail that a later leader has replaced. Raft replaces only
+/// entries that were never committed: the last server to stop often writes some that reach nobody.
+fn is_tail_replaced(own: &FoundLog, old: &FoundLog, group: &GroupId) -> Result<bool, StoreError> {
+    let bounds = own.bounds_of(group)?.zip(old.bounds_of(group)?);
+    let Some((common, old_end)) =
+        bounds.and_then(|(own, old)| Some((own.intersection(old)?, old.last())))
+    else {
+        return Ok(false);
+    };
+    let last = old.entries_of(group, IndexRange::single(old_end))?.next().transpose()?;
+    // A cluster that was started empty can write the same first membership, but no same command.
+    let mut share_history = false;
+    for (a, b) in own.entries_of(group, common)?.zip(old.entries_of(group, common)?) {
+        let (a, b) = (a?.entry, b?.entry);
+        if a.index != b.index || !is_same_write(&a, &b) {
+            let is_later = last.is_some_and(|last| a.term > last.entry.term);
+            return Ok(share_history && a.index == b.index && is_later);
+        }
+        share_history |= is_command(&a);
+    }
+    Ok(false)
 }
 
 /// Whether the script was interrupted between the two renames that swap the logs. In that state

@@ -1,6 +1,10 @@
 //! Verifies a store: its files, its entries and the rules of Raft.
 
+mod start;
+
 use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
 
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -9,6 +13,9 @@ use crate::event::{Observer, Stopped};
 use crate::model::{Findings, GroupId};
 use crate::node::{self, Log, Node, describe_group};
 use crate::store::{Description, Level, Opened, Snapshots, Store, StoreError};
+use crate::vfs::Fs;
+
+pub use start::{Answer, Start};
 
 /// Options of [`verify`].
 #[derive(Clone, Debug)]
@@ -134,6 +141,59 @@ pub fn verify(
     options: &Options,
     observer: &mut dyn Observer,
 ) -> Result<Outcome, Error> {
+    Ok(read(source, options, observer)?.0)
+}
+
+/// Like [`verify`], and says whether the server will start, if `source` is a data directory.
+///
+/// # Errors
+/// As [`verify`].
+pub fn verify_with_start(
+    fs: &dyn Fs,
+    source: Source<'_>,
+    options: &Options,
+    observer: &mut dyn Observer,
+) -> Result<(Outcome, Option<Start>), Error> {
+    let (outcome, node) = read(source, options, observer)?;
+    let start = Start::of_node(fs, (source.description, &node), &outcome.findings, options);
+    Ok((outcome, start))
+}
+
+/// Verifies a copy of Vault's `vault.db`. `None` if `path` is no such file.
+///
+/// # Errors
+/// As [`verify`].
+pub fn verify_state_file(
+    fs: &Arc<dyn Fs>,
+    path: &Path,
+    level: Level,
+    observer: &mut dyn Observer,
+) -> Result<Option<Outcome>, Error> {
+    let Some(state) = Snapshots::of_state_file(fs, path)? else { return Ok(None) };
+    let checked = node::check_snapshots(Some(&state), level, observer)?;
+    let mut findings = Findings::default();
+    findings.extend(checked.faults);
+    let applied = checked.newest.map(|state| ("applied entries".to_owned(), state.index.0));
+    let verdict = Verdict {
+        path: path.to_string_lossy().into_owned(),
+        format: "vault-state".to_owned(),
+        level: level.as_str().to_owned(),
+        sound: findings.is_sound(),
+        groups: 0,
+        entries: 0,
+        payload_bytes: 0,
+        checked_bytes: checked.checked_bytes,
+        torn_bytes: 0,
+        containers: applied.into_iter().collect(),
+    };
+    Ok(Some(Outcome { verdict, findings }))
+}
+
+fn read(
+    source: Source<'_>,
+    options: &Options,
+    observer: &mut dyn Observer,
+) -> Result<(Outcome, Node), Error> {
     let Source { store, description, .. } = source;
     let Options { level, group } = options;
     if let (Some(group), Ok(present)) = (group, store.groups())
@@ -154,9 +214,9 @@ pub fn verify(
         payload_bytes: sum(|log| log.payload_bytes),
         checked_bytes: node.container.checked_bytes,
         torn_bytes: node.container.torn_bytes,
-        containers: node.container.counts,
+        containers: node.container.counts.clone(),
     };
-    Ok(Outcome { verdict, findings })
+    Ok((Outcome { verdict, findings }, node))
 }
 
 impl Outcome {

@@ -7,7 +7,9 @@ use crate::api::{
     Checked, Entries, Format, HeadPiece, HeadRuns, Heads, Level, Profile, RecordScan, StoreError,
     follow,
 };
-use raftlog_model::{Fault, GroupId, IndexRange, LogId, LogIndex, LogState, Remedy, Server};
+use raftlog_model::{
+    Fault, GroupId, IndexRange, LogId, LogIndex, LogState, Remedy, Server, SnapshotNote,
+};
 
 /// How the space in the files is used.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -153,10 +155,32 @@ pub trait Store: LogSource + RecordScan {
     fn remedy(&self, _fault: &Fault) -> Option<Remedy> {
         None
     }
+    /// The newest snapshot of a group, if each group keeps its snapshots beside its own log.
+    fn snapshot_of(&self, _group: &GroupId) -> Option<&GroupSnapshot> {
+        None
+    }
+    /// Why the files take much more space than the entries need (R129).
+    fn space_notes(&self) -> Vec<Fault> {
+        Vec::new()
+    }
     /// Data in the store that is not part of a Raft log: names and row counts ("users", 12).
     fn other_contents(&self) -> Vec<(String, u64)> {
         Vec::new()
     }
+}
+
+/// See [`Store::snapshot_of`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct GroupSnapshot {
+    /// Its name, and the last entry that it covers.
+    pub note: SnapshotNote,
+    /// The members at that entry.
+    pub servers: Vec<Server>,
+    /// The ids of the old and the new voters, during joint consensus.
+    pub joint: Vec<Vec<String>>,
+    /// The size of its files.
+    pub size_bytes: u64,
 }
 
 /// A file of a store.

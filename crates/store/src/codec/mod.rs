@@ -15,7 +15,7 @@ mod projects;
 mod raft_log;
 mod raft_log_write;
 pub(crate) mod raft_protobuf;
-mod sofa;
+pub(crate) mod sofa;
 mod stable;
 mod value;
 mod wal_log;

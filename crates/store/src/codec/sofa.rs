@@ -29,7 +29,12 @@ static CRC64: LazyLock<[u64; 256]> = LazyLock::new(|| {
 });
 
 fn crc64(bytes: &[u8]) -> u64 {
-    bytes.iter().fold(0, |crc: u64, byte| {
+    crc64_resumed(0, bytes)
+}
+
+/// Continues SOFAJRaft's checksum `crc` over `bytes`.
+pub(crate) fn crc64_resumed(crc: u64, bytes: &[u8]) -> u64 {
+    bytes.iter().fold(crc, |crc: u64, byte| {
         let [high, ..] = crc.to_be_bytes();
         (crc << 8) ^ CRC64.get(usize::from(high ^ byte)).copied().unwrap_or_default()
     })
@@ -104,18 +109,27 @@ pub(super) fn parse_entry(value: &[u8]) -> Result<ParsedEntry, FaultKind> {
     Ok(ParsedEntry { index, term, kind, kind_code, payload, end: value.len() })
 }
 
-/// Reads the term and vote from a `raft_meta` file, which holds a protobuf message name followed by
-/// the message. Both are length-prefixed.
-pub fn raft_meta(bytes: &[u8]) -> Result<HardState, FaultKind> {
+/// The message in one of SOFAJRaft's small files, which hold the name of a protobuf message followed
+/// by the message. Both are length-prefixed. `what` names the message in a fault.
+pub(crate) fn named_message<'b>(
+    bytes: &'b [u8],
+    name: &[u8],
+    what: &'static str,
+) -> Result<&'b [u8], FaultKind> {
     let mut cursor = Cursor::new(bytes, 0);
     let len = cursor.u32_be("length of a name")?;
-    let name = cursor.take_counted("name of a message", len.into(), bytes.len())?;
-    if name != META_MESSAGE_NAME {
-        let found = name.escape_ascii().to_string();
-        return Err(FaultKind::field("message in raft_meta", "jraft.StablePBMeta", found));
+    let found = cursor.take_counted("name of a message", len.into(), bytes.len())?;
+    if found != name {
+        let [name, found] = [name, found].map(|text| text.escape_ascii().to_string());
+        return Err(FaultKind::Field { what, expected: name, found });
     }
     let len = cursor.u32_be("length of a message")?;
-    let message = cursor.take_counted("message in raft_meta", len.into(), bytes.len())?;
+    Ok(cursor.take_counted(what, len.into(), bytes.len())?)
+}
+
+/// Reads the term and vote from a `raft_meta` file.
+pub fn raft_meta(bytes: &[u8]) -> Result<HardState, FaultKind> {
+    let message = named_message(bytes, META_MESSAGE_NAME, "message in raft_meta")?;
     let (mut term, mut candidate) = (0, None);
     for field in fields(message) {
         match field {

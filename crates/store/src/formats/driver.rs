@@ -45,6 +45,8 @@ pub(crate) struct Opening<'o> {
     pub(crate) node: Option<String>,
     /// The database in which the server keeps what it has applied.
     pub(crate) state_database: Option<PathBuf>,
+    /// The file in which the program keeps its term and vote, if that is not the log.
+    pub(crate) stable_file: Option<PathBuf>,
     /// Finds the last index of the newest sound snapshot: 0 if there is none, and `None` if it is
     /// not known where the snapshots are.
     pub(crate) snapshot_index: &'o dyn Fn() -> Result<Option<LogIndex>, StoreError>,

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use crate::api::{
-    Checked, Entries, Format, HeadRuns, Heads, Level, LogSource, Profile, Record, RecordScan,
-    Space, Store, StoreError, StoreFile, describe_group,
+    Checked, Entries, Format, GroupSnapshot, HeadRuns, Heads, Level, LogSource, Profile, Record,
+    RecordScan, Space, Store, StoreError, StoreFile, describe_group,
 };
 use raftlog_model::remedy::Remedy;
 use raftlog_model::{Fault, GroupId, IndexRange, LogIndex, LogState, Server};
@@ -263,6 +263,15 @@ impl Store for GroupedStore {
     fn history(&self, group: &GroupId) -> Option<IndexRange> {
         let (part, inner) = self.part(group).ok()?;
         part.store.history(inner)
+    }
+
+    fn snapshot_of(&self, group: &GroupId) -> Option<&GroupSnapshot> {
+        let (part, inner) = self.part(group).ok()?;
+        part.store.snapshot_of(inner)
+    }
+
+    fn space_notes(&self) -> Vec<Fault> {
+        self.parts.iter().flat_map(|part| part.store.space_notes()).collect()
     }
 
     fn other_contents(&self) -> Vec<(String, u64)> {

@@ -5,8 +5,8 @@ use std::ops::ControlFlow;
 
 use crate::api::follow::Follow;
 use crate::api::{
-    Checked, Entries, Format, HeadRuns, Heads, Level, LogSource, Profile, Record, RecordScan,
-    Space, Store, StoreError, StoreFile,
+    Checked, Entries, Format, GroupSnapshot, HeadRuns, Heads, Level, LogSource, Profile, Record,
+    RecordScan, Space, Store, StoreError, StoreFile,
 };
 use raftlog_model::remedy::{Remedies, Remedy};
 use raftlog_model::{Fault, GroupId, IndexRange, LogId, LogIndex, LogState, Server};
@@ -139,6 +139,14 @@ impl Store for AdvisedStore {
 
     fn remedy(&self, fault: &Fault) -> Option<Remedy> {
         self.remedies.of(fault).or_else(|| self.store.remedy(fault))
+    }
+
+    fn snapshot_of(&self, group: &GroupId) -> Option<&GroupSnapshot> {
+        self.store.snapshot_of(group)
+    }
+
+    fn space_notes(&self) -> Vec<Fault> {
+        self.store.space_notes()
     }
 
     fn other_contents(&self) -> Vec<(String, u64)> {

@@ -9,11 +9,13 @@ mod newer_log;
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::api::{Format, Level, OpeningWatch, Profile, Store, StoreError, unwatched};
+use crate::api::{
+    Format, Level, OpeningWatch, Profile, Store, StoreError, leftover_fault, unwatched,
+};
 use crate::formats::boltdb::BoltDbStore;
 use crate::formats::driver::{LogRules, Opening, unwritable_error};
 use crate::open::advised::AdvisedStore;
@@ -21,12 +23,17 @@ use crate::open::detect::{Detected, detect_noting};
 use crate::open::newer_log::report_newer_logs;
 use crate::salvage::Salvage;
 use crate::servers::snapshots::Snapshots;
-use crate::servers::{Description, Product, Site, product_by_content, unopened_log_fault};
+use crate::servers::{
+    self, Commands, Description, Product, Site, is_of_known_server, product_by_content,
+    unopened_log_fault,
+};
 use crate::target::{LogSink, SpaceEstimator, Target};
 use raftlog_model::remedy::Remedies;
 use raftlog_model::rules::PurgeMark;
-use raftlog_model::{Code, Dialect, GroupId, IndexRange, LogIndex, LogState, Memberships};
-use raftlog_vfs::{Clock, FileKind, Fs};
+use raftlog_model::{
+    Code, Dialect, Fault, GroupId, IndexRange, LogIndex, LogState, Memberships, Severity,
+};
+use raftlog_vfs::{Clock, FileKind, Fs, parent_of};
 
 pub use crate::api::{OpenOptions, SinkOptions};
 pub use crate::formats::note_in_target;
@@ -161,6 +168,7 @@ impl How<'_> {
         let database =
             found.layout.as_ref().and_then(|layout| layout.product.rules().state_database());
         let database = found.data_dir.as_ref().zip(database).filter(|_| !options.alone);
+        let stable_file = servers::all().find_map(|it| it.stable_file(found.format, &found.store));
         let mut opening = Opening {
             fs,
             clock,
@@ -174,6 +182,7 @@ impl How<'_> {
             evidence: &mut description.evidence,
             node: None,
             state_database: database.map(|(dir, name)| dir.join(name)),
+            stable_file: stable_file.filter(|path| !options.alone && fs.metadata(path).is_ok()),
             snapshot_index: &snapshot_index,
         };
         let opened = open(&mut opening)?;
@@ -198,7 +207,35 @@ fn add_server(fs: &dyn Fs, store: &dyn Store, description: &mut Description, rem
     let server = description.product().or((format == Format::RaftEngine).then_some(Product::Tikv));
     let faults = server.map(|product| product.rules().start_faults(fs, description));
     description.faults.extend(faults.into_iter().flatten());
+    let mismatch =
+        |it: Product| it.rules().mismatch(fs, description, Commands::of(store), remedies);
+    description.faults.extend(server.and_then(mismatch));
     description.faults.extend(unopened_log_fault(fs, description, remedies));
+    if description.server_place.is_some() && !is_of_known_server(store) {
+        forget_usual_place(fs, description);
+    }
+}
+
+/// Withdraws the finding that a log is not in `raft`, unless the files around that place are those
+/// of a known server. Any other program may keep its log where it likes.
+fn forget_usual_place(fs: &dyn Fs, description: &mut Description) {
+    let is_unknown = |place: &mut PathBuf| {
+        let product = Description::around(fs, place).product();
+        // A renamed `raft` shows by its name where it belongs.
+        fs.metadata(parent_of(place)).is_ok() && product == Some(Product::Hashicorp)
+    };
+    let Some(place) = description.server_place.take_if(is_unknown) else { return };
+    description.move_back = None;
+    let is_about_place =
+        |fault: &&mut Fault| fault.place.as_ref().is_some_and(|it| *it.file == place);
+    for fault in description.faults.iter_mut().filter(is_about_place) {
+        let found = format!(
+            "Consul, Nomad, Vault and Dkron look for their log here, and this one is {}. Nothing \
+             shows which program wrote it, or where that program looks",
+            description.store.display()
+        );
+        *fault = leftover_fault(&place, 0, &found).as_severity(Severity::Info);
+    }
 }
 
 /// Adds the files that `store` reads through symbolic links, so that a backup cannot omit them.
@@ -308,6 +345,13 @@ pub fn open_damaged_noting(
     let driver = description.format.driver();
     let how = How { fs, clock, options, with_archive: false };
     let salvage = how.run(&mut description, watch, |opening| driver.salvage(opening))?;
+    if description.server_place.is_some() {
+        let alone = OpenOptions { alone: true, ..options.clone() };
+        let opened = open(fs, clock, &description.store, &alone);
+        if !opened.is_ok_and(|opened| is_of_known_server(opened.store.as_ref())) {
+            forget_usual_place(fs.as_ref(), &mut description);
+        }
+    }
     let server = description.product();
     let faults = server.map(|product| product.rules().start_faults(fs.as_ref(), &description));
     description.faults.extend(faults.into_iter().flatten());

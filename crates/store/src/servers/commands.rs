@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use crate::api::{Located, LogSource};
-use crate::servers::Product;
+use crate::servers::{Product, Server};
 use raftlog_model::{EntryKind, GroupId, IndexRange};
 use raftlog_vfs::Fs;
 
@@ -27,7 +27,7 @@ pub(crate) fn product_by_content(
     source: &dyn LogSource,
     by_name: Product,
 ) -> Product {
-    let commands = Commands { source, group: &GroupId::Unnamed };
+    let commands = Commands::of(source);
     let refines = |product: &Product| product.rules().refines(by_name, fs, store, commands);
     Product::ALL.into_iter().find(refines).unwrap_or(by_name)
 }
@@ -43,12 +43,16 @@ pub fn product_of_commands(source: &dyn LogSource, group: &GroupId) -> Option<Pr
 /// known. A token must be hidden even if all other entries are damaged, so one matching command is
 /// enough.
 pub fn product_of_requests(source: &dyn LogSource, group: &GroupId) -> Option<Product> {
-    let has_own_field = |product: &Product| {
-        let commands = Commands { source, group };
-        let field = product.rules().request_field();
-        field.is_some_and(|field| commands.any(|payload| is_request_with(payload, field)))
-    };
+    let has_own_field =
+        |product: &Product| Commands { source, group }.has_request_of(product.rules());
     Product::ALL.into_iter().find(has_own_field).or_else(|| product_of_commands(source, group))
+}
+
+/// Whether the commands are those of a known server, wherever the log lies.
+pub(crate) fn is_of_known_server(source: &dyn LogSource) -> bool {
+    let group = &GroupId::Unnamed;
+    product_of_requests(source, group).is_some()
+        || Commands { source, group }.all(super::dkron::is_dkron_command)
 }
 
 /// Whether a command consists of a type byte and a msgpack map with this field.
@@ -57,7 +61,23 @@ fn is_request_with(payload: &[u8], field: &[u8]) -> bool {
         && payload.windows(field.len()).any(|bytes| bytes == field)
 }
 
-impl Commands<'_> {
+impl<'s> Commands<'s> {
+    pub(crate) fn of(source: &'s dyn LogSource) -> Commands<'s> {
+        Commands { source, group: &GroupId::Unnamed }
+    }
+
+    /// Whether the log has neither an entry nor a snapshot.
+    pub(super) fn is_new(self) -> bool {
+        let state = self.source.state(self.group);
+        state.is_ok_and(|state| state.bounds.is_none() && state.snapshot.is_none())
+    }
+
+    /// Whether one of them has the field that only the requests of `server` have.
+    pub(super) fn has_request_of(self, server: &dyn Server) -> bool {
+        let field = server.request_field();
+        field.is_some_and(|field| self.any(|payload| is_request_with(payload, field)))
+    }
+
     fn read(self) -> impl Iterator<Item = Located> {
         let entries = self.source.entries(self.group, IndexRange::ALL).into_iter().flatten();
         let readable = entries.take(ENTRIES_MAX).filter_map(Result::ok);

@@ -1,15 +1,18 @@
 //! A Consul server. It keeps its log in `raft`, beside `serf`.
 
+use std::path::{Path, PathBuf};
+
 use crate::api::Format;
-use crate::servers::node_id::{node_id, refused_id_fault};
+use crate::servers::node_id::{self, node_id, refused_id_fault};
 use crate::servers::releases::{
     EVERY_PATCH, LogStore, PeersFile, Refusal, Release, Releases, Server as Facts, Trouble,
     refuses_times,
 };
+use crate::servers::start::{Effect, Symptom, on_hashicorp_raft};
 use crate::servers::unknown::raft_dir;
-use crate::servers::{Description, Recognition, RequestTypes, Server, Site};
+use crate::servers::{Commands, Description, Product, Recognition, RequestTypes, Server, Site};
 use raftlog_model::{Fault, TimeForm};
-use raftlog_vfs::Fs;
+use raftlog_vfs::{Fs, parent_of};
 
 static FACTS: Facts = Facts {
     name: "Consul",
@@ -80,6 +83,12 @@ impl Server for Consul {
         })
     }
 
+    fn refines(&self, by_name: Product, _fs: &dyn Fs, store: &Path, log: Commands<'_>) -> bool {
+        by_name == Product::Hashicorp
+            && parent_of(store).ends_with("raft")
+            && log.has_request_of(self)
+    }
+
     fn request_field(&self) -> Option<&'static [u8]> {
         Some(b"\xaaDatacenter")
     }
@@ -99,6 +108,32 @@ impl Server for Consul {
 
     fn start_faults(&self, fs: &dyn Fs, description: &Description) -> Vec<Fault> {
         refused_id_fault(fs, description).into_iter().collect()
+    }
+
+    fn effect(&self, symptom: Symptom<'_>) -> Option<Effect> {
+        Some(on_hashicorp_raft(symptom))
+    }
+
+    fn unread(&self) -> &'static [&'static str] {
+        &[]
+    }
+
+    fn unread_files(&self) -> &'static [(&'static str, &'static str)] {
+        &[
+            (
+                "server_metadata.json",
+                "server_metadata.json, by which it refuses to start after a long pause",
+            ),
+            ("serf/local.keyring", "the keys in serf/local.keyring"),
+        ]
+    }
+
+    fn harmless(&self) -> &'static [&'static str] {
+        &["serf's files, which it writes anew"]
+    }
+
+    fn id_file(&self, store: &Path) -> Option<PathBuf> {
+        node_id::path(store)
     }
 
     fn request_types(&self) -> &'static [RequestTypes] {

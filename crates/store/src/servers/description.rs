@@ -117,6 +117,16 @@ impl Description {
         }
     }
 
+    /// Describes the data directory of a server on hashicorp/raft that looks for its log at `log`.
+    pub fn around(fs: &dyn Fs, log: &Path) -> Description {
+        let format = Format::BoltDb;
+        let store = &path_with_data_dir(fs, format, log);
+        let data_dir = data_dir(format, store);
+        let root = data_dir.as_deref().unwrap_or(parent_of(store));
+        let layout = Site { fs, root, store, format }.layout();
+        Description { layout, data_dir, ..Description::of(log, format) }
+    }
+
     /// The program that wrote the log, derived from the data directory, or from the format if only
     /// one program uses it.
     pub fn product(&self) -> Option<Product> {

@@ -6,9 +6,9 @@ use crate::api::Format;
 use crate::api::{fault_with_expected, place_of};
 use crate::formats::dgraph::{GROUP_ID_KEY, LOG_OF_ALPHA, node};
 use crate::servers::releases::{LogStore, Release, Releases, Server as Facts};
-use crate::servers::{Recognition, Server, Site};
-use raftlog_model::remedy::Remedy;
-use raftlog_model::{Code, Fault, LogState};
+use crate::servers::{Commands, Description, Recognition, Server, Site};
+use raftlog_model::remedy::{Remedies, Remedy};
+use raftlog_model::{Code, Fault, LogState, Severity};
 use raftlog_vfs::Fs;
 
 static ALPHA: Facts = Facts {
@@ -86,6 +86,28 @@ impl Server for Dgraph {
     fn wrote_state(&self, state: &LogState) -> bool {
         let group = state.stable.get(GROUP_ID_KEY).and_then(|value| value.as_u64());
         group.map(Dgraph::of_group) == Some(*self)
+    }
+
+    fn mismatch(
+        &self,
+        fs: &dyn Fs,
+        description: &Description,
+        log: Commands<'_>,
+        remedies: &Remedies,
+    ) -> Option<Fault> {
+        let data = fs.list(&description.store.with_file_name("p")).ok()?;
+        let has_data = data.iter().any(|file| file.extension().is_some_and(|end| end == "sst"));
+        let message = "the log has no entry, but p has data. Unless that comes from a bulk load just \
+                       now, the log was made anew: Zero gives this node its old id back, and it \
+                       returns without its entries and its vote";
+        let fault = fault_with_expected(Code::R119, message, "a log with entries", None);
+        let fault = fault.at(place_of(&description.store)).as_severity(Severity::Warning);
+        (*self == Dgraph::Alpha && has_data && log.is_new())
+            .then(|| remedies.note(fault, Remedy::RebuildReplica))
+    }
+
+    fn unread(&self) -> &'static [&'static str] {
+        &["its Badger database", "the contents of its entries, which have no checksums"]
     }
 
     fn missing_log(&self, log: &Path) -> Option<(Fault, Remedy)> {

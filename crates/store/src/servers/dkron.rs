@@ -69,7 +69,7 @@ impl Server for Dkron {
 }
 
 /// Whether a command consists of a Dkron type byte and a protobuf message.
-fn is_dkron_command(payload: &[u8]) -> bool {
+pub(super) fn is_dkron_command(payload: &[u8]) -> bool {
     match payload.split_first() {
         Some((0..=DKRON_COMMAND_MAX, message)) => fields(message).all(|field| field.is_ok()),
         _ => false,

@@ -4,12 +4,13 @@
 use std::path::{Path, PathBuf};
 
 use crate::api::Format;
-use crate::formats::etcd_wal::{CLUSTER_ID_KEY, REFUSALS};
+use crate::formats::etcd_wal::{CLUSTER_ID_KEY, REFUSALS, sound_or_damaged_store};
 use crate::servers::releases::{LogStore, Release, Releases, Server as Facts};
+use crate::servers::start::{Effect, Symptom};
 use crate::servers::{Recognition, Recovery, RequestTypes, Server, Site};
-use raftlog_model::LogState;
 use raftlog_model::remedy::{Rejoin, Remedy};
-use raftlog_vfs::parent_of;
+use raftlog_model::{Code, LogState};
+use raftlog_vfs::{Fs, parent_of};
 
 static FACTS: Facts = Facts {
     name: "etcd",
@@ -89,6 +90,36 @@ impl Server for Etcd {
         }
     }
 
+    fn effect(&self, symptom: Symptom<'_>) -> Option<Effect> {
+        let is_in_store = symptom.file_name() == "db";
+        Some(match (symptom.fault.code, symptom.is_error(), symptom.remedy) {
+            (
+                Code::R109 | Code::R118,
+                true,
+                Some(Remedy::RestoreFile(..) | Remedy::MoveAway(..)),
+            ) => Effect::Refuses,
+            // It sets a damaged file aside, and takes an older one or the whole log.
+            (Code::R109, ..) => Effect::Harmless,
+            (Code::R119, true, _) if is_in_store => Effect::Fails,
+            (
+                Code::R101 | Code::R105 | Code::R107 | Code::R115 | Code::R116 | Code::R118,
+                true,
+                _,
+            ) => Effect::Fails,
+            (Code::R114, false, _) => Effect::Torn,
+            (Code::R117, false, _) if symptom.is_below("snap") => Effect::Harmless,
+            _ => Effect::Unknown,
+        })
+    }
+
+    fn unread(&self) -> &'static [&'static str] {
+        &[]
+    }
+
+    fn harmless(&self) -> &'static [&'static str] {
+        &["the values in db, which have no checksums"]
+    }
+
     fn recovery(&self) -> Option<Recovery> {
         Some(Recovery::ForceNewCluster)
     }
@@ -100,4 +131,17 @@ impl Server for Etcd {
     fn request_types(&self) -> &'static [RequestTypes] {
         REQUESTS
     }
+}
+
+/// How the etcd member in `path`, whose log is lost or ends too early, gets a working directory.
+/// `None` if it has no key-value store that says what it has applied.
+pub fn member_from_store(fs: &dyn Fs, path: &Path) -> Option<Remedy> {
+    let (found, applied) = sound_or_damaged_store(fs, path).ok()??;
+    Some(match (found.members.as_slice(), found.restore) {
+        ([only], Some(command)) => {
+            let peer = only.address.clone();
+            Remedy::MemberFromStore { command, store: found.database, peer, applied }
+        }
+        _ => Remedy::AddMemberAgain,
+    })
 }

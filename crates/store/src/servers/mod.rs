@@ -15,28 +15,37 @@ mod node_id;
 mod nomad;
 mod openbao;
 pub mod releases;
+mod rqlite;
+mod seata;
+mod seaweedfs;
 pub mod snapshots;
+pub mod start;
 mod tikv;
 mod unknown;
 mod vault;
+mod weaviate;
 
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
 use crate::api::Format;
 use crate::servers::releases::{Release, Server as Facts};
-use raftlog_model::remedy::{Rejoin, Remedy};
+use crate::servers::start::{Effect, Symptom};
+use raftlog_model::remedy::{Rejoin, Remedies, Remedy};
 use raftlog_model::{Fault, LogState};
 use raftlog_vfs::Fs;
 
-pub(crate) use commands::product_by_content;
 pub use commands::{Commands, product_of_commands, product_of_requests};
+pub(crate) use commands::{is_of_known_server, product_by_content};
 pub(crate) use description::{
     COPY_SUFFIXES, is_in_copied_folder, path_with_data_dir, unopened_log_fault,
 };
 pub use description::{Description, Layout};
 pub(crate) use dgraph::lost_alpha_log;
+pub use etcd::member_from_store;
 pub use identity::MemberAndCluster;
+#[doc(hidden)]
+pub use node_id::is_uuid;
 
 macro_rules! servers {
     ($($(#[$doc:meta])* $name:ident = $id:literal => $server:expr,)+) => {
@@ -67,7 +76,7 @@ macro_rules! servers {
     };
 }
 
-// The first server that recognises a directory decides. Those that are not known come last.
+// The first server that recognises a directory decides. Those that are not known are asked last.
 servers! {
     /// Dkron.
     Dkron = "dkron" => dkron::Dkron,
@@ -93,6 +102,14 @@ servers! {
     Raftlog = "raftlog" => unknown::OnFastLog,
     /// An unknown program that uses hashicorp/raft.
     Hashicorp = "hashicorp" => unknown::OnHashicorpRaft,
+    /// rqlite.
+    Rqlite = "rqlite" => rqlite::Rqlite,
+    /// Weaviate.
+    Weaviate = "weaviate" => weaviate::Weaviate,
+    /// A master of SeaweedFS that runs with `-raftHashicorp`.
+    SeaweedFs = "seaweedfs" => seaweedfs::SeaweedFs,
+    /// A Seata server in its Raft mode.
+    Seata = "seata" => seata::Seata,
 }
 
 /// A store in a directory that may be a server's.
@@ -210,6 +227,104 @@ pub trait Server: Sync {
         Vec::new()
     }
 
+    /// Where the other files of its directory do not fit its log.
+    fn mismatch(
+        &self,
+        _fs: &dyn Fs,
+        _description: &Description,
+        _log: Commands<'_>,
+        _remedies: &Remedies,
+    ) -> Option<Fault> {
+        None
+    }
+
+    /// What a finding does to its next start. `None` if no drill runs this server.
+    fn effect(&self, _symptom: Symptom<'_>) -> Option<Effect> {
+        None
+    }
+
+    /// The remedy for an error that only a node without other voters may use.
+    fn remedy_alone(&self, _symptom: Symptom<'_>) -> Option<Remedy> {
+        None
+    }
+
+    /// What raftlog does not read although it may decide the start. Empty only if drills show that
+    /// a sound directory starts.
+    fn unread(&self) -> &'static [&'static str] {
+        &["the start itself: no drill runs this server"]
+    }
+
+    /// Files beside its folder `raft` that raftlog does not read, and that may decide the start if
+    /// they are there. Each comes with what it is.
+    fn unread_files(&self) -> &'static [(&'static str, &'static str)] {
+        &[]
+    }
+
+    /// How the id of a member ends, if the path of its log says that.
+    fn id_ending(&self, _store: &Path) -> Option<String> {
+        None
+    }
+
+    /// What raftlog does not read, and what drills show not to matter.
+    fn harmless(&self) -> &'static [&'static str] {
+        &[]
+    }
+
+    /// The file that gives it its id, if it has one.
+    fn id_file(&self, _store: &Path) -> Option<PathBuf> {
+        None
+    }
+
+    /// Whether each node that joins writes its own entry 1, which is never replicated.
+    fn writes_own_first_entry(&self) -> bool {
+        false
+    }
+
+    /// Whether its state holds every acknowledged write, so that its only voter needs no log.
+    fn has_current_state(&self) -> bool {
+        false
+    }
+
+    /// How much free space it reserves in its log on purpose.
+    fn reserved_bytes(&self) -> u64 {
+        0
+    }
+
+    /// The folder with its snapshots, if that is not `snapshots` beside the log.
+    fn snapshot_dir(&self, _fs: &dyn Fs, _store: &Path) -> Option<PathBuf> {
+        None
+    }
+
+    /// The folder in which it looks for `peers.json`.
+    fn peers_dir(&self, store: &Path) -> PathBuf {
+        store.parent().unwrap_or(store).to_owned()
+    }
+
+    /// The file with its term and vote, if that is not the log.
+    fn stable_file(&self, _format: Format, _store: &Path) -> Option<PathBuf> {
+        None
+    }
+
+    /// If it was copying one log into `other`, which it deletes at its next start: the reason.
+    fn half_copy(&self, _fs: &dyn Fs, _other: &Path) -> Option<&'static str> {
+        None
+    }
+
+    /// If `file` is its log in a format that raftlog does not read: that format.
+    fn unread_log(&self, _fs: &dyn Fs, _file: &Path) -> Option<&'static str> {
+        None
+    }
+
+    /// What a node needs after its start, as a sentence.
+    fn after_start(&self) -> Option<&'static str> {
+        None
+    }
+
+    /// Its own way to recover a cluster, for which raftlog has no steps.
+    fn own_recovery(&self) -> Option<&'static str> {
+        None
+    }
+
     /// The fault and the remedy for its missing log, if `log` is where it keeps one and it has words of its own.
     fn missing_log(&self, _log: &Path) -> Option<(Fault, Remedy)> {
         None
@@ -274,6 +389,11 @@ pub(crate) fn all() -> impl Iterator<Item = &'static dyn Server> {
 /// Whether a known server opens a log of this format under the name that `store` has.
 pub(crate) fn has_usual_name(format: Format, store: &Path) -> bool {
     all().any(|server| server.opens(format, store))
+}
+
+/// Whether a check of `store` also covers `path`, a file outside the store.
+pub(crate) fn check_also_covers(format: Format, store: &Path, path: &Path) -> bool {
+    all().any(|server| server.check_also_covers(format, store, path))
 }
 
 /// The data directory of a server that keeps its log at `store`.

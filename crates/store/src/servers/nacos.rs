@@ -5,7 +5,9 @@ use std::path::{Path, PathBuf};
 use crate::api::Format;
 use crate::formats::rocksdb::nacos_data_dir;
 use crate::servers::releases::{LogStore, Releases, Server as Facts};
+use crate::servers::start::{Effect, Symptom, for_sofa_jraft_alone, on_sofa_jraft};
 use crate::servers::{Recognition, Server, Site};
+use raftlog_model::remedy::Remedy;
 
 static FACTS: Facts = Facts {
     name: "Nacos",
@@ -40,5 +42,21 @@ impl Server for Nacos {
 
     fn recognise(&self, site: Site<'_>) -> Option<Recognition> {
         self.opens(site.format, site.store).then(|| Recognition::by("the log is in protocol/raft"))
+    }
+
+    fn effect(&self, symptom: Symptom<'_>) -> Option<Effect> {
+        Some(on_sofa_jraft(symptom))
+    }
+
+    fn remedy_alone(&self, symptom: Symptom<'_>) -> Option<Remedy> {
+        for_sofa_jraft_alone(symptom)
+    }
+
+    fn unread(&self) -> &'static [&'static str] {
+        &[]
+    }
+
+    fn harmless(&self) -> &'static [&'static str] {
+        &["everything of Nacos outside its Raft groups: the answer is that of SOFAJRaft"]
     }
 }

@@ -15,14 +15,20 @@ const FILE_BYTES_MAX: usize = 4096;
 /// The longest id that is shown.
 const ID_BYTES_MAX: usize = 128;
 
-fn is_uuid(id: &str) -> bool {
+/// Whether `id` has the form of the ids that servers make up themselves.
+pub fn is_uuid(id: &str) -> bool {
     id.split('-').map(str::len).eq([8, 4, 4, 4, 12])
         && id.bytes().all(|byte| byte == b'-' || byte.is_ascii_hexdigit())
 }
 
+/// The file of the server whose log is `store`.
+pub(super) fn path(store: &Path) -> Option<PathBuf> {
+    Some(store.parent()?.with_file_name("node-id"))
+}
+
 /// The file's path and bytes, for the server whose log is `store`.
 fn read(fs: &dyn Fs, store: &Path) -> Option<(PathBuf, Vec<u8>)> {
-    let path = store.parent()?.with_file_name("node-id");
+    let path = path(store)?;
     let bytes = bytes_at(fs, &path, 0, FILE_BYTES_MAX).ok()??;
     Some((path, bytes))
 }

@@ -1,12 +1,15 @@
 //! A Nomad server. It keeps its log in `server/raft`.
 
+use std::path::{Path, PathBuf};
+
 use crate::api::Format;
-use crate::servers::node_id::{node_id, refused_id_fault};
+use crate::servers::node_id::{self, node_id, refused_id_fault};
 use crate::servers::releases::{LogStore, PeersFile, Release, Releases, Server as Facts};
+use crate::servers::start::{Effect, Symptom, on_hashicorp_raft};
 use crate::servers::unknown::raft_dir;
-use crate::servers::{Description, Recognition, RequestTypes, Server, Site};
+use crate::servers::{Commands, Description, Product, Recognition, RequestTypes, Server, Site};
 use raftlog_model::Fault;
-use raftlog_vfs::Fs;
+use raftlog_vfs::{Fs, parent_of};
 
 static FACTS: Facts = Facts {
     name: "Nomad",
@@ -65,12 +68,21 @@ impl Server for Nomad {
 
     fn recognise(&self, site: Site<'_>) -> Option<Recognition> {
         let raft = raft_dir(site)?;
-        let evidence = match raft.parent()?.ends_with("server") {
-            true => "the log is in server/raft",
-            false if site.exists(&raft.join("version")) => "the file raft/version",
-            false => return None,
+        let has = |name| site.exists(&raft.with_file_name(name));
+        let has_node_file = ["node-id", "raft/peers.info", "serf/snapshot"].into_iter().any(has);
+        // Each of these names alone could be any program's.
+        let evidence = match (raft.parent()?.ends_with("server"), has("raft/version")) {
+            (true, has_version) if has_version || has_node_file => "Nomad's files in server/raft",
+            (false, true) if has_node_file => "the file raft/version, with Nomad's other files",
+            _ => return None,
         };
         Some(Recognition { evidence, node: node_id(site.fs, site.store, self) })
+    }
+
+    fn refines(&self, by_name: Product, _fs: &dyn Fs, store: &Path, log: Commands<'_>) -> bool {
+        by_name == Product::Hashicorp
+            && parent_of(store).ends_with("raft")
+            && log.has_request_of(self)
     }
 
     fn request_field(&self) -> Option<&'static [u8]> {
@@ -98,6 +110,26 @@ impl Server for Nomad {
 
     fn start_faults(&self, fs: &dyn Fs, description: &Description) -> Vec<Fault> {
         refused_id_fault(fs, description).into_iter().collect()
+    }
+
+    fn effect(&self, symptom: Symptom<'_>) -> Option<Effect> {
+        Some(on_hashicorp_raft(symptom))
+    }
+
+    fn unread(&self) -> &'static [&'static str] {
+        &[]
+    }
+
+    fn unread_files(&self) -> &'static [(&'static str, &'static str)] {
+        &[("keystore", "the keys in keystore"), ("serf.keyring", "the keys in serf.keyring")]
+    }
+
+    fn harmless(&self) -> &'static [&'static str] {
+        &["serf's files, which it writes anew"]
+    }
+
+    fn id_file(&self, store: &Path) -> Option<PathBuf> {
+        node_id::path(store)
     }
 
     fn request_types(&self) -> &'static [RequestTypes] {

@@ -1,16 +1,17 @@
 //! OpenBao. Its directory looks like Vault's, so it is recognised by the commands in its log.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use crate::api::Format;
 use crate::servers::releases::{
     LogStore, PeersFile, Release, Releases, Server as Facts, refuses_times,
 };
-use crate::servers::vault::is_vault_command;
-use crate::servers::{Commands, Product, RequestTypes, Server};
-use raftlog_model::TimeForm;
+use crate::servers::vault::{RESERVED_BYTES, is_vault_command, lost_state_fault};
+use crate::servers::{Commands, Description, Product, RequestTypes, Server, node_id};
 use raftlog_model::bytes::{Field, fields};
-use raftlog_vfs::Fs;
+use raftlog_model::remedy::Remedies;
+use raftlog_model::{Fault, TimeForm};
+use raftlog_vfs::{Fs, parent_of};
 
 static FACTS: Facts = Facts {
     name: "OpenBao",
@@ -54,12 +55,49 @@ impl Server for OpenBao {
         Some(Product::Vault)
     }
 
-    fn refines(&self, by_name: Product, _fs: &dyn Fs, _store: &Path, log: Commands<'_>) -> bool {
-        by_name == Product::Vault && log.any(is_openbao_command)
+    fn refines(&self, by_name: Product, _fs: &dyn Fs, store: &Path, log: Commands<'_>) -> bool {
+        match by_name {
+            Product::Vault => log.any(is_openbao_command),
+            Product::Hashicorp => parent_of(store).ends_with("raft") && self.wrote(log),
+            _ => false,
+        }
     }
 
     fn wrote(&self, log: Commands<'_>) -> bool {
         log.all(is_vault_command) && log.any(is_openbao_command)
+    }
+
+    fn mismatch(
+        &self,
+        fs: &dyn Fs,
+        description: &Description,
+        log: Commands<'_>,
+        remedies: &Remedies,
+    ) -> Option<Fault> {
+        lost_state_fault(fs, description, log, remedies)
+    }
+
+    fn writes_own_first_entry(&self) -> bool {
+        true
+    }
+
+    fn has_current_state(&self) -> bool {
+        true
+    }
+
+    fn id_file(&self, store: &Path) -> Option<PathBuf> {
+        node_id::path(store)
+    }
+
+    fn reserved_bytes(&self) -> u64 {
+        RESERVED_BYTES
+    }
+
+    fn after_start(&self) -> Option<&'static str> {
+        Some(
+            "Unseal every node that you start. A node with an empty directory first needs \
+             retry_join, or `bao operator raft join` with the address of the leader",
+        )
     }
 
     fn snapshot_command(&self) -> Option<&'static str> {

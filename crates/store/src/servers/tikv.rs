@@ -3,12 +3,14 @@
 use std::path::{Path, PathBuf};
 
 use crate::api::Format;
-use crate::api::{fault_with_expected, place_of};
+use crate::api::{fault_with_expected, fault_with_message, place_of};
 use crate::formats::raft_engine::{DIRECTORY, missing_log};
+use crate::io::files::bytes_at;
 use crate::servers::releases::{LogStore, Release, Releases, Server as Facts};
+use crate::servers::start::{Effect, Symptom};
 use crate::servers::{Description, Recognition, Server, Site};
 use raftlog_model::remedy::{Rejoin, Remedy};
-use raftlog_model::{Code, Fault};
+use raftlog_model::{Code, Fault, Severity};
 use raftlog_vfs::{Fs, parent_of};
 
 static FACTS: Facts = Facts {
@@ -41,6 +43,11 @@ static FACTS: Facts = Facts {
 const DATA: [&str; 2] = ["db", "tablets"];
 /// The configuration of its last start.
 const CONFIGURATION: &str = "last_tikv.toml";
+
+const PANIC_MARK: &str = "panic_mark_file";
+/// It is there while TiKV copies its log from one engine into the other.
+const MIGRATING: &str = "MIGRATING-RAFT";
+const MARKER_BYTES_MAX: usize = 8 << 10;
 
 pub(super) struct Tikv;
 
@@ -96,15 +103,46 @@ impl Server for Tikv {
     fn start_faults(&self, fs: &dyn Fs, description: &Description) -> Vec<Fault> {
         let Description { store, format, .. } = description;
         let has = |name: &str| fs.symlink_metadata(&store.with_file_name(name)).is_ok();
-        let is_in_place = *format == Format::RaftEngine && self.opens(*format, store);
-        if !is_in_place || !has(CONFIGURATION) || DATA.into_iter().any(has) {
-            return Vec::new();
+        let mut faults = Vec::new();
+        if self.opens(*format, store) && has(PANIC_MARK) {
+            let found = format!(
+                "TiKV ends at once while {PANIC_MARK} is there: it wrote the file when it found its \
+                 database damaged. Do not remove it. Replace this store, or ask TiKV's makers"
+            );
+            let fault = fault_with_message(Code::R121, found).as_severity(Severity::Error);
+            faults.push(fault.at(place_of(&store.with_file_name(PANIC_MARK))));
         }
-        let message = "this TiKV's database (db) is missing, and TiKV does not start without it \
-                       (\"Found raft data set when it should not exist\"). If it is on a disk of its \
-                       own, mount it";
-        let fault = fault_with_expected(Code::R118, message, "TiKV's database", None);
-        vec![fault.at(place_of(&parent_of(store).join("db")))]
+        let is_in_place = *format == Format::RaftEngine && self.opens(*format, store);
+        if is_in_place && has(CONFIGURATION) && !DATA.into_iter().any(has) {
+            let message = "this TiKV's database (db) is missing, and TiKV does not start without it \
+                           (\"Found raft data set when it should not exist\"). If it is on a disk of \
+                           its own, mount it";
+            let fault = fault_with_expected(Code::R118, message, "TiKV's database", None);
+            faults.push(fault.at(place_of(&parent_of(store).join("db"))));
+        }
+        faults
+    }
+
+    /// From its source: no drill runs TiKV.
+    fn effect(&self, symptom: Symptom<'_>) -> Option<Effect> {
+        (symptom.file_name() == PANIC_MARK).then_some(Effect::Refuses)
+    }
+
+    fn unread(&self) -> &'static [&'static str] {
+        &["the data in its database", "what PD knows of this store"]
+    }
+
+    /// The marker holds the path of the source, and then `//` (`raft_engine_switch.rs`).
+    fn half_copy(&self, fs: &dyn Fs, other: &Path) -> Option<&'static str> {
+        let marker = bytes_at(fs, &other.with_file_name(MIGRATING), 0, MARKER_BYTES_MAX).ok()??;
+        let name = Path::new(std::str::from_utf8(&marker).ok()?.strip_suffix("//")?).file_name()?;
+        let is_copy = [DIRECTORY, "raft"].into_iter().any(|log| other.ends_with(log))
+            && !other.ends_with(name)
+            && fs.metadata(&other.with_file_name(name)).is_ok();
+        is_copy.then_some(
+            "a half copy from a switch of engines, as MIGRATING-RAFT shows. TiKV can start: it \
+             deletes this copy and, if it is still to switch, copies again",
+        )
     }
 
     fn missing_log(&self, log: &Path) -> Option<(Fault, Remedy)> {

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use crate::api::Format;
 use crate::servers::nomad::Nomad;
 use crate::servers::releases::{LogStore, PeersFile, Releases, Server as Facts};
-use crate::servers::{Recognition, Server, Site};
+use crate::servers::{Recognition, Recovery, Server, Site};
 
 static FACTS: Facts = Facts {
     name: "hashicorp/raft",
@@ -49,6 +49,9 @@ static FASTLOG: Facts = Facts {
     source: "crates/fastlog",
 };
 
+/// The names of programs that keep their entries and their vote in two files.
+const TWO_FILES: [&str; 2] = ["logs.dat", "stable.dat"];
+
 pub(super) struct OnHashicorpRaft;
 
 impl Server for OnHashicorpRaft {
@@ -62,7 +65,8 @@ impl Server for OnHashicorpRaft {
 
     fn opens(&self, format: Format, store: &Path) -> bool {
         match format {
-            Format::BoltDb | Format::RaftFastlog => store.ends_with("raft.db"),
+            Format::BoltDb => store.ends_with("raft.db") || store.ends_with(TWO_FILES[0]),
+            Format::RaftFastlog => store.ends_with("raft.db"),
             Format::RaftWal => store.ends_with("wal"),
             _ => false,
         }
@@ -88,6 +92,20 @@ impl Server for OnHashicorpRaft {
     fn expected_log(&self, own_name: &str, has: &dyn Fn(&str) -> bool) -> Option<&'static str> {
         let signs = ["snapshots", "peers.info", "peers.json", "version", "wal"];
         (own_name == "raft" && signs.into_iter().any(has)).then_some("raft.db")
+    }
+
+    fn stable_file(&self, format: Format, store: &Path) -> Option<PathBuf> {
+        let [entries, stable] = TWO_FILES;
+        (format == Format::BoltDb && store.ends_with(entries)).then(|| store.with_file_name(stable))
+    }
+
+    fn check_also_covers(&self, format: Format, store: &Path, path: &Path) -> bool {
+        self.stable_file(format, store).is_some_and(|stable| stable == path)
+    }
+
+    /// The library leaves it to each program whether it reads a `peers.json`.
+    fn recovery(&self) -> Option<Recovery> {
+        None
     }
 
     fn opens_beside_other(&self, format: Format) -> &'static str {

@@ -7,7 +7,7 @@ use crate::compare::Error;
 use crate::compare::nodes::{Given, LeftOut, LeftOutKind};
 use crate::model::{LogIndex, Server, Term};
 use crate::node::{Evidence, Identity, Log, Membership, Node};
-use crate::store::{MemberAndCluster, Product};
+use crate::store::{Format, MemberAndCluster, Product};
 
 /// For each node, the reason why it is left out of the comparison; `None` if it is compared. A node
 /// is left out if it belongs to a different cluster from most nodes, or if it is a copy of another
@@ -58,7 +58,15 @@ pub(super) fn left_out(nodes: &[Option<Node>], given: &[Given<'_>]) -> Vec<Optio
         }
         let has_members = node.logs.iter().any(|log| log.last_known_membership().is_some());
         let are_two_nodes = have_different_ids(node, twin);
-        let is_copy = has_members && (given.get(at)?.is_clone || !are_two_nodes);
+        // Two followers that voted for a third can have the same bytes, unless the format records
+        // when its files were made.
+        let is_follower = |node: &Node| {
+            node.identity.as_ref().is_some_and(|identity| identity.evidence == Evidence::Directory)
+        };
+        let are_followers = is_follower(node)
+            && is_follower(twin)
+            && given.get(at)?.opened.is_ok_and(|it| it.store.format() == Format::BoltDb);
+        let is_copy = has_members && (given.get(at)?.is_clone && !are_followers || !are_two_nodes);
         if !is_copy || !chosen.contains(&equal) {
             return None;
         }
@@ -140,9 +148,11 @@ fn are_in_different_clusters(a: &Node, b: &Node) -> bool {
     if let (Some(a), Some(b)) = (a.cluster, b.cluster) {
         return a != b;
     }
-    a.logs.iter().any(|log_a| {
-        b.log(&log_a.group).is_some_and(|log_b| have_incompatible_members(log_a, log_b))
-    })
+    let differ = match a.writes_own_first_entry() || b.writes_own_first_entry() {
+        true => have_no_common_member,
+        false => have_incompatible_members,
+    };
+    a.logs.iter().any(|log_a| b.log(&log_a.group).is_some_and(|log_b| differ(log_a, log_b)))
 }
 
 /// Whether the memberships of two logs show that the logs belong to different clusters.
@@ -169,6 +179,10 @@ fn have_incompatible_members(a: &Log, b: &Log) -> bool {
     if let (Some(a), Some(b)) = (founders(a, &snapshot_a), founders(b, &snapshot_b)) {
         return !a.means_same(&b) && !is_subset(&snapshot_a, &b) && !is_subset(&snapshot_b, &a);
     }
+    have_no_common_member(a, b)
+}
+
+fn have_no_common_member(a: &Log, b: &Log) -> bool {
     let (Some(a), Some(b)) = (&a.membership, &b.membership) else { return false };
     !a.servers.iter().any(|one| b.servers.iter().any(|other| is_same_server(one, other)))
 }

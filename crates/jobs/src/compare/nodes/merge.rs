@@ -16,6 +16,8 @@ pub(super) struct Fields {
     entry: EntryFields,
     /// Whether every node records terms.
     pub(super) terms: bool,
+    /// Whether each node has written its own entry 1.
+    own_first_entry: bool,
 }
 
 /// The fields that Raft replicates and that the formats of all nodes can hold. Append times are
@@ -31,7 +33,8 @@ pub(super) fn fields(nodes: &[ComparedNode<'_>]) -> Fields {
         appended_at: false,
         ..EntryFields::MEANING
     };
-    Fields { entry, terms }
+    let own_first_entry = nodes.iter().any(|node| node.content.writes_own_first_entry());
+    Fields { entry, terms, own_first_entry }
 }
 
 impl Fields {
@@ -395,7 +398,8 @@ fn is_same_entry(a: &Entry, b: &Entry, fields: &Fields, dialect: Dialect) -> boo
         None => true,
         Some(Field::Payload) => {
             a.difference(b, &without_payload).is_none()
-                && same_meaning(dialect, a.kind, a.payload_bytes(), b.payload_bytes())
+                && (fields.own_first_entry && a.index == LogIndex(1)
+                    || same_meaning(dialect, a.kind, a.payload_bytes(), b.payload_bytes()))
         }
         Some(_) => false,
     }

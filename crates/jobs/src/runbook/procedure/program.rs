@@ -21,6 +21,8 @@ pub(in crate::runbook) struct Program {
     /// before the log format was switched. If the check fails although the server may be fine, the
     /// commands set `$advice` to a hint.
     health: &'static str,
+    /// The shell command that prints the release of the server whose API is at `$3`.
+    release: &'static str,
 }
 
 impl Program {
@@ -34,6 +36,7 @@ impl Program {
             ("service", self.service),
             ("sign_of_health", self.sign_of_health),
             ("health", self.health),
+            ("release", self.release),
             ("and_address", and_address),
             ("or_address", or_address),
             ("tools", tools),
@@ -60,6 +63,7 @@ If the cluster should have jobs, do not create any until the server's output has
 are missing. If the cluster has no jobs, set HEALTH to a command that only asks for the leader:
 HEALTH='curl -fsS -m 5 \"http://\$NODE:8080/v1/leader\"'"
     return 1"#,
+    release: ":",
 };
 
 pub(super) static CONSUL: Program = Program {
@@ -71,6 +75,8 @@ pub(super) static CONSUL: Program = Program {
     health: r#"    applied=$(curl -fsS -m 5 -H "X-Consul-Token: ${CONSUL_HTTP_TOKEN:-}" "$3/v1/agent/self" 2> /dev/null |
         sed -n '/"leader_addr": *"[^"]/s/.*"applied_index": *"\([0-9]*\).*/\1/p')
     [ "${applied:-0}" -ge "$LAST" ] && [ -n "$applied" ]"#,
+    release: r#"curl -fsS -m 5 -H "X-Consul-Token: ${CONSUL_HTTP_TOKEN:-}" "$3/v1/agent/self" 2> /dev/null |
+        sed -n 's/.*"build": *"\([0-9][0-9.]*\).*/\1/p'"#,
 };
 
 pub(super) static NOMAD: Program = Program {
@@ -82,6 +88,8 @@ pub(super) static NOMAD: Program = Program {
     health: r#"    applied=$(curl -fsS -m 5 -H "X-Nomad-Token: ${NOMAD_TOKEN:-}" "$3/v1/agent/self" 2> /dev/null |
         sed -n '/"leader_addr": *"[^"]/s/.*"applied_index": *"\([0-9]*\).*/\1/p')
     [ "${applied:-0}" -ge "$LAST" ] && [ -n "$applied" ]"#,
+    release: r#"curl -fsS -m 5 -H "X-Nomad-Token: ${NOMAD_TOKEN:-}" "$3/v1/agent/self" 2> /dev/null |
+        sed -n 's/.*"build": *"\([0-9][0-9.]*\).*/\1/p'"#,
 };
 
 pub(super) static VAULT: Program = Program {
@@ -93,6 +101,8 @@ pub(super) static VAULT: Program = Program {
     health: r#"    applied=$(curl -fsS -m 5 "$3/v1/sys/leader" 2> /dev/null |
         sed -n '/"leader_address": *"[^"]/s/.*"raft_applied_index": *\([0-9]*\).*/\1/p')
     [ "${applied:-0}" -ge "$LAST" ] && [ -n "$applied" ]"#,
+    release: r#"curl -fsS -m 5 "$3/v1/sys/seal-status" 2> /dev/null |
+        sed -n 's/.*"version": *"\([0-9][0-9.]*\).*/\1/p'"#,
 };
 
 /// Stands for any program that keeps its log in redb. `scheduler` is only an example name.
@@ -103,4 +113,5 @@ pub(super) static ANY_REDB_PROGRAM: Program = Program {
     address: "",
     sign_of_health: "it has its log open",
     health: r#"    is_open "$(log_of "$2")""#,
+    release: ":",
 };

@@ -44,7 +44,11 @@ impl Driver for BoltDbDriver {
 
     fn open(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Store>, StoreError> {
         let lock = opening.lock(opening.store)?;
-        let store = BoltDbStore::open(opening.fs.as_ref(), opening.store, lock)?;
+        let mut store = BoltDbStore::open(opening.fs.as_ref(), opening.store, lock)?;
+        if let Some(path) = &opening.stable_file {
+            store.take_state_from(opening.fs.as_ref(), path, opening.lock(path)?)?;
+            opening.evidence.push(format!("term and vote are in {}", path.display()));
+        }
         opening.evidence.extend(store.evidence());
         Ok(Box::new(store))
     }

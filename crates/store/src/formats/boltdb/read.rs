@@ -140,6 +140,28 @@ impl BoltDbStore {
         Ok(store)
     }
 
+    /// Reads the stable keys from the raft-boltdb file at `path`.
+    pub(super) fn take_state_from(
+        &mut self,
+        fs: &dyn Fs,
+        path: &Path,
+        lock: Option<Box<dyn Held>>,
+    ) -> Result<(), StoreError> {
+        match BoltDbStore::open(fs, path, lock) {
+            Ok(other) => {
+                self.faults.extend(other.faults);
+                if !other.stable.is_empty() {
+                    self.stable = other.stable;
+                }
+            }
+            Err(StoreError::Fault(fault)) => self.faults.push(*fault),
+            // The rules of Raft then report that the term is missing.
+            Err(StoreError::NotFound { .. }) => {}
+            Err(error) => return Err(error),
+        }
+        Ok(())
+    }
+
     /// Which commit is read, and where its freelist is.
     pub fn evidence(&self) -> Vec<String> {
         let meta = &self.metas.used;

@@ -85,7 +85,22 @@ impl DgraphStore {
         }
         faults.extend(self.log.emptied_through.map(emptied_by_tool));
         faults.extend(self.unfinished_write_fault());
+        faults.extend(self.repeated_restores());
         faults
+    }
+
+    /// The restores that the next start runs again: an Alpha skips only the entries below its
+    /// checkpoint (`Run` in `worker/draft.go`).
+    fn repeated_restores(&self) -> impl Iterator<Item = Fault> {
+        let from = self.meta.checkpoint.max(self.snapshot_index().saturating_add(1));
+        let restores = self.log.entries.iter().filter(|info| info.state == EntryState::Restore);
+        restores.filter(move |info| info.index >= from).map(move |info| {
+            let found = format!(
+                "the next start runs this restore again, because it applies the entries from \
+                 {from} on. A restore drops all data first, so its backup must still be there"
+            );
+            fault_with_message(Code::R130, found).at_index(LogIndex(info.index))
+        })
     }
 
     /// The fault for trailing entries whose term is newer than the HardState's. Dgraph writes

@@ -277,7 +277,7 @@ fn credentials_never_leave_the_store() {
     log.set_state(1, 1, 6);
     let store = log.store();
     let (faults, entries) = read_all(&store);
-    assert_eq!(faults, []);
+    assert_eq!(faults.iter().map(|fault| fault.code).collect::<Vec<_>>(), [Code::R130]);
     assert_eq!(entries[4].payload_bytes(), proposal(12, b""), "a restore without its fields");
     let heads = store.heads(&GroupId::Unnamed, IndexRange::ALL).unwrap();
     let lengths: Vec<u64> = heads.map(|head| head.unwrap().head.payload_len_bytes).collect();

@@ -64,6 +64,8 @@ pub struct MemberFiles {
     /// Faults in these files, and reasons why a server would not start.
     pub faults: Vec<Fault>,
     pub remedies: Remedies,
+    /// What helps if a check finds a damaged page in the key-value store.
+    pub for_damaged_store: Remedy,
 }
 
 impl MemberFiles {
@@ -130,7 +132,14 @@ impl MemberFiles {
             start.is_state_lost = is_examined && !member.has_state(start.index())?;
             faults.extend((!is_examined).then(|| start.unseen_snapshot_fault()));
         }
-        Ok(MemberFiles { database, start, faults, remedies })
+        let without_store = Member { database: None, is_damaged: true, ..member };
+        let for_damaged_store =
+            match member.newest_marker() == 0 && without_store.has_all_entries(false)? {
+                true => Remedy::MoveAway(Obstacle::EtcdStore, vec![member.snap.join(db::NAME)]),
+                false if database.is_some() => without_store.remedy(&start)?,
+                false => Remedy::AddMemberAgain,
+            };
+        Ok(MemberFiles { database, start, faults, remedies, for_damaged_store })
     }
 }
 
@@ -309,8 +318,10 @@ impl Member<'_> {
         if !self.uses_markers && self.fs.metadata(self.snap).is_ok() {
             newer = etcd::list(self.fs, self.snap)?;
             newer.retain(|file| file.index > applied);
-            let valid = start::valid_snapshots(self.fs, self.snap, self.log)?.into_iter();
-            start_index = valid.map(|index| index.0).filter(|at| *at <= applied).max().unwrap_or(0);
+            if applied > 0 {
+                let valid = start::valid_snapshots(self.fs, self.snap, self.log)?.into_iter();
+                start_index = valid.map(|at| at.0).filter(|at| *at <= applied).max().unwrap_or(0);
+            }
         }
         let complete_after = self.complete_after().max(self.log.replaced_up_to()?);
         if newer.is_empty() || newer.len() > NAMES_MAX || complete_after > start_index {

@@ -33,6 +33,7 @@ pub use member::etcd_restore;
 pub(crate) use member::{REFUSALS, reads_snap_files};
 pub use read::EtcdWalStore;
 pub(crate) use renamed::{DERIVED_NAMES_MAX, needed_names};
+pub(crate) use salvage::sound_or_damaged_store;
 pub use salvage::{EtcdWalSalvage, store_without_log};
 pub use segments::segment_paths;
 pub(crate) use start::snap_dir;

@@ -59,6 +59,7 @@ pub struct EtcdWalStore {
     /// to them by position.
     faults: Vec<Fault>,
     remedies: Remedies,
+    for_damaged_store: Remedy,
     files: Vec<StoreFile>,
     /// Keeps the server from writing while the log is read.
     _lock: Option<Box<dyn Held>>,
@@ -147,7 +148,7 @@ impl EtcdWalStore {
         let mut log = Log::read(segments, watch)?;
         let snap = start::snap_dir(fs.as_ref(), dir).filter(|_| other_files != OtherFiles::Nothing);
         let reads_all = other_files == OtherFiles::All;
-        let MemberFiles { database, start, faults: member_faults, remedies } =
+        let MemberFiles { database, start, faults: member_faults, remedies, for_damaged_store } =
             MemberFiles::of(fs.as_ref(), dir, snap.as_deref(), &log, reads_all)?;
         let snapshot_index = start.index();
         let mut faults = std::mem::take(&mut log.replay.faults);
@@ -179,8 +180,18 @@ impl EtcdWalStore {
         let files = files.collect();
         let faults = faults.into_iter().map(|fault| fault.in_group(&GroupId::Unnamed)).collect();
         let (fs, dir) = (Arc::clone(fs), dir.to_owned());
-        let mut store =
-            EtcdWalStore { fs, dir, log, start, database, faults, remedies, files, _lock: lock };
+        let mut store = EtcdWalStore {
+            fs,
+            dir,
+            log,
+            start,
+            database,
+            faults,
+            remedies,
+            for_damaged_store,
+            files,
+            _lock: lock,
+        };
         let database_fault =
             store.database.as_ref().and_then(|database| store.database_ahead_fault(database));
         store.faults.extend(database_fault);
@@ -448,7 +459,11 @@ impl RecordScan for EtcdWalStore {
 
 impl Store for EtcdWalStore {
     fn remedy(&self, fault: &Fault) -> Option<Remedy> {
-        self.remedies.of(fault)
+        self.remedies.of(fault).or_else(|| {
+            let file = fault.place.as_ref().filter(|_| fault.severity == Severity::Error)?;
+            let is_in_store = self.database.as_ref().is_some_and(|it| it.path() == *file.file);
+            is_in_store.then(|| self.for_damaged_store.clone())
+        })
     }
 
     fn format(&self) -> Format {

@@ -32,6 +32,8 @@ pub use mistyped::fault_if_not_entry;
 
 /// Maximum number of faults that are kept individually.
 const FAULTS_MAX: usize = 1_000;
+/// How often a search for records goes on behind damage.
+const SKIPS_MAX: usize = 64;
 /// Maximum number of pieces kept in memory. A log needs one piece per 1,024 entries, and more only
 /// if it has very many holes or damaged records. Tests use a lower limit so that they reach it
 /// quickly.
@@ -170,6 +172,8 @@ pub struct Replay {
     pub metadata: Option<Metadata>,
     pub markers: Vec<LocatedMarker>,
     pub ends: Vec<SegmentEnd>,
+    /// Unreadable bytes after which records were read again: their beginning, and their end.
+    pub skipped: Vec<(FilePosition, u64)>,
     pub faults: Vec<Fault>,
     pub counts: Counts,
 }
@@ -346,7 +350,16 @@ impl Replayer {
                         return Ok(());
                     }
                 }
-                Err(stop) => return self.end_of_records(segment, (begin, stop), is_last, progress),
+                Err(stop) => {
+                    match self.end_of_records(segment, (begin, stop), is_last, progress)? {
+                        Some(next) => {
+                            let position = FilePosition { file: at, offset_bytes: begin };
+                            self.replay.skipped.push((position, next));
+                            frames = Frames::new(&segment.source, next);
+                        }
+                        None => return Ok(()),
+                    }
+                }
             }
         }
     }
@@ -550,14 +563,15 @@ impl Replayer {
         }
     }
 
-    /// Determines why the records of a segment end.
+    /// Determines why the records of a segment end. If that is damage and records follow, returns
+    /// their offset, and the segment goes on.
     fn end_of_records(
         &mut self,
         segment: &Segment,
         (at, stop): (u64, Stop),
         is_last: bool,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
-    ) -> Result<(), StoreError> {
+    ) -> Result<Option<u64>, StoreError> {
         let source = &segment.source;
         // If the newest segment ends before its metadata, `report_empty` reports that below. Such a
         // segment must not get the fault for missing metadata as well.
@@ -577,6 +591,13 @@ impl Replayer {
                 self.add_damage(fault);
                 // The running checksum cannot be computed across the missing records.
                 self.checksum = None;
+                if self.replay.skipped.len() < SKIPS_MAX
+                    && let Some(next) = tail::next_record(source, at, progress)?
+                {
+                    // The damage may have taken the segment's metadata.
+                    self.has_metadata = true;
+                    return Ok(Some(next));
+                }
                 SegmentTail::Damaged
             }
             Some(fault) => {
@@ -591,7 +612,7 @@ impl Replayer {
             }
         };
         self.end_segment(at, rest, checksum);
-        Ok(())
+        Ok(None)
     }
 
     /// Reports that the newest segment ends at `at` and holds at most its checksum record. etcd

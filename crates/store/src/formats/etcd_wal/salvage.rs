@@ -458,6 +458,14 @@ pub fn store_without_log(
     fs: &dyn Fs,
     path: &Path,
 ) -> Result<Option<DatabaseAheadOfLog>, StoreError> {
+    Ok(sound_or_damaged_store(fs, path)?.map(|(store, _)| store))
+}
+
+/// Like [`store_without_log`], with the last index that the store has applied.
+pub(crate) fn sound_or_damaged_store(
+    fs: &dyn Fs,
+    path: &Path,
+) -> Result<Option<(DatabaseAheadOfLog, LogIndex)>, StoreError> {
     let member = match path.ends_with("wal") {
         true => parent_of(path).to_owned(),
         false if fs.metadata(&path.join("member")).is_ok() => path.join("member"),
@@ -465,7 +473,8 @@ pub fn store_without_log(
     };
     match db::open(fs, &member.join(start::SNAP_DIR))? {
         Some(Ok(database)) if database.applied.is_some() => {
-            Ok(Some(describe_database_ahead(&database, &mut Salvaged::default())?))
+            let applied = LogIndex(database.applied.unwrap_or_default());
+            Ok(Some((describe_database_ahead(&database, &mut Salvaged::default())?, applied)))
         }
         _ => Ok(None),
     }

@@ -26,7 +26,7 @@ pub fn scan(
     damaged: &[(FilePosition, u64)],
     visit: &mut dyn FnMut(Record) -> ControlFlow<()>,
 ) -> Result<(), StoreError> {
-    let mut checksum = None;
+    let (mut checksum, mut skipped) = (None, log.replay.skipped.iter().peekable());
     let mut written = log.replay.written.iter().map(|(_, piece)| piece).peekable();
     // `piece` is the start of the current piece. A joined piece, which the replay merged from
     // several small ones, also contains replaced entries. For such a piece, `unreplaced` lists the
@@ -36,6 +36,15 @@ pub fn scan(
         let source = &segment.source;
         let mut frames = Frames::new(source, 0);
         while frames.at() < end.at {
+            let here = FilePosition { file, offset_bytes: frames.at() };
+            if let Some((_, next)) = skipped.next_if(|(begin, _)| *begin == here) {
+                let place = source.place(frames.at(), next.saturating_sub(frames.at()));
+                let status = RecordStatus::Damaged;
+                if visit(Record { status, ..Record::new(place, "no record") }).is_break() {
+                    return Ok(());
+                }
+                (frames, checksum) = (Frames::new(source, *next), None);
+            }
             let Ok(frame) = frames.step()? else { break };
             let (position, len_bytes) =
                 (FilePosition { file, offset_bytes: frame.at }, frame.length.frame_bytes());

@@ -173,6 +173,19 @@ fn records_after_end(
     })
 }
 
+/// The offset of the first record after the unreadable bytes at `at` whose checksum the next record
+/// continues.
+pub fn next_record(
+    source: &Source,
+    at: u64,
+    progress: &mut Progress<'_>,
+) -> Result<Option<u64>, StoreError> {
+    Ok(match search(source, at, None, progress)? {
+        Candidate::Confirmed(begin) => Some(begin),
+        Candidate::Likely(_) | Candidate::No => None,
+    })
+}
+
 /// The fault for unreadable bytes at the end of the newest segment, with no record after them.
 fn incomplete_end(
     source: &Source,

@@ -13,6 +13,7 @@ mod batches;
 mod driver;
 mod entries;
 mod format;
+mod old_files;
 mod read;
 mod replay;
 mod salvage;

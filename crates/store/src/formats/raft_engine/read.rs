@@ -45,7 +45,7 @@ const SPARE_SUFFIX: &str = ".raftlog.reserved";
 /// A raft-engine directory, opened read-only.
 pub struct RaftEngineStore {
     dir: PathBuf,
-    log: Log,
+    pub(super) log: Log,
     /// The region number of each group.
     groups: BTreeMap<GroupId, u64>,
     /// The cluster id and store id, if known.
@@ -548,6 +548,10 @@ impl Store for RaftEngineStore {
                 (SUPERSEDED_RECORDS, counts.entries.saturating_sub(live)),
             ],
         })
+    }
+
+    fn space_notes(&self) -> Vec<Fault> {
+        self.old_file_note().into_iter().collect()
     }
 
     fn space(&self) -> Result<Space, StoreError> {

@@ -1,7 +1,7 @@
 //! Recognises and opens RocksDB databases that hold Raft logs.
 //!
 //! SOFAJRaft, the Raft library that Nacos uses, has one directory per group. Inside it, `log` is
-//! the database with the entries, and `meta-data` holds the term and the vote.
+//! the database with the entries, and another folder holds the term and the vote.
 
 use std::path::{Path, PathBuf};
 
@@ -9,6 +9,7 @@ use crate::api::{Format, Profile, SinkOptions, Store, StoreError};
 use crate::containers::rocksdb::{CURRENT, MANIFEST, sample};
 use crate::formats::content::Content;
 use crate::formats::driver::{Driver, Facts, FileStart, LogRules, Opening};
+use crate::formats::rocksdb::jraft::{VOTE, vote_file};
 use crate::formats::rocksdb::{RocksDbStore, layouts};
 use crate::formats::{GroupedStore, raft_engine};
 use crate::io::files::has_bytes_at;
@@ -18,7 +19,7 @@ use raftlog_vfs::Fs;
 
 /// The name of the database inside a group directory.
 const LOG: &str = "log";
-/// The directory that holds a group's term and vote.
+/// The directory in which Nacos keeps a group's term and vote.
 const META: &str = "meta-data";
 /// The parent of all group directories, relative to the Nacos data directory.
 const NACOS: &str = "protocol/raft";
@@ -48,7 +49,9 @@ fn groups_in(fs: &dyn Fs, names: &[PathBuf]) -> Vec<PathBuf> {
         let log = dir.join(LOG);
         exists(&log.join(CURRENT)) || is_sofa_log(fs, &log)
     };
-    let is_complete = |dir: &PathBuf| exists(&dir.join(META)) && has_log(dir);
+    let is_complete = |dir: &PathBuf| {
+        (exists(&dir.join(META)) || vote_file(fs, &dir.join(LOG)).is_some()) && has_log(dir)
+    };
     let is_nacos_dir = names.first().is_some_and(|dir| is_nacos_log(&dir.join(LOG)));
     if !is_nacos_dir && !names.iter().any(is_complete) {
         return Vec::new();
@@ -56,7 +59,7 @@ fn groups_in(fs: &dyn Fs, names: &[PathBuf]) -> Vec<PathBuf> {
     // Now that this is known to be a directory of groups, accept incomplete groups too. A group
     // that lost `meta-data` or the contents of `log` must not go unnoticed.
     let is_group = |dir: &&PathBuf| {
-        (exists(&dir.join(META)) || exists(&dir.join(LOG))) && has_log(dir.as_path())
+        [META, VOTE, LOG].iter().any(|name| exists(&dir.join(name))) && has_log(dir.as_path())
     };
     names.iter().filter(is_group).map(|dir| dir.join(LOG)).collect()
 }
@@ -71,7 +74,10 @@ fn is_sofa_log(fs: &dyn Fs, log: &Path) -> bool {
 fn missing_log(fs: &dyn Fs, dir: &Path, names: &[PathBuf]) -> Option<PathBuf> {
     let has = |wanted: &str| names.iter().any(|path| name_of(path) == wanted);
     let log = dir.join(LOG);
-    (has(META) && !has(LOG) && is_sofa_log(fs, &log)).then_some(log)
+    ((has(META) || has(VOTE) && fs.metadata(&dir.join(VOTE).join(VOTE)).is_ok())
+        && !has(LOG)
+        && is_sofa_log(fs, &log))
+    .then_some(log)
 }
 
 /// Whether `log` is a path at which Nacos keeps a group's log.

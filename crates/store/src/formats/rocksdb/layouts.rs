@@ -1,14 +1,15 @@
 //! How programs store their Raft logs in RocksDB. To support another program, add its layout to
 //! [`ALL`]. A RocksDB database consists of column families, which are named sets of key-value rows.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use crate::api::{Format, Holds, Profile, VoteForm};
 use crate::codec::{Encoding, Flavor, LeaderIdForm, ValueCodec};
 use crate::containers::rocksdb::Sample;
 use crate::formats::rocksdb::driver::is_nacos_log;
+use crate::formats::rocksdb::jraft::vote_file;
 use raftlog_model::{EntryKind, LogIndex};
-use raftlog_vfs::{Fs, parent_of};
+use raftlog_vfs::Fs;
 
 /// How one library or program stores its log.
 pub struct Layout {
@@ -48,8 +49,8 @@ pub enum StatePlace {
     /// A column family, and a key whose value is the first index of the log. Rows with lower
     /// indexes may still exist, but count as deleted.
     FirstIndex(&'static str, &'static str),
-    /// A file next to the database, and the stable key under which raftlog stores its contents.
-    File(&'static str, &'static str),
+    /// SOFAJRaft's file with the term and the vote, beside the database.
+    VoteFile,
 }
 
 const ONE_GROUP: bool = false;
@@ -97,7 +98,7 @@ pub static ALL: [Layout; 4] = [
         codecs: &[ValueCodec::Sofa],
         state: &[
             StatePlace::FirstIndex("Configuration", "meta/firstLogIndex"),
-            StatePlace::File("../meta-data/raft_meta", "raft_meta"),
+            StatePlace::VoteFile,
         ],
     },
     Layout {
@@ -229,27 +230,14 @@ pub fn is_unsupported_log(sample: &Sample, has_tikv_name: bool) -> bool {
     sample.unsupported.is_some() && ALL.iter().any(fits)
 }
 
-/// Resolves `name`, a path relative to the database in `dir`.
-pub fn path_beside(dir: &Path, name: &str) -> PathBuf {
-    match name.strip_prefix("../") {
-        Some(name) => parent_of(dir).join(name),
-        None => dir.join(name),
-    }
-}
-
 /// Recognises the layout of a missing or damaged database in `dir` by its surroundings. SOFAJRaft
 /// keeps a state file next to its database, and Nacos keeps its databases at known paths.
 pub fn detect_layout_from_surroundings(
     fs: &dyn Fs,
     dir: &Path,
 ) -> Option<(&'static Layout, ValueCodec)> {
-    let exists = |place: &StatePlace| match place {
-        StatePlace::File(name, _) => {
-            is_nacos_log(dir) || fs.symlink_metadata(&path_beside(dir, name)).is_ok()
-        }
-        _ => false,
-    };
-    let layout = ALL.iter().find(|layout| layout.state.iter().any(exists))?;
+    let layout = ALL.iter().find(|layout| layout.state.contains(&StatePlace::VoteFile));
+    let layout = layout.filter(|_| is_nacos_log(dir) || vote_file(fs, dir).is_some())?;
     Some((layout, *layout.codecs.first()?))
 }
 
@@ -281,7 +269,7 @@ impl Layout {
                     && (codec.hard_state(value).is_some() || codec.log_id(value).is_some())
             }
             StatePlace::FirstIndex(name, first) => name == family && first.as_bytes() == key,
-            StatePlace::File(..) => false,
+            StatePlace::VoteFile => false,
         })
     }
 }

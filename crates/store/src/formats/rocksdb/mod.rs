@@ -4,6 +4,7 @@
 
 mod driver;
 mod entries;
+mod jraft;
 mod layouts;
 mod read;
 mod scan;

@@ -1,8 +1,5 @@
 //! Reads a RocksDB database that holds one or more Raft logs as a [`Store`]. TiKV calls a Raft
 //! group a region, and has one log per region.
-//!
-//! SOFAJRaft keeps its vote and its snapshots next to the database. If they are missing, that is
-//! reported here too.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -10,24 +7,25 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::api::{
-    Checked, Entries, Format, Heads, Level, LogSource, Profile, Record, RecordScan, Space, Store,
-    StoreError, StoreFile, describe_group, fault_with_expected, fault_with_message,
+    Checked, Entries, Format, GroupSnapshot, Heads, Level, LogSource, Profile, Record, RecordScan,
+    Space, Store, StoreError, StoreFile, describe_group, fault_with_message,
 };
 use crate::codec::ValueCodec;
-use crate::containers::rocksdb::{Database, Logged, Row, Rows, sample};
+use crate::containers::rocksdb::{CURRENT, Database, Logged, MANIFEST, Row, Rows, sample};
 use crate::formats::d_engine::old_state_fault;
 use crate::formats::raft_engine::startup_checks::{
     LookedUp, RegionMetadata, TikvDatabase, startup_fault, wrong_last_entry,
 };
 use crate::formats::raft_engine::states::{LocalState, snapshot_of};
 use crate::formats::redb::{interpret, record_fault};
-use crate::formats::rocksdb::driver::nacos_data_dir;
 use crate::formats::rocksdb::entries::{EntryWalk, HeadWalk, RaftLog};
+use crate::formats::rocksdb::jraft::{self, SnapshotFolder};
 use crate::formats::rocksdb::layouts::{
-    self, Keys, Layout, RegionKey, StatePlace, path_beside, region_key, region_state,
+    self, Keys, Layout, RegionKey, StatePlace, region_key, region_state,
 };
 use crate::formats::rocksdb::scan;
 use crate::io::files::bytes_at;
+use raftlog_model::remedy::{Remedies, Remedy};
 use raftlog_model::{
     Code, Fault, FaultKind, GroupId, HardState, IndexRange, LogIndex, LogState, Place, Server,
     Severity, SharedBytes, StableValue,
@@ -74,6 +72,9 @@ pub struct RocksDbStore {
     codec: ValueCodec,
     groups: BTreeMap<GroupId, Group>,
     faults: Vec<Fault>,
+    remedies: Remedies,
+    /// SOFAJRaft's snapshots.
+    snapshots: Option<SnapshotFolder>,
     /// TiKV's cluster id and store id, if known.
     cluster_and_store_id: Option<(u64, u64)>,
     /// Keeps servers from writing while the store is open.
@@ -119,11 +120,13 @@ impl RocksDbStore {
             codec,
             groups,
             faults,
+            remedies: Remedies::default(),
+            snapshots: None,
             cluster_and_store_id: None,
             _lock: lock,
         };
         match layout.keys {
-            Keys::Index => store.read_log(fs.as_ref(), dir, alone)?,
+            Keys::Index => store.read_log(fs, dir, alone)?,
             Keys::Regions => {
                 store.read_regions()?;
                 if let Some(db) = db {
@@ -138,7 +141,7 @@ impl RocksDbStore {
         let logged = if layout.may_have_more { Logged::Unknown } else { Logged::Always };
         store.faults.extend(store.database.missing_writes(logged));
         store.faults.extend(leftover_files_fault(&store.database));
-        store.faults.extend(store.deletion_warning(fs.as_ref(), dir));
+        store.faults.extend(store.deletion_warning());
         Ok(store)
     }
 
@@ -159,7 +162,7 @@ impl RocksDbStore {
     /// Warns about deleting the directory of a log that SOFAJRaft cannot use. Operators are often
     /// advised to delete it, so the warning lists what they would lose. `None` for the logs of
     /// other programs, and for a database that has its files and that RocksDB would open.
-    fn deletion_warning(&self, fs: &dyn Fs, dir: &Path) -> Option<Fault> {
+    fn deletion_warning(&self) -> Option<Fault> {
         let state = &self.groups.get(&GroupId::Unnamed)?.state;
         let behaviour = match (self.database.is_refused(), self.database.is_gone()) {
             _ if self.codec != ValueCodec::Sofa => return None,
@@ -168,8 +171,9 @@ impl RocksDbStore {
             _ => return None,
         };
         let entries = state.bounds.map(IndexRange::words);
-        let snapshot =
-            newest_snapshot_index(fs, dir).map(|index| format!("the snapshot up to {index}"));
+        let snapshot = self
+            .snapshot_of(&GroupId::Unnamed)
+            .map(|it| format!("the snapshot up to {}", it.note.index));
         let lost: Vec<String> = entries.into_iter().chain(snapshot).collect();
         if lost.is_empty() && !self.database.is_refused() {
             let found = format!(
@@ -207,7 +211,7 @@ impl RocksDbStore {
     }
 
     /// Reads the state and the bounds of the only log.
-    fn read_log(&mut self, fs: &dyn Fs, dir: &Path, alone: bool) -> Result<(), StoreError> {
+    fn read_log(&mut self, fs: &Arc<dyn Fs>, dir: &Path, alone: bool) -> Result<(), StoreError> {
         let mut state = LogState { schema: Some(self.schema()), ..LogState::default() };
         let (mut first, mut faults) = (LogIndex(0), Vec::new());
         let mut add = |key: &[u8], value: SharedBytes, place: Place| {
@@ -241,12 +245,12 @@ impl RocksDbStore {
                         Err(error) => return Err(error),
                     }
                 }
-                StatePlace::File(path, key) if !alone => {
-                    if let Some((bytes, place)) = read_state_file(fs, dir, path)? {
-                        add(key.as_bytes(), bytes, place);
+                StatePlace::VoteFile if !alone => {
+                    if let Some((bytes, place)) = read_vote_file(fs.as_ref(), dir)? {
+                        add(jraft::VOTE.as_bytes(), bytes, place);
                     }
                 }
-                StatePlace::File(..) => {}
+                StatePlace::VoteFile => {}
             }
         }
         self.faults.extend(faults);
@@ -258,10 +262,18 @@ impl RocksDbStore {
         if self.codec == ValueCodec::DEngine {
             self.use_term_of_log(&mut state)?;
         }
-        if self.codec == ValueCodec::Sofa && !alone && state.bounds.is_some() {
-            let lost = state.stable.is_empty().then(|| missing_vote_fault(fs, dir)).flatten();
-            self.faults.extend(lost);
-            self.faults.extend(missing_snapshot_fault(fs, dir, state.bounds));
+        if self.codec == ValueCodec::Sofa && !alone {
+            // Entries that damage has taken are not the snapshot's to cover.
+            let first_entry =
+                state.bounds.map(IndexRange::first).filter(|_| self.faults.is_empty());
+            let first = if first.0 > 0 { first } else { first_entry.unwrap_or(first) };
+            let begin = (first, state.bounds.is_some());
+            self.snapshots = SnapshotFolder::beside(fs, dir, begin, &self.remedies)?;
+            let has_snapshot = self.snapshot_of(&GroupId::Unnamed).is_some();
+            if state.stable.is_empty() && (state.bounds.is_some() || first.0 > 1 || has_snapshot) {
+                self.faults.extend(jraft::missing_vote_fault(fs.as_ref(), dir));
+            }
+            self.faults.extend(self.snapshots.iter().flat_map(|it| &it.faults).cloned());
         }
         let group = Group { recorded_first: first.0, state, ..Group::default() };
         self.groups.insert(GroupId::Unnamed, group);
@@ -439,63 +451,12 @@ fn index_in(row: &Row) -> Option<LogIndex> {
     row.value().try_into().ok().map(u64::from_be_bytes).map(LogIndex)
 }
 
-/// Reads a small file next to the database, if it exists.
-fn read_state_file(
-    fs: &dyn Fs,
-    dir: &Path,
-    name: &str,
-) -> Result<Option<(SharedBytes, Place)>, StoreError> {
-    let path = path_beside(dir, name);
+/// Reads the file with SOFAJRaft's term and vote, if it exists.
+fn read_vote_file(fs: &dyn Fs, dir: &Path) -> Result<Option<(SharedBytes, Place)>, StoreError> {
+    let Some(path) = jraft::vote_file(fs, dir) else { return Ok(None) };
     let Some(bytes) = bytes_at(fs, &path, 0, FILE_BYTES_MAX)? else { return Ok(None) };
     let place = Place { file: Arc::from(path), offset_bytes: 0, len_bytes: bytes.len() as u64 };
     Ok(Some((SharedBytes::from(bytes), place)))
-}
-
-/// The fault for a SOFAJRaft group that has entries but has lost the file with its term and vote.
-/// Returns `None` if only the log directory `dir` was copied out of the group's directory, because
-/// the file is then expected to be missing.
-fn missing_vote_fault(fs: &dyn Fs, dir: &Path) -> Option<Fault> {
-    let exists = |name: &str| fs.symlink_metadata(&path_beside(dir, name)).is_ok();
-    // Whether `dir` is still inside its group directory. For Nacos, the path shows this. For other
-    // programs, a `meta-data` directory next to the log does.
-    let is_in_group = nacos_data_dir(dir).is_some() || exists("../meta-data");
-    let message = "meta-data/raft_meta is missing: the node has forgotten its term and its vote, \
-                   and may vote twice";
-    let file = Arc::from(path_beside(dir, "../meta-data/raft_meta"));
-    let place = Place { file, offset_bytes: 0, len_bytes: 0 };
-    let fault = fault_with_expected(Code::R113, message, "term and vote", None).at(place);
-    (dir.ends_with("log") && is_in_group).then(|| fault.in_group(&GroupId::Unnamed))
-}
-
-/// The fault for a gap between SOFAJRaft's newest snapshot and its log. `None` if there is no gap,
-/// or if `dir` was copied without the snapshots.
-fn missing_snapshot_fault(fs: &dyn Fs, dir: &Path, bounds: Option<IndexRange>) -> Option<Fault> {
-    let before = bounds?.first().previous().filter(|before| *before > LogIndex(0))?;
-    let folder = path_beside(dir, "../snapshot");
-    let is_in_group = nacos_data_dir(dir).is_some() || fs.symlink_metadata(&folder).is_ok();
-    let found = match newest_snapshot_index(fs, dir) {
-        Some(newest) if newest >= before.0 => return None,
-        Some(newest) => format!("the newest snapshot only reaches {newest}"),
-        None => "its snapshot is missing".to_owned(),
-    };
-    let message = format!(
-        "the log begins after {before}, but {found}: SOFAJRaft does not start. Copy the directory \
-         \"snapshot\" back from the newest backup of this member. Without a backup, wait until the \
-         other members have a leader, move the directory of this group away, and start this \
-         member: it fetches everything from the leader"
-    );
-    let place = Place { file: Arc::from(folder), offset_bytes: 0, len_bytes: 0 };
-    let expected = format!("a snapshot up to {before} or later");
-    let fault = fault_with_expected(Code::R107, message, expected, None).at(place);
-    is_in_group.then(|| fault.in_group(&GroupId::Unnamed))
-}
-
-/// The index of the newest SOFAJRaft snapshot next to the log in `dir`.
-fn newest_snapshot_index(fs: &dyn Fs, dir: &Path) -> Option<u64> {
-    let snapshots = fs.list(&path_beside(dir, "../snapshot")).ok()?;
-    let index =
-        |path: &PathBuf| path.file_name()?.to_str()?.strip_prefix("snapshot_")?.parse().ok();
-    snapshots.iter().filter_map(index).max()
 }
 
 /// Reports files left over from a crash. The server removes them on its next start.
@@ -634,6 +595,13 @@ impl Store for RocksDbStore {
             checked.checked_bytes = bytes;
             checked.counts.push(("blocks", blocks));
         }
+        if let Some(snapshots) = &self.snapshots {
+            let before = checked.checked_bytes;
+            let mut progress = |bytes: u64| progress(before.saturating_add(bytes));
+            let (faults, bytes) = snapshots.check(level, &self.remedies, &mut progress)?;
+            checked.faults.extend(faults);
+            checked.checked_bytes = before.saturating_add(bytes);
+        }
         Ok(checked)
     }
 
@@ -641,7 +609,35 @@ impl Store for RocksDbStore {
         let sum = |files: &[StoreFile]| files.iter().map(|file| file.size_bytes).sum::<u64>();
         let (live, leftover) = (sum(self.database.files()), sum(self.database.leftovers()));
         let file_bytes = live.saturating_add(leftover);
-        Ok(Space { file_bytes, live_bytes: live, free_bytes: Some(leftover) })
+        let text: u64 = jraft::text_logs(self.database.files()).map(|file| file.size_bytes).sum();
+        let (live_bytes, free) = (live.saturating_sub(text), leftover.saturating_add(text));
+        Ok(Space { file_bytes, live_bytes, free_bytes: Some(free) })
+    }
+
+    fn space_notes(&self) -> Vec<Fault> {
+        jraft::text_log_note(self.database.files(), &self.remedies).into_iter().collect()
+    }
+
+    fn snapshot_of(&self, _group: &GroupId) -> Option<&GroupSnapshot> {
+        self.snapshots.as_ref()?.newest.as_ref()
+    }
+
+    fn remedy(&self, fault: &Fault) -> Option<Remedy> {
+        self.remedies.of(fault).or_else(|| {
+            let current = &fault.place.as_ref().filter(|it| it.file.ends_with(CURRENT))?.file;
+            let is_manifest = |file: &&StoreFile| {
+                file.path
+                    .file_name()
+                    .is_some_and(|name| name.to_string_lossy().starts_with(MANIFEST))
+            };
+            let mut manifests = self.database.files().iter().filter(is_manifest);
+            let only = manifests.next().filter(|_| manifests.next().is_none())?;
+            // With any other damage, RocksDB might delete the files that the MANIFEST lacks.
+            let is_alone =
+                self.faults.iter().filter(|it| it.severity == Severity::Error).count() == 1;
+            (is_alone && only.path.parent() == current.parent())
+                .then(|| Remedy::WriteCurrent(only.path.clone()))
+        })
     }
 
     fn other_contents(&self) -> Vec<(String, u64)> {

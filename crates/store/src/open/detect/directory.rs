@@ -24,7 +24,7 @@ use crate::open::detect::{
     NAMES_LOST, RENAMED, another_format, describe, is_named_like_log, not_found, not_found_noting,
 };
 use crate::open::reads;
-use crate::servers::{self, Description, Product, is_in_copied_folder, lost_alpha_log};
+use crate::servers::{self, Description, Product, Site, is_in_copied_folder, lost_alpha_log};
 use raftlog_model::remedy::{Remedies, Remedy};
 use raftlog_model::{Fault, Severity};
 use raftlog_vfs::{Fs, parent_of};
@@ -58,6 +58,13 @@ pub(super) fn detect_directory(
         }
         candidates = matching;
     }
+    let mut half_copies = Vec::new();
+    candidates.retain(|one| {
+        let why = servers::all().find_map(|server| server.half_copy(fs, &one.path));
+        let fault = |why| leftover_fault(&one.path, total_bytes(&one.files), why);
+        half_copies.extend(why.map(|why| fault(why).as_severity(Severity::Info)));
+        why.is_none()
+    });
     // A Dgraph Alpha keeps its data in a Badger database next to its log.
     let mut databases = candidates.iter().filter(|one| one.format == Format::Badger);
     let lost_alpha_log = databases.find_map(|data| lost_alpha_log(fs, &data.path));
@@ -86,7 +93,11 @@ pub(super) fn detect_directory(
     let (mut faults, mut server_place, mut move_back) = (Vec::new(), None, None);
     if !options.alone {
         let renamed = || place_before_rename(&log.path).filter(|place| place.starts_with(path));
-        let place = missing_at.or_else(renamed);
+        let site = Site { fs, root: path, store: &log.path, format: log.format };
+        let has_own_layout = log.data_dir().is_none()
+            && matches!(log.format, Format::BoltDb)
+            && site.layout().is_some_and(|layout| layout.product.rules().is_known());
+        let place = missing_at.or_else(renamed).filter(|_| !has_own_layout);
         let place_fault =
             match place.and_then(|place| misplaced_log_fault(shared, &log, &place, remedies)) {
                 Some((fault, command)) => {
@@ -99,6 +110,7 @@ pub(super) fn detect_directory(
         let place_faults = empty_raft_db_fault(&log, &contents.other_files, remedies)
             .into_iter()
             .chain(place_fault)
+            .chain(half_copies)
             .collect();
         faults = faults_beside(&log, place_faults, contents, other_logs, unrelated, &options.redb);
     }
@@ -272,6 +284,13 @@ fn no_log_error(
     if !contents.renamed_segments.is_empty() {
         return renamed_segments_error(fs, path, &contents.renamed_segments, remedies);
     }
+    for OtherFile { path, .. } in &contents.other_files {
+        if let Some(format) = servers::all().find_map(|server| server.unread_log(fs, path)) {
+            let what = format!("a log of {format}; raftlog does not read this format");
+            let way_out = "nothing is wrong with it as far as raftlog knows: leave it".to_owned();
+            return StoreError::Unsupported { path: path.clone(), what, way_out };
+        }
+    }
     let is_empty_log = |file: &&OtherFile| {
         let is_in_place = servers::data_dir(Format::BoltDb, &file.path).is_some();
         file.size_bytes == 0 && is_named_like_log(&file.path) && is_in_place
@@ -357,9 +376,7 @@ fn faults_beside(
     faults.extend(place_faults);
     // Some paths next to the store are examined when the store itself is checked, so they are not
     // reported here.
-    let is_own = |path: &Path| {
-        servers::all().any(|server| server.check_also_covers(log.format, &log.path, path))
-    };
+    let is_own = |path: &Path| servers::check_also_covers(log.format, &log.path, path);
     for (path, size_bytes) in contents.leftovers.iter().filter(|(path, _)| !is_own(path)) {
         faults.push(run_leftover_fault(path, *size_bytes));
     }

@@ -13,9 +13,7 @@ use crate::io::shell::{shell_command, unused_name, with_suffix};
 use crate::open::detect::is_named_like_log;
 use crate::open::detect::walk::{Candidate, OtherFile};
 use crate::servers::snapshots::Snapshots;
-use crate::servers::{
-    self, Description, Product, Site, has_usual_name, is_in_copied_folder, path_with_data_dir,
-};
+use crate::servers::{self, Description, Product, has_usual_name, is_in_copied_folder};
 use raftlog_model::remedy::{Disorder, FileChange, Obstacle, Remedies, Remedy};
 use raftlog_model::{Code, Fault, FaultKind, Place, Severity};
 use raftlog_vfs::{FileKind, Fs, parent_of};
@@ -45,11 +43,42 @@ fn missing_log(fs: &Arc<dyn Fs>, log: &Path) -> (Fault, Remedy) {
     let wal = log.with_file_name("wal");
     let has_only_wal = fs.metadata(log).is_err() && fs.metadata(&wal).is_ok();
     let log = if has_only_wal { wal.as_path() } else { log };
-    let found = format!(
-        "{}. Do not start the server: it would begin an empty log and forget its vote",
-        reason_for_missing_log(fs.as_ref(), log)
-    );
-    (no_log_fault(log, found), Remedy::KeepAndRejoin { survivor: surviving_state(fs, log) })
+    let reason = reason_for_missing_log(fs.as_ref(), log);
+    let description = Description::around(fs.as_ref(), log);
+    let rules = description.product().map(Product::rules).filter(|rules| rules.is_known());
+    let snapshots = Snapshots::beside(fs, &description).ok().flatten();
+    let check = |all: Snapshots| all.check(Level::Quick, &mut |_| ControlFlow::Continue(())).ok();
+    let newest = snapshots.and_then(check).and_then(|checked| checked.newest);
+    // The files that are left, so that nobody deletes them.
+    let survivor = match (rules.is_some_and(|rules| rules.has_current_state()), &newest) {
+        (true, Some(it)) => {
+            Some(format!("vault.db next to it holds the state up to entry {}", it.index))
+        }
+        (true, None) => Some("vault.db next to it holds the server's state".to_owned()),
+        (false, newest) => {
+            newest.as_ref().map(|it| format!("the snapshots next to it reach index {}", it.index))
+        }
+    };
+    // Anything else in its place would keep the server from beginning a new log.
+    let is_free = fs
+        .symlink_metadata(log)
+        .map_or(true, |found| found.kind == FileKind::File && found.size_bytes == 0);
+    match (newest.filter(|it| it.servers.len() == 1 && rules.is_some() && is_free), survivor) {
+        (Some(newest), Some(survivor)) => {
+            let warning = match rules.is_some_and(|rules| rules.has_current_state()) {
+                true => ";",
+                false => ". Do not start the server yet: it would begin an empty log. But",
+            };
+            let found = format!("{reason}{warning} {survivor}, where this node is the only voter");
+            (no_log_fault(log, found), Remedy::Start(newest.index))
+        }
+        (_, survivor) => {
+            let found = format!(
+                "{reason}. Do not start the server: it would begin an empty log and forget its vote"
+            );
+            (no_log_fault(log, found), Remedy::KeepAndRejoin { survivor })
+        }
+    }
 }
 
 /// Describes what is at the path `log`, where a log was expected.
@@ -78,25 +107,6 @@ fn reason_for_missing_log(fs: &dyn Fs, log: &Path) -> String {
         Err(_) => "the log is missing; if it has a disk of its own, mount it",
     };
     reason.to_owned()
-}
-
-/// Describes the server data that survives next to a missing log, so that nobody deletes it.
-fn surviving_state(fs: &Arc<dyn Fs>, log: &Path) -> Option<String> {
-    let format = Format::BoltDb;
-    let store = &path_with_data_dir(fs.as_ref(), format, log);
-    let data_dir = servers::data_dir(format, store);
-    let layout =
-        data_dir.as_deref().and_then(|root| Site { fs: fs.as_ref(), root, store, format }.layout());
-    let is_vault = layout.as_ref().is_some_and(|layout| layout.product == Product::Vault);
-    let description = Description { layout, data_dir, ..Description::of(log, format) };
-    let snapshots = Snapshots::beside(fs, &description).ok().flatten();
-    let check = |all: Snapshots| all.check(Level::Quick, &mut |_| ControlFlow::Continue(())).ok();
-    let newest = snapshots.and_then(check).and_then(|checked| Some(checked.newest?.index));
-    Some(match (is_vault, newest) {
-        (true, Some(index)) => format!("vault.db next to it holds the state up to entry {index}"),
-        (true, None) => "vault.db next to it holds the server's state".to_owned(),
-        (false, index) => format!("the snapshots next to it reach index {}", index?),
-    })
 }
 
 /// A compression format.

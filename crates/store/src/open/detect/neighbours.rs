@@ -103,6 +103,11 @@ pub(super) fn other_logs_beside(
         if is_replaced || is_database(fs, &other, schema)? {
             continue;
         }
+        if let Some(why) = servers::all().find_map(|server| server.half_copy(fs, &path)) {
+            let fault = leftover_fault(&path, total_bytes(&other.files), why);
+            found_beside.push((None, fault.as_severity(Severity::Info)));
+            continue;
+        }
         if !other.has_usual_name() {
             found_beside.push((None, unused_log_fault(&other)));
             continue;
@@ -134,7 +139,11 @@ pub(super) fn describe_when_opened(fs: &dyn Fs, log: &Candidate) -> &'static str
     let (format, store) = (log.format, &path_with_data_dir(fs, log.format, &log.path));
     let root = servers::data_dir(format, store);
     let layout = root.as_deref().and_then(|root| Site { fs, root, store, format }.layout());
-    layout.map_or(Product::Hashicorp, |layout| layout.product).rules().opens_beside_other(format)
+    let by_format = match format {
+        Format::RaftEngine | Format::RocksDb => Product::Tikv,
+        _ => Product::Hashicorp,
+    };
+    layout.map_or(by_format, |layout| layout.product).rules().opens_beside_other(format)
 }
 
 /// Lists, in one line, the files in a store's directory that are not part of the store.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use crate::api::{Level, StoreError};
 use crate::servers::snapshots::Snapshot;
 use crate::servers::snapshots::state::CheckResult;
-use raftlog_model::{Code, Fault, FaultKind, LogIndex, Place, Severity, Term};
+use raftlog_model::{Code, Fault, FaultKind, LogId, LogIndex, Place, Severity, Term};
 use raftlog_vfs::Fs;
 
 pub use crate::containers::etcd_snap::*;
@@ -38,6 +38,13 @@ pub(super) fn snapshots(
         }
     }
     Ok((found, faults))
+}
+
+/// The term and the index in the name of a `.snap` file.
+pub(super) fn id_in_name(path: &Path) -> Option<LogId> {
+    let (term, index) = path.file_name()?.to_str()?.strip_suffix(".snap")?.split_once('-')?;
+    let [term, index] = [term, index].map(|digits| u64::from_str_radix(digits, 16).ok());
+    Some(LogId { index: LogIndex(index?), term: Term(term?) })
 }
 
 fn fault(file: &SnapFile, kind: FaultKind, severity: Severity) -> Fault {

@@ -22,7 +22,7 @@ pub mod etcd;
 mod meta;
 mod peers;
 mod state;
-mod vault;
+pub(super) mod vault;
 
 use std::io;
 use std::ops::ControlFlow;
@@ -31,6 +31,7 @@ use std::sync::Arc;
 
 use crate::api::leftover_fault;
 use crate::api::{Format, Level, StoreError, fault_with_message, io_error};
+use crate::formats::content::{Content, content};
 use crate::formats::etcd_wal::{reads_snap_files, snap_dir};
 use crate::io::files::bytes_at;
 use crate::servers::snapshots::peers::Recovery;
@@ -202,9 +203,12 @@ impl Snapshots {
             None => raft_dir.parent().filter(|_| raft_dir.ends_with("raft")),
         };
         let vault = vault_dir.map(|dir| vault::snapshot(fs.as_ref(), dir)).transpose()?.flatten();
+        let rules = product.map(Product::rules);
+        let own_dir = rules.and_then(|rules| rules.snapshot_dir(fs.as_ref(), &description.store));
+        let has_state_files = own_dir.is_none();
         let dir = match (&vault, vault_dir) {
             (Some(_), Some(vault_dir)) => vault_dir.to_owned(),
-            _ => raft_dir.join(DIR),
+            _ => own_dir.unwrap_or_else(|| raft_dir.join(DIR)),
         };
         // A hashicorp/raft server creates the snapshot directory when it starts. So if the log is
         // at its usual path, a missing directory means that there are no snapshots.
@@ -213,27 +217,23 @@ impl Snapshots {
             || (is_at_usual_path
                 && is_hashicorp_format(description.format)
                 && raft_dir.ends_with("raft"));
-        let recovery = peers::pending_recovery(fs.as_ref(), raft_dir, product)?;
+        let peers_dir = rules.map(|rules| rules.peers_dir(&description.store));
+        let peers_dir = peers_dir.as_deref().unwrap_or(raft_dir);
+        let recovery = peers::pending_recovery(fs.as_ref(), peers_dir, product)?;
         if !in_view && (recovery.is_none() || !is_hashicorp_format(description.format)) {
             return Ok(None);
         }
-        let mut found = Snapshots {
-            fs: Arc::clone(fs),
-            dir,
-            in_view,
-            list: Vec::new(),
-            faults: Vec::new(),
-            renamed_directory: None,
-            recovery,
-            first_log_index: None,
-            other_logs: description.other_logs.clone(),
-            remedies: Remedies::default(),
-        };
+        let other_logs = description.other_logs.clone();
+        let mut found = Snapshots { recovery, other_logs, ..Snapshots::empty(fs, dir, in_view) };
         match vault {
             Some(Ok(snapshot)) => found.list.push(snapshot),
             Some(Err(fault)) => found.faults.push(*fault),
             None if is_directory(found.fs.as_ref(), &found.dir)? => found.read_snapshots()?,
             None => {}
+        }
+        if !has_state_files {
+            // Only `meta.json` is the library's.
+            found.list.iter_mut().for_each(|snapshot| snapshot.verify_method = None);
         }
         if found.in_view && found.list.is_empty() && found.faults.is_empty() {
             found.renamed_directory =
@@ -241,6 +241,41 @@ impl Snapshots {
         }
         found.faults.extend(found.recovery().cloned());
         Ok(Some(found))
+    }
+
+    /// A copy of Vault's `vault.db`, under any name. `None` if `path` is no such file.
+    ///
+    /// # Errors
+    /// When the file cannot be read.
+    pub fn of_state_file(fs: &Arc<dyn Fs>, path: &Path) -> Result<Option<Snapshots>, StoreError> {
+        let is_file = fs.metadata(path).is_ok_and(|found| found.kind == FileKind::File);
+        if !is_file || !matches!(content(fs.as_ref(), path)?, Content::VaultState) {
+            return Ok(None);
+        }
+        let Some(state) = vault::snapshot_in(fs.as_ref(), path.to_owned())? else {
+            return Ok(None);
+        };
+        let mut found = Snapshots::empty(fs, parent_of(path).to_owned(), true);
+        match state {
+            Ok(snapshot) => found.list.push(snapshot),
+            Err(fault) => found.faults.push(*fault),
+        }
+        Ok(Some(found))
+    }
+
+    fn empty(fs: &Arc<dyn Fs>, dir: PathBuf, in_view: bool) -> Snapshots {
+        Snapshots {
+            fs: Arc::clone(fs),
+            dir,
+            in_view,
+            list: Vec::new(),
+            faults: Vec::new(),
+            renamed_directory: None,
+            recovery: None,
+            first_log_index: None,
+            other_logs: Vec::new(),
+            remedies: Remedies::default(),
+        }
     }
 
     /// Whether the server's snapshot location is known. If not, finding no snapshots proves
@@ -262,18 +297,7 @@ impl Snapshots {
         };
         let (mut list, faults) = etcd::snapshots(fs.as_ref(), &dir, severity)?;
         list.sort_by_key(|one| std::cmp::Reverse((one.term, one.index)));
-        Ok(Some(Snapshots {
-            fs: Arc::clone(fs),
-            dir,
-            in_view: true,
-            list,
-            faults,
-            renamed_directory: None,
-            recovery: None,
-            first_log_index: None,
-            other_logs: Vec::new(),
-            remedies: Remedies::default(),
-        }))
+        Ok(Some(Snapshots { list, faults, ..Snapshots::empty(fs, dir, true) }))
     }
 
     /// Lists the d-engine snapshots next to `store`. A node may keep its snapshots elsewhere, so
@@ -304,23 +328,22 @@ impl Snapshots {
         }
         list.sort_by_key(|one| std::cmp::Reverse((one.term, one.index)));
         list.truncate(SNAPSHOTS_MAX);
-        Ok((!list.is_empty()).then(|| Snapshots {
-            fs: Arc::clone(fs),
-            dir,
-            in_view: false,
-            list,
-            faults: Vec::new(),
-            renamed_directory: None,
-            recovery: None,
-            first_log_index: None,
-            other_logs: Vec::new(),
-            remedies: Remedies::default(),
-        }))
+        Ok((!list.is_empty()).then(|| Snapshots { list, ..Snapshots::empty(fs, dir, false) }))
     }
 
     /// Removes the snapshots for which the log has no marker, and adds a fault for each. `known`
     /// says whether the log has a marker with a snapshot's index and term.
     pub fn retain_known(&mut self, known: impl Fn(LogId) -> bool) {
+        for fault in self.faults.iter_mut().filter(|fault| fault.code == Code::R109) {
+            let id = fault.place.as_ref().and_then(|place| etcd::id_in_name(&place.file));
+            if id.is_some_and(|id| !known(id)) {
+                let found = format!(
+                    "{}. The log does not record this snapshot, so etcd sets the file aside and starts",
+                    fault.kind
+                );
+                (fault.kind, fault.severity) = (FaultKind::Note { found }, Severity::Warning);
+            }
+        }
         let (dir, faults) = (&self.dir, &mut self.faults);
         self.list.retain(|one| {
             let is_known = known(LogId { index: one.index, term: one.term });
@@ -440,8 +463,8 @@ impl Snapshots {
     /// The fault for `vault.db`, given what is `broken` in it.
     fn without_state(&self, broken: &Fault) -> Fault {
         let kind = FaultKind::Note { found: broken.kind.to_string() };
-        let remedy =
-            self.move_away_or_rejoin(Obstacle::VaultState, vec![self.dir.join(vault::STATE)]);
+        // Without this file Vault cannot be unsealed, and so never applies its log.
+        let remedy = Remedy::Rejoin(Rejoin::new(None, &self.other_logs));
         self.remedies.note(Fault { kind, ..broken.clone() }, remedy)
     }
 

@@ -104,6 +104,10 @@ pub(super) fn pending_recovery(
             }
         }
     };
+    let found = match known {
+        Some(_) => found,
+        None => format!("if this program reads peers.json at all, {found}"),
+    };
     let fault = fault_with_message(Code::R110, found).at(place).as_severity(severity);
     Ok(Some(Recovery { fault, servers, is_refused }))
 }

@@ -8,7 +8,7 @@
 //! | `latest_config` | 1 index, 2 servers: 1 suffrage, 2 id, 3 address |
 
 use std::ops::ControlFlow;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::api::{Level, StoreError, fault_with_message, io_error};
@@ -20,7 +20,7 @@ use raftlog_model::{Code, Fault, FaultKind, LogIndex, Place, Server, Severity, S
 use raftlog_vfs::{FileKind, Fs, OpenMode};
 
 /// The name of the state file in the data directory.
-pub(super) const STATE: &str = "vault.db";
+pub(crate) const STATE: &str = "vault.db";
 /// The bucket that holds the Raft metadata.
 const CONFIG: &[u8] = b"config";
 /// The key for the index and term of the last applied entry.
@@ -39,7 +39,14 @@ pub(crate) fn snapshot(
     fs: &dyn Fs,
     data_dir: &Path,
 ) -> Result<Option<Result<Snapshot, Box<Fault>>>, StoreError> {
-    let path = data_dir.join(STATE);
+    snapshot_in(fs, data_dir.join(STATE))
+}
+
+/// Like [`snapshot`], for the file at `path`.
+pub(super) fn snapshot_in(
+    fs: &dyn Fs,
+    path: PathBuf,
+) -> Result<Option<Result<Snapshot, Box<Fault>>>, StoreError> {
     let size_bytes = match fs.metadata(&path) {
         // Only a file can hold the state. The server treats an empty file like a missing one, and
         // creates its state in it.

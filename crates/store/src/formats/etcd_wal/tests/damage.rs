@@ -340,7 +340,11 @@ fn a_zero_length_is_damage_only_if_records_follow() {
     let intact = wal.bytes().clone();
     wal.bytes()[at..at + 8].fill(0);
     let store = wal.open();
-    assert_eq!((faults(&store), log(&store).len()), (vec![DAMAGE], 3));
+    assert_eq!(
+        (faults(&store), log(&store).len()),
+        (vec![DAMAGE], 8),
+        "the damage stands for entry 4"
+    );
     *wal.bytes() = intact[..at].to_vec();
     wal.bytes().resize(at + 4096, 0);
     assert_eq!(faults(&wal.open()), [], "reserved space");

@@ -1,0 +1,73 @@
+//! What SOFAJRaft keeps beside the database of a group: the vote, and the snapshots.
+
+mod snapshot;
+
+use std::path::{Path, PathBuf};
+
+use crate::api::{StoreFile, fault_with_expected, fault_with_message, place_of};
+use crate::formats::rocksdb::driver::nacos_data_dir;
+use raftlog_model::remedy::{Remedies, Remedy};
+use raftlog_model::{Code, Fault, GroupId};
+use raftlog_vfs::{FileKind, Fs, parent_of};
+
+pub(super) use snapshot::SnapshotFolder;
+
+/// The file with the term and the vote.
+pub(super) const VOTE: &str = "raft_meta";
+/// The program chooses the folder of that file. These are the names in Nacos, in Seata and most
+/// other programs, and in SOFAJRaft's election example.
+const VOTE_FOLDERS: [&str; 3] = ["meta-data", "raft_meta", "meta"];
+/// A directory with more names than this is not that of one group.
+const NAMES_MAX: usize = 32;
+/// Text logs below this size are not worth a word.
+const TEXT_BYTES_MIN: u64 = 4 << 20;
+
+/// The file with the vote of the log in `dir`, if there is one.
+pub(super) fn vote_file(fs: &dyn Fs, dir: &Path) -> Option<PathBuf> {
+    let group = parent_of(dir);
+    let has_vote = |folder: &PathBuf| {
+        fs.metadata(&folder.join(VOTE)).is_ok_and(|found| found.kind == FileKind::File)
+    };
+    let by_usual_name = VOTE_FOLDERS.map(|name| group.join(name)).into_iter().find(has_vote);
+    let only_other = || {
+        let names = fs.list(group).ok().filter(|names| names.len() <= NAMES_MAX)?;
+        let mut folders = names.into_iter().chain([group.to_owned()]).filter(has_vote);
+        folders.next().filter(|_| dir.ends_with("log") && folders.next().is_none())
+    };
+    Some(by_usual_name.or_else(only_other)?.join(VOTE))
+}
+
+/// The fault for a group that has lost the file with its term and vote. `None` if only the log
+/// directory `dir` was copied out of the group's directory.
+pub(super) fn missing_vote_fault(fs: &dyn Fs, dir: &Path) -> Option<Fault> {
+    let group = parent_of(dir);
+    let folder = VOTE_FOLDERS.into_iter().find(|name| fs.metadata(&group.join(name)).is_ok());
+    let folder = folder.or(nacos_data_dir(dir).map(|_| "meta-data"))?;
+    let message = format!(
+        "{folder}/{VOTE} is missing: the node has forgotten its term and its vote, and may vote twice"
+    );
+    let fault = fault_with_expected(Code::R113, message, "term and vote", None);
+    let fault = fault.at(place_of(&group.join(folder).join(VOTE)));
+    dir.ends_with("log").then(|| fault.in_group(&GroupId::Unnamed))
+}
+
+/// RocksDB's text logs among `files`: `LOG`, and the `LOG.old.*` of earlier starts.
+pub(super) fn text_logs(files: &[StoreFile]) -> impl Iterator<Item = &StoreFile> {
+    files.iter().filter(|file| {
+        let name = file.path.file_name().unwrap_or_default().to_string_lossy();
+        name == "LOG" || name.starts_with("LOG.old.")
+    })
+}
+
+/// The note for text logs that have grown large. Nothing limits them in Nacos.
+pub(super) fn text_log_note(files: &[StoreFile], remedies: &Remedies) -> Option<Fault> {
+    let bytes = text_logs(files).map(|file| file.size_bytes).fold(0, u64::saturating_add);
+    let largest = text_logs(files).max_by_key(|file| file.size_bytes)?;
+    let found = format!(
+        "RocksDB's text log (LOG and LOG.old.*) has {:.1} MiB. It holds no entries, and may go",
+        bytes as f64 / f64::from(1 << 20)
+    );
+    let fault = fault_with_message(Code::R129, found).at(place_of(&largest.path));
+    let remedy = Remedy::DeleteTextLogs(parent_of(&largest.path).to_owned());
+    (bytes >= TEXT_BYTES_MIN).then(|| remedies.note(fault, remedy))
+}

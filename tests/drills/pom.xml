@@ -1,0 +1,13 @@
+<project>
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>raftlog</groupId>
+  <artifactId>drills</artifactId>
+  <version>1</version>
+  <dependencies>
+    <dependency>
+      <groupId>com.alipay.sofa</groupId>
+      <artifactId>jraft-core</artifactId>
+      <version>1.3.14</version>
+    </dependency>
+  </dependencies>
+</project>

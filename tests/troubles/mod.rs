@@ -1,0 +1,67 @@
+//! Data directories on which raftlog once gave wrong advice.
+
+mod drilled_servers;
+mod other_servers;
+
+use std::path::PathBuf;
+
+use serde_json::Value;
+
+use crate::support::{archives, raftlog_in};
+
+/// An unpacked fixture of `fixtures/troubles`.
+struct Case {
+    _temp: tempfile::TempDir,
+    dir: PathBuf,
+}
+
+impl Case {
+    fn of(name: &str) -> Case {
+        let temp = tempfile::tempdir().unwrap();
+        archives::unpack(name, temp.path());
+        let own = temp.path().join(name);
+        Case { dir: if own.exists() { own } else { temp.path().to_owned() }, _temp: temp }
+    }
+
+    /// Runs a command that must exit with `code` and print all of `wanted`. Returns what it prints.
+    #[track_caller]
+    fn says(&self, command: &str, code: i32, wanted: &[&str]) -> String {
+        let (found, out, err) = raftlog_in(&self.dir, &command.split(' ').collect::<Vec<_>>());
+        let printed = out + &err;
+        assert_eq!(found, code, "{command}: {printed}");
+        for text in wanted {
+            assert!(printed.contains(text), "{command} does not say {text:?}: {printed}");
+        }
+        printed
+    }
+
+    fn json(&self, command: &str) -> Value {
+        let arguments: Vec<&str> = command.split(' ').chain(["--json"]).collect();
+        serde_json::from_str(&raftlog_in(&self.dir, &arguments).1).unwrap()
+    }
+
+    /// What `verify` says about the start of a node.
+    fn start(&self, node: &str) -> Value {
+        self.json(&format!("verify {node}"))["result"]["stores"][0]["start"].take()
+    }
+}
+
+/// `tests/drills` needs servers and both cores, so it runs apart from these tests.
+#[test]
+fn a_drill_without_its_server_is_skipped() {
+    let python =
+        std::process::Command::new("sh").args(["-c", "command -v python3"]).output().unwrap();
+    if !python.status.success() {
+        return skipped_tests::skip("there is no Python");
+    }
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/drills/drills.py");
+    let python = String::from_utf8(python.stdout).unwrap();
+    let mut drills = std::process::Command::new(python.trim());
+    let output = drills
+        .args(["-B", script, "--servers", "sofajraft"])
+        .env_remove("RAFTLOG_JRAFT")
+        .output()
+        .unwrap();
+    assert!(output.status.success() && output.stdout.starts_with(b"skipped: "), "{output:?}");
+    skipped_tests::skip("the drills need real servers: `bash .ci/deep drills` runs them");
+}
