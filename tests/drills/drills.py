@@ -33,7 +33,7 @@ def copy(source, target):
 
 
 def raftlog(directory, *arguments):
-    done = subprocess.run(["raftlog", *arguments, "--json"], cwd=directory, capture_output=True)
+    done = subprocess.run(["raftlog", *arguments, "--json"], cwd=directory, capture_output=True, check=False)
     return json.loads(done.stdout)
 
 
@@ -95,7 +95,7 @@ class Scene:
         """Notes the entry of each write. One that is in no log any more gets the lowest possible index."""
         for path in ["older", *(f"killed/n{node}" for node in self.cluster.nodes)]:
             command = ["raftlog", "inspect", path, "--entries", "--payload", "base64", "--json"]
-            lines = subprocess.run(command, cwd=self.root, capture_output=True).stdout.splitlines()
+            lines = subprocess.run(command, cwd=self.root, capture_output=True, check=False).stdout.splitlines()
             for entry in filter(lambda line: line["type"] == "entry", map(json.loads, lines)):
                 payload = base64.b64decode(entry.get("data_b64") or "")
                 for key in re.findall(rb"key\d{4}x", payload):
@@ -166,7 +166,7 @@ class Scene:
         return [key for key in self.acknowledged if not self.cluster.has(1, key)]
 
     def shell(self, command):
-        done = subprocess.run(command, shell=True, cwd=self.stage, env=ENVIRONMENT, capture_output=True)
+        done = subprocess.run(command, shell=True, cwd=self.stage, env=ENVIRONMENT, capture_output=True, check=False)
         if done.returncode not in (0, 3) and not command.startswith("raftlog "):
             raise Broken(f"the step `{command}` fails: {done.stderr.decode()[:200]}")
 
@@ -241,7 +241,7 @@ class Drill:
         self.notes.append(remedy["name"])
         if remedy["name"] == "repair":
             command = remedy["steps"][-1]["command"]
-            done = subprocess.run(f"{command} --json", shell=True, cwd=self.scene.stage, capture_output=True)
+            done = subprocess.run(f"{command} --json", shell=True, cwd=self.scene.stage, capture_output=True, check=False)
             report = json.loads(done.stdout)
             remedy = report.get("remedy", {"name": "repaired"})
             remedy = {**remedy, "steps": report.get("next") or remedy["steps"]}

@@ -46,7 +46,7 @@ class Manager:
         settings = {key: f"touch {self.inbox}/{action}-$NODE" for key, action in orders.items()}
         settings |= {f"ADDRESS_{node}": f"http://{cluster.address(node)}" for node in cluster.nodes}
         settings["BACKUPS"] = str(self.scene.root / "backups")
-        done = subprocess.run(["sh", script, *steps], env=ENVIRONMENT | settings, capture_output=True, text=True)
+        done = subprocess.run(["sh", script, *steps], env=ENVIRONMENT | settings, capture_output=True, text=True, check=False)
         return done.returncode, done.stdout + done.stderr
 
 
@@ -72,7 +72,7 @@ def main():
             print(f"skipped: {name} is not installed; `. .ci/servers` installs it")
             continue
         with tempfile.TemporaryDirectory() as temporary:
-            scene = Scene(name, Path(temporary), int(os.environ.get("PORT", 21500)) + 20 * at, size, False)
+            scene = Scene(name, Path(temporary), int(os.environ.get("PORT", "21500")) + 20 * at, size, False)
             scene.stage.mkdir()
             try:
                 scene.cluster.found()

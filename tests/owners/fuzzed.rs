@@ -66,3 +66,12 @@ fn a_fastlog_group_that_lost_its_schema_and_first_entry_is_repaired() {
     let repair = &json(4, &["repair", text(&log), "--out", text(&out), "--json"])["result"];
     assert_eq!(repair["entries"], 14);
 }
+
+#[test]
+fn a_lost_table_list_does_not_pass_for_an_empty_log() {
+    let temp = tempfile::tempdir().unwrap();
+    archives::unpack("no-tables", temp.path());
+    let [log, out] = ["no-tables.redb", "out"].map(|name| temp.path().join(name));
+    assert!(!printed_by(1, &["repair", text(&log), "--out", text(&out)]).contains("whole"));
+    assert!(!out.exists());
+}

@@ -118,7 +118,8 @@ pub(super) fn on_sofa_jraft(symptom: Symptom<'_>) -> Effect {
         (Code::R119, true) if name == "CURRENT" => Effect::Refuses,
         (Code::R113, true) if symptom.is_only_voter => Effect::Harmless,
         (Code::R115, true) if is_write_ahead_log => Effect::Loses,
-        (Code::R116, true) if is_write_ahead_log || name == "log" => Effect::Loses,
+        // Without a missing table, the database opens.
+        (Code::R116, true) if !name.ends_with(".sst") => Effect::Loses,
         (Code::R115 | Code::R116 | Code::R119 | Code::R101, true) => Effect::Fails,
         (Code::R109, false) => Effect::Harmless,
         (Code::R114, false) => Effect::Torn,

@@ -258,6 +258,10 @@ impl Search<'_> {
         let groups = commits::groups(&self.found);
         let is_only_log = groups.len() == 1;
         let mut faults = std::mem::take(&mut self.found.faults);
+        // Damage that leaves no group must not pass for an empty log.
+        if let (true, Some(fault)) = (groups.is_empty(), faults.first()) {
+            return Err(fault.clone().into());
+        }
         let mut found = BTreeMap::new();
         for group in groups {
             let mut salvaged = Salvaged::default();

@@ -31,7 +31,9 @@ pub(super) fn vote_file(fs: &dyn Fs, dir: &Path) -> Option<PathBuf> {
     let by_usual_name = VOTE_FOLDERS.map(|name| group.join(name)).into_iter().find(has_vote);
     let only_other = || {
         let names = fs.list(group).ok().filter(|names| names.len() <= NAMES_MAX)?;
-        let mut folders = names.into_iter().chain([group.to_owned()]).filter(has_vote);
+        // Without a log beside it, the vote's own folder is not that of a group.
+        let beside_log = names.iter().any(|name| name == dir).then(|| group.to_owned());
+        let mut folders = names.into_iter().chain(beside_log).filter(has_vote);
         folders.next().filter(|_| dir.ends_with("log") && folders.next().is_none())
     };
     Some(by_usual_name.or_else(only_other)?.join(VOTE))
