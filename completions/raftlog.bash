@@ -67,6 +67,9 @@ _raftlog() {
             raftlog,simulate)
                 cmd="raftlog__subcmd__simulate"
                 ;;
+            raftlog,summary)
+                cmd="raftlog__subcmd__summary"
+                ;;
             raftlog,verify)
                 cmd="raftlog__subcmd__verify"
                 ;;
@@ -77,7 +80,7 @@ _raftlog() {
 
     case "${cmd}" in
         raftlog)
-            opts="-h -V --color --help --version inspect verify migrate compact backup restore diff simulate compare recover repair runbook bench formats explain schema completions man"
+            opts="-h -V --color --help --version inspect verify migrate compact backup restore diff simulate summary compare recover repair runbook bench formats explain schema completions man"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 1 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -95,13 +98,21 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__backup)
-            opts="-q -v -h --compression --alone --dry-run --yes --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --lock-timeout --output --json --progress --quiet --verbose --color --help"
+            opts="-q -v -h --compression --alone --exclude --live --pause --dry-run --yes --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --lock-timeout --output --json --progress --quiet --verbose --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
             fi
             case "${prev}" in
                 --compression)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --exclude)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --pause)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -134,7 +145,7 @@ _raftlog() {
                     return 0
                     ;;
                 --output)
-                    COMPREPLY=($(compgen -W "text json jsonl csv" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "text json jsonl csv prometheus" -- "${cur}"))
                     return 0
                     ;;
                 --progress)
@@ -216,7 +227,7 @@ _raftlog() {
                     return 0
                     ;;
                 --output)
-                    COMPREPLY=($(compgen -W "text json jsonl csv" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "text json jsonl csv prometheus" -- "${cur}"))
                     return 0
                     ;;
                 --progress)
@@ -282,7 +293,7 @@ _raftlog() {
                     return 0
                     ;;
                 --output)
-                    COMPREPLY=($(compgen -W "text json jsonl csv" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "text json jsonl csv prometheus" -- "${cur}"))
                     return 0
                     ;;
                 --progress)
@@ -340,7 +351,7 @@ _raftlog() {
                     return 0
                     ;;
                 --output)
-                    COMPREPLY=($(compgen -W "text json jsonl csv" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "text json jsonl csv prometheus" -- "${cur}"))
                     return 0
                     ;;
                 --progress)
@@ -428,7 +439,7 @@ _raftlog() {
                     return 0
                     ;;
                 --output)
-                    COMPREPLY=($(compgen -W "text json jsonl csv" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "text json jsonl csv prometheus" -- "${cur}"))
                     return 0
                     ;;
                 --progress)
@@ -472,7 +483,7 @@ _raftlog() {
             fi
             case "${prev}" in
                 --output)
-                    COMPREPLY=($(compgen -W "text json jsonl csv" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "text json jsonl csv prometheus" -- "${cur}"))
                     return 0
                     ;;
                 --color)
@@ -487,7 +498,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__inspect)
-            opts="-q -v -h --entries --state --records --stats --group --unnamed --index --term --kind --grep --key --since --until --limit --follow --payload --alone --reading --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --lock-timeout --output --json --progress --quiet --verbose --color --help"
+            opts="-q -v -h --entries --state --records --stats --group --unnamed --index --term --kind --grep --key --since --until --limit --follow --payload --live --pause --alone --reading --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --lock-timeout --output --json --progress --quiet --verbose --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -533,6 +544,10 @@ _raftlog() {
                     COMPREPLY=($(compgen -W "none digest hex base64 utf8 auto readable" -- "${cur}"))
                     return 0
                     ;;
+                --pause)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 --reading)
                     COMPREPLY=($(compgen -W "meant loader" -- "${cur}"))
                     return 0
@@ -566,7 +581,7 @@ _raftlog() {
                     return 0
                     ;;
                 --output)
-                    COMPREPLY=($(compgen -W "text json jsonl csv" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "text json jsonl csv prometheus" -- "${cur}"))
                     return 0
                     ;;
                 --progress)
@@ -690,7 +705,7 @@ _raftlog() {
                     return 0
                     ;;
                 --output)
-                    COMPREPLY=($(compgen -W "text json jsonl csv" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "text json jsonl csv prometheus" -- "${cur}"))
                     return 0
                     ;;
                 --progress)
@@ -756,7 +771,7 @@ _raftlog() {
                     return 0
                     ;;
                 --output)
-                    COMPREPLY=($(compgen -W "text json jsonl csv" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "text json jsonl csv prometheus" -- "${cur}"))
                     return 0
                     ;;
                 --progress)
@@ -818,7 +833,7 @@ _raftlog() {
                     return 0
                     ;;
                 --output)
-                    COMPREPLY=($(compgen -W "text json jsonl csv" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "text json jsonl csv prometheus" -- "${cur}"))
                     return 0
                     ;;
                 --progress)
@@ -844,7 +859,7 @@ _raftlog() {
             fi
             case "${prev}" in
                 --output)
-                    COMPREPLY=($(compgen -W "text json jsonl csv" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "text json jsonl csv prometheus" -- "${cur}"))
                     return 0
                     ;;
                 --progress)
@@ -863,7 +878,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__runbook)
-            opts="-h --nodes --render --strays --keep --patience --in-use --placeholder --color --help dkron-fastlog dkron-boltdb redb-to-fastlog consul-wal consul-boltdb nomad-wal nomad-boltdb vault-wal vault-boltdb"
+            opts="-h --nodes --render --rolling --strays --keep --patience --in-use --placeholder --color --help dkron-fastlog dkron-boltdb redb-to-fastlog consul-wal consul-boltdb nomad-wal nomad-boltdb vault-wal vault-boltdb"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -909,7 +924,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__schema)
-            opts="-h --color --help inspect verify migrate compact backup restore diff compare recover simulate repair formats bench"
+            opts="-h --color --help inspect verify migrate compact backup restore diff compare recover simulate repair formats bench summary"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1050,7 +1065,69 @@ _raftlog() {
                     return 0
                     ;;
                 --output)
-                    COMPREPLY=($(compgen -W "text json jsonl csv" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "text json jsonl csv prometheus" -- "${cur}"))
+                    return 0
+                    ;;
+                --progress)
+                    COMPREPLY=($(compgen -W "auto plain never" -- "${cur}"))
+                    return 0
+                    ;;
+                --color)
+                    COMPREPLY=($(compgen -W "auto always never" -- "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        raftlog__subcmd__summary)
+            opts="-q -v -h --host --live --pause --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --lock-timeout --output --json --progress --quiet --verbose --color --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --host)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --pause)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --redb-schema)
+                    COMPREPLY=($(compgen -W "raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw" -- "${cur}"))
+                    return 0
+                    ;;
+                --redb-logs-table)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --redb-conf-table)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --redb-codec)
+                    COMPREPLY=($(compgen -W "raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb raftpb eraftpb sorock blixard openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw" -- "${cur}"))
+                    return 0
+                    ;;
+                --redb-group-pattern)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --redb-file-pattern)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --lock-timeout)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --output)
+                    COMPREPLY=($(compgen -W "text json jsonl csv prometheus" -- "${cur}"))
                     return 0
                     ;;
                 --progress)
@@ -1069,7 +1146,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__verify)
-            opts="-q -v -h --group --unnamed --level --strict --alone --reading --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --lock-timeout --output --json --progress --quiet --verbose --color --help"
+            opts="-q -v -h --group --unnamed --level --strict --before-start --live --pause --alone --reading --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --lock-timeout --output --json --progress --quiet --verbose --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1081,6 +1158,10 @@ _raftlog() {
                     ;;
                 --level)
                     COMPREPLY=($(compgen -W "quick full" -- "${cur}"))
+                    return 0
+                    ;;
+                --pause)
+                    COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 --reading)
@@ -1116,7 +1197,7 @@ _raftlog() {
                     return 0
                     ;;
                 --output)
-                    COMPREPLY=($(compgen -W "text json jsonl csv" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "text json jsonl csv prometheus" -- "${cur}"))
                     return 0
                     ;;
                 --progress)

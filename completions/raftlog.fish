@@ -37,6 +37,7 @@ complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "backup" -d 'Pack a 
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "restore" -d 'Verify an archive, then write its files into a new directory'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "diff" -d 'Compare two stores of any formats, entry by entry'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "simulate" -d 'Show what a power cut may destroy at each durability level'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "summary" -d 'Print a small file about a node, from which compare and recover work on another machine'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "compare" -d 'Compare the stopped nodes of a cluster, and say which may lead'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "recover" -d 'Bring back a cluster that lost most of its voters for good'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "repair" -d 'Copy whatever is still readable from a damaged store into a new one'
@@ -71,6 +72,7 @@ base64\t'all bytes in base64'
 utf8\t'as text, or base64 if it is not text; etcd requests are decoded, with values but without passwords'
 auto\t'decoded if raftlog knows the program, else base64; for etcd only the method, the key and the size of the value; includes the secrets of Consul and Nomad'
 readable\t'for people: decoded with values, or as text; without tokens and passwords of Consul, etcd and Nomad'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l pause -d 'If its files change too fast, pause the server for at most this long in all: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
 loader\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
@@ -132,10 +134,11 @@ raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l output -d 'Print text, json, jsonl or csv' -r -f -a "text\t'For people'
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
 json\t'One JSON object'
 jsonl\t'One JSON object per line (inspect --entries, --records)'
-csv\t'Comma-separated values (inspect --entries, --records)'"
+csv\t'Comma-separated values (inspect --entries, --records)'
+prometheus\t'Metrics in Prometheus\'s text format (verify)'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -148,6 +151,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l records -d '
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l stats -d 'Show what fills the log: entries by request, size and term'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l follow -d 'Keep printing new entries while the server writes them'
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l live -d 'Work while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l alone -d 'Ignore snapshots and other files next to the store'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l json -d 'Short for --output json, or jsonl with inspect --entries and --records'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -s q -l quiet -d 'Print only errors and what you asked for'
@@ -156,6 +160,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -s h -l help -d
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l group -d 'Only the group with this name' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l level -d 'How thoroughly to check [default: full]' -r -f -a "quick\t''
 full\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l pause -d 'If its files change too fast, pause the server for at most this long in all: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
 loader\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
@@ -217,10 +222,11 @@ raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l output -d 'Print text, json, jsonl or csv' -r -f -a "text\t'For people'
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
 json\t'One JSON object'
 jsonl\t'One JSON object per line (inspect --entries, --records)'
-csv\t'Comma-separated values (inspect --entries, --records)'"
+csv\t'Comma-separated values (inspect --entries, --records)'
+prometheus\t'Metrics in Prometheus\'s text format (verify)'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -229,6 +235,8 @@ always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l strict -d 'Exit with 1 instead of 3 on warnings'
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l before-start -d 'For a check before a server starts: exit with 0 on warnings, and for an empty directory'
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l live -d 'Work while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l alone -d 'Ignore snapshots and other files next to the store'
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l json -d 'Short for --output json, or jsonl with inspect --entries and --records'
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -s q -l quiet -d 'Print only errors and what you asked for'
@@ -382,10 +390,11 @@ raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l output -d 'Print text, json, jsonl or csv' -r -f -a "text\t'For people'
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
 json\t'One JSON object'
 jsonl\t'One JSON object per line (inspect --entries, --records)'
-csv\t'Comma-separated values (inspect --entries, --records)'"
+csv\t'Comma-separated values (inspect --entries, --records)'
+prometheus\t'Metrics in Prometheus\'s text format (verify)'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -484,10 +493,11 @@ raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l output -d 'Print text, json, jsonl or csv' -r -f -a "text\t'For people'
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
 json\t'One JSON object'
 jsonl\t'One JSON object per line (inspect --entries, --records)'
-csv\t'Comma-separated values (inspect --entries, --records)'"
+csv\t'Comma-separated values (inspect --entries, --records)'
+prometheus\t'Metrics in Prometheus\'s text format (verify)'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -502,6 +512,8 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -s q -l quiet -
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -s v -l verbose -d 'Also print how the format was recognised and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l compression -d 'Compression, from 0 (fast) to 9 (small)' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l exclude -d 'Leave out what matches, such as alloc or \'*.log\'; may be repeated' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l pause -d 'If its files change too fast, pause the server for at most this long in all: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
 zlayer\t''
@@ -561,10 +573,11 @@ raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l output -d 'Print text, json, jsonl or csv' -r -f -a "text\t'For people'
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
 json\t'One JSON object'
 jsonl\t'One JSON object per line (inspect --entries, --records)'
-csv\t'Comma-separated values (inspect --entries, --records)'"
+csv\t'Comma-separated values (inspect --entries, --records)'
+prometheus\t'Metrics in Prometheus\'s text format (verify)'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -572,16 +585,18 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l color -d 'Whe
 always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l alone -d 'Do not pack the old segments that a fastlog keeps in its archive'
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l live -d 'Work while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l dry-run -d 'Check everything and print the plan, but write nothing'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l yes -d 'Replace an interrupted run\'s output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l json -d 'Short for --output json, or jsonl with inspect --entries and --records'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -s q -l quiet -d 'Print only errors and what you asked for'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -s v -l verbose -d 'Also print how the format was recognised and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l output -d 'Print text, json, jsonl or csv' -r -f -a "text\t'For people'
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
 json\t'One JSON object'
 jsonl\t'One JSON object per line (inspect --entries, --records)'
-csv\t'Comma-separated values (inspect --entries, --records)'"
+csv\t'Comma-separated values (inspect --entries, --records)'
+prometheus\t'Metrics in Prometheus\'s text format (verify)'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -658,10 +673,11 @@ raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l output -d 'Print text, json, jsonl or csv' -r -f -a "text\t'For people'
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
 json\t'One JSON object'
 jsonl\t'One JSON object per line (inspect --entries, --records)'
-csv\t'Comma-separated values (inspect --entries, --records)'"
+csv\t'Comma-separated values (inspect --entries, --records)'
+prometheus\t'Metrics in Prometheus\'s text format (verify)'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -766,10 +782,11 @@ raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l output -d 'Print text, json, jsonl or csv' -r -f -a "text\t'For people'
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
 json\t'One JSON object'
 jsonl\t'One JSON object per line (inspect --entries, --records)'
-csv\t'Comma-separated values (inspect --entries, --records)'"
+csv\t'Comma-separated values (inspect --entries, --records)'
+prometheus\t'Metrics in Prometheus\'s text format (verify)'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -784,6 +801,83 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l json -d 'Sh
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -s q -l quiet -d 'Print only errors and what you asked for'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -s v -l verbose -d 'Also print how the format was recognised and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l host -d 'The name of this machine in the steps of compare and recover [default: its host name]' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l pause -d 'If its files change too fast, pause the server for at most this long in all: 200ms' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
+mocra\t''
+zlayer\t''
+rivven\t''
+tatara\t''
+nodedb\t''
+sorock\t''
+sorock-0.13\t''
+hirnd\t''
+aspen\t''
+blixard\t''
+arrow\t''
+raft-log\t''
+openraft-json\t''
+openraft-json-term\t''
+json-object\t''
+openraft-msgpack\t''
+openraft-msgpack-term\t''
+nodedb-any\t''
+raftpb\t''
+eraftpb\t''
+sorock-any\t''
+blixard-any\t''
+openraft-bincode\t''
+openraft-bincode-name\t''
+openraft-bincode-term\t''
+openraft-postcard\t''
+openraft-postcard-name\t''
+openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
+raw\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l redb-logs-table -d 'Table with the entries' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l redb-conf-table -d 'Table with vote and term; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l redb-codec -d 'Encoding of the entries' -r -f -a "raft-log\t''
+openraft-json\t''
+openraft-json-term\t''
+json-object\t''
+openraft-msgpack\t''
+openraft-msgpack-term\t''
+nodedb\t''
+raftpb\t''
+eraftpb\t''
+sorock\t''
+blixard\t''
+openraft-bincode\t''
+openraft-bincode-name\t''
+openraft-bincode-term\t''
+openraft-postcard\t''
+openraft-postcard-name\t''
+openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
+raw\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
+json\t'One JSON object'
+jsonl\t'One JSON object per line (inspect --entries, --records)'
+csv\t'Comma-separated values (inspect --entries, --records)'
+prometheus\t'Metrics in Prometheus\'s text format (verify)'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
+always\t'Always'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l live -d 'Work while the server runs'
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l json -d 'Short for --output json, or jsonl with inspect --entries and --records'
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -s q -l quiet -d 'Print only errors and what you asked for'
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -s v -l verbose -d 'Also print how the format was recognised and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l group -d 'Only the group with this name' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
@@ -844,10 +938,11 @@ raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l output -d 'Print text, json, jsonl or csv' -r -f -a "text\t'For people'
+complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
 json\t'One JSON object'
 jsonl\t'One JSON object per line (inspect --entries, --records)'
-csv\t'Comma-separated values (inspect --entries, --records)'"
+csv\t'Comma-separated values (inspect --entries, --records)'
+prometheus\t'Metrics in Prometheus\'s text format (verify)'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -925,10 +1020,11 @@ raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l output -d 'Print text, json, jsonl or csv' -r -f -a "text\t'For people'
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
 json\t'One JSON object'
 jsonl\t'One JSON object per line (inspect --entries, --records)'
-csv\t'Comma-separated values (inspect --entries, --records)'"
+csv\t'Comma-separated values (inspect --entries, --records)'
+prometheus\t'Metrics in Prometheus\'s text format (verify)'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -1014,10 +1110,11 @@ raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l output -d 'Print text, json, jsonl or csv' -r -f -a "text\t'For people'
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
 json\t'One JSON object'
 jsonl\t'One JSON object per line (inspect --entries, --records)'
-csv\t'Comma-separated values (inspect --entries, --records)'"
+csv\t'Comma-separated values (inspect --entries, --records)'
+prometheus\t'Metrics in Prometheus\'s text format (verify)'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -1043,6 +1140,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l placeholder 
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l rolling -d 'Switch one node at a time, followers first, without downtime (Consul, Nomad and Vault)'
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l workload -d 'Workloads to measure in full [default: a two-minute sample of every workload]' -r -f -a "A\t''
 B\t''
@@ -1080,10 +1178,11 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l go -d 'With --
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l dir -d 'Directory to work in; bench removes what it creates there' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l report -d 'Also write the result as a page with charts into a new file' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l cell -d 'Run a single measurement (a cell) in this process, for example under a profiler. --dir must be empty. For each cell, bench starts a copy of itself with this flag' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l output -d 'Print text, json, jsonl or csv' -r -f -a "text\t'For people'
+complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
 json\t'One JSON object'
 jsonl\t'One JSON object per line (inspect --entries, --records)'
-csv\t'Comma-separated values (inspect --entries, --records)'"
+csv\t'Comma-separated values (inspect --entries, --records)'
+prometheus\t'Metrics in Prometheus\'s text format (verify)'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -1095,10 +1194,11 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l json -d 'Short
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -s q -l quiet -d 'Print only errors and what you asked for'
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -s v -l verbose -d 'Also print how the format was recognised and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c raftlog -n "__fish_raftlog_using_subcommand formats" -l output -d 'Print text, json, jsonl or csv' -r -f -a "text\t'For people'
+complete -c raftlog -n "__fish_raftlog_using_subcommand formats" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
 json\t'One JSON object'
 jsonl\t'One JSON object per line (inspect --entries, --records)'
-csv\t'Comma-separated values (inspect --entries, --records)'"
+csv\t'Comma-separated values (inspect --entries, --records)'
+prometheus\t'Metrics in Prometheus\'s text format (verify)'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand formats" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"

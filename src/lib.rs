@@ -36,7 +36,7 @@ mod ui;
 pub use raftlog_fastlog as fastlog;
 use raftlog_jobs::histogram;
 pub use raftlog_jobs::{
-    archive, backup, compact, compare, decode, dual, inspect, migrate, node, repair, runbook,
+    archive, backup, compact, compare, decode, dual, inspect, live, migrate, node, repair, runbook,
     verify,
 };
 pub use raftlog_model::{self as model, bytes, event, rules};

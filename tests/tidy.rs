@@ -31,6 +31,7 @@ const HOUSES: [(&str, Floors); 3] = [
             &["archive", "copy", "decode", "histogram"],
             &["node"],
             &["compact", "compare", "dual", "inspect", "migrate", "repair", "runbook", "verify"],
+            &["live"],
             &["backup"],
         ],
     ),

@@ -5,7 +5,9 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, value_parser};
 
-use crate::backup::{self, BackupOptions, BackupResult, Compression, Destination};
+use crate::backup::{
+    self, BackupOptions, BackupResult, Compression, Destination, Exclusion, Selection,
+};
 use crate::model::Findings;
 use crate::store::detect::detect;
 use crate::store::{Description, Detected, OpenOptions, StoreError};
@@ -19,7 +21,8 @@ use crate::ui::remedy;
 use crate::ui::report::output::{Watched, tell};
 use crate::ui::report::{Exit, Sources, archive};
 use crate::ui::session::{Answer, Session, exit_for_severity};
-use crate::vfs::Clock;
+use crate::vfs::os::host_name;
+use crate::vfs::{Clock, parent_of};
 
 #[derive(Debug, Args)]
 pub struct Backup {
@@ -36,6 +39,14 @@ pub struct Backup {
     /// Verification then also ignores snapshots and other files next to the log.
     #[arg(long, hide_short_help = true)]
     pub alone: bool,
+    /// Leave out what matches, such as alloc or '*.log'; may be repeated
+    ///
+    /// A pattern without a slash matches a name at any depth. One with a slash matches a path from
+    /// the top of the source. The log itself cannot be excluded.
+    #[arg(long, value_name = "PATTERN")]
+    pub exclude: Vec<Exclusion>,
+    #[command(flatten)]
+    pub live: LiveArgs,
     #[command(flatten)]
     pub target_args: TargetArgs,
     #[command(flatten)]
@@ -88,6 +99,34 @@ fn backup_options(session: &Session, arguments: &Backup) -> Result<BackupOptions
     })
 }
 
+fn selection(session: &Session, arguments: &Backup) -> Selection {
+    let mut selection = Selection::default();
+    selection.exclude.clone_from(&arguments.exclude);
+    // A container may be able to write only beside the archive.
+    let scratch = session.scratch_dir();
+    let is_usable = session.fs.check_writable(&scratch).is_ok() || is_stream(&arguments.dest);
+    let scratch = if is_usable { scratch } else { parent_of(&arguments.dest).to_owned() };
+    selection.live = session.live_options();
+    selection.live.iter_mut().for_each(|live| live.scratch.clone_from(&scratch));
+    selection.scratch = Some(scratch);
+    // Whoever fixes the date wants the same archive on every machine.
+    selection.host = std::env::var_os("SOURCE_DATE_EPOCH").is_none().then(host_name);
+    selection
+}
+
+fn failure_of_selected(
+    session: &Session,
+    failure: backup::Failure,
+    arguments: &Backup,
+) -> Box<Failure> {
+    match failure {
+        backup::Failure::Backup(error) => {
+            failure_of(session, error, &arguments.path, &arguments.dest)
+        }
+        backup::Failure::Live(error) => errors::for_live(error, &session.context(&arguments.path)),
+    }
+}
+
 /// The result of `backup` or of its dry run, the description of the store, and the findings. The
 /// findings name the links, sockets and devices that were found, because these are not packed.
 type Packed = (BackupResult, Description, Findings);
@@ -104,7 +143,10 @@ fn make_backup(
         return Err(failure.hint(hint));
     }
     let mut options = backup_options(session, arguments)?;
-    if let Ok(Detected::Store(found)) = detect(&session.fs, path, &options.open) {
+    let selection = selection(session, arguments);
+    if let (Ok(Detected::Store(found)), None) =
+        (detect(&session.fs, path, &options.open), &selection.live)
+    {
         let prints_stream = false;
         session.warn_of_lock(&found, prints_stream);
     }
@@ -118,10 +160,10 @@ fn make_backup(
                 false => Destination::File(dest.clone()),
             };
             let (fs, clock, watch) = (&session.fs, &session.clock, &mut session.watch());
-            backup::backup(
+            backup::backup_selected(
                 fs,
                 clock,
-                path,
+                (path, &selection),
                 destination,
                 &options,
                 &mut backup::full_verdict(remedy::wording),
@@ -130,12 +172,12 @@ fn make_backup(
         })
     };
     let mut done = pack(arguments.target_args.yes);
-    if let Err(backup::Error::Store(error)) = &done
+    if let Err(backup::Failure::Backup(backup::Error::Store(error))) = &done
         && session.may_replace(error, dest)
     {
         done = pack(true);
     }
-    let done = done.map_err(|error| failure_of(session, error, path, dest))?;
+    let done = done.map_err(|error| failure_of_selected(session, error, arguments))?;
     let verdict = &done.verdict;
     // A damaged store is still backed up in full, so damage is only a warning.
     if verdict.is_damaged() {
@@ -158,17 +200,23 @@ fn plan_backup(
     let planned = session.retry_while_locked(is_locked_backup, |lock_timeout| {
         options.open.lock_timeout = lock_timeout;
         let file = (!is_stream(dest)).then_some(dest.as_path());
-        backup::plan(&session.fs, &session.clock, path, file, &options)
+        backup::plan_selected(
+            &session.fs,
+            &session.clock,
+            (path, &selection(session, arguments)),
+            file,
+            &options,
+        )
     });
-    let plan = planned.map_err(|error| failure_of(session, error, path, dest))?;
+    let plan = planned.map_err(|error| failure_of_selected(session, error, arguments))?;
     answer.text = archive::plan_text(&path.to_string_lossy(), &plan, session.out);
     answer.is_plan = true;
     answer.next.push(session.context(path).without_dry_run());
     Ok((plan.result, plan.description, plan.findings))
 }
 
-fn is_locked_backup(error: &backup::Error) -> bool {
-    matches!(error, backup::Error::Store(error) if is_locked(error))
+fn is_locked_backup(error: &backup::Failure) -> bool {
+    matches!(error, backup::Failure::Backup(backup::Error::Store(error)) if is_locked(error))
 }
 
 /// Converts an error of `backup` or `restore` to a [`Failure`] with hints for the operator. The

@@ -1,17 +1,18 @@
 //! `compare`: opens the stopped nodes of a cluster, compares their logs, and suggests what to run
 //! next.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 
-use crate::compare::nodes::{Cluster, Conflict, ConflictKind};
 use crate::compare::nodes::{Comparison, Standing};
+use crate::compare::nodes::{Conflict, ConflictKind};
 use crate::compare::recover::is_supported;
-use crate::store::Opened;
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::*;
+use crate::ui::nodes::{Given, Located, Stored};
 use crate::ui::opening::source_at;
 use crate::ui::quote::{group_flag, quoted_path};
 use crate::ui::remedy;
@@ -19,11 +20,11 @@ use crate::ui::report::findings::explain_commands;
 use crate::ui::report::{Exit, Sources, cluster};
 use crate::ui::session::Session;
 use crate::ui::step::{Next, Step};
-use crate::vfs::Metadata;
+use crate::vfs::{FileKind, Metadata};
 
 #[derive(Debug, Args)]
 pub struct Compare {
-    /// The nodes: their stores or data directories, in any format, each node once
+    /// The nodes: data directories, stores, backups or summaries, each node once
     #[arg(required = true, value_name = "NODE")]
     pub nodes: Vec<PathBuf>,
     #[command(flatten)]
@@ -34,15 +35,16 @@ pub struct Compare {
 
 pub fn run(session: &Session, arguments: &Compare) -> Result<Exit> {
     session.run("compare", |answer| {
-        let (comparison, stores) = open_and_compare(session, arguments, &mut answer.sources)?;
+        let (mut comparison, nodes) = open_and_compare(session, arguments, &mut answer.sources)?;
         answer.exit = match comparison.standing() {
             Standing::Sound => Exit::Ok,
             Standing::Doubtful => Exit::Warnings,
             Standing::Partial => Exit::Partial,
             _ => Exit::Findings,
         };
-        answer.advice = stores.iter().find_map(|opened| opened.as_ref().err()?.advice.clone());
-        answer.next = next_steps(session, arguments, &comparison, &stores);
+        answer.advice = nodes.iter().find_map(|node| node.read.as_ref().err()?.advice.clone());
+        answer.next = next_steps(session, arguments, &comparison, &nodes);
+        let untold = std::mem::take(&mut comparison.untold);
         let Comparison { outcome, joint_groups, obstacles, .. } = comparison;
         answer.text = cluster::full_text(
             &outcome.cluster,
@@ -52,25 +54,31 @@ pub fn run(session: &Session, arguments: &Compare) -> Result<Exit> {
             session.out,
         );
         answer.findings = outcome.findings;
-        answer.result = Some(outcome.cluster);
+        let located = Located::new(outcome.cluster, &nodes, untold);
+        answer.text += &located.text();
+        answer.result = Some(located);
         Ok(())
     })
 }
 
-/// The store of a node, or why it could not be opened.
-type OpenedNode = Result<Opened>;
-
-/// Opens and compares the nodes. Also returns their stores, in the order of the nodes.
+/// Opens and compares the nodes. Also returns them, in their order.
 pub fn open_and_compare(
     session: &Session,
     arguments: &Compare,
     sources: &mut Sources,
-) -> Result<(Comparison, Vec<OpenedNode>)> {
-    let (paths, options) = (&arguments.nodes, session.open_options());
+) -> Result<(Comparison, Vec<Given>)> {
+    let (paths, mut seeing) = (&arguments.nodes, session.clone());
     let mut described: Vec<_> = paths.iter().map(|path| source_at(path)).collect();
-    let mut stores = Vec::new();
+    let mut nodes = Vec::new();
+    // The files in a backup get their identities from it, so only its own shows that it is given twice.
+    let files = paths
+        .iter()
+        .filter(|path| session.fs.metadata(path).is_ok_and(|it| it.kind == FileKind::File));
+    refuse_duplicates(session, files.map(|path| (path, path.as_path())))?;
     for (path, source) in paths.iter().zip(&mut described) {
-        stores.push(session.open_and_describe((path, source), &options));
+        let node;
+        (node, *source) = seeing.open_node(path);
+        nodes.push(node);
         if session.interruption.exit().is_some() {
             break;
         }
@@ -79,84 +87,109 @@ pub fn open_and_compare(
     if let Some(exit) = session.interruption.exit() {
         return Err(Failure::cancelled(Some(exit)));
     }
-    if stores.iter().all(Result::is_err)
-        && let Some(Err(failure)) = stores.drain(..).next()
+    if nodes.iter().all(|node| node.read.is_err())
+        && let Some(Err(failure)) = nodes.drain(..).next().map(|node| node.read)
     {
         return Err(failure);
     }
-    refuse_duplicates(session, paths, &stores)?;
+    let stores = nodes.iter().map(|node| match &node.read {
+        Ok(Stored::Opened(opened)) => (&node.name, opened.description.store.as_path()),
+        _ => (&node.name, node.name.as_path()),
+    });
+    refuse_duplicates(&seeing, stores)?;
     let names: Vec<_> = paths.iter().map(|path| path.to_string_lossy()).collect();
-    let reasons: Vec<String> = stores.iter().map(why_not_opened).collect();
-    let named = stores.iter().zip(names.iter().zip(&reasons));
-    let nodes: Vec<_> = named
-        .map(|(opened, (path, reason))| (&**path, opened.as_ref().map_err(|_| reason.as_str())))
+    let reasons: Vec<String> = nodes.iter().map(why_not_opened).collect();
+    let named = nodes.iter().zip(names.iter().zip(&reasons));
+    let subjects: Vec<_> = named
+        .map(|(node, (path, reason))| (&**path, node.subject().ok_or(reason.as_str())))
         .collect();
-    let (fs, group) = (session.fs.as_ref(), arguments.group.chosen());
-    let compared =
-        Comparison::of(fs, &nodes, group.as_ref(), remedy::wording, &mut session.watch());
-    let comparison = compared.map_err(|error| {
+    let (fs, group) = (seeing.fs.as_ref(), arguments.group.chosen());
+    let compared = Comparison::of_subjects(
+        fs,
+        &subjects,
+        group.as_ref(),
+        remedy::wording,
+        &mut session.watch(),
+    );
+    let mut comparison = compared.map_err(|error| {
         let path = paths.first().map_or(Path::new(""), PathBuf::as_path);
         errors::for_compare(error, &session.context(path))
     })?;
-    Ok((comparison, stores))
+    // No step can change a file in an archive.
+    for backup in nodes.iter().filter(|node| node.home.is_some()) {
+        comparison
+            .outcome
+            .findings
+            .forget_advice(|advice| advice.subject.starts_with(&backup.name));
+    }
+    Ok((comparison, nodes))
+}
+
+/// The node that the operator has called `name`.
+pub fn node_called<'n>(nodes: &'n [Given], name: &str) -> Option<&'n Given> {
+    nodes.iter().find(|node| node.name.to_string_lossy() == name)
 }
 
 fn next_steps(
     session: &Session,
     arguments: &Compare,
     comparison: &Comparison,
-    stores: &[OpenedNode],
+    nodes: &[Given],
 ) -> Next {
     let (mut next, flags) = (Next::default(), session.flags.redb.as_flags());
     match comparison.serious_conflict() {
-        Some(conflict) => next.extend(inspect_commands(conflict, &flags)),
+        Some(conflict) => next.steps(inspect_steps(conflict, nodes, &flags)),
         None => {
-            next.push(verify_command(&comparison.outcome.cluster, &arguments.nodes, &flags));
+            let compared =
+                comparison.outcome.cluster.nodes.iter().filter(|node| node.left_out.is_none());
+            let compared: Vec<_> =
+                compared.filter_map(|node| node_called(nodes, &node.path)).collect();
+            next.steps(verify_steps(
+                if compared.is_empty() { nodes.iter().collect() } else { compared },
+                &flags,
+            ));
             next.steps(
-                recover_step(arguments, stores, &flags).filter(|_| comparison.lacks_majority()),
+                recover_step(arguments, nodes, &flags).filter(|_| comparison.lacks_majority()),
             );
         }
     }
     next.extend(explain_commands(&comparison.outcome.findings));
     // The hints for a path without a log would not help with the cluster.
-    let failures = stores.iter().filter_map(|opened| opened.as_ref().err());
+    let failures = nodes.iter().filter_map(|node| node.read.as_ref().err());
     let failures =
         failures.filter(|failure| failure.kind != Kind::NotFound || failure.advice.is_some());
     let hints =
         failures.filter(|failure| failure.kind != Kind::Io).flat_map(|failure| &failure.hints);
     next.steps(hints.filter(|hint| hint.say.is_none()).cloned());
+    let unopened = nodes.iter().filter(|node| node.read.is_ok() && node.product().is_none());
+    next.steps(unopened.map(|node| node.at_home("verify", &flags)));
     next
 }
 
-fn why_not_opened(opened: &OpenedNode) -> String {
-    match opened {
+fn why_not_opened(node: &Given) -> String {
+    match &node.read {
         Ok(_) => String::new(),
         Err(failure) if failure.seen.is_empty() => failure.message.clone(),
         Err(failure) => format!("{} ({})", failure.message, failure.seen.join(", ")),
     }
 }
 
-/// A `verify` command for the compared nodes, or for all `given` nodes if none was compared.
-fn verify_command(cluster: &Cluster, given: &[PathBuf], flags: &str) -> String {
-    let compared = cluster.nodes.iter().filter(|node| node.left_out.is_none());
-    let mut compared: Vec<&Path> = compared.map(|node| node.path.as_ref()).collect();
-    if compared.is_empty() {
-        compared.extend(given.iter().map(PathBuf::as_path));
-    }
-    let mut paths: Vec<String> = Vec::new();
-    for path in compared {
-        let path = quoted_path(path);
-        if !paths.contains(&path) {
-            paths.push(path);
-        }
-    }
-    format!("raftlog verify {}{flags}", paths.join(" "))
+/// One `verify` command for the nodes on this machine, and one for each other node.
+fn verify_steps(mut nodes: Vec<&Given>, flags: &str) -> Vec<Step> {
+    let mut seen = BTreeSet::new();
+    nodes.retain(|node| seen.insert(&node.name));
+    let (far, near): (Vec<_>, Vec<_>) =
+        nodes.into_iter().partition(|node| matches!(node.read, Ok(Stored::Summary(_))));
+    let paths: Vec<String> = near.iter().map(|node| quoted_path(&node.name)).collect();
+    let here =
+        (!near.is_empty()).then(|| Step::run(format!("raftlog verify {}{flags}", paths.join(" "))));
+    here.into_iter().chain(far.into_iter().map(|node| node.at_home("verify", flags))).collect()
 }
 
 /// The command for a cluster that lost its majority for good. `None` if raftlog cannot recover the
 /// cluster.
-fn recover_step(arguments: &Compare, stores: &[OpenedNode], flags: &str) -> Option<Step> {
-    let mut products = stores.iter().flatten().filter_map(|opened| opened.description.product());
+fn recover_step(arguments: &Compare, nodes: &[Given], flags: &str) -> Option<Step> {
+    let mut products = nodes.iter().filter_map(|node| node.product()?);
     let paths: Vec<String> = arguments.nodes.iter().map(|path| quoted_path(path)).collect();
     let (paths, group) = (paths.join(" "), group_flag(arguments.group.chosen().as_ref()));
     products.any(is_supported).then(|| {
@@ -168,27 +201,27 @@ fn recover_step(arguments: &Compare, stores: &[OpenedNode], flags: &str) -> Opti
 }
 
 /// The commands that show where two nodes differ.
-fn inspect_commands(conflict: &Conflict, flags: &str) -> Vec<String> {
+fn inspect_steps(conflict: &Conflict, nodes: &[Given], flags: &str) -> Vec<Step> {
     let index = conflict.index.0;
     let range = format!("{}..{}", index.saturating_sub(1), index.saturating_add(1));
     let group = group_flag(Some(&conflict.group).filter(|group| group.name().is_some()));
-    let paths = [&conflict.a.path, &conflict.b.path].map(|path| quoted_path(path.as_ref()));
-    let inspect = |path: &String| {
-        format!("raftlog inspect {path} --entries --index {range} --payload auto{group}{flags}")
-    };
-    let mut next: Vec<String> = paths.iter().map(inspect).collect();
+    let two: Vec<_> = [&conflict.a, &conflict.b]
+        .iter()
+        .filter_map(|side| node_called(nodes, &side.path))
+        .collect();
+    let more = format!(" --entries --index {range} --payload auto{group}{flags}");
+    let mut next: Vec<Step> = two.iter().map(|node| node.reading("inspect", &more)).collect();
     if conflict.kind == ConflictKind::Impossible {
-        next.push(format!("raftlog verify {}{flags}", paths.join(" ")));
+        next.extend(verify_steps(two, flags));
     }
     next
 }
 
 /// Refuses a node that was given twice, because it would count twice towards the majority.
-fn refuse_duplicates(session: &Session, paths: &[PathBuf], stores: &[OpenedNode]) -> Result<()> {
-    let stores = paths.iter().zip(stores).map(|(path, opened)| match opened {
-        Ok(opened) => (path, opened.description.store.as_path()),
-        Err(_) => (path, path.as_path()),
-    });
+fn refuse_duplicates<'p>(
+    session: &Session,
+    stores: impl Iterator<Item = (&'p PathBuf, &'p Path)>,
+) -> Result<()> {
     let Some((first, second)) = first_duplicate(session, stores) else { return Ok(()) };
     let message = format!("{} and {} are the same node", first.display(), second.display());
     Err(Failure::new(Kind::Usage, message).hint("give each node only once"))

@@ -17,9 +17,9 @@ use crate::ui::session::{Answer, Session};
 
 #[derive(Debug, Args)]
 pub struct Diff {
-    /// First store
+    /// First store or backup
     pub a: PathBuf,
-    /// Second store
+    /// Second store or backup
     pub b: PathBuf,
     #[command(flatten)]
     pub group: GroupArgs,
@@ -43,9 +43,9 @@ pub fn run(session: &Session, arguments: &Diff) -> Result<Exit> {
 fn diff(session: &Session, arguments: &Diff, answer: &mut Answer<Difference>) -> Result<()> {
     let options = session.reading_options(arguments.reading);
     let [mut source_a, mut source_b] = [&arguments.a, &arguments.b].map(|path| source_at(path));
-    let a = session.open_and_describe((&arguments.a, &mut source_a), &options);
-    let stores = a
-        .and_then(|a| Ok((a, session.open_and_describe((&arguments.b, &mut source_b), &options)?)));
+    let open = |path, source| session.reach(path, &options)?.open(path, source, &options);
+    let stores =
+        open(&arguments.a, &mut source_a).and_then(|a| Ok((a, open(&arguments.b, &mut source_b)?)));
     answer.sources = Sources::Many(vec![source_a, source_b]);
     let (a, b) = stores?;
     let options = Options {

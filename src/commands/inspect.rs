@@ -43,7 +43,7 @@ const OTHER_VIEWS: [&str; 3] = ["records", "state", "stats"];
 #[command(group = ArgGroup::new("selector").args(["entries", "state", "records", "stats"]))]
 #[command(group = ArgGroup::new("stream").args(["entries", "records"]).multiple(true))]
 pub struct Inspect {
-    /// A store or a data directory
+    /// A store, a data directory or a backup
     pub path: PathBuf,
     /// List the entries, one per line
     #[arg(long)]
@@ -111,6 +111,8 @@ pub struct Inspect {
     #[arg(value_parser = payload_mode(), hide_short_help = true)]
     pub payload: Option<PayloadMode>,
     #[command(flatten)]
+    pub live: LiveArgs,
+    #[command(flatten)]
     pub reading: ReadingArgs,
     #[command(flatten)]
     pub store: StoreArgs,
@@ -125,6 +127,9 @@ pub fn run(session: &Session, arguments: &Inspect) -> Result<Exit> {
         (true, _) | (_, Some(OutputFormat::Jsonl)) => Form::Jsonl,
         (_, None | Some(OutputFormat::Text)) => Form::Text,
         (_, Some(OutputFormat::Csv)) => Form::Csv,
+        (_, Some(OutputFormat::Prometheus)) => {
+            return output.refuse_stream("inspect").map(|()| Exit::Usage);
+        }
         (_, Some(OutputFormat::Json)) => {
             let message = "entries and records are not printed as one JSON object";
             return Err(Failure::new(Kind::Usage, message).hint("--output jsonl"));
@@ -145,8 +150,13 @@ fn show_overview(
 ) -> Result<()> {
     let path = &arguments.path;
     let options = open_options(session, arguments);
-    let opened = session.open_source(path, &options, &mut answer.sources)?;
-    let mut source = source_of(&opened.description);
+    answer.sources = Sources::One(source_at(path));
+    let reached = session.reach(path, &options)?;
+    let opened = match reached.backup {
+        Some(_) => reached.open(path, &mut source_at(path), &options)?,
+        None => reached.session.open_source(path, &options, &mut answer.sources)?,
+    };
+    let mut source = Source { path: source_at(path).path, ..source_of(&opened.description) };
     let view = match (arguments.state, arguments.stats) {
         (true, _) => View::State,
         (_, true) => View::Stats,
@@ -176,10 +186,13 @@ fn show_overview(
     let is_strict = false;
     answer.exit = exit_for_severity(findings.worst(), is_strict);
     let context = session.context(path);
+    let group = group.filter(|_| reached.backup.is_none());
     answer.next.push(context.on_path("verify") + &group_flag(group.as_ref()));
-    answer.next.extend(remedy::repair_command(&findings, &context.redb_flags()));
-    let compact = compact::suggestion(session.fs.as_ref(), &opened);
-    answer.next.extend(compact.filter(|_| findings.errors() == 0));
+    if reached.backup.is_none() && !session.live.live {
+        answer.next.extend(remedy::repair_command(&findings, &context.redb_flags()));
+        let compact = compact::suggestion(session.fs.as_ref(), &opened);
+        answer.next.extend(compact.filter(|_| findings.errors() == 0));
+    }
     answer.next.extend(explain_commands(&findings));
     answer.sources = Sources::One(source);
     answer.result = Some(overview);
@@ -307,7 +320,15 @@ fn open(
     source: &mut Source,
 ) -> Result<(Opened, bool)> {
     let path = &arguments.path;
-    let opened = session.open_and_describe((path, source), &open_options(session, arguments))?;
+    let options = open_options(session, arguments);
+    let (session, opened) = match arguments.follow {
+        true => (session.clone(), session.open_and_describe((path, source), &options)?),
+        false => {
+            let reached = session.reach(path, &options)?;
+            let opened = reached.open(path, source, &options)?;
+            (reached.session, opened)
+        }
+    };
     let groups = opened.store.groups().map_err(|error| session.opening_failure(path, error))?;
     if !arguments.follow {
         let prints_stream = true;

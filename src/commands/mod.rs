@@ -20,6 +20,7 @@ mod restore;
 mod runbook;
 mod schema;
 mod simulate;
+mod summary;
 mod verify;
 
 use std::ffi::OsString;
@@ -73,6 +74,8 @@ enum Command {
     Diff(diff::Diff),
     /// Show what a power cut may destroy at each durability level
     Simulate(simulate::Simulate),
+    /// Print a small file about a node, from which compare and recover work on another machine
+    Summary(summary::Summary),
     /// Compare the stopped nodes of a cluster, and say which may lead
     Compare(compare::Compare),
     /// Bring back a cluster that lost most of its voters for good
@@ -177,14 +180,21 @@ fn dispatch(session: &Session, command: Command) -> Result<Exit> {
     };
     match command {
         Command::Inspect(given) => {
-            inspect::run(&session.with_fastlog_archive(&given.store), &given)
+            inspect::run(&session.with_fastlog_archive(&given.store).with_live(given.live), &given)
         }
-        Command::Verify(given) => verify::run(&session.with_fastlog_archive(&given.store), &given),
+        Command::Verify(given) => {
+            verify::run(&session.with_fastlog_archive(&given.store).with_live(given.live), &given)
+        }
         Command::Migrate(given) => {
             migrate::run(&session.with_fastlog_archive(&given.store), &given)
         }
         Command::Compact(given) => compact::run(&session.with_flags(&given.store), &given),
-        Command::Backup(given) => backup::run(&session.with_flags(&given.store), &given),
+        Command::Backup(given) => {
+            backup::run(&session.with_flags(&given.store).with_live(given.live), &given)
+        }
+        Command::Summary(given) => {
+            summary::run(&session.with_flags(&given.store).with_live(given.live), &given)
+        }
         Command::Restore(given) => restore::run(&with_output(given.output, given.messages), &given),
         Command::Diff(given) => diff::run(&session.with_fastlog_archive(&given.store), &given),
         Command::Simulate(given) => simulate::run(&session.with_flags(&given.store), &given),

@@ -1,21 +1,21 @@
 //! `recover`: plans the recovery of a cluster that lost a majority of its voters, and writes the
 //! `peers.json` that gives the surviving server its new membership.
 
-use std::path::Path;
-
 use clap::Args;
 
-use crate::commands::compare::{self, Compare};
+use crate::commands::compare::{self, Compare, node_called};
 use crate::compare::nodes::Comparison;
 use crate::compare::recover::{self, Peers, Recovery, Refusal};
+use crate::compare::summary::relocated;
 use crate::model::Severity;
 use crate::model::remedy::{Advice, Remedy};
-use crate::node::{Node, Source};
+use crate::node::Node;
 use crate::store::{Level, Product};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::one_of;
-use crate::ui::quote::{group_flag, quoted_path};
+use crate::ui::nodes::{Given, Home, Located, Stored};
+use crate::ui::quote::{group_flag, quoted, quoted_path};
 use crate::ui::report::Paint;
 use crate::ui::report::{Exit, words};
 use crate::ui::session::Session;
@@ -43,19 +43,18 @@ pub struct Recover {
 
 pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
     session.run("recover", |answer| {
-        let (comparison, stores) =
+        let (comparison, nodes) =
             compare::open_and_compare(session, &arguments.compare, &mut answer.sources)?;
-        let all_unsupported =
-            recover::are_unsupported(stores.iter().flatten().map(|opened| &opened.description));
+        let refused = |why: &Refusal| refused(session, why, arguments, &nodes);
+        let mut products = nodes.iter().filter_map(Given::product).peekable();
+        let all_unsupported = products.peek().is_some() && recover::are_hopeless(products);
         // Why each node that could not be opened is in the way, and what to do about it.
-        let nodes = arguments.compare.nodes.iter().zip(&stores);
-        let unopened: Vec<_> = nodes
-            .filter_map(|(path, opened)| Some((path, opened.as_ref().err()?.advice.clone())))
-            .collect();
-        // `plan` opens one of the nodes again, so their locks must be free.
-        drop(stores);
+        let unopened = nodes
+            .iter()
+            .filter_map(|node| Some((&node.name, node.read.as_ref().err()?.advice.clone())));
+        let unopened: Vec<_> = unopened.collect();
         if all_unsupported {
-            return Err(refused(session, &Refusal::UnknownProgram, arguments));
+            return Err(refused(&Refusal::UnknownProgram));
         }
         let is_repair = |advice: &Advice| matches!(advice.remedy, Remedy::Repair(_));
         if let Some((path, advice)) =
@@ -71,7 +70,7 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
             let hint = format!("raftlog verify {}{flags}", quoted_path(path));
             return Err(Failure::new(Kind::Refused, message).command(hint));
         }
-        let planned = plan(session, arguments, &comparison);
+        let planned = plan(session, arguments, &comparison, &nodes);
         let mut recovery = planned.inspect_err(|_| {
             let errors = comparison
                 .outcome
@@ -82,6 +81,25 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
             answer.advice =
                 unopened.chain(errors.map(|(_, advice)| advice)).flatten().next().cloned();
         })?;
+        let kept = node_called(&nodes, &recovery.keep);
+        let home = kept.and_then(|node| node.home.as_ref());
+        // On its own machine, the node is the only one given.
+        let write_there = kept.filter(|_| home.is_some() && recovery.peers.is_some()).map(|node| {
+            let member =
+                arguments.member.iter().map(|id| format!(" --member {}", quoted(id.as_ref())));
+            let server = arguments.server.map(|server| format!(" --server {}", server.as_str()));
+            node.at_home(
+                "recover",
+                &member.chain(server).chain([" --write".to_owned()]).collect::<String>(),
+            )
+        });
+        if let Some(step) = write_there.clone().filter(|_| arguments.write) {
+            let message = format!(
+                "{} is not the node's directory, so peers.json cannot be written here",
+                recovery.keep
+            );
+            return Err(Failure::new(Kind::Refused, message).hints([step]));
+        }
         if arguments.write {
             let Some(peers) = &mut recovery.peers else {
                 let message = "this server uses no peers.json: to see the recovery steps, run the \
@@ -90,51 +108,79 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
             };
             write(session, peers)?;
         }
-        answer.text = text(&recovery, session.out);
+        answer.text = text(&recovery, home, session.out);
         answer.exit = if recovery.lost.is_empty() { Exit::Ok } else { Exit::Warnings };
-        let kept = recovery.lost.iter().filter(|lost| Some(lost.last()) <= recovery.last_index);
-        answer.next.extend(kept.take(1).map(|lost| {
-            let (node, first, last) =
-                (quoted_path(recovery.keep.as_ref()), lost.first(), lost.last());
-            format!("raftlog inspect {node} --entries --index {first}..{last} --payload auto")
+        let lost = recovery.lost.iter().find(|lost| Some(lost.last()) <= recovery.last_index);
+        answer.next.steps(lost.zip(kept).map(|(lost, node)| {
+            node.reading(
+                "inspect",
+                &format!(" --entries --index {}..{} --payload auto", lost.first(), lost.last()),
+            )
         }));
-        let nodes = &arguments.compare.nodes;
-        answer.next.extend(nodes.iter().enumerate().map(|(at, path)| {
+        answer.next.steps(nodes.iter().enumerate().map(|(at, node)| {
             let number = if nodes.len() > 1 { (at + 1).to_string() } else { String::new() };
-            format!("raftlog backup {} NEW{number}.tar.gz", quoted_path(path))
+            node.at_home("backup", &format!(" NEW{number}.tar.gz"))
         }));
-        answer.result = Some(recovery);
+        answer.next.steps(write_there);
+        let located = Located::new(recovery, &nodes, comparison.untold);
+        answer.text += &session.out.folded(&located.text());
+        answer.result = Some(located);
         Ok(())
     })
 }
 
-/// Chooses the node to keep, and opens it again to read its identity from its files.
-fn plan(session: &Session, arguments: &Recover, comparison: &Comparison) -> Result<Recovery> {
-    let refused = |why| refused(session, &why, arguments);
+/// Chooses the node to keep, and reads its identity from its files.
+fn plan(
+    session: &Session,
+    arguments: &Recover,
+    comparison: &Comparison,
+    nodes: &[Given],
+) -> Result<Recovery> {
+    let refused = |why| refused(session, &why, arguments, nodes);
     let member = arguments.member.as_deref();
     let renamed = member.and_then(|id| recover::renamed_voter(&comparison.outcome.cluster, id));
     let (verdict, best) = renamed.map_or_else(|| comparison.node_to_keep(), Ok).map_err(refused)?;
-    let path = Path::new(&best.path);
-    let opened = session
-        .open(path, &session.open_options())
-        .map_err(|error| session.opening_failure(path, error))?;
-    let source = Source::from(&opened);
-    let mut node = Node::read(source, (Level::Quick, None), None, &mut session.watch())
-        .map_err(|error| errors::for_store(error, &session.context(path)))?;
+    let kept = node_called(nodes, &best.path).ok_or_else(|| refused(Refusal::NoLog))?;
+    let (mut node, description) = match &kept.read {
+        Ok(Stored::Opened(opened)) => {
+            let node = Node::read(
+                opened.as_ref().into(),
+                (Level::Quick, None),
+                None,
+                &mut session.watch(),
+            )
+            .map_err(|error| errors::for_store(error, &session.context(&kept.name)))?;
+            let mut description = opened.description.clone();
+            if let Some(home) = &kept.home {
+                description.store = relocated(&description.store, &description.path, &home.path);
+            }
+            (node, description)
+        }
+        Ok(Stored::Summary(summary)) => {
+            let (node, description) = summary.node().map_err(|_| refused(Refusal::NoLog))?;
+            (node.clone(), description.clone())
+        }
+        Err(_) => return Err(refused(Refusal::NoLog)),
+    };
     if node.product.is_none_or(|product| product == Product::Hashicorp) {
         node.product = arguments.server.or(node.product);
     }
-    recover::plan((verdict, best), (&node, &opened.description), member).map_err(refused)
+    let place =
+        |node: &Given| node.home.as_ref().map_or(node.name.display().to_string(), Home::words);
+    let is_spread = nodes.iter().any(|node| node.home.is_some());
+    let others = nodes.iter().filter(|node| is_spread && node.name != kept.name);
+    let others: Vec<String> = others.map(place).collect();
+    recover::plan_across((verdict, best), (&node, &description), member, (&place(kept), &others))
+        .map_err(refused)
 }
 
-fn refused(session: &Session, why: &Refusal, arguments: &Recover) -> Box<Failure> {
+fn refused(session: &Session, why: &Refusal, arguments: &Recover, nodes: &[Given]) -> Box<Failure> {
     let kind = match why {
         Refusal::UnknownProgram => Kind::Unsupported,
         Refusal::NoLog => Kind::NotFound,
         _ => Kind::Refused,
     };
     let paths = arguments.compare.nodes.iter().map(|path| quoted_path(path));
-    let quoted = |path: &String| quoted_path(path.as_ref());
     let group = group_flag(arguments.compare.group.chosen().as_ref());
     let flags = session.flags.redb.as_flags();
     Failure::new(kind, why.to_string()).hints([match why {
@@ -144,11 +190,11 @@ fn refused(session: &Session, why: &Refusal, arguments: &Recover) -> Box<Failure
         Refusal::CanLead(nodes) if nodes.len() == 1 && arguments.compare.nodes.len() == 1 => Step::say(
             "if the id in its configuration has changed, set it back, or give the new one: --member ID",
         ),
-        Refusal::Unreadable { path } => {
-            Step::run(format!("raftlog repair {} --out REPAIRED{flags}", quoted(path)))
+        Refusal::Unreadable { path } if let Some(node) = node_called(nodes, path) => {
+            node.at_home("repair", &format!(" --out REPAIRED{flags}"))
         }
-        Refusal::DoesNotStart { path, .. } => {
-            Step::run(format!("raftlog verify {}{flags}", quoted(path)))
+        Refusal::DoesNotStart { path, .. } if let Some(node) = node_called(nodes, path) => {
+            node.at_home("verify", &flags)
         }
         _ => Step::run(format!(
             "raftlog compare {}{group}{flags}",
@@ -171,7 +217,7 @@ fn write(session: &Session, peers: &mut Peers) -> Result<()> {
     Ok(())
 }
 
-fn text(recovery: &Recovery, paint: Paint) -> String {
+fn text(recovery: &Recovery, home: Option<&Home>, paint: Paint) -> String {
     let last_entry = match (recovery.last_index, recovery.last_term) {
         (Some(index), Some(term)) => {
             format!("its log ends with entry {} of term {term}", words::grouped(index.0))
@@ -194,12 +240,12 @@ fn text(recovery: &Recovery, paint: Paint) -> String {
     let mut text = paint.folded(&text);
     // The text of a file is copied, so its lines must not be folded.
     let mut steps: Vec<(String, &str)> =
-        recovery.steps.iter().map(|step| (step.clone(), "")).collect();
+        recovery.steps.iter().map(|step| (words::escaped_except_backslashes(step), "")).collect();
     // The first step is a backup. The operator writes `peers.json` after it, before any server
     // starts.
     steps.splice(
         1..1,
-        recovery.peers.as_ref().map(|peers| (peers_step(peers), peers.text.as_str())),
+        recovery.peers.as_ref().map(|peers| (peers_step(peers, home), peers.text.as_str())),
     );
     for (number, (step, file)) in steps.iter().enumerate() {
         text.push_str(&paint.folded(&format!("{}. {step}\n", number + 1)));
@@ -210,8 +256,10 @@ fn text(recovery: &Recovery, paint: Paint) -> String {
     text
 }
 
-fn peers_step(peers: &Peers) -> String {
-    let path = words::path(&peers.path);
+fn peers_step(peers: &Peers, home: Option<&Home>) -> String {
+    let machine =
+        home.map_or(String::new(), |home| format!(" on {}", words::escaped(&home.machine())));
+    let path = words::path(&peers.path) + &machine;
     match (peers.written, &peers.beside) {
         (true, _) => format!("{path} is written:"),
         (false, None) => format!("write this to {path}, or run the command with --write:"),

@@ -8,7 +8,7 @@ use std::time::Duration;
 use clap::Args;
 
 use crate::runbook::strays::{self, Places, Verdict};
-use crate::runbook::{self, Render, first_duplicate_name as first_duplicate};
+use crate::runbook::{self, Render, RollingError, first_duplicate_name as first_duplicate};
 use crate::store::OpenOptions;
 use crate::store::redb::placeholder;
 use crate::ui::errors;
@@ -31,6 +31,9 @@ pub struct Runbook {
     #[arg(long, value_name = "SHAPE")]
     #[arg(value_parser = one_of(&runbook::Render::ALL, runbook::Render::as_str))]
     pub render: Option<runbook::Render>,
+    /// Switch one node at a time, followers first, without downtime (Consul, Nomad and Vault)
+    #[arg(long)]
+    pub rolling: bool,
     /// For the printed scripts: list files in a node's log location that do not belong to the node
     #[arg(long, hide = true, num_args = 3, value_names = ["LOG", "NEW_LOG", "OLD_LOG"])]
     pub strays: Vec<PathBuf>,
@@ -76,11 +79,23 @@ pub fn run(session: &Session, arguments: &Runbook) -> Result<Exit> {
         return Err(failure.hint("--nodes n1,n2,n3"));
     }
     let command = session.context("".as_ref()).without("--render");
-    let text = runbook::try_render(arguments.name, &arguments.nodes, render, &command);
-    session.print_text(
-        &text
-            .map_err(|error| Failure::new(Kind::Internal, error.to_string()).hint("report this"))?,
-    )
+    let Runbook { name, nodes, .. } = arguments;
+    let text = match arguments.rolling {
+        true => runbook::render_rolling(*name, nodes, render, &command),
+        false => runbook::try_render(*name, nodes, render, &command).map_err(RollingError::from),
+    };
+    session.print_text(&text.map_err(|error| {
+        let (kind, hint) = match error {
+            RollingError::Procedure(_) => {
+                (Kind::Usage, "leave out --rolling, which is for Consul, Nomad and Vault")
+            }
+            RollingError::TooFewNodes(_) => {
+                (Kind::Usage, "name every server with --nodes n1,n2,n3, or leave out --rolling")
+            }
+            _ => (Kind::Internal, "report this"),
+        };
+        Failure::new(kind, error.to_string()).hint(hint)
+    })?)
 }
 
 /// Prints the strays: logs and snapshots that are in a node's directory but do not belong to the

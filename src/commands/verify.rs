@@ -21,11 +21,13 @@ use crate::ui::pipe::is_piped;
 use crate::ui::quote::{group_flag, new_path, quoted_path};
 use crate::ui::remedy;
 use crate::ui::report::findings::explain_commands;
-use crate::ui::report::start::{self, VerdictWithStart, VerdictsWithStart};
+use crate::ui::report::metrics::{self, Sample};
+use crate::ui::report::start::{self, BackupNote, VerdictWithStart, VerdictsWithStart};
 use crate::ui::report::{Exit, Source, SourceFile, Sources, StoreVerdict, words};
 use crate::ui::session::{Answer, Session, exit_for_severity};
 use crate::ui::step::Step;
 use crate::verify::{self, Options, Start};
+use crate::vfs::Clock;
 
 #[derive(Debug, Args)]
 pub struct Verify {
@@ -43,6 +45,11 @@ pub struct Verify {
     /// Exit with 1 instead of 3 on warnings
     #[arg(long)]
     pub strict: bool,
+    /// For a check before a server starts: exit with 0 on warnings, and for an empty directory
+    #[arg(long, conflicts_with = "strict")]
+    pub before_start: bool,
+    #[command(flatten)]
+    pub live: LiveArgs,
     #[command(flatten)]
     pub reading: ReadingArgs,
     #[command(flatten)]
@@ -60,6 +67,9 @@ struct Judged {
     /// log is missing.
     groups: Vec<GroupId>,
     start: Option<Start>,
+    backup: Option<BackupNote>,
+    /// The metrics that are not in `verdict`.
+    samples: Vec<Sample>,
 }
 
 pub fn run(session: &Session, arguments: &Verify) -> Result<Exit> {
@@ -70,10 +80,13 @@ pub fn run(session: &Session, arguments: &Verify) -> Result<Exit> {
     session.run("verify", |answer| {
         let mut results = Vec::new();
         for path in &arguments.paths {
+            if arguments.before_start && is_unused(session, path) {
+                continue;
+            }
             let (began, mut source) = (session.elapsed_ms(), source_at(path));
             let judged = judge(session, arguments, (path, &mut source))
                 .unwrap_or_else(|failure| not_judged(session, arguments, path, failure));
-            results.push((source, judged, session.elapsed_ms().saturating_sub(began)));
+            results.push((path, source, judged, session.elapsed_ms().saturating_sub(began)));
             if session.interruption.exit().is_some() {
                 break;
             }
@@ -83,23 +96,40 @@ pub fn run(session: &Session, arguments: &Verify) -> Result<Exit> {
     })
 }
 
+/// Whether `path` is a directory on which no server has run yet.
+fn is_unused(session: &Session, path: &Path) -> bool {
+    session.fs.list(path).is_ok_and(|names| names.iter().all(|name| name.ends_with("lost+found")))
+}
+
 /// Reports the results for all paths. Each result comes with its source and its duration in
 /// milliseconds.
 fn report(
     session: &Session,
     arguments: &Verify,
-    results: Vec<(Source, Judged, u64)>,
+    results: Vec<(&PathBuf, Source, Judged, u64)>,
     answer: &mut Answer<VerdictsWithStart>,
 ) {
     answer.exit =
-        results.iter().map(|(_, judged, _)| judged.exit).fold(Exit::Ok, Exit::more_serious);
+        results.iter().map(|(_, _, judged, _)| judged.exit).fold(Exit::Ok, Exit::more_serious);
+    if arguments.before_start && answer.exit == Exit::Warnings {
+        answer.exit = Exit::Ok;
+    }
     let (mut sources, mut verdicts, mut compact) = (Vec::new(), VerdictsWithStart::default(), None);
-    let mut steps = Vec::new();
-    for ((source, judged, elapsed_ms), path) in results.into_iter().zip(&arguments.paths) {
+    let (mut steps, mut samples, now) = (Vec::new(), Vec::new(), session.clock.wall().as_secs());
+    for (path, source, judged, elapsed_ms) in results {
         session.print_evidence(&source);
         // Only suggest `compact` for a sound store.
         compact = compact.or(judged.compact.clone().filter(|_| judged.findings.is_sound()));
-        let lines = judged.start.as_ref().map_or(String::new(), |it| start::text(it, session.out));
+        let lines = judged.start.as_ref().map(|it| start::text(it, session.out));
+        let lines = lines.or(judged.backup.as_ref().map(BackupNote::text)).unwrap_or_default();
+        let mut of_path = metrics::of_verdict(
+            &judged.verdict,
+            &judged.findings,
+            judged.start.as_ref(),
+            (judged.exit, now),
+        );
+        of_path.extend(judged.samples.iter().cloned());
+        samples.push((source.path.clone(), of_path));
         if judged.failure.is_none() {
             if !answer.text.is_empty() {
                 answer.text.push('\n');
@@ -125,12 +155,21 @@ fn report(
         answer.findings.merge(judged.findings);
         sources.push(source);
         let flags = session.context(path).redb_flags();
-        verdicts.stores.push(VerdictWithStart::new(judged.verdict, judged.start, &flags));
+        let mut verdict = VerdictWithStart::new(judged.verdict, judged.start, &flags);
+        verdict.backup = judged.backup;
+        verdicts.stores.push(verdict);
+    }
+    if session.flags.output.is_prometheus() {
+        answer.text = metrics::text(&samples);
     }
     // `min_by_key` picks the first store if several are equally bad.
     let worst = steps.into_iter().min_by_key(|(severity, _)| Reverse(*severity));
-    answer.next.steps(worst.into_iter().flat_map(|(_, steps)| steps));
-    answer.next.extend(compact);
+    let steps: Vec<Step> = worst.into_iter().flat_map(|(_, steps)| steps).collect();
+    if session.live.live && !steps.is_empty() {
+        answer.next.steps([Step::say("these steps need a stopped server. It may not start again, so back it up with --live first")]);
+    }
+    answer.next.steps(steps);
+    answer.next.extend(compact.filter(|_| !session.live.live));
     answer.next.extend(explain_commands(&answer.findings));
     answer.sources = match (arguments.paths.len(), sources.pop()) {
         (1, Some(source)) => Sources::One(source),
@@ -215,6 +254,7 @@ fn judge(
     let options = session.reading_options(arguments.reading);
     let mut evidence = Vec::new();
     if !is_piped(path) {
+        let session = &session.caught(path, &options)?;
         match detect(&session.fs, path, &options) {
             Ok(Detected::Archive { evidence: found }) => evidence = found,
             Ok(Detected::Store(_)) => {
@@ -253,8 +293,8 @@ fn judge_store(
     *source = source_of(&opened.description);
     let options = Options { level: arguments.level, group: arguments.group.chosen() };
     let fs = session.fs.as_ref();
-    let (mut outcome, start) =
-        verify::verify_with_start(fs, (&opened).into(), &options, &mut session.watch())
+    let (mut outcome, start, node) =
+        verify::verify_node(fs, (&opened).into(), &options, &mut session.watch())
             .map_err(|error| errors::for_verify(error, &session.context(path)))?;
     let unpacked = backup::check_unpacked(session.fs.as_ref(), path, &mut session.watch());
     let unpacked = unpacked.map_err(|error| errors::for_backup(error, &session.context(path)))?;
@@ -265,6 +305,10 @@ fn judge_store(
         compact: compact::suggestion(fs, &opened),
         groups: opened.store.groups().unwrap_or_default(),
         start,
+        samples: match session.flags.output.is_prometheus() {
+            true => metrics::of_node(fs, &opened, &node, session.clock.wall().as_secs()),
+            false => Vec::new(),
+        },
         ..Judged::of(outcome, arguments)
     })
 }
@@ -279,6 +323,8 @@ impl Judged {
             compact: None,
             groups: Vec::new(),
             start: None,
+            backup: None,
+            samples: Vec::new(),
         }
     }
 }
@@ -318,7 +364,7 @@ fn judge_archive(
     }
     let findings = checked.all_findings();
     let level = arguments.level.as_str().to_owned();
-    let is_sound = findings.is_sound();
+    let (is_sound, now) = (findings.is_sound(), session.clock.wall().as_secs());
     Ok(Judged {
         exit: exit_for_severity(findings.worst(), arguments.strict),
         verdict: StoreVerdict::of_archive(source.path.clone(), level, &checked, is_sound),
@@ -327,6 +373,8 @@ fn judge_archive(
         compact: None,
         groups: Vec::new(),
         start: None,
+        backup: checked.manifest.as_ref().map(|manifest| BackupNote::of(manifest, now)),
+        samples: metrics::of_archive(session.fs.as_ref(), path, &checked, now),
     })
 }
 
@@ -405,5 +453,6 @@ fn not_judged(
     (failure.findings, failure.fault) = (Findings::default(), None);
     let is_verdict = failure.kind == Kind::Damaged && findings.total() > 0;
     let failure = (!is_verdict).then_some(failure);
-    Judged { verdict, findings, failure, exit, compact: None, groups: Vec::new(), start }
+    let (compact, groups, backup, samples) = Default::default();
+    Judged { verdict, findings, failure, exit, compact, groups, start, backup, samples }
 }

@@ -17,6 +17,7 @@ use crate::node::advice;
 use crate::store::detect::{Packing, detect};
 use crate::store::etcd_wal::store_without_log;
 use crate::store::servers::member_from_store;
+use crate::store::target::INSIDE;
 use crate::store::{Choice, Detected, OpenOptions, Product, StoreError, with_suffix};
 use crate::ui::failure::{Context, Failure, Kind};
 use crate::ui::flags::time_form_word;
@@ -27,7 +28,7 @@ use crate::ui::session::Session;
 use crate::ui::step::Step;
 use crate::vfs::os::OsFs;
 use crate::vfs::{Fs, Holder, parent_of};
-use crate::{bench, compare, inspect, repair, simulate, verify};
+use crate::{bench, compare, inspect, live, repair, simulate, verify};
 
 pub fn for_io(error: &IoError, context: &Context) -> Box<Failure> {
     /// The Linux errno for a failed disk read or write.
@@ -102,6 +103,68 @@ fn hint_to_stop_server(path: &Path) -> String {
     }
 }
 
+/// The command that works beside the server, if there is one.
+fn hint_for_live(context: &Context) -> Option<Step> {
+    // A busy log may not be recognised.
+    if matches!(recognise(&context.path), Ok(Detected::Store(it)) if !it.format.can_be_caught()) {
+        return None;
+    }
+    let command = context.arguments.iter().find_map(|word| {
+        ["inspect", "verify", "backup", "summary", "compare"].into_iter().find(|name| word == name)
+    });
+    match command? {
+        "compare" => Some(Step::both(
+            "to compare running nodes, give their summaries",
+            context.on_path("summary") + " --live",
+        )),
+        _ => Some(Step::run(context.rerun_with("--live"))),
+    }
+}
+
+pub fn for_live(error: live::Error, context: &Context) -> Box<Failure> {
+    let message = error.to_string();
+    match error {
+        live::Error::Store(error) => for_store(error, context),
+        live::Error::Scratch(error) => for_scratch(message, context).cause(error.source),
+        live::Error::Busy { path, is_known, is_server_seen } => {
+            let below = path
+                .strip_prefix(&context.path)
+                .ok()
+                .filter(|_| !is_known && context.has("backup"));
+            let exclude = below.map(|below| {
+                let command = context
+                    .rerun_with(&format!("--exclude {}", quoted_path(&Path::new(".").join(below))));
+                Step::both("if the server does not need this file", command)
+            });
+            let pause = format!("{} --pause 500ms", context.without("--pause"));
+            let has_pause =
+                context.arguments.iter().any(|word| word.to_string_lossy().starts_with("--pause"));
+            let pause = match (is_server_seen, has_pause) {
+                (false, _) => {
+                    Step::say("to use --pause, run raftlog where it can see the server's process")
+                }
+                (_, false) => Step::both("to pause the server for a moment", pause),
+                (_, true) => Step::say("allow a longer --pause"),
+            };
+            let failure = Failure::new(Kind::Locked, message).hints(exclude).hints([pause]);
+            failure
+                .hints([Step::both("to try for longer", context.rerun_with("--lock-timeout 2m"))])
+        }
+        live::Error::Pause { source, .. } => Failure::new(Kind::Io, message)
+            .cause(source)
+            .hint("raftlog pauses a process as a debugger does, which may need root:")
+            .command(format!("sudo {}", context.command_line())),
+        _ => Failure::new(Kind::Internal, message),
+    }
+}
+
+/// The failure for temporary copies that cannot be written.
+pub fn for_scratch(message: String, context: &Context) -> Box<Failure> {
+    let command = format!("TMPDIR=DIR {}", context.command_line());
+    Failure::new(Kind::NoSpace, message)
+        .hints([Step::both("name a directory with room for a copy", command)])
+}
+
 /// What an operator can do with the log at `path` while the process `holder` uses it.
 fn hints_while_in_use(path: &Path, holder: &Holder) -> Vec<Step> {
     let found = match recognise(path) {
@@ -122,12 +185,6 @@ fn hints_while_in_use(path: &Path, holder: &Holder) -> Vec<Step> {
         hints.push(Step::say(format!(
             "to back up the running server: {save}{alternative}, then raftlog verify backup.snap"
         )));
-    } else if let Some(Product::Dkron | Product::Hashicorp) = product {
-        hints.push(Step::both(
-            "to back up the running server, use its own snapshot command. Dkron has none, but \
-             this command saves its jobs",
-            "curl http://localhost:8080/v1/jobs -o jobs.json",
-        ));
     }
     if found.is_some_and(|found| found.format.can_be_followed()) {
         let path = quoted_path(path);
@@ -187,6 +244,7 @@ pub fn for_store(error: StoreError, context: &Context) -> Box<Failure> {
                 .hint("wait until that run has ended, or name another target")
         }
         StoreError::Locked { ref holder, .. } => Failure::new(Kind::Locked, error.to_string())
+            .hints(hint_for_live(context))
             .command(context.rerun_with("--lock-timeout 30s"))
             .hint(hint_to_stop_server(&context.path))
             .hints(hints_while_in_use(&context.path, holder)),
@@ -280,7 +338,7 @@ pub fn for_target(error: StoreError, session: &Session, path: &Path) -> Box<Fail
 
 /// Whether `error` refused the target because an interrupted run left an unfinished one.
 pub fn is_unfinished(error: &StoreError, target: &Path) -> bool {
-    matches!(error, StoreError::Refused { path, .. } if *path == with_suffix(target, ".partial"))
+    matches!(error, StoreError::Refused { path, .. } if *path == with_suffix(target, ".partial") || *path == target.join(INSIDE))
 }
 
 fn list_groups(groups: impl Iterator<Item = GroupId>) -> Vec<String> {
@@ -466,7 +524,10 @@ pub fn for_backup(error: backup::Error, context: &Context) -> Box<Failure> {
         }
         backup::Error::Io(error) => for_io(&error, context),
         backup::Error::Name { .. } => Failure::new(Kind::Unsupported, message)
-            .hint("rename the file, or move it out of the data directory"),
+            .hint("rename the file, move it out of the data directory, or use --exclude"),
+        backup::Error::Changed { .. } if context.has("backup") => source_changed(message).hint(
+            "use --live if the server writes there, or --exclude if it does not need the file",
+        ),
         backup::Error::Changed { .. } => source_changed(message),
         backup::Error::TooLarge { .. } => Failure::new(Kind::Unsupported, message)
             .hint("back up the store alone, without the rest of the data directory"),

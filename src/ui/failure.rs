@@ -261,9 +261,14 @@ impl Context {
         words
     }
 
-    /// Another command for the same path.
+    pub fn has(&self, word: &str) -> bool {
+        self.arguments.iter().any(|argument| argument == word)
+    }
+
+    /// Another command that reads the same path.
     pub fn on_path(&self, command: &str) -> String {
-        format!("raftlog {command} {}{}", quoted_path(&self.path), self.redb_flags())
+        let live = if self.has("--live") { " --live" } else { "" };
+        format!("raftlog {command} {}{}{live}", quoted_path(&self.path), self.redb_flags())
     }
 
     /// The `--redb-*` flags from the command line, each with a leading space.

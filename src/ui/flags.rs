@@ -33,14 +33,16 @@ pub enum OutputFormat {
     Jsonl,
     /// Comma-separated values (inspect --entries, --records)
     Csv,
+    /// Metrics in Prometheus's text format (verify)
+    Prometheus,
 }
 
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub struct OutputArgs {
-    /// Print text, json, jsonl or csv
+    /// Print text, json, jsonl, csv or prometheus
     ///
     /// text is for people, and the default. json is one object. jsonl (one object per line) and csv
-    /// are for inspect --entries and --records. The old name of this flag, --format, still works.
+    /// are for inspect --entries and --records, and prometheus is for verify. The old name of this flag, --format, still works.
     #[arg(long = "output", alias = "format", value_name = "SHAPE", conflicts_with = "json")]
     #[arg(hide_possible_values = true)]
     pub format: Option<OutputFormat>,
@@ -89,6 +91,22 @@ pub struct ReadingArgs {
     #[arg(long, value_name = "READING", default_value = "meant", help_heading = ADVANCED)]
     #[arg(value_parser = one_of(&Reading::ALL, Reading::as_str))]
     pub reading: Reading,
+}
+
+/// The flags of the commands that can work beside a running server.
+#[derive(Clone, Copy, Debug, Default, Args)]
+pub struct LiveArgs {
+    /// Work while the server runs
+    ///
+    /// raftlog copies the files as they are at one instant, without a lock, into TMPDIR or /var/tmp.
+    /// If it cannot prove that instant, it exits with 11.
+    #[arg(long)]
+    pub live: bool,
+    /// If its files change too fast, pause the server for at most this long in all: 200ms
+    ///
+    /// The server goes on even if raftlog is killed. Stay below the server's election timeout.
+    #[arg(long, value_name = "TIME", requires = "live", value_parser = duration, hide_short_help = true)]
+    pub pause: Option<Duration>,
 }
 
 /// The flags of every command that writes a target.

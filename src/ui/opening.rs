@@ -183,7 +183,13 @@ impl Session {
     pub fn warn_of_lock(&self, description: &Description, prints_stream: bool) {
         /// Bytes that a slow disk reads in a second.
         const LARGE_LOG_BYTES: u64 = 64 << 20;
-        let Some(server) = description.product().map(Product::server) else { return };
+        let server = description.product().map(Product::server);
+        // Copies and archives are read without a lock.
+        let is_locked = |file: &StoreFile| matches!(self.fs.system_file(&file.path), Ok(Some(_)));
+        let Some(server) = server.filter(|_| description.files.first().is_some_and(is_locked))
+        else {
+            return;
+        };
         let size_bytes: u64 = description.files.iter().map(|file| file.size_bytes).sum();
         // This function is called when a log is opened, and again before its entries are printed as
         // a stream. The note is printed once: by the first call for a large log, and by the second

@@ -16,7 +16,7 @@ use crate::store::target::missing_owner;
 use crate::store::{OpenOptions, StoreError, with_suffix};
 use crate::ui::errors;
 use crate::ui::failure::{Context, Failure, Kind, Result};
-use crate::ui::flags::{OutputArgs, OutputFormat, ReadingArgs, StoreArgs};
+use crate::ui::flags::{LiveArgs, OutputArgs, OutputFormat, ReadingArgs, StoreArgs};
 use crate::ui::interruption::Interruption;
 use crate::ui::quote::quoted_path;
 use crate::ui::report::AdvisedEnvelope;
@@ -40,6 +40,7 @@ pub struct Session {
     /// The flags that many commands share. Flags that a command does not accept keep their
     /// defaults.
     pub flags: StoreArgs,
+    pub live: LiveArgs,
     /// Whether a fastlog and its archive are read as one log.
     pub with_fastlog_archive: bool,
     arguments: Vec<OsString>,
@@ -92,6 +93,7 @@ impl Session {
             out: Paint::of(Stream::Stdout, color),
             err: Paint::of(Stream::Stderr, color),
             flags: StoreArgs::default(),
+            live: LiveArgs::default(),
             with_fastlog_archive: false,
             arguments,
             started: now(),
@@ -105,6 +107,10 @@ impl Session {
     /// As [`Session::with_flags`], for a command that reads a fastlog and its archive as one log.
     pub fn with_fastlog_archive(&self, flags: &StoreArgs) -> Session {
         Session { with_fastlog_archive: true, ..self.with_flags(flags) }
+    }
+
+    pub fn with_live(self, live: LiveArgs) -> Session {
+        Session { live, ..self }
     }
 
     pub fn with_fs(&self, fs: Arc<dyn Fs>) -> Session {
@@ -240,6 +246,7 @@ impl Session {
         let is_json = self.flags.output.is_json();
         let written = match is_json {
             true => write_out(&self.envelope(command, &answer)),
+            false if self.flags.output.is_prometheus() => write_out(&answer.text),
             false if has_answer && !is_silent && !UNFOLDED.contains(&command) => {
                 write_out(&self.out.folded(&answer.text))
             }
@@ -250,7 +257,7 @@ impl Session {
             // Keep the exit code even if nobody reads the text, because a script may rely on it.
             return exit;
         }
-        if !is_json && !has_answer {
+        if !is_json && !has_answer && !self.flags.output.is_prometheus() {
             tell(&self.err.folded(&answer.text));
         }
         if let Some(failure) = &answer.failure {
@@ -388,8 +395,16 @@ impl OutputArgs {
         self.json || self.format == Some(OutputFormat::Json)
     }
 
+    pub fn is_prometheus(self) -> bool {
+        self.format == Some(OutputFormat::Prometheus)
+    }
+
     /// Refuses `--output jsonl` and `csv` for a command that prints one result.
     pub fn refuse_stream(self, command: &str) -> Result<()> {
+        if self.is_prometheus() && command != "verify" {
+            let failure = Failure::new(Kind::Usage, format!("{command} prints no metrics"));
+            return Err(failure.command("raftlog verify PATH --output prometheus"));
+        }
         if !matches!(self.format, Some(OutputFormat::Jsonl | OutputFormat::Csv)) {
             return Ok(());
         }

@@ -502,7 +502,7 @@ fn backup_of_a_locked_log_explains_how_to_back_up_a_running_server() {
     let consul = back_up_locked("consul-new-times", "consul", "consul/raft/raft.db");
     assert!(consul.contains(": consul snapshot save backup.snap, then raftlog verify"), "{consul}");
     let dkron = back_up_locked("dkron-single", "dkron-single", "dkron-single/raft/raft.db");
-    assert!(dkron.contains("Dkron has none"), "{dkron}");
+    assert!(consul.contains(" - --live\n") && dkron.contains(" - --live\n"), "{consul}{dkron}");
 }
 
 #[test]
@@ -554,9 +554,9 @@ fn refusals_name_the_next_command() {
         assert_eq!(code, 0, "{stderr}");
         assert!(!Path::new(&partial).exists());
     }
-    let (code, stdout, stderr) = run(&format!("inspect {archive}"));
+    let (code, stdout, stderr) = run(&format!("repair {archive} --out {missing}"));
     assert_eq!((code, stdout.as_str()), (15, ""), "{stderr}");
-    assert!(stderr.contains(&format!("hint: raftlog verify {archive}\n")), "{stderr}");
+    assert!(stderr.contains("hint: raftlog restore "), "{stderr}");
 
     let holes = redb("redb-logical", "holes");
     let holes = holes.display();

@@ -1,11 +1,16 @@
-"""Runs raftlog's runbooks on real servers: Vault's through and back, and `plan` on releases that are too old."""
+"""Runs raftlog's runbooks on real servers: Vault's through and back, also under load with --rolling,
+and `plan` on releases that are too old."""
 
+import json
 import os
+import re
+import shutil
 import signal
 import subprocess
 import sys
 import tempfile
 import threading
+import time
 from pathlib import Path
 
 from drills import Scene
@@ -19,6 +24,8 @@ class Manager:
         self.scene, self.cluster = scene, scene.cluster
         self.inbox = scene.root / "inbox"
         self.inbox.mkdir()
+        # For each server that was stopped: which, and how many others were running.
+        self.stops = []
         threading.Thread(target=self.serve, daemon=True).start()
 
     def serve(self):
@@ -30,24 +37,98 @@ class Manager:
 
     def obey(self, action, node):
         if action == "stop" and self.cluster.is_alive(node):
+            others = sum(self.cluster.is_alive(it) for it in self.cluster.nodes if it != node)
+            self.stops.append((node, others))
             self.cluster.processes[node].send_signal(signal.SIGTERM)
         elif action != "stop" and not self.cluster.is_alive(node):
             self.cluster.settings = {"raft_wal": "true"} if action == "wal" else {}
             self.cluster.start(node)
             threading.Thread(target=self.cluster.has_started, args=[node], daemon=True).start()
 
-    def run(self, name, *steps):
-        """Returns the exit code and the output of a runbook."""
-        cluster, script = self.cluster, self.scene.root / f"{name}.sh"
-        nodes = ",".join(f"n{node}={cluster.data(node)}" for node in cluster.nodes)
-        script.write_bytes(subprocess.check_output(["raftlog", "runbook", name, "--nodes", nodes]))
+    def render(self, name, form, flags):
+        nodes = ",".join(f"n{node}={self.cluster.data(node)}" for node in self.cluster.nodes)
+        path = self.scene.root / f"{name}-{form}.{'sh' if form == 'sh' else 'yml'}"
+        path.write_bytes(subprocess.check_output(["raftlog", "runbook", name, "--nodes", nodes, "--render", form, *flags]))
+        return path
+
+    def settings(self, name, node):
         new, old = ("wal", "bolt") if name.endswith("wal") else ("bolt", "wal")
         orders = {"STOP": "stop", "START": new, "START_OLD": old}
-        settings = {key: f"touch {self.inbox}/{action}-$NODE" for key, action in orders.items()}
-        settings |= {f"ADDRESS_{node}": f"http://{cluster.address(node)}" for node in cluster.nodes}
-        settings["BACKUPS"] = str(self.scene.root / "backups")
-        done = subprocess.run(["sh", script, *steps], env=ENVIRONMENT | settings, capture_output=True, text=True, check=False)
-        return done.returncode, done.stdout + done.stderr
+        settings = {key: f"touch {self.inbox}/{action}-{node}" for key, action in orders.items()}
+        token = self.cluster.headers().get("X-Vault-Token", "")
+        return settings | {"BACKUPS": str(self.scene.root / "backups"), "VAULT_TOKEN": token}
+
+    def run(self, name, *steps, flags=(), **changes):
+        """Returns the exit code and the output of a runbook's script."""
+        settings = {f"ADDRESS_{node}": f"http://{self.cluster.address(node)}" for node in self.cluster.nodes}
+        return run(["sh", self.render(name, "sh", flags), *steps], settings | self.settings(name, "$NODE") | changes)
+
+    def play(self, name, *steps, flags=()):
+        """The same for its playbook, with the settings that an operator would edit in the inventory."""
+        inventory = self.render(name, "inventory", flags)
+        text = inventory.read_text().replace("ansible_become: true", f"ansible_connection: local\n    ansible_python_interpreter: {sys.executable}")
+        settings = self.settings(name, "{{ inventory_hostname }}")
+        settings["BACKUPS"] += "/{{ inventory_hostname }}"
+        settings["ADDRESS_1"] = f"http://127.0.0.1:{{{{ {self.cluster.first_port} + 5 * inventory_hostname[1:] | int }}}}"
+        for key, value in settings.items():
+            text = re.sub(rf"(?m)^( +{key}:) .*", rf"\1 {json.dumps(value)}", text)
+        inventory.write_text(text)
+        return run(["ansible-playbook", "-i", inventory, self.render(name, "ansible", flags), *(f"--tags={it}" for it in steps)], {})
+
+
+def run(command, settings):
+    done = subprocess.run(command, env=ENVIRONMENT | settings, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+    return done.returncode, done.stdout + done.stderr
+
+
+class Load:
+    """A client that writes without a break, to whichever node takes the write."""
+
+    def __init__(self, scene):
+        self.scene, self.is_over, self.longest_wait = scene, False, 0
+        self.thread = threading.Thread(target=self.write, daemon=True)
+        self.thread.start()
+
+    def write(self):
+        cluster, since = self.scene.cluster, time.monotonic()
+        while not self.is_over:
+            key = f"key{len(self.scene.acknowledged):04}x"
+            is_written = any(cluster.put(node, key) for node in cluster.nodes)
+            self.longest_wait = max(self.longest_wait, time.monotonic() - since)
+            if is_written:
+                self.scene.acknowledged.append(key)
+                since = time.monotonic()
+            time.sleep(0.05)
+
+    def end(self):
+        self.is_over = True
+        self.thread.join()
+
+
+def rolling(manager):
+    scene, cluster = manager.scene, manager.cluster
+    # START forgets the configuration: only that server may be lost, and the rollback brings it back.
+    code, output = manager.run("vault-wal", flags=["--rolling"], START=f"touch {manager.inbox}/bolt-$NODE")
+    assert code == 12 and len({node for node, _ in manager.stops}) == 1, output
+    scene.write_surely(5)
+    code, output = manager.run("vault-wal", "rollback", flags=["--rolling"], KEEP="wal")
+    assert code == 0, output
+    for how in [manager.run] + [manager.play] * bool(shutil.which("ansible-playbook")):
+        for steps in [[], ["rollback"]]:
+            [leader] = [it for it in cluster.nodes if '"is_self":true' in cluster.ask(it, "GET", "/v1/sys/leader")[1]]
+            manager.stops.clear()
+            load = Load(scene)
+            code, output = how("vault-wal", *steps, flags=["--rolling"])
+            load.end()
+            assert code == 0, output
+            assert [others for _, others in manager.stops] == [2, 2, 2] and manager.stops[-1][0] == leader, manager.stops
+            assert all((cluster.data(node) / "raft/wal").exists() != bool(steps) for node in cluster.nodes)
+            assert not scene.missing(), output
+            print(
+                f"vault-wal --rolling, {how.__name__} {' '.join(steps)}: all {len(scene.acknowledged)} writes are there;",
+                f"the longest time between two was {load.longest_wait:.1f} s",
+                flush=True,
+            )
 
 
 def through_and_back(manager):
@@ -59,6 +140,15 @@ def through_and_back(manager):
         print(f"{name} {' '.join(steps)}: all {len(manager.scene.acknowledged)} writes are there", flush=True)
 
 
+def finds_leader(manager):
+    """The releases that can be installed cannot open raft-wal, but they answer the rolling script's questions."""
+    name = f"{manager.scene.server}-wal"
+    assert manager.run(name, "ready", flags=["--rolling"])[0] == 0
+    assert manager.run(name, "ready", flags=["--rolling"], VOTERS="4", PATIENCE="1")[0] == 1
+    assert manager.run(name, "rank", flags=["--rolling"])[1].split()[:3].count("2") == 1
+    too_old(manager)
+
+
 def too_old(manager):
     name = f"{manager.scene.server}-wal"
     code, output = manager.run(name, "plan")
@@ -67,12 +157,15 @@ def too_old(manager):
 
 
 def main():
-    for at, (name, size, check) in enumerate([("vault", 3, through_and_back), ("consul", 1, too_old), ("nomad", 1, too_old)]):
+    checks = [("vault", through_and_back), ("vault", rolling), ("consul", finds_leader), ("nomad", finds_leader)]
+    for at, (name, check) in enumerate(checks):
+        if sys.argv[1:] and check.__name__ not in sys.argv[1:]:
+            continue
         if not SERVERS[name].is_installed():
             print(f"skipped: {name} is not installed; `. .ci/servers` installs it")
             continue
         with tempfile.TemporaryDirectory() as temporary:
-            scene = Scene(name, Path(temporary), int(os.environ.get("PORT", "21500")) + 20 * at, size, False)
+            scene = Scene(name, Path(temporary), int(os.environ.get("PORT", "21500")) + 20 * at, 3, False)
             scene.stage.mkdir()
             try:
                 scene.cluster.found()

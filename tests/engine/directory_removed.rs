@@ -64,6 +64,9 @@ fn a_log_notices_by_itself_that_another_log_has_replaced_it() {
         std::fs::rename(&older, &dir).expect("renamed");
         let error = wait_for_error(&log, stepping);
         let Error::Poisoned { cause, .. } = &error else { panic!("{error:?}") };
-        assert!(cause.source.to_string().contains("replaced"), "{cause:?}");
+        // The log's thread may look between the removal and the rename.
+        let is_early = matches!(stepping, Stepping::Thread)
+            && cause.source.kind() == std::io::ErrorKind::NotFound;
+        assert!(is_early || cause.source.to_string().contains("replaced"), "{cause:?}");
     }
 }

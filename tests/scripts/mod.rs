@@ -2,6 +2,9 @@
 
 mod archives;
 mod inputs;
+mod live;
+mod machines;
+mod nightly;
 mod verdicts;
 mod waiting;
 

@@ -27,7 +27,7 @@ fn another_link_is_not_followed_and_every_command_says_so() {
     let shell = Shell::new();
     shell.run(0, "mkdir n/alloc && ln -s \"$PWD/d\" n/alloc/snapshots && ln -s .. n/server/snap");
     shell.run(3, "raftlog backup n b.tgz");
-    shell.says(1, "raftlog verify --strict b.tgz", "alloc/snapshots");
+    shell.says(1, "raftlog verify --strict b.tgz", "server/snap");
     shell.says(3, "raftlog restore -q b.tgz r", "not in the archive");
     assert!(!shell.path("r/alloc/snapshots").exists());
 }

@@ -12,6 +12,7 @@ pub mod dual;
 #[doc(hidden)]
 pub mod histogram;
 pub mod inspect;
+pub mod live;
 pub mod migrate;
 pub mod node;
 pub mod repair;

@@ -70,6 +70,13 @@ impl Findings {
         }
     }
 
+    /// Drops the remedies that `is_void` selects.
+    pub fn forget_advice(&mut self, is_void: impl Fn(&Advice) -> bool) {
+        for (_, advice) in self.by_code.values_mut().flat_map(|faults| &mut faults.kept) {
+            advice.take_if(|advice| is_void(advice));
+        }
+    }
+
     /// Like [`Findings::kept`], with the remedies.
     pub fn advised(&self) -> impl Iterator<Item = (&Fault, Option<&Advice>)> {
         let kept = self.by_code.values().flat_map(|faults| &faults.kept);

@@ -17,6 +17,7 @@ pub mod os;
 pub mod overlay;
 #[cfg(any(feature = "sim", test))]
 pub mod sim;
+pub mod view;
 
 /// Finds out whether a large buffer of `bytes` can be allocated now. A failed allocation would end
 /// the process at once, with its unfinished files in place.
@@ -159,6 +160,15 @@ pub trait VfsFile: Send + Sync {
     }
     /// Like [`VfsFile::sync_data`], but also makes the metadata of the file durable.
     fn sync(&self) -> io::Result<()>;
+    /// The operating system's file, if this is one.
+    fn system(&self) -> Option<&File> {
+        None
+    }
+    /// Makes this file a copy of `source` as it is at one instant, without copying its bytes (a
+    /// reflink). False if the file system cannot do that.
+    fn share_blocks_of(&self, _source: &dyn VfsFile) -> bool {
+        false
+    }
 }
 
 /// Reads exactly `buf.len()` bytes at `offset`.
@@ -366,6 +376,19 @@ pub trait Fs: Vfs {
     /// or `None` if no such process is found.
     fn deleted_file(&self, _path: &Path) -> Option<(Holder, PathBuf)> {
         None
+    }
+    /// Creates a file without a name in `dir`. It is gone when it is closed, also after a kill.
+    fn scratch_file(&self, _dir: &Path) -> io::Result<Box<dyn VfsFile>> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+    /// Whether something is mounted at the directory `dir`.
+    fn is_mount_point(&self, dir: &Path) -> io::Result<bool> {
+        Ok(self.metadata(dir)?.identity.0 != self.metadata(&dir.join(".."))?.identity.0)
+    }
+    /// Moves `path` out of its directory into the one above. `AlreadyExists` if its name is taken
+    /// there.
+    fn move_up(&self, _path: &Path) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
     }
 }
 

@@ -7,6 +7,7 @@ mod file;
 mod lock;
 mod machine;
 mod open_files;
+mod pause;
 mod pipe;
 
 use std::fs::{self, File};
@@ -17,21 +18,23 @@ use std::sync::OnceLock;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use rustix::fs::{
-    Access, AtFlags, CWD, Mode, OFlags, RenameFlags, Timespec, Timestamps, UTIME_OMIT, accessat,
-    openat, renameat_with,
+    Access, AtFlags, CWD, Mode, OFlags, RenameFlags, StatxAttributes, StatxFlags, Timespec,
+    Timestamps, UTIME_OMIT, accessat, openat, renameat_with, statx,
 };
 use rustix::io::Errno;
 
 use crate::{
     Clock, FileKind, Fs, Held, Holder, LockError, LockMode, LockState, Metadata, OpenMode, Owner,
-    PRIVATE_DIR_MODE, Vfs, VfsFile, Writers, check_same_directory,
+    PRIVATE_DIR_MODE, Vfs, VfsFile, Writers, check_same_directory, parent_of,
 };
 use walkdir::WalkDir;
 
 pub use file::open_direct;
 pub use machine::{
-    ignores_signal, memory_bytes, peak_memory_bytes, processor, processors, reader_has_left,
+    host_name, ignores_signal, memory_bytes, peak_memory_bytes, processor, processors,
+    reader_has_left,
 };
+pub use pause::Pause;
 pub use pipe::Pipe;
 
 const NS_PER_SECOND: i128 = 1_000_000_000;
@@ -153,11 +156,23 @@ impl Fs for OsFs {
 
     fn rename_new(&self, from: &Path, to: &Path) -> io::Result<()> {
         check_same_directory(from, to)?;
-        match renameat_with(CWD, from, CWD, to, RenameFlags::NOREPLACE) {
-            Err(Errno::INVAL | Errno::NOSYS | Errno::OPNOTSUPP) => {}
-            answer => return Ok(answer?),
-        }
-        rename_new_in_two_steps(from, to)
+        rename_new(from, to)
+    }
+
+    fn move_up(&self, path: &Path) -> io::Result<()> {
+        let name = path.file_name().ok_or(io::ErrorKind::InvalidInput)?;
+        rename_new(path, &parent_of(path).with_file_name(name))
+    }
+
+    fn is_mount_point(&self, dir: &Path) -> io::Result<bool> {
+        // A bind mount may be on the device of its parent.
+        let found = statx(CWD, dir, AtFlags::empty(), StatxFlags::empty());
+        Ok(found.is_ok_and(|it| it.stx_attributes.contains(StatxAttributes::MOUNT_ROOT))
+            || fs::metadata(dir)?.dev() != fs::metadata(dir.join(".."))?.dev())
+    }
+
+    fn scratch_file(&self, dir: &Path) -> io::Result<Box<dyn VfsFile>> {
+        Ok(Box::new(file::OsFile::scratch(dir)?))
     }
 
     fn exchange(&self, one: &Path, other: &Path) -> io::Result<()> {
@@ -254,6 +269,13 @@ fn metadata(found: &fs::Metadata) -> Metadata {
         modified_unix_ns: i128::from(found.mtime()) * NS_PER_SECOND
             + i128::from(found.mtime_nsec()),
         identity: (found.dev(), found.ino()),
+    }
+}
+
+fn rename_new(from: &Path, to: &Path) -> io::Result<()> {
+    match renameat_with(CWD, from, CWD, to, RenameFlags::NOREPLACE) {
+        Err(Errno::INVAL | Errno::NOSYS | Errno::OPNOTSUPP) => rename_new_in_two_steps(from, to),
+        answer => Ok(answer?),
     }
 }
 

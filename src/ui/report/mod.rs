@@ -11,6 +11,7 @@ pub mod findings;
 mod formats;
 pub mod html;
 pub mod measured;
+pub(crate) mod metrics;
 pub mod migration;
 pub mod output;
 pub mod overview;

@@ -3,6 +3,7 @@
 use schemars::{JsonSchema, Schema, schema_for};
 use serde::Serialize;
 
+use crate::ui::nodes::Located;
 use crate::ui::report::start::VerdictsWithStart;
 use crate::ui::report::{
     Advised, AdvisedEnvelope, Envelope, FindingLine, Formats, SourceLine, SummaryLine,
@@ -10,9 +11,9 @@ use crate::ui::report::{
 use crate::{backup, bench, compare, inspect, migrate, repair, simulate};
 
 /// Commands that print JSON.
-pub const NAMES: [&str; 13] = [
+pub const NAMES: [&str; 14] = [
     "inspect", "verify", "migrate", "compact", "backup", "restore", "diff", "compare", "recover",
-    "simulate", "repair", "formats", "bench",
+    "simulate", "repair", "formats", "bench", "summary",
 ];
 
 /// What `inspect` prints: the envelope of an overview, or each line of a stream.
@@ -37,8 +38,9 @@ pub fn of(command: &str) -> Option<Schema> {
         "backup" => schema_for!(AdvisedEnvelope<backup::BackupResult>),
         "restore" => schema_for!(AdvisedEnvelope<backup::RestoreResult>),
         "diff" => schema_for!(AdvisedEnvelope<compare::Difference>),
-        "compare" => schema_for!(AdvisedEnvelope<compare::nodes::Cluster>),
-        "recover" => schema_for!(AdvisedEnvelope<compare::recover::Recovery>),
+        "compare" => schema_for!(AdvisedEnvelope<Located<compare::nodes::Cluster>>),
+        "recover" => schema_for!(AdvisedEnvelope<Located<compare::recover::Recovery>>),
+        "summary" => schema_for!(compare::summary::SummaryFile),
         "repair" => schema_for!(AdvisedEnvelope<repair::Repair>),
         "formats" => schema_for!(AdvisedEnvelope<Formats>),
         "simulate" => schema_for!(

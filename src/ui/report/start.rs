@@ -3,6 +3,7 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use crate::backup::{GroupNote, Manifest};
 use crate::ui::remedy::{self, Told};
 use crate::ui::report::table::detail;
 use crate::ui::report::{Advised, Paint, StoreVerdict, words};
@@ -24,6 +25,58 @@ pub(crate) struct VerdictWithStart {
     /// Only for a data directory: whether its server will start with all its data.
     #[serde(skip_serializing_if = "Option::is_none")]
     start: Option<Advised<Start>>,
+    /// Only for a backup: when it was made, and of what.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) backup: Option<BackupNote>,
+}
+
+/// What the manifest of a backup says.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct BackupNote {
+    /// RFC 3339, in UTC.
+    created_at: String,
+    created_unix_s: u64,
+    age_s: u64,
+    /// The name of the file or directory that was backed up.
+    source: String,
+    format: String,
+    server: Option<String>,
+    /// The node's id; null if its files do not show it.
+    node: Option<String>,
+    /// That of the only group; null if there are several, or if it has no entries.
+    last_index: Option<u64>,
+    groups: Vec<GroupNote>,
+}
+
+impl BackupNote {
+    pub(crate) fn of(manifest: &Manifest, now_unix_s: u64) -> BackupNote {
+        let Manifest { created_at, created_unix_s, source, format, layout, groups, .. } = manifest;
+        BackupNote {
+            created_at: created_at.clone(),
+            created_unix_s: *created_unix_s,
+            age_s: now_unix_s.saturating_sub(*created_unix_s),
+            source: source.clone(),
+            format: format.clone(),
+            server: layout.as_ref().map(|layout| layout.product.clone()),
+            node: layout.as_ref().and_then(|layout| layout.node.clone()),
+            last_index: groups
+                .first()
+                .filter(|_| groups.len() == 1)
+                .and_then(|only| only.last_index),
+            groups: groups.clone(),
+        }
+    }
+
+    pub(crate) fn text(&self) -> String {
+        let node = self.node.as_ref().map_or(String::new(), |node| format!(", node {node}"));
+        let last = self
+            .last_index
+            .map_or(String::new(), |last| format!(", last index {}", words::grouped(last)));
+        detail(
+            "backup",
+            &words::escaped(&format!("of {}{node}{last}, made {}", self.source, self.created_at)),
+        )
+    }
 }
 
 impl VerdictWithStart {
@@ -32,6 +85,7 @@ impl VerdictWithStart {
             |start: &Start| -> Option<Told> { Some(remedy::told(start.advice.as_ref()?, flags)) };
         VerdictWithStart {
             verdict,
+            backup: None,
             start: start.map(|value| Advised { remedy: told(&value), value }),
         }
     }

@@ -31,7 +31,7 @@ pub struct StoreVerdict {
     pub sound: bool,
     /// Groups verified, or recorded in the archive.
     pub groups: u64,
-    /// Entries that could be decoded.
+    /// Entries that could be decoded. For a backup, the indexes that its manifest records.
     pub entries: u64,
     /// Bytes of their payloads.
     pub payload_bytes: u64,
@@ -77,12 +77,20 @@ impl StoreVerdict {
         sound: bool,
     ) -> StoreVerdict {
         let manifest = checked.manifest.as_ref();
+        let entries = |group: &backup::GroupNote| {
+            group.last_index?.checked_sub(group.first_index?)?.checked_add(1)
+        };
         StoreVerdict {
             path,
             format: Some("archive".to_owned()),
             level,
             sound,
             groups: manifest.map_or(0, |manifest| manifest.groups.len() as u64),
+            entries: manifest
+                .iter()
+                .flat_map(|manifest| &manifest.groups)
+                .filter_map(entries)
+                .fold(0, u64::saturating_add),
             checked_bytes: checked.checked_bytes,
             containers: BTreeMap::from([("files".to_owned(), checked.files)]),
             recorded: manifest.map(|manifest| manifest.verdict.clone()),

@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::archive::{MTIME_S_MAX, Member, MemberKind, Sha, check_name};
 use crate::backup::manifest::{
-    DATA_NAME, DirectoryLine, FileLine, MANIFEST_VERSION, Manifest, NAMES_MAX, PLAIN_VERSION,
+    Additions, DATA_NAME, DirectoryLine, FileLine, MANIFEST_VERSION, Manifest, NAMES_MAX,
+    PLAIN_VERSION,
 };
 use crate::model::FaultKind;
 use crate::vfs::Owner;
@@ -41,9 +42,16 @@ fn fault(what: &'static str, expected: &str, found: impl Into<String>) -> FaultK
 }
 
 /// Encodes `manifest`, and stores its checksum both in the returned bytes and in `manifest`.
-pub(super) fn encode(manifest: &mut Manifest) -> Result<Vec<u8>, FaultKind> {
+pub(super) fn encode(manifest: &mut Manifest, additions: &Additions) -> Result<Vec<u8>, FaultKind> {
+    #[derive(Serialize)]
+    struct Whole<'m> {
+        #[serde(flatten)]
+        manifest: &'m Manifest,
+        #[serde(flatten)]
+        additions: &'m Additions,
+    }
     manifest.manifest_sha256 = "0".repeat(DIGITS);
-    let mut bytes = serde_json::to_vec_pretty(manifest)
+    let mut bytes = serde_json::to_vec_pretty(&Whole { manifest, additions })
         .map_err(|error| fault("the manifest", "serialisable data", error.to_string()))?;
     bytes.push(b'\n');
     let digits = Sha::of(&[&bytes]).to_string();

@@ -152,7 +152,13 @@ impl FileList {
 
     /// The first difference from `later`: the path and a one-line description of the change.
     pub fn difference(&self, later: &FileList) -> Option<(PathBuf, String)> {
-        difference(&self.directories, &later.directories)
+        // An excluded file changes the time of its directory.
+        let timeless = |list: &FileList| -> Vec<ListedFile> {
+            let mut directories = list.directories.clone();
+            directories.iter_mut().for_each(|dir| dir.metadata.modified_unix_ns = 0);
+            directories
+        };
+        difference(&timeless(self), &timeless(later))
             .or_else(|| difference(&self.files, &later.files))
     }
 }

@@ -66,6 +66,29 @@ pub struct Manifest {
     pub files: Vec<FileLine>,
 }
 
+/// Where a node's files are. The manifest has this under `origin`, after its other fields.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct Origin {
+    /// The name of the machine.
+    pub host: String,
+    /// The absolute path on it.
+    pub path: String,
+}
+
+/// The fields that were added after [`Manifest`] was released.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct Additions {
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub origin: Option<Origin>,
+    /// Whether the server may have been running.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub live: bool,
+    /// The patterns of `--exclude`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub excluded: Vec<String>,
+}
+
 /// The program that wrote an archive.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Tool {

@@ -30,10 +30,12 @@ mod etcd;
 mod file_list;
 mod foreign;
 pub mod manifest;
+mod mounted;
 mod pack;
 mod progress;
 mod read;
 mod restore;
+mod selection;
 mod source;
 mod state;
 mod unpacked_backup;
@@ -55,10 +57,12 @@ pub use as_directory::{UNPACKED_BYTES_MAX, unpacked, unpacked_observed};
 pub use check::{begins_as_backup, verify, verify_stream};
 pub use foreign::Foreign;
 pub use manifest::{
-    GroupNote, HardStateNote, Manifest, Verdict, VerdictFinding, VerdictPlace, VoteNote,
+    GroupNote, HardStateNote, Manifest, Origin, Verdict, VerdictFinding, VerdictPlace, VoteNote,
 };
-pub use pack::{backup, plan};
+pub use mounted::{Mounted, mount};
+pub use pack::{backup, backup_selected, plan, plan_selected};
 pub use restore::restore;
+pub use selection::{Exclusion, Selection};
 pub use unpacked_backup::check_unpacked;
 pub use verdict::full_verdict;
 
@@ -308,6 +312,28 @@ pub enum Error {
     /// The operator stopped the job. Its unfinished files were removed.
     #[error("stopped")]
     Cancelled,
+}
+
+/// Why [`backup_selected`] failed.
+#[derive(Debug, thiserror::Error)]
+pub enum Failure {
+    /// As for any backup.
+    #[error(transparent)]
+    Backup(#[from] Error),
+    /// The files of a running server were not caught.
+    #[error(transparent)]
+    Live(#[from] crate::live::Error),
+}
+
+impl Failure {
+    fn into_error(self, path: &Path) -> Error {
+        match self {
+            Failure::Backup(error) => error,
+            Failure::Live(error) => {
+                Error::Changed { path: path.to_owned(), what: error.to_string() }
+            }
+        }
+    }
 }
 
 /// The first finding, and how many more there are.

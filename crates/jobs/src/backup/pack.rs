@@ -7,6 +7,7 @@
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use crate::archive::{
     self, BLOCK_BYTES, ContentDigester, Digest, Digester, End, Extent, FileReader, FileSink,
@@ -16,17 +17,19 @@ use crate::backup::codec::{Line, MemberOrder};
 use crate::backup::content::{Part, extents_if_sparse, read_parts};
 use crate::backup::file_list::ListedFile;
 use crate::backup::manifest::{
-    DirectoryLine, END_NAME, FileLine, LayoutNote, MANIFEST_BYTES_MAX, MANIFEST_NAME,
-    MANIFEST_VERSION, Manifest, NotPacked, PLAIN_VERSION, Tool,
+    Additions, DirectoryLine, END_NAME, FileLine, LayoutNote, MANIFEST_BYTES_MAX, MANIFEST_NAME,
+    MANIFEST_VERSION, Manifest, NotPacked, Origin, PLAIN_VERSION, Tool,
 };
 use crate::backup::progress::Progress;
 use crate::backup::read::{Input, read_through};
+use crate::backup::selection::{Selected, Selection};
 use crate::backup::source::{self, LockedSource};
 use crate::backup::{
-    Backup, BackupOptions, BackupPlan, BackupResult, Destination, Error, Judge, codec, findings_of,
-    io_error,
+    Backup, BackupOptions, BackupPlan, BackupResult, Destination, Error, Failure, Judge, codec,
+    findings_of, io_error,
 };
-use crate::event::{Observer, Phase};
+use crate::event::{Observer, Phase, Unobserved};
+use crate::live;
 use crate::model::{Code, Fault, FaultKind, Findings, IoError, Place};
 use crate::store::target::{Sealed, Target};
 use crate::store::{Level, StoreError};
@@ -54,11 +57,53 @@ pub fn backup(
     judge: &mut Judge<'_>,
     observer: &mut dyn Observer,
 ) -> Result<Backup, Error> {
+    let selection = &Selection::default();
+    let done = backup_selected(fs, clock, (path, selection), destination, options, judge, observer);
+    done.map_err(|failure| failure.into_error(path))
+}
+
+/// Like [`backup`], for what `selection` selects of `path`.
+///
+/// # Errors
+/// As [`backup`] and [`live::catch`].
+pub fn backup_selected(
+    fs: &Arc<dyn Fs>,
+    clock: &dyn Clock,
+    (path, selection): (&Path, &Selection),
+    mut destination: Destination<'_>,
+    options: &BackupOptions,
+    judge: &mut Judge<'_>,
+    observer: &mut dyn Observer,
+) -> Result<Backup, Failure> {
     let dest = match &destination {
-        Destination::File(dest) => Some(dest.as_path()),
+        Destination::File(dest) => Some(dest.clone()),
         Destination::Stream(_) => None,
     };
-    let (target, source) = prepare(fs, clock, path, dest, options)?;
+    let mut now = Some(clock.wall());
+    loop {
+        let given = (path, selection, dest.as_deref());
+        let prepared = prepare(fs, (clock, now), given, options, observer)?;
+        let unrelated = prepared.unrelated.clone();
+        match pack(prepared, (path, selection), &mut destination, options, judge, observer) {
+            // A file that had been quiet for long has changed, so all such files are copied now.
+            Err(Error::Changed { path, .. })
+                if dest.is_some()
+                    && now.take().is_some()
+                    && unrelated.iter().any(|it| path.starts_with(it)) => {}
+            done => return Ok(done?),
+        }
+    }
+}
+
+fn pack(
+    Prepared { fs, target, source, .. }: Prepared,
+    (path, selection): (&Path, &Selection),
+    destination: &mut Destination<'_>,
+    options: &BackupOptions,
+    judge: &mut Judge<'_>,
+    observer: &mut dyn Observer,
+) -> Result<Backup, Error> {
+    let dest = target.as_ref().map(Target::path);
     let ending = dest.and_then(Path::extension).unwrap_or_default().to_ascii_lowercase();
     let method = if ending == "zst" || ending == "tzst" { Method::Zstd } else { Method::Gzip };
     let method = method(options.compression.level());
@@ -66,7 +111,17 @@ pub fn backup(
     let verdict = job.source.verdict(fs.as_ref(), judge, job.observer)?;
     let (mut manifest, extents) = job.read_files(path, options.created_unix_s)?;
     manifest.verdict = verdict;
-    let manifest_bytes = encode(&mut manifest, path)?;
+    let absolute = std::path::absolute(path).map_err(io_error("resolve", path))?;
+    let origin = |host| Origin {
+        host,
+        path: absolute.components().collect::<PathBuf>().display().to_string(),
+    };
+    let additions = Additions {
+        origin: selection.host.clone().map(origin),
+        live: selection.live.is_some(),
+        excluded: selection.patterns(),
+    };
+    let manifest_bytes = encode(&mut manifest, &additions, path)?;
     let second_pass_level = if target.is_some() { Level::Quick } else { Level::Full };
     let (extents, manifest_bytes) = (extents.as_slice(), manifest_bytes.as_slice());
     let contents = Contents { manifest: &manifest, manifest_bytes, extents, second_pass_level };
@@ -108,7 +163,32 @@ pub fn plan(
     dest: Option<&Path>,
     options: &BackupOptions,
 ) -> Result<BackupPlan, Error> {
-    let (_, source) = prepare(fs, clock, path, dest, options)?;
+    let selection = &Selection::default();
+    plan_selected(fs, clock, (path, selection), dest, options)
+        .map_err(|failure| failure.into_error(path))
+}
+
+/// Like [`plan`], for what `selection` selects of `path`. It pauses no server.
+///
+/// # Errors
+/// As [`backup_selected`] before its first write.
+pub fn plan_selected(
+    fs: &Arc<dyn Fs>,
+    clock: &dyn Clock,
+    (path, selection): (&Path, &Selection),
+    dest: Option<&Path>,
+    options: &BackupOptions,
+) -> Result<BackupPlan, Failure> {
+    let mut selection = selection.clone();
+    selection.live.iter_mut().for_each(|live| live.pause = None);
+    let given = (path, &selection, dest);
+    Ok(plan_of(prepare(fs, (clock, Some(clock.wall())), given, options, &mut Unobserved)?, dest)?)
+}
+
+fn plan_of(
+    Prepared { fs, source, .. }: Prepared,
+    dest: Option<&Path>,
+) -> Result<BackupPlan, Error> {
     for file in &source.list.files {
         fs.open(&file.path, OpenMode::Read).map_err(io_error("open", &file.path))?;
     }
@@ -129,23 +209,47 @@ pub fn plan(
     Ok(BackupPlan { result, description, not_judged, files, findings })
 }
 
-/// Checks the target and locks the source. For a stream, `dest` and the returned target are `None`.
+/// A checked target and a locked source.
+struct Prepared {
+    /// The file system as the backup sees it.
+    fs: Arc<dyn Fs>,
+    /// `None` for a stream.
+    target: Option<Target>,
+    source: LockedSource,
+    /// See [`Selected::unrelated`].
+    unrelated: Vec<PathBuf>,
+}
+
+/// Checks the target and locks the source. For `now`, see [`Selection::select`].
 fn prepare(
-    fs: &Arc<dyn Fs>,
-    clock: &dyn Clock,
-    path: &Path,
-    dest: Option<&Path>,
+    real: &Arc<dyn Fs>,
+    (clock, now): (&dyn Clock, Option<Duration>),
+    (path, selection, dest): (&Path, &Selection, Option<&Path>),
     options: &BackupOptions,
-) -> Result<(Option<Target>, LockedSource), Error> {
-    let description = source::describe(fs, path, &options.open)?;
-    let mut target = None;
-    if let Some(dest) = dest {
-        refuse_existing(fs.as_ref(), dest)?;
-        let checked = Target::check(Arc::clone(fs), dest, options.replace_partial)?;
-        checked.refuse_overlap(path)?;
-        target = Some(checked);
+    observer: &mut dyn Observer,
+) -> Result<Prepared, Failure> {
+    let log: Vec<PathBuf> = match source::describe(real, path, &options.open) {
+        Ok(found) => found.files.into_iter().map(|file| file.path).chain([found.store]).collect(),
+        // A running server may have been in the middle of a write.
+        Err(_) if selection.live.is_some() && real.metadata(path).is_ok() => Vec::new(),
+        Err(error) => return Err(error.into()),
+    };
+    let check = |dest| {
+        refuse_existing(real.as_ref(), dest)?;
+        let checked = Target::check(Arc::clone(real), dest, options.replace_partial)?;
+        Ok::<_, Error>(checked.refuse_overlap(path).map(|()| checked)?)
+    };
+    let target = dest.map(check).transpose()?;
+    let Selected { mut fs, findings, unrelated } =
+        selection.select(real, (path, &log), now, observer)?;
+    if let Some(live) = &selection.live {
+        let is_whole = true;
+        fs = live::catch_files(&fs, clock, (path, &options.open, is_whole), live, observer)?;
     }
-    Ok((target, source::lock(fs, clock, path, description, &options.open)?))
+    let description = source::describe(&fs, path, &options.open)?;
+    let mut source = source::lock(&fs, clock, path, description, &options.open)?;
+    source.findings.merge(findings);
+    Ok(Prepared { fs, target, source, unrelated })
 }
 
 /// Refuses a path that exists, even if it is an empty file.
@@ -161,8 +265,8 @@ fn refuse_existing(fs: &dyn Fs, path: &Path) -> Result<(), Error> {
     }
 }
 
-fn encode(manifest: &mut Manifest, path: &Path) -> Result<Vec<u8>, Error> {
-    let bytes = codec::encode(manifest).map_err(|kind| internal_error(path, kind))?;
+fn encode(manifest: &mut Manifest, additions: &Additions, path: &Path) -> Result<Vec<u8>, Error> {
+    let bytes = codec::encode(manifest, additions).map_err(|kind| internal_error(path, kind))?;
     let value = bytes.len() as u64;
     if value > MANIFEST_BYTES_MAX {
         let (path, limit) = (path.to_owned(), MANIFEST_BYTES_MAX);
@@ -244,7 +348,7 @@ impl Job<'_> {
             evidence: description.evidence.clone(),
             layout: description.layout.as_ref().map(|layout| LayoutNote {
                 product: layout.product.as_str().to_owned(),
-                node: layout.node.clone(),
+                node: layout.node.clone().or_else(|| self.source.member_id()),
             }),
             groups: self.source.groups()?,
             verdict: Default::default(),

@@ -19,8 +19,8 @@ use crate::backup::foreign::{
     BOLT_HEAD_BYTES, Foreign, describes_members, is_bolt, is_snapshot_state_file,
 };
 use crate::backup::manifest::{
-    DATA_NAME, END_NAME, FileLine, MANIFEST_BYTES_MAX, MANIFEST_NAME, MANIFEST_VERSION, Manifest,
-    NAMES_MAX,
+    Additions, DATA_NAME, END_NAME, FileLine, MANIFEST_BYTES_MAX, MANIFEST_NAME, MANIFEST_VERSION,
+    Manifest, NAMES_MAX, Origin,
 };
 use crate::backup::progress::Progress;
 use crate::backup::{Error, etcd, findings_of};
@@ -61,6 +61,8 @@ pub(super) struct ReadResult {
     pub findings: Findings,
     /// The manifest, if it is undamaged.
     pub manifest: Option<Manifest>,
+    /// Where the backup was made, if the manifest says it.
+    pub origin: Option<Origin>,
     /// The directory in the archive that holds the manifest. Listed paths are relative to it.
     pub prefix: String,
     /// What the archive is, if it is not a raftlog backup.
@@ -249,6 +251,7 @@ struct FoundManifest {
 /// An undamaged manifest.
 struct ValidManifest {
     manifest: Manifest,
+    origin: Option<Origin>,
     /// The expected content of `END.json`.
     end_bytes: Vec<u8>,
     /// Names of the members that are stored without their holes.
@@ -417,7 +420,8 @@ impl ArchiveReader<'_, '_> {
         let sparse = manifest.files.iter().filter(|line| line.stored_bytes.is_some());
         let sparse_names = sparse.map(|line| format!("{prefix}{}", line.path)).collect();
         let end_bytes = codec::encode_end(bytes, &manifest);
-        Ok(end_bytes.map(|end_bytes| ValidManifest { manifest, end_bytes, sparse_names }))
+        let Additions { origin, .. } = serde_json::from_slice(bytes).unwrap_or_default();
+        Ok(end_bytes.map(|end_bytes| ValidManifest { manifest, origin, end_bytes, sparse_names }))
     }
 
     /// Compares the members with the manifest. `fault` is the damage that stopped reading, if any.
@@ -467,7 +471,7 @@ impl ArchiveReader<'_, '_> {
                 }
                 result.compare(path, &valid, &members, fault);
                 result.findings.extend(links_fault(path, &valid.manifest));
-                result.manifest = Some(valid.manifest);
+                (result.manifest, result.origin) = (Some(valid.manifest), valid.origin);
             }
         }
         progress.finish()?;

@@ -22,7 +22,7 @@ use crate::event::{Observer, Phase};
 use crate::model::{Code, Fault, FaultKind, IoError};
 use crate::store::target::{Sealed, Target};
 use crate::store::{Level, StoreError};
-use crate::vfs::{FileKind, Fs, OpenMode, Owner, VfsFile, parent_of};
+use crate::vfs::{FileKind, Fs, OpenMode, Owner, VfsFile};
 
 /// A streamed archive is spooled to this file in the partial target, so that it can be verified
 /// before it is unpacked. No file in an archive can have a backslash in its name, so this name
@@ -60,7 +60,7 @@ pub fn restore(
     observer: &mut dyn Observer,
 ) -> Result<Restored, Error> {
     refuse_file(fs.as_ref(), target)?;
-    let checked = Target::check(Arc::clone(fs), target, options.replace_partial)?;
+    let checked = Target::check_to_fill(Arc::clone(fs), target, options.replace_partial)?;
     let name = match &archive {
         Source::File(path) => path.clone(),
         Source::Stream(_) => PathBuf::from("-"),
@@ -162,7 +162,7 @@ impl Job<'_> {
 
     fn check_space(&self, needed_bytes: u64) -> Result<(), Error> {
         let path = self.target.path();
-        let parent = parent_of(path);
+        let parent = self.target.work_dir();
         match self.fs.free_bytes(parent).map_err(io_error("check the free space in", parent))? {
             Some(free_bytes) if free_bytes < needed_bytes => {
                 Err(Error::NoSpace { path: path.to_owned(), needed_bytes, free_bytes })

@@ -9,8 +9,9 @@ use crate::backup::file_list::FileList;
 use crate::backup::manifest::{GroupNote, Verdict};
 use crate::backup::state::left_out_fault;
 use crate::backup::{Error, Judge, findings_of, io_error};
-use crate::event::Observer;
+use crate::event::{Observer, Unobserved};
 use crate::model::{Code, Fault, FaultKind, Findings, GroupId, IndexRange, Place, Severity, Term};
+use crate::node::{Evidence, Node};
 use crate::store::detect::candidates;
 use crate::store::detect::detect;
 use crate::store::etcd_wal::store_without_log;
@@ -254,6 +255,13 @@ impl LockedSource {
             notes.push(GroupNote::new(&group, &state, term));
         }
         Ok(notes)
+    }
+
+    /// The node's id, if its log shows it.
+    pub fn member_id(&self) -> Option<String> {
+        let opened = self.stores.first()?.as_ref().ok()?;
+        let node = Node::read(opened.into(), (Level::Quick, None), None, &mut Unobserved).ok()?;
+        node.identity.filter(|it| it.evidence != Evidence::Directory).map(|it| it.id)
     }
 
     /// Checks that no file was created, removed or changed since the source was listed.

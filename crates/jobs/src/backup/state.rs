@@ -3,26 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use crate::model::{Code, Fault, FaultKind, IndexRange, LogIndex, Place};
+use crate::node::files::{OTHERS, STATE, VOTE};
 use crate::store::Opened;
 use crate::vfs::{FileKind, Fs, parent_of};
-
-/// Where servers keep the state that replaces the beginning of their log.
-const STATE: [&str; 10] = [
-    "snapshots",
-    "snapshot",
-    "snap",
-    "vault.db",
-    "db",
-    "tablets",
-    "p",
-    "state_machine",
-    "rsnapshots",
-    "wsnapshots",
-];
-/// Where programs keep their term and vote outside the log.
-const VOTE: [&str; 4] = ["meta-data", "raft_meta", "meta/raft_meta", "stable.dat"];
-/// Other files that decide whether a server starts, and as which node.
-const OTHERS: [&str; 5] = ["node-id", "peers.info", "peers.json", "keystore", "meta"];
 
 /// Whether `path` is a file of the server whose log is `log`: it has one of the known names, in a
 /// directory on the way to the log, or lies below such a name. A task of Nomad can create links

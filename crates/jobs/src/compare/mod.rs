@@ -5,8 +5,10 @@
 mod fields;
 mod group;
 pub mod nodes;
+mod outline;
 pub mod recover;
 mod state_machine;
+pub mod summary;
 
 use std::collections::BTreeSet;
 

@@ -12,6 +12,8 @@
 mod comparison;
 mod left_out;
 mod merge;
+mod outlines;
+mod subject;
 mod twins;
 mod verdict;
 
@@ -19,11 +21,14 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 pub use comparison::{Comparison, Obstacles, Standing};
+pub use outlines::{Untold, UntoldKind};
 use schemars::JsonSchema;
 use serde::Serialize;
+pub use subject::Subject;
 
 use crate::compare::group::Side;
 use crate::compare::nodes::merge::LogMerge;
+use crate::compare::nodes::subject::{Input, Origin};
 use crate::compare::nodes::verdict::judge;
 use crate::compare::{Error, chosen_groups};
 use crate::event::{EntryCount, Meter, Observer, Phase, Stopped};
@@ -34,7 +39,7 @@ use crate::model::{
 };
 use crate::node::advice::advise;
 use crate::node::{self, Source};
-use crate::store::{Format, Level, Opened, Snapshots, Store, StoreError};
+use crate::store::{Format, Opened, Snapshots, Store, StoreError};
 
 pub use left_out::{IncompatiblePair, find_incompatible_pair};
 
@@ -349,11 +354,12 @@ pub fn compare_given(
     group: Option<&GroupId>,
     observer: &mut dyn Observer,
 ) -> Result<Outcome, Error> {
-    compare_nodes(nodes, group, facts_only, observer).map(|comparison| comparison.outcome)
+    let nodes: Vec<Input<'_>> = nodes.iter().copied().map(Input::from).collect();
+    compare_nodes(&nodes, group, facts_only, observer).map(|comparison| comparison.outcome)
 }
 
 fn compare_nodes(
-    nodes: &[Given<'_>],
+    nodes: &[Input<'_>],
     group: Option<&GroupId>,
     wording: Wording,
     observer: &mut dyn Observer,
@@ -362,8 +368,7 @@ fn compare_nodes(
     let mut left_out = Vec::new();
     let mut failure = None;
     for node in nodes {
-        let read =
-            node.opened.map(|source| node::Node::read(source, (Level::Full, None), None, observer));
+        let read = node.opened.map(|origin| origin.read(observer));
         let (content, reason) = match read {
             Ok(Ok(content)) => {
                 let (damage, broken) =
@@ -413,8 +418,8 @@ fn compare_nodes(
     for view in &mut outcome.cluster.nodes {
         let node = nodes.iter().find(|node| node.path == view.path);
         // A raft-fastlog store does not show whether a server has written to it.
-        let may_be_in_use = |source: Source<'_>| {
-            source.store.is_in_use() || source.store.format() == Format::RaftFastlog
+        let may_be_in_use = |origin: Origin<'_>| {
+            origin.traits().is_in_use || origin.traits().format == Format::RaftFastlog
         };
         let in_use = node.filter(|node| node.opened.is_ok_and(may_be_in_use));
         let same = in_use.and_then(|node| node.same_as);
@@ -436,7 +441,7 @@ fn unreadable(reason: &str) -> LeftOut {
 /// A node that takes part in the comparison.
 struct ComparedNode<'s> {
     path: &'s str,
-    source: Source<'s>,
+    source: Origin<'s>,
     /// What was read from its store.
     content: &'s node::Node,
 }
@@ -467,7 +472,10 @@ fn compare_logs(
 ) -> Result<Comparison, Failure> {
     let logs = nodes.iter().flat_map(|node| &node.content.logs);
     let groups = chosen_groups(logs.map(|log| log.group.clone()).collect(), group)?;
-    let mut sides: Vec<Side<'_>> = nodes.iter().map(|node| Side::new(node.source.store)).collect();
+    // One for each node, unless some are summaries.
+    let stores = nodes.iter().filter_map(|node| node.source.store());
+    let mut sides: Vec<Side<'_>> = stores.map(|source| Side::new(source.store)).collect();
+    let mut untold = Vec::new();
     let longest = groups.iter().map(|group| {
         let entries =
             |node: &ComparedNode<'_>| node.content.log(group).map_or(0, |log| log.entries);
@@ -480,7 +488,12 @@ fn compare_logs(
     let mut joint_groups = JointGroups::new();
     for group in &groups {
         let mut merge = LogMerge::new(nodes, group, fields);
-        merge.run(&mut sides, &mut meter, observer)?;
+        if sides.len() == nodes.len() {
+            merge.run(&mut sides, &mut meter, observer)?;
+        } else {
+            let outlines = outlines::read(nodes, group, &mut sides, &mut meter, observer)?;
+            untold.extend(outlines::merge(&mut merge, (nodes, group), &outlines));
+        }
         let (views, verdict, joint) = judge(nodes, group, merge);
         joint_groups.extend(joint.map(|joint| (group.clone(), joint)));
         cluster.nodes.extend(views);
@@ -494,11 +507,20 @@ fn compare_logs(
     let first_of = |kind: ConflictKind| conflicts().find(|one| one.kind == kind);
     let worst = first_of(ConflictKind::Impossible).or_else(|| first_of(ConflictKind::Forked));
     cluster.conflict = worst.or_else(|| conflicts().next()).cloned();
-    let unreadable = sides.iter().any(|side| side.unreadable);
-    let mut findings = Findings::default();
-    for (node, mut side) in nodes.iter().zip(sides) {
-        advise(node.source, &mut side.findings);
-        findings.merge(side.findings);
+    let mut unreadable = sides.iter().any(|side| side.unreadable);
+    let (mut findings, mut sides) = (Findings::default(), sides.into_iter());
+    for node in nodes {
+        match node.source {
+            Origin::Store(source) => {
+                let mut met = sides.next().map(|side| side.findings).unwrap_or_default();
+                advise(source, &mut met);
+                findings.merge(met);
+            }
+            Origin::Summary(_, read) => {
+                unreadable |= read.has_unreadable;
+                findings.merge(read.met.clone());
+            }
+        }
     }
     let mut obstacles = Obstacles::new();
     for (node, group) in nodes.iter().flat_map(|node| groups.iter().map(move |group| (node, group)))
@@ -516,7 +538,12 @@ fn compare_logs(
         let logs = groups.iter().filter_map(|group| node.content.log(group));
         findings.extend(logs.filter_map(|log| outdated_voters_warning(node.path, log)));
     }
-    Ok(Comparison { outcome: Outcome { cluster, findings, unreadable }, joint_groups, obstacles })
+    Ok(Comparison {
+        outcome: Outcome { cluster, findings, unreadable },
+        joint_groups,
+        obstacles,
+        untold,
+    })
 }
 
 /// The warning for a log whose membership changes cannot all be applied.

@@ -140,14 +140,19 @@ pub fn is_supported(product: Product) -> bool {
 }
 
 /// Whether no node's program is one that can be recovered.
-pub fn are_unsupported<'o>(mut nodes: impl Iterator<Item = &'o Description>) -> bool {
+pub fn are_unsupported<'o>(nodes: impl Iterator<Item = &'o Description>) -> bool {
+    are_hopeless(nodes.map(Description::product))
+}
+
+/// Like [`are_unsupported`], for the programs of the nodes.
+pub fn are_hopeless(mut products: impl Iterator<Item = Option<Product>>) -> bool {
     // The operator may name the server of an unknown program, and some servers have their own way.
     let is_hopeless = |product: Product| {
         product != Product::Hashicorp
             && !is_supported(product)
             && product.rules().own_recovery().is_none()
     };
-    nodes.all(|node| node.product().is_some_and(is_hopeless))
+    products.all(|product| product.is_some_and(is_hopeless))
 }
 
 impl Peers {
@@ -261,6 +266,20 @@ pub fn plan(
     (node, description): (&Node, &Description),
     member: Option<&str>,
 ) -> Result<Recovery, Refusal> {
+    plan_across((verdict, best), (node, description), member, (&best.path, &[]))
+}
+
+/// Like [`plan`], for nodes on several machines. The steps call the node to keep `place`, and list the
+/// `others`.
+///
+/// # Errors
+/// As [`plan`].
+pub fn plan_across(
+    (verdict, best): (&GroupVerdict, &NodeView),
+    (node, description): (&Node, &Description),
+    member: Option<&str>,
+    (place, others): (&str, &[String]),
+) -> Result<Recovery, Refusal> {
     let product = node.product.ok_or(Refusal::UnknownProgram)?;
     let (name, keep) = (product.server().name, &best.path);
     let is_forced = product.rules().recovery() == Some(servers::Recovery::ForceNewCluster);
@@ -277,12 +296,12 @@ pub fn plan(
                 beside: rules.needs_info.then(|| raft_dir.join("peers.info")),
                 written: false,
             };
-            (Some(peers), format!("start {name} on {keep}, alone, and wait until it leads"))
+            (Some(peers), format!("start {name} on {place}, alone, and wait until it leads"))
         }
         None if is_forced => (
             None,
             format!(
-                "start etcd on {keep} with its usual flags and --force-new-cluster; when it \
+                "start etcd on {place} with its usual flags and --force-new-cluster; when it \
                  answers, restart it without that flag"
             ),
         ),
@@ -312,7 +331,10 @@ pub fn plan(
         steps: [
             "back up every node that is left, before you start one".to_owned(),
             start,
-            join.to_owned(),
+            match others {
+                [] => join.to_owned(),
+                _ => format!("{join}. Of the nodes that you gave, these are {}", others.join(", ")),
+            },
         ]
         .into_iter()
         .chain(afterwards)

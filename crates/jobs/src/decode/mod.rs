@@ -72,6 +72,17 @@ pub fn same_meaning(dialect: Dialect, kind: EntryKind, a: &[u8], b: &[u8]) -> bo
     }
 }
 
+/// A text that is equal for payloads with the [`same_meaning`]. `None` for a payload that is compared
+/// by its bytes.
+pub(crate) fn meaning(dialect: Dialect, kind: EntryKind, payload: &[u8]) -> Option<String> {
+    let Some(Membership { mut servers, mut joint, .. }) = membership(dialect, kind, payload) else {
+        return etcd::conf_change(dialect, kind, payload).map(|change| change.to_string());
+    };
+    servers.sort_by(|a, b| (&a.id, &a.address).cmp(&(&b.id, &b.address)));
+    joint.iter_mut().for_each(|set| set.sort());
+    serde_json::to_string(&(servers, joint)).ok()
+}
+
 /// Whether two lists hold the same servers, in any order.
 pub fn same_servers(a: &[Server], b: &[Server]) -> bool {
     // A damaged entry may name a million servers. Comparing every pair would take too long.

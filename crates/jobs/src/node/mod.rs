@@ -6,6 +6,7 @@
 pub mod advice;
 mod cluster;
 mod contradictions;
+pub(crate) mod files;
 mod identity;
 mod log;
 mod membership;

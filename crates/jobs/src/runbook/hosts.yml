@@ -7,6 +7,9 @@ raft:
     # The hosts are reached by their names. To change that, set ansible_host and ansible_user.
     ansible_become: true
     script: "{{ settings.BACKUPS }}/[[name]].sh"
+<!-- rolling -->
+    direction: "{{ '-back' if 'rollback' in ansible_run_tags else '' }}"
+<!-- both -->
     # The first lines of the script say what each setting is for.
     settings:
       DATA: "{{ data }}"
@@ -18,6 +21,12 @@ raft:
       SCHEMA: ""
       REDB_FORMAT: ""
 <!-- all -->
+<!-- rolling -->
+      # The address of the server's API as its own host sees it. Empty: the usual one.
+      ADDRESS_1: "{{ address | default('') }}"
+      [[token]]: "{{ lookup('env', '[[token]]') }}"
+      VOTERS: "{{ groups['raft'] | length }}"
+<!-- both -->
       BACKUPS: /var/backups/[[name]]
       STOP: systemctl stop [[service]]
       START: systemctl --no-block start [[service]]

@@ -1,10 +1,11 @@
 //! Renders runbooks: procedures for switching every server in a cluster to another log format
-//! during a maintenance window. All runbooks come from one template, `switch.md`, which contains
-//! explanations and blocks of shell code. The script is extracted from these blocks, so that it
-//! always matches the explanations.
+//! during a maintenance window, or one server at a time. All runbooks come from one template, which
+//! contains explanations and blocks of shell code. The script is extracted from these blocks, so
+//! that it always matches the explanations.
 //!
 //! In a template, the lines after `<!-- redb -->` are only for the procedure that starts from redb,
-//! and those after `<!-- others -->` only for the other procedures. `<!-- all -->` ends both.
+//! and those after `<!-- others -->` only for the other procedures. `<!-- all -->` ends both. In the
+//! same way, `<!-- window -->` and `<!-- rolling -->` select by [`Pace`], up to `<!-- both -->`.
 
 mod procedure;
 pub mod strays;
@@ -18,7 +19,8 @@ pub use procedure::Name;
 pub use crate::compat::runbook::*;
 
 /// The template of all procedures. Placeholders such as `{{from}}` are replaced.
-const TEMPLATE: &str = include_str!("switch.md");
+const TEMPLATE: &str =
+    concat!(include_str!("switch.md"), include_str!("rolling.md"), include_str!("steps.md"));
 /// The playbook that runs the script on several hosts. Its placeholders are written `[[from]]`,
 /// because Ansible uses braces itself.
 const PLAYBOOK: &str = include_str!("playbook.yml");
@@ -51,6 +53,15 @@ impl Render {
             Render::Inventory => "inventory",
         }
     }
+}
+
+/// How many servers a procedure stops at a time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Pace {
+    /// All.
+    Window,
+    /// One.
+    Rolling,
 }
 
 /// A node of the cluster.
@@ -112,21 +123,65 @@ pub fn try_render(
     form: Render,
     command: &str,
 ) -> Result<String, UnknownPlaceholder> {
+    render_at(Pace::Window, name, nodes, form, command)
+}
+
+/// Why there is no rolling procedure.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum RollingError {
+    /// Only Consul, Nomad and Vault are known to keep serving during such a switch.
+    #[error("{} has no rolling form", .0.as_str())]
+    Procedure(Name),
+    /// A cluster of this size has no quorum while a server is stopped.
+    #[error("a rolling switch needs at least 3 nodes, found {0}")]
+    TooFewNodes(usize),
+    /// A bug in raftlog.
+    #[error(transparent)]
+    Template(#[from] UnknownPlaceholder),
+}
+
+/// Like [`try_render`], for a procedure that stops one server at a time.
+///
+/// # Errors
+/// If the program or the size of the cluster does not allow that.
+pub fn render_rolling(
+    name: Name,
+    nodes: &[Node],
+    form: Render,
+    command: &str,
+) -> Result<String, RollingError> {
+    if name.procedure().program.rolling.is_none() {
+        return Err(RollingError::Procedure(name));
+    }
+    // A playbook gets its nodes from the inventory.
+    if nodes.len() < 3 && !(form == Render::Ansible && nodes.is_empty()) {
+        return Err(RollingError::TooFewNodes(nodes.len()));
+    }
+    Ok(render_at(Pace::Rolling, name, nodes, form, command)?)
+}
+
+fn render_at(
+    pace: Pace,
+    name: Name,
+    nodes: &[Node],
+    form: Render,
+    command: &str,
+) -> Result<String, UnknownPlaceholder> {
+    let lines_of = |template| lines_for(name, pace, template);
     match form {
-        Render::Md => {
-            fill(&lines_for(name, TEMPLATE), ["{{", "}}"], &placeholders(name, nodes, command))
-        }
-        Render::Sh => Ok(shell_code(&try_render(name, nodes, Render::Md, command)?)),
+        Render::Md => fill(&lines_of(TEMPLATE), ["{{", "}}"], &placeholders(name, nodes, command)),
+        Render::Sh => Ok(shell_code(&render_at(pace, name, nodes, Render::Md, command)?)),
         Render::Ansible => {
             let mut placeholders = placeholders(name, nodes, command);
-            let script = try_render(name, &[], Render::Sh, command)?;
+            let script = render_at(pace, name, &[], Render::Sh, command)?;
             let indented = |line: &str| match line {
                 "" => String::new(),
                 line => format!("          {line}"),
             };
             let lines: Vec<String> = script.lines().map(indented).collect();
             placeholders.push(("script", lines.join("\n")));
-            fill(&lines_for(name, PLAYBOOK), ["[[", "]]"], &placeholders)
+            fill(&lines_of(PLAYBOOK), ["[[", "]]"], &placeholders)
         }
         Render::Inventory => {
             let mut placeholders = placeholders(name, nodes, command);
@@ -142,20 +197,23 @@ pub fn try_render(
             };
             let hosts: Vec<String> = nodes.iter().map(host).collect();
             placeholders.push(("hosts", hosts.join("\n")));
-            fill(&lines_for(name, INVENTORY), ["[[", "]]"], &placeholders)
+            fill(&lines_of(INVENTORY), ["[[", "]]"], &placeholders)
         }
     }
 }
 
-/// The lines of `template` that are meant for the procedure `name`.
-fn lines_for(name: Name, template: &str) -> String {
-    let (mut text, mut is_meant) = (String::new(), true);
+/// The lines of `template` that are meant for the procedure `name` at `pace`.
+fn lines_for(name: Name, pace: Pace, template: &str) -> String {
+    let (mut text, mut is_meant, mut fits_pace) = (String::new(), true, true);
     for line in template.split_inclusive('\n') {
         match line.trim_end() {
             "<!-- redb -->" => is_meant = name == Name::RedbToFastlog,
             "<!-- others -->" => is_meant = name != Name::RedbToFastlog,
             "<!-- all -->" => is_meant = true,
-            _ if is_meant => text.push_str(line),
+            "<!-- window -->" => fits_pace = pace == Pace::Window,
+            "<!-- rolling -->" => fits_pace = pace == Pace::Rolling,
+            "<!-- both -->" => fits_pace = true,
+            _ if is_meant && fits_pace => text.push_str(line),
             _ => {}
         }
     }
@@ -200,6 +258,8 @@ fn placeholders(name: Name, nodes: &[Node], command: &str) -> Vec<(&'static str,
     let joined = |lines: Vec<String>| lines.join("\n");
     placeholders.push(("data", joined(nodes.iter().enumerate().map(settings).collect())));
     placeholders.push(("each", joined(nodes.iter().enumerate().map(call).collect())));
+    placeholders.extend(program.rolling.iter().flat_map(|rolling| rolling.placeholders()));
+    placeholders.push(("count", nodes.len().to_string()));
     placeholders.push(("paths", paths.join(" ")));
     placeholders.push(("command", command.to_owned()));
     placeholders.push(("name", name.as_str().to_owned()));
@@ -252,12 +312,11 @@ mod tests {
     fn every_placeholder_of_the_template_is_replaced() {
         for name in Name::ALL {
             let node: Node = "n1=/mnt/it's n1".parse().expect("a node");
-            let known = name.procedure().placeholders();
-            let others = ["data", "each", "paths", "command", "name", "file"];
-            for (at, _) in TEMPLATE.match_indices("{{") {
-                let key = TEMPLATE[at + 2..].split_once("}}").expect("closed").0;
-                let is_known = known.iter().any(|(name, _)| *name == key) || others.contains(&key);
-                assert!(is_known, "{key}");
+            let nodes = [node.clone(), node.clone(), node.clone()];
+            for form in Render::ALL {
+                assert!(try_render(name, &nodes, form, "").is_ok());
+                let rolling = render_rolling(name, &nodes, form, "");
+                assert!(matches!(rolling, Ok(_) | Err(RollingError::Procedure(_))));
             }
             let text = render(name, &[node], Render::Md, "raftlog runbook");
             assert!(!text.contains("{{"), "{text}");

@@ -8,8 +8,12 @@
 #   ansible-playbook -i hosts.yml [[name]].yml --tags rollback   back to [[from]], without losing an entry
 #   ansible-playbook -i hosts.yml [[name]].yml --tags clean      days later: moves the old logs to the backups
 #
+<!-- window -->
 # A step begins when the previous one has succeeded on every host. raftlog must be installed on the
 # hosts and on this machine, which downloads each backup to compare the nodes.
+<!-- rolling -->
+# One server is stopped at a time, followers first. raftlog must be installed on the hosts.
+<!-- both -->
 
 - name: Copy the script to the hosts
   hosts: raft
@@ -29,7 +33,11 @@
         content: !unsafe |
 [[script]]
 
+<!-- window -->
 - name: Convert the logs to [[to]]
+<!-- rolling -->
+- name: Plan the switch to [[to]]
+<!-- both -->
   hosts: raft
   gather_facts: false
   any_errors_fatal: true
@@ -47,6 +55,7 @@
       ansible.builtin.debug:
         var: planned.stderr_lines
       tags: plan
+<!-- window -->
     - name: Stop every server
       ansible.builtin.command:
         argv: [sh, "{{ script }}", freeze]
@@ -205,6 +214,60 @@
         argv: [sh, "{{ script }}", health]
       changed_when: false
 
+<!-- rolling -->
+
+- name: Put the servers in order
+  hosts: raft
+  gather_facts: false
+  any_errors_fatal: true
+  environment: "{{ settings }}"
+  tags: [roll, rollback]
+  tasks:
+    - name: Ask whether it is down, follows, leads or is done
+      ansible.builtin.command:
+        argv: [sh, "{{ script }}", "rank{{ direction }}"]
+      register: rank
+      changed_when: false
+    - name: Note its place
+      ansible.builtin.group_by:
+        key: "raft_rank_{{ rank.stdout }}"
+      changed_when: false
+
+# Before a server starts, its configuration needs: [[needs]].
+# In a rollback it needs: [[needs_old]].
+- name: Change the log of one server at a time
+  hosts: raft_rank_0:raft_rank_1:raft_rank_2:raft_rank_3
+  gather_facts: false
+  serial: 1
+  any_errors_fatal: true
+  tags: [roll, rollback]
+  tasks:
+    - name: Wait until the others can serve without it
+      ansible.builtin.command:
+        argv: [sh, "{{ hostvars[item].script }}", ready]
+      environment: "{{ hostvars[item].settings }}"
+      delegate_to: "{{ item }}"
+      loop: "{{ groups['raft'] | difference([inventory_hostname]) }}"
+      changed_when: false
+    - name: Stop it, change its log, start it, and wait until it is healthy
+      ansible.builtin.command:
+        argv: [sh, "{{ script }}", "turn{{ direction }}", ready]
+      environment: "{{ settings }}"
+    - name: Ask what the others have applied
+      ansible.builtin.command:
+        argv: [sh, "{{ hostvars[item].script }}", ready]
+      environment: "{{ hostvars[item].settings }}"
+      delegate_to: "{{ item }}"
+      loop: "{{ groups['raft'] | difference([inventory_hostname]) }}"
+      register: others
+      changed_when: false
+    - name: Wait until it has caught up
+      ansible.builtin.command:
+        argv: [sh, "{{ script }}", ready]
+      environment: "{{ settings | combine({'INDEX': others.results | map(attribute='stdout') | map('int') | max}) }}"
+      changed_when: false
+
+<!-- both -->
 - name: Clean up
   hosts: raft
   gather_facts: false

@@ -154,9 +154,22 @@ pub fn verify_with_start(
     options: &Options,
     observer: &mut dyn Observer,
 ) -> Result<(Outcome, Option<Start>), Error> {
+    verify_node(fs, source, options, observer).map(|(outcome, start, _)| (outcome, start))
+}
+
+/// Like [`verify_with_start`], and returns all that was read.
+///
+/// # Errors
+/// As [`verify`].
+pub fn verify_node(
+    fs: &dyn Fs,
+    source: Source<'_>,
+    options: &Options,
+    observer: &mut dyn Observer,
+) -> Result<(Outcome, Option<Start>, Node), Error> {
     let (outcome, node) = read(source, options, observer)?;
     let start = Start::of_node(fs, (source.description, &node), &outcome.findings, options);
-    Ok((outcome, start))
+    Ok((outcome, start, node))
 }
 
 /// Verifies a copy of Vault's `vault.db`. `None` if `path` is no such file.

@@ -8,6 +8,7 @@ use std::time::Duration;
 use crate::api::{
     Format, OpenOptions, OpeningWatch, Profile, SinkOptions, Store, StoreError, StoreFile,
 };
+use crate::containers::btree::Catch;
 use crate::formats::content::Content;
 use crate::io::lock::{lock_if_there, lock_shared};
 use crate::salvage::Salvage;
@@ -23,6 +24,14 @@ pub(crate) struct FileStart<'f> {
     pub(crate) size_bytes: u64,
     /// The first bytes, at most 4096.
     pub(crate) head: &'f [u8],
+}
+
+/// How a running server changes a file.
+pub(crate) enum Writing {
+    /// It commits to a copy-on-write tree. The head, of this many bytes, names the newest commit.
+    Tree(Box<dyn Catch>, usize),
+    /// It writes from the front to the back. Only the head, of this many bytes, changes in place.
+    InOrder(usize),
 }
 
 /// A recognised store that is being opened.
@@ -97,6 +106,8 @@ pub(crate) struct Facts {
     pub(crate) why_not_smaller: Option<&'static str>,
     /// Whether [`Driver::open`] can read a log while its server appends ([`OpenOptions::live`]).
     pub(crate) can_follow: bool,
+    /// Whether [`Driver::writing`] knows the files of a store.
+    pub(crate) can_be_caught: bool,
     /// Whether [`Driver::create_sink`] writes this format.
     pub(crate) can_write: bool,
     /// The faults after which [`Driver::salvage`] may find more than a plain read. Empty if the
@@ -123,6 +134,7 @@ impl Facts {
             is_gapless: false,
             why_not_smaller: Some("this format frees its unused space by itself"),
             can_follow: false,
+            can_be_caught: false,
             can_write: false,
             repaired: &[],
             cured_by_copy: &[],
@@ -179,6 +191,16 @@ pub(crate) trait Driver: Sync {
         _names: &[PathBuf],
     ) -> Result<Option<Vec<String>>, StoreError> {
         Ok(None)
+    }
+
+    /// How a running server changes this file; `None` if it is not one of this format.
+    fn writing(&self, _file: &FileStart<'_>) -> Option<Writing> {
+        None
+    }
+
+    /// How long a program may keep acknowledged writes in its memory, if this file says that it does.
+    fn delay(&self, _file: &FileStart<'_>) -> Option<Duration> {
+        None
     }
 
     /// The store's files in subdirectories of `dir`.

@@ -57,6 +57,11 @@ impl Format {
         self.facts().can_follow
     }
 
+    /// Whether a store can be copied as it is at one instant while its server writes.
+    pub fn can_be_caught(self) -> bool {
+        self.facts().can_be_caught
+    }
+
     /// Whether the format's library requires consecutive entry indexes.
     pub fn is_gapless(self) -> bool {
         self.facts().is_gapless

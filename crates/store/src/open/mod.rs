@@ -5,6 +5,8 @@
 
 mod advised;
 pub mod detect;
+#[doc(hidden)]
+pub mod live;
 mod newer_log;
 
 use std::collections::BTreeSet;

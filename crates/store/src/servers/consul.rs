@@ -72,6 +72,10 @@ impl Server for Consul {
         Some("consul")
     }
 
+    fn raft_state(&self) -> &'static [&'static str] {
+        &["raft/raft.db", "node-id"]
+    }
+
     fn recognise(&self, site: Site<'_>) -> Option<Recognition> {
         let raft = raft_dir(site)?;
         let has = |name| site.exists(&raft.with_file_name(name));

@@ -57,6 +57,10 @@ impl Server for Etcd {
         store.parent()?.parent().filter(|_| store.ends_with("member/wal")).map(Path::to_owned)
     }
 
+    fn raft_state(&self) -> &'static [&'static str] {
+        &["member/wal"]
+    }
+
     fn recognise(&self, site: Site<'_>) -> Option<Recognition> {
         match site.format {
             Format::EtcdWal => Some(Recognition::by("the log is in etcd's format")),

@@ -217,6 +217,17 @@ pub trait Server: Sync {
         false
     }
 
+    /// Its log and the other names in its data directory that hold Raft state. Empty if any file
+    /// may.
+    fn raft_state(&self) -> &'static [&'static str] {
+        &[]
+    }
+
+    /// The folders in its data directory in which other programs run.
+    fn task_folders(&self) -> &'static [&'static str] {
+        &[]
+    }
+
     /// Whether its file `node-id` must hold a UUID.
     fn needs_uuid(&self) -> bool {
         false
@@ -384,6 +395,17 @@ impl Recognition {
 
 pub(crate) fn all() -> impl Iterator<Item = &'static dyn Server> {
     Product::ALL.into_iter().map(Product::rules)
+}
+
+/// The server whose data directory `root` is, by the names in it, if its Raft state is known.
+pub fn with_known_state(fs: &dyn Fs, root: &Path) -> Option<&'static dyn Server> {
+    all().find(|server| {
+        let Some(store) = server.raft_state().first().map(|log| root.join(log)) else {
+            return false;
+        };
+        let site = Site { fs, root, store: &store, format: Format::BoltDb };
+        store.parent().is_some_and(|dir| site.exists(dir)) && server.recognise(site).is_some()
+    })
 }
 
 /// Whether a known server opens a log of this format under the name that `store` has.

@@ -66,6 +66,14 @@ impl Server for Nomad {
         Some("nomad")
     }
 
+    fn raft_state(&self) -> &'static [&'static str] {
+        &["server/raft/raft.db"]
+    }
+
+    fn task_folders(&self) -> &'static [&'static str] {
+        &["alloc", "alloc_mounts", "client", "host_volumes", "plugins"]
+    }
+
     fn recognise(&self, site: Site<'_>) -> Option<Recognition> {
         let raft = raft_dir(site)?;
         let has = |name| site.exists(&raft.with_file_name(name));

@@ -67,6 +67,10 @@ impl Server for Vault {
         Some("vault")
     }
 
+    fn raft_state(&self) -> &'static [&'static str] {
+        &["raft/raft.db", STATE, "node-id"]
+    }
+
     fn recognise(&self, site: Site<'_>) -> Option<Recognition> {
         // The name is enough: if the file is damaged, its content may not show what it is.
         site.exists(&raft_dir(site)?.with_file_name("vault.db")).then(|| Recognition {

@@ -35,6 +35,11 @@ const REMOVED_FILES_MAX: usize = 1_000_000;
 /// Suffix of a target's name while it is being written.
 const PARTIAL_SUFFIX: &str = ".partial";
 
+/// The temporary name inside a directory that is filled.
+pub const INSIDE: &str = ".raftlog.partial";
+/// The folder that a new file system has.
+const LOST_AND_FOUND: &str = "lost+found";
+
 /// A validated path for a target. Nothing has been created yet.
 #[derive(Clone)]
 pub struct Target {
@@ -46,6 +51,8 @@ pub struct Target {
     ownership: Option<Ownership>,
     /// Whether the target may take the place of a [`placeholder`].
     replace_placeholder: bool,
+    /// Whether the target is a directory that exists and stays, and is filled from inside.
+    is_filled: bool,
     /// Keeps other processes from writing the same target, until the last clone is dropped.
     _claim: Option<Arc<dyn Held>>,
 }
@@ -80,6 +87,32 @@ impl Target {
             .checked()
     }
 
+    /// Like [`Target::check`], for a directory. It may also exist and be impossible to replace: an
+    /// empty mount point, or a directory that has only `lost+found`. The files are then written
+    /// inside it, and [`Sealed::publish`] moves them up one by one.
+    ///
+    /// # Errors
+    /// As for [`Target::check`].
+    pub fn check_to_fill(
+        fs: Arc<dyn Fs>,
+        path: &Path,
+        replace_partial: bool,
+    ) -> Result<Target, StoreError> {
+        let is_kept = |name: &PathBuf| name.ends_with(LOST_AND_FOUND) || name.ends_with(INSIDE);
+        let names = fs.list(path).ok().filter(|names| names.iter().all(is_kept));
+        let is_filled = names.is_some_and(|names| {
+            !names.is_empty()
+                || fs.is_mount_point(path).unwrap_or_default()
+                || fs.check_writable(parent_of(path)).is_err()
+        });
+        Target { is_filled, ..Target::unchecked(fs, path, replace_partial) }.checked()
+    }
+
+    /// The directory in which the files are written.
+    pub fn work_dir(&self) -> &Path {
+        if self.is_filled { &self.path } else { parent_of(&self.path) }
+    }
+
     fn unchecked(fs: Arc<dyn Fs>, path: &Path, replace_partial: bool) -> Target {
         let path = path.to_owned();
         Target {
@@ -88,6 +121,7 @@ impl Target {
             replace_partial,
             ownership: None,
             replace_placeholder: false,
+            is_filled: false,
             _claim: None,
         }
     }
@@ -107,7 +141,7 @@ impl Target {
 
     fn checked(self) -> Result<Target, StoreError> {
         let target = Target { _claim: self.claim()?, ..self };
-        let parent = parent_of(&target.path);
+        let parent = target.work_dir();
         match target.fs.metadata(parent) {
             Ok(found) if found.kind == FileKind::Dir => {}
             Ok(_) => return Err(target.not_found(parent, "is not a directory")),
@@ -116,7 +150,7 @@ impl Target {
             }
             Err(error) => return Err(io_error("access", parent)(error)),
         }
-        if !target.replaces_placeholder()? {
+        if !target.is_filled && !target.replaces_placeholder()? {
             target.refuse_unless_empty()?;
         }
         let partial = target.partial();
@@ -208,6 +242,9 @@ impl Target {
     }
 
     fn with_suffix(&self, suffix: &str) -> PathBuf {
+        if self.is_filled {
+            return self.path.join(INSIDE.replace(PARTIAL_SUFFIX, suffix));
+        }
         let mut name = self.path.file_name().map_or_else(OsString::new, OsString::from);
         name.push(suffix);
         self.path.with_file_name(name)
@@ -316,8 +353,27 @@ impl Target {
         removed.map_err(io_error("replace", &self.path))
     }
 
+    /// Moves everything out of the temporary directory, which goes last: while it is there, the
+    /// target is unfinished.
+    fn fill(&self) -> Result<(), StoreError> {
+        let (Target { fs, path, .. }, partial) = (self, self.partial());
+        let found = fs.metadata(&partial).map_err(io_error("access", &partial))?;
+        let mut names = fs.list(&partial).map_err(io_error("list", &partial))?;
+        names.retain(|name| {
+            !name.ends_with(LOST_AND_FOUND) || fs.metadata(&path.join(LOST_AND_FOUND)).is_err()
+        });
+        for name in &names {
+            fs.move_up(name).map_err(io_error("move", name))?;
+        }
+        fs.sync_dir(path).map_err(io_error("sync", path))?;
+        remove_tree(fs.as_ref(), &partial)?;
+        // Only its owner may change the directory. `missing_owner` tells the caller.
+        let _may_be_refused = fs.hand_over(path, found.owner, found.mode);
+        fs.sync_dir(path).map_err(io_error("sync", path))
+    }
+
     fn rename_partial(&self, to: &Path) -> Result<(), StoreError> {
-        let parent = parent_of(&self.path);
+        let parent = self.work_dir();
         self.fs.rename_new(&self.partial(), to).map_err(io_error("rename to", to))?;
         self.fs.sync_dir(parent).map_err(io_error("sync", parent))
     }
@@ -424,7 +480,9 @@ impl Sealed {
         if let Some(ownership) = &self.target.ownership {
             ownership.apply(self.target.fs.as_ref(), &self.partial())?;
         }
-        if self.target.replaces_placeholder()? {
+        if self.target.is_filled {
+            self.target.fill()?;
+        } else if self.target.replaces_placeholder()? {
             let (Target { fs, path, .. }, parent) = (&self.target, parent_of(&self.target.path));
             fs.rename(&self.partial(), path).map_err(io_error("rename to", path))?;
             fs.sync_dir(parent).map_err(io_error("sync", parent))?;

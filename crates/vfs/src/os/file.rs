@@ -2,6 +2,7 @@
 //! after a sync. Writes that bypass the page cache are in the `direct` module.
 
 use std::fs::{File, OpenOptions};
+use std::hash::{BuildHasher, RandomState};
 use std::io::{self, IoSlice};
 use std::num::NonZeroU64;
 use std::ops::Range;
@@ -10,8 +11,11 @@ use std::path::Path;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use rustix::fs::{Advice, FallocateFlags, OFlags, SeekFrom, fadvise, fallocate, seek};
+use rustix::fs::{
+    Advice, FallocateFlags, OFlags, SeekFrom, fadvise, fallocate, ioctl_ficlone, seek,
+};
 use rustix::io::{Errno, pwritev};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::os::direct::Direct;
 use crate::{OpenMode, PRIVATE_FILE_MODE, VfsFile};
@@ -35,13 +39,29 @@ pub(super) struct OsFile {
 
 impl OsFile {
     pub(super) fn open(path: &Path, mode: OpenMode, flags: OFlags) -> io::Result<OsFile> {
-        Ok(OsFile {
-            file: open_regular(path, mode, flags)?,
-            mode,
-            syncs_writes: flags.contains(OFlags::DSYNC),
-            has_unsynced: false.into(),
-            direct: OnceLock::new(),
-        })
+        Ok(OsFile::of(open_regular(path, mode, flags)?, mode, flags))
+    }
+
+    fn of(file: File, mode: OpenMode, flags: OFlags) -> OsFile {
+        let syncs_writes = flags.contains(OFlags::DSYNC);
+        OsFile { file, mode, syncs_writes, has_unsynced: false.into(), direct: OnceLock::new() }
+    }
+
+    /// See [`Fs::scratch_file`](crate::Fs::scratch_file).
+    pub(super) fn scratch(dir: &Path) -> io::Result<OsFile> {
+        // Such a file must stay open, and a store may have thousands of files.
+        let limit = getrlimit(Resource::Nofile);
+        let _may_suffice = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit });
+        let flags = OFlags::TMPFILE | OFlags::RDWR | OFlags::CLOEXEC;
+        let file = match rustix::fs::open(dir, flags, PRIVATE_FILE_MODE.into()) {
+            Err(Errno::OPNOTSUPP | Errno::ISDIR) => {
+                let path = dir.join(format!(".raftlog-{:016x}", RandomState::new().hash_one(())));
+                let file = open_regular(&path, OpenMode::CreateNew, OFlags::empty())?;
+                std::fs::remove_file(path).map(|()| file)?
+            }
+            file => file?.into(),
+        };
+        Ok(OsFile::of(file, OpenMode::ReadWrite, OFlags::empty()))
     }
 
     /// Must be called before each write through the page cache.
@@ -101,6 +121,15 @@ fn refuse_irregular(found: &std::fs::Metadata) -> io::Result<()> {
 }
 
 impl VfsFile for OsFile {
+    fn system(&self) -> Option<&File> {
+        Some(&self.file)
+    }
+
+    fn share_blocks_of(&self, source: &dyn VfsFile) -> bool {
+        self.note_cached_write();
+        source.system().is_some_and(|source| ioctl_ficlone(&self.file, source).is_ok())
+    }
+
     fn read_at(&self, offset: u64, buf: &mut [u8]) -> io::Result<usize> {
         let mut done = 0;
         while let Some(rest) = buf.get_mut(done..).filter(|rest| !rest.is_empty()) {

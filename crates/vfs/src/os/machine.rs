@@ -74,3 +74,8 @@ mod tests {
         assert_eq!(read_size_from_procfs("/proc/meminfo", "NoSuchLine:"), None);
     }
 }
+
+/// The name of this machine.
+pub fn host_name() -> String {
+    rustix::system::uname().nodename().to_string_lossy().into_owned()
+}

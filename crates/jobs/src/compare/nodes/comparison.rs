@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 
 use crate::compare::Error;
-use crate::compare::nodes::twins::{are_equal_stores, is_clone};
+use crate::compare::nodes::subject::{Input, Subject};
+use crate::compare::nodes::twins::twins;
 use crate::compare::nodes::{
-    Conflict, ConflictKind, Given, GroupVerdict, JointGroups, LeftOutKind, NodeView, Outcome,
+    Conflict, ConflictKind, GroupVerdict, JointGroups, LeftOutKind, NodeView, Outcome, Untold,
     WhyNotKind, compare_nodes,
 };
 use crate::compare::recover::{self, Refusal};
@@ -27,6 +28,8 @@ pub struct Comparison {
     pub joint_groups: JointGroups,
     /// Why nodes do not start.
     pub obstacles: Obstacles,
+    /// What the summaries among the nodes cannot tell.
+    pub untold: Vec<Untold>,
 }
 
 /// How a cluster stands, from best to worst.
@@ -56,22 +59,30 @@ impl Comparison {
         wording: Wording,
         observer: &mut dyn Observer,
     ) -> Result<Comparison, Error> {
-        let given = nodes.iter().enumerate().map(|(position, (path, opened))| {
-            let mut earlier = nodes.iter().take(position).enumerate();
-            let twin = opened.ok().and_then(|this| {
-                earlier.find_map(|(at, (_, other))| {
-                    let other = other.ok()?;
-                    are_equal_stores(fs, other, this).then(|| (at, is_clone(fs, this, other)))
-                })
-            });
-            Given {
-                path,
-                opened: opened.map(Into::into),
-                same_as: twin.map(|(at, _)| at),
-                is_clone: twin.is_some_and(|(_, is_clone)| is_clone),
-            }
+        let nodes: Vec<_> =
+            nodes.iter().map(|(path, opened)| (*path, opened.map(Subject::Opened))).collect();
+        Comparison::of_subjects(fs, &nodes, group, wording, observer)
+    }
+
+    /// Like [`Comparison::of`], for stores and summaries in any mix.
+    ///
+    /// # Errors
+    /// As [`Comparison::of`].
+    pub fn of_subjects(
+        fs: &dyn Fs,
+        nodes: &[(&str, Result<Subject<'_>, &str>)],
+        group: Option<&GroupId>,
+        wording: Wording,
+        observer: &mut dyn Observer,
+    ) -> Result<Comparison, Error> {
+        let subjects: Vec<_> = nodes.iter().map(|(_, subject)| subject.ok()).collect();
+        let inputs = nodes.iter().zip(twins(fs, &subjects)).map(|((path, subject), twin)| Input {
+            path,
+            opened: subject.and_then(Subject::origin),
+            same_as: twin.map(|(at, _)| at),
+            is_clone: twin.is_some_and(|(_, is_clone)| is_clone),
         });
-        compare_nodes(&given.collect::<Vec<_>>(), group, wording, observer)
+        compare_nodes(&inputs.collect::<Vec<_>>(), group, wording, observer)
     }
 
     /// The conflict that the operator must resolve. Uncommitted entries from an old leader are

@@ -4,7 +4,8 @@
 use std::cmp::Reverse;
 
 use crate::compare::Error;
-use crate::compare::nodes::{Given, LeftOut, LeftOutKind};
+use crate::compare::nodes::subject::Input;
+use crate::compare::nodes::{LeftOut, LeftOutKind};
 use crate::model::{LogIndex, Server, Term};
 use crate::node::{Evidence, Identity, Log, Membership, Node};
 use crate::store::{Format, MemberAndCluster, Product};
@@ -13,7 +14,7 @@ use crate::store::{Format, MemberAndCluster, Product};
 /// is left out if it belongs to a different cluster from most nodes, or if it is a copy of another
 /// node, because a copy must not count towards a majority. Most logs do not record their node's id.
 /// Such a log counts as a copy if it contains a membership and has the same bytes as another log.
-pub(super) fn left_out(nodes: &[Option<Node>], given: &[Given<'_>]) -> Vec<Option<LeftOut>> {
+pub(super) fn left_out(nodes: &[Option<Node>], given: &[Input<'_>]) -> Vec<Option<LeftOut>> {
     let mut clusters: Vec<Vec<usize>> = Vec::new();
     for (at, node) in nodes.iter().enumerate() {
         let Some(node) = node else { continue };
@@ -65,7 +66,7 @@ pub(super) fn left_out(nodes: &[Option<Node>], given: &[Given<'_>]) -> Vec<Optio
         };
         let are_followers = is_follower(node)
             && is_follower(twin)
-            && given.get(at)?.opened.is_ok_and(|it| it.store.format() == Format::BoltDb);
+            && given.get(at)?.opened.is_ok_and(|it| it.traits().format == Format::BoltDb);
         let is_copy = has_members && (given.get(at)?.is_clone && !are_followers || !are_two_nodes);
         if !is_copy || !chosen.contains(&equal) {
             return None;
@@ -124,16 +125,14 @@ fn copy_reason((node, is_equal): (&Node, bool), known: &Node, path: &str, why: &
 
 /// Describes the evidence, if any, that `a` and `b` are the same node: their ids, or the paths of
 /// their logs.
-fn same_node_evidence([(a, given_a), (b, given_b)]: [(&Node, &Given<'_>); 2]) -> Option<String> {
+fn same_node_evidence([(a, given_a), (b, given_b)]: [(&Node, &Input<'_>); 2]) -> Option<String> {
     if let Some((id, _)) = member_id(a).zip(member_id(b)).filter(|(a, b)| a == b) {
         let is_proven = a.identity.as_ref().is_some_and(Identity::is_proven);
         let who = if is_proven { "both are" } else { "both directories are named" };
         return Some(format!("{who} {id}"));
     }
-    let [description_a, description_b] = [given_a, given_b].map(|one| one.opened.ok()?.description);
-    let by_path = description_a.zip(description_b).filter(|_| !have_different_ids(a, b));
-    let why = by_path.and_then(|(a, b)| a.why_same_node_as(b).or(b.why_same_node_as(a)));
-    why.map(ToOwned::to_owned)
+    let why = given_a.opened.ok()?.why_same_node_as(given_b.opened.ok()?);
+    why.filter(|_| !have_different_ids(a, b)).map(ToOwned::to_owned)
 }
 
 fn have_different_ids(a: &Node, b: &Node) -> bool {

@@ -1,5 +1,7 @@
 //! Compares one group across all nodes, index by index, by reading their logs side by side.
 
+use std::collections::BTreeSet;
+
 use crate::compare::group::{GroupState, Log as Entries, Side};
 use crate::compare::nodes::{ComparedNode, Conflict, ConflictKind, ConflictSide, Failure};
 use crate::decode::same_meaning;
@@ -23,13 +25,10 @@ pub(super) struct Fields {
 /// The fields that Raft replicates and that the formats of all nodes can hold. Append times are
 /// left out: they come from a leader's clock, and a converted node may have lost them.
 pub(super) fn fields(nodes: &[ComparedNode<'_>]) -> Fields {
-    let holds = |held: fn(&crate::store::Holds) -> bool| {
-        nodes.iter().all(|node| held(&node.source.store.profile().holds))
-    };
-    let terms = holds(|holds| holds.terms);
+    let terms = nodes.iter().all(|node| node.source.traits().holds_terms);
     let entry = EntryFields {
         term: terms,
-        extensions: holds(|holds| holds.extensions),
+        extensions: nodes.iter().all(|node| node.source.traits().holds_extensions),
         appended_at: false,
         ..EntryFields::MEANING
     };
@@ -152,7 +151,7 @@ impl<'n> LogMerge<'n> {
     ) -> LogMerge<'n> {
         let dialect_of = |node: &ComparedNode<'_>| {
             let state = &node.content.log(group)?.state;
-            let profile = node.source.store.profile();
+            let profile = node.source.store()?.store.profile();
             state.schema.is_some().then(|| memberships(state, profile).dialect)
         };
         LogMerge {
@@ -176,6 +175,39 @@ impl<'n> LogMerge<'n> {
         self.fields.terms
     }
 
+    pub(super) fn has_own_first_entries(&self) -> bool {
+        self.fields.own_first_entry
+    }
+
+    /// The last indexes of all snapshots and compactions, ascending.
+    pub(super) fn snapshot_ends(&self) -> Vec<LogIndex> {
+        let snapshots =
+            self.lanes.iter().filter_map(|lane| lane.log?.state.snapshot_id()).map(|id| id.index);
+        let ends: BTreeSet<_> =
+            self.lanes.iter().filter_map(|lane| lane.covered_through).chain(snapshots).collect();
+        ends.into_iter().collect()
+    }
+
+    /// Like [`LogMerge::run`], with the entries at ascending indexes. Between two of these indexes,
+    /// the logs must be as they are at both.
+    pub(super) fn run_over_samples(
+        &mut self,
+        rows: impl Iterator<Item = (LogIndex, Vec<Option<Entry>>)>,
+    ) {
+        let (snapshot_ends, mut follows_entry) = (self.snapshot_ends(), false);
+        for (index, row) in rows {
+            let has_entry = row.iter().any(Option::is_some);
+            if has_entry {
+                if let Some(before) = index.previous().filter(|_| !follows_entry) {
+                    self.compare_snapshots(&snapshot_ends, Some(before));
+                }
+                self.compare_entries(index, &row);
+            }
+            follows_entry = has_entry;
+        }
+        self.compare_snapshots(&snapshot_ends, None);
+    }
+
     /// Reads all logs side by side.
     pub(super) fn run(
         &mut self,
@@ -183,10 +215,7 @@ impl<'n> LogMerge<'n> {
         meter: &mut Meter,
         observer: &mut dyn Observer,
     ) -> Result<(), Failure> {
-        let mut snapshot_ends: Vec<LogIndex> =
-            self.lanes.iter().filter_map(|lane| lane.covered_through).collect();
-        snapshot_ends.sort();
-        snapshot_ends.dedup();
+        let snapshot_ends = self.snapshot_ends();
         std::thread::scope(|scope| {
             let mut logs = Vec::new();
             for (at, (side, lane)) in sides.iter_mut().zip(&self.lanes).enumerate() {

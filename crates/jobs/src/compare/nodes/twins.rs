@@ -2,8 +2,43 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::compare::nodes::Subject;
+use crate::compare::summary::{Likeness, Traits};
 use crate::store::{Format, Opened, StoreFile};
 use crate::vfs::{FileKind, Fs, OpenMode, have_same_bytes};
+
+/// For each node, the position of an earlier one whose store has the same bytes, and whether one
+/// [must be a copy](is_clone) of the other.
+pub(super) fn twins(fs: &dyn Fs, nodes: &[Option<Subject<'_>>]) -> Vec<Option<(usize, bool)>> {
+    let has_summary = nodes.iter().any(|node| matches!(node, Some(Subject::Summary(_))));
+    let likeness = |node: &Option<Subject<'_>>| match node.filter(|_| has_summary)? {
+        Subject::Opened(it) => {
+            Some((Traits::of(it.store.as_ref()), Likeness::of(fs, &it.description)))
+        }
+        Subject::Summary(it) => {
+            it.read.as_ref().ok().map(|read| (read.traits, read.likeness.clone()))
+        }
+    };
+    let nodes: Vec<_> = nodes.iter().map(|node| (*node, likeness(node))).collect();
+    type Node<'n> = (Option<Subject<'n>>, Option<(Traits, Likeness)>);
+    let twin = |this: &Node<'_>, other: &Node<'_>| match (this, other) {
+        ((Some(Subject::Opened(a)), _), (Some(Subject::Opened(b)), _)) => {
+            are_equal_stores(fs, b, a).then(|| is_clone(fs, a, b))
+        }
+        ((_, Some((traits, a))), (_, Some((_, b)))) if a.log.is_some() && a.log == b.log => Some(
+            traits.format == Format::RaftWal || traits.is_in_use && a.directory.is_some() && a == b,
+        ),
+        _ => None,
+    };
+    let earlier_twin = |(position, this)| {
+        nodes
+            .iter()
+            .take(position)
+            .enumerate()
+            .find_map(|(at, other)| Some((at, twin(this, other)?)))
+    };
+    nodes.iter().enumerate().map(earlier_twin).collect()
+}
 
 /// Whether one of two stores with the same bytes must be a copy of the other.
 ///
@@ -12,14 +47,14 @@ use crate::vfs::{FileKind, Fs, OpenMode, have_same_bytes};
 /// server has written to them, because raftlog writes the same bytes for equal logs. In these
 /// formats, identical logs count as copies only if a server has written to them and the two data
 /// directories are identical too.
-pub(super) fn is_clone(fs: &dyn Fs, a: &Opened, b: &Opened) -> bool {
+fn is_clone(fs: &dyn Fs, a: &Opened, b: &Opened) -> bool {
     let dirs = a.description.data_dir.as_ref().zip(b.description.data_dir.as_ref());
     let depth = 0;
     a.description.format == Format::RaftWal
         || a.store.is_in_use() && dirs.is_some_and(|(a, b)| have_same_files(fs, a, b, depth))
 }
 
-pub(super) fn are_equal_stores(fs: &dyn Fs, a: &Opened, b: &Opened) -> bool {
+fn are_equal_stores(fs: &dyn Fs, a: &Opened, b: &Opened) -> bool {
     let (a, b) = (&a.description, &b.description);
     let is_same = |(a, b): (&StoreFile, &StoreFile)| {
         a.size_bytes == b.size_bytes && have_same_contents(fs, &a.path, &b.path)

@@ -4,8 +4,9 @@
 //! same order, so one position selects both.
 
 use crate::compare::nodes::merge::{Lane, LogMerge};
+use crate::compare::nodes::subject::Input;
 use crate::compare::nodes::{
-    ComparedNode, ConflictKind, Given, GroupVerdict, Joint, LeftOut, NodeView, WhyNot, WhyNotKind,
+    ComparedNode, ConflictKind, GroupVerdict, Joint, LeftOut, NodeView, WhyNot, WhyNotKind,
 };
 use crate::model::{GroupId, HardStateView, IndexRange, LogIndex, SnapshotView, Term};
 use crate::node::{self, Cluster, Hindrance, Log};
@@ -53,7 +54,7 @@ pub(super) fn judge(
         let contradicts_committed =
             lane.first_difference.is_some_and(|id| Some(id.index) <= committed_through);
         let mut view = NodeView::of(node.path, node.content, group);
-        view.format = node.source.store.format().as_str().to_owned();
+        view.format = node.source.traits().format.as_str().to_owned();
         view.last_index = lane.last.map(|id| id.index).or(view.last_index);
         view.last_term = lane.last.map(|id| id.term).or(view.last_term);
         view.agrees_through = lane.agrees_through;
@@ -291,7 +292,7 @@ impl NodeView {
 
     /// The row of a node that was excluded from the comparison.
     pub(super) fn left_out(
-        node: &Given<'_>,
+        node: &Input<'_>,
         content: Option<&node::Node>,
         reason: LeftOut,
     ) -> NodeView {
@@ -300,7 +301,7 @@ impl NodeView {
         let group = content.logs.first().map(|log| log.group.clone()).unwrap_or_default();
         let mut view = NodeView::of(node.path, content, &group);
         if let Ok(source) = node.opened {
-            view.format = source.store.format().as_str().to_owned();
+            view.format = source.traits().format.as_str().to_owned();
         }
         NodeView { left_out: Some(reason), ..view }
     }

@@ -23,6 +23,29 @@ pub(in crate::runbook) struct Program {
     health: &'static str,
     /// The shell command that prints the release of the server whose API is at `$3`.
     release: &'static str,
+    /// `None` if the nodes cannot be switched one at a time.
+    pub(in crate::runbook) rolling: Option<Rolling>,
+}
+
+/// The shell commands that a rolling switch needs, for the server whose API is at `$3`.
+pub(in crate::runbook) struct Rolling {
+    /// The variable that holds a token for the API.
+    token: &'static str,
+    /// Exits with 0 if the server leads.
+    is_leader: &'static str,
+    /// Prints the number of voters, or 0 if the server does not say.
+    voters: &'static str,
+    /// Asks the leader to let another server lead.
+    hand_over: &'static str,
+}
+
+impl Rolling {
+    /// The placeholders of the template and their values.
+    pub(in crate::runbook) fn placeholders(&self) -> [(&'static str, String); 4] {
+        let Rolling { token, is_leader, voters, hand_over } = *self;
+        [("token", token), ("is_leader", is_leader), ("voters", voters), ("hand_over", hand_over)]
+            .map(|(name, value)| (name, value.to_owned()))
+    }
 }
 
 impl Program {
@@ -64,6 +87,7 @@ are missing. If the cluster has no jobs, set HEALTH to a command that only asks 
 HEALTH='curl -fsS -m 5 \"http://\$NODE:8080/v1/leader\"'"
     return 1"#,
     release: ":",
+    rolling: None,
 };
 
 pub(super) static CONSUL: Program = Program {
@@ -77,6 +101,14 @@ pub(super) static CONSUL: Program = Program {
     [ "${applied:-0}" -ge "$LAST" ] && [ -n "$applied" ]"#,
     release: r#"curl -fsS -m 5 -H "X-Consul-Token: ${CONSUL_HTTP_TOKEN:-}" "$3/v1/agent/self" 2> /dev/null |
         sed -n 's/.*"build": *"\([0-9][0-9.]*\).*/\1/p'"#,
+    rolling: Some(Rolling {
+        token: "CONSUL_HTTP_TOKEN",
+        is_leader: r#"    curl -fsS -m 5 -H "X-Consul-Token: ${CONSUL_HTTP_TOKEN:-}" "$3/v1/agent/self" 2> /dev/null |
+        grep '"state": *"Leader"' > /dev/null"#,
+        voters: r#"    curl -fsS -m 5 -H "X-Consul-Token: ${CONSUL_HTTP_TOKEN:-}" "$3/v1/agent/self" 2> /dev/null |
+        grep -o 'Suffrage:Voter' | grep -c ."#,
+        hand_over: r#"    curl -fsS -m 30 -X POST -H "X-Consul-Token: ${CONSUL_HTTP_TOKEN:-}" "$3/v1/operator/raft/transfer-leader""#,
+    }),
 };
 
 pub(super) static NOMAD: Program = Program {
@@ -90,6 +122,16 @@ pub(super) static NOMAD: Program = Program {
     [ "${applied:-0}" -ge "$LAST" ] && [ -n "$applied" ]"#,
     release: r#"curl -fsS -m 5 -H "X-Nomad-Token: ${NOMAD_TOKEN:-}" "$3/v1/agent/self" 2> /dev/null |
         sed -n 's/.*"build": *"\([0-9][0-9.]*\).*/\1/p'"#,
+    rolling: Some(Rolling {
+        token: "NOMAD_TOKEN",
+        is_leader: r#"    curl -fsS -m 5 -H "X-Nomad-Token: ${NOMAD_TOKEN:-}" "$3/v1/agent/self" 2> /dev/null |
+        grep '"state": *"Leader"' > /dev/null"#,
+        voters: r#"    curl -fsS -m 5 -H "X-Nomad-Token: ${NOMAD_TOKEN:-}" "$3/v1/agent/self" 2> /dev/null |
+        grep -o 'Suffrage:Voter' | grep -c ."#,
+        hand_over: r#"    heir=$(curl -fsS -m 5 -H "X-Nomad-Token: ${NOMAD_TOKEN:-}" "$3/v1/operator/raft/configuration" | tr '}' '\n' |
+        sed -n '/"Leader": *false/{/"Voter": *true/s/.*"ID": *"\([^"]*\).*/\1/p;}' | sed q)
+    curl -fsS -m 30 -X PUT -H "X-Nomad-Token: ${NOMAD_TOKEN:-}" "$3/v1/operator/raft/transfer-leadership?id=$heir""#,
+    }),
 };
 
 pub(super) static VAULT: Program = Program {
@@ -103,6 +145,13 @@ pub(super) static VAULT: Program = Program {
     [ "${applied:-0}" -ge "$LAST" ] && [ -n "$applied" ]"#,
     release: r#"curl -fsS -m 5 "$3/v1/sys/seal-status" 2> /dev/null |
         sed -n 's/.*"version": *"\([0-9][0-9.]*\).*/\1/p'"#,
+    rolling: Some(Rolling {
+        token: "VAULT_TOKEN",
+        is_leader: r#"    curl -fsS -m 5 "$3/v1/sys/leader" 2> /dev/null | grep '"is_self": *true' > /dev/null"#,
+        voters: r#"    curl -fsSL -m 5 -H "X-Vault-Token: ${VAULT_TOKEN:-}" "$3/v1/sys/storage/raft/configuration" 2> /dev/null |
+        grep -o '"voter": *true' | grep -c ."#,
+        hand_over: r#"    curl -fsS -m 30 -X PUT -H "X-Vault-Token: ${VAULT_TOKEN:-}" "$3/v1/sys/step-down""#,
+    }),
 };
 
 /// Stands for any program that keeps its log in redb. `scheduler` is only an example name.
@@ -114,4 +163,5 @@ pub(super) static ANY_REDB_PROGRAM: Program = Program {
     sign_of_health: "it has its log open",
     health: r#"    is_open "$(log_of "$2")""#,
     release: ":",
+    rolling: None,
 };

@@ -14,6 +14,7 @@ mod bucket;
 mod check;
 mod format;
 mod freelist;
+mod links;
 mod metas;
 mod page;
 mod page_reader;
@@ -23,6 +24,7 @@ pub use bucket::{Bucket, buckets, buckets_including};
 pub use check::{Survey, survey};
 pub use format::{ELEMENT_BYTES, HEADER_BYTES, LEAF, PageId};
 pub use freelist::read_freelist;
+pub(crate) use links::BoltLinks;
 pub use metas::{
     Metas, SlotState, has_pages, is_little_endian, likely_page_bytes, mend_metas, read_metas,
 };

@@ -3,6 +3,7 @@
 //! The trait [`Tree`] covers the differences between the two formats: how to read and check a page,
 //! how to compare keys, and whether a key in a branch is the lowest or the highest key of a child.
 
+mod catch;
 #[cfg(test)]
 mod counting_file;
 mod heads;
@@ -11,6 +12,7 @@ mod salvage;
 mod set;
 mod walk;
 
+pub(crate) use catch::{Catch, Catcher, Linked, Pair};
 #[cfg(test)]
 pub use counting_file::CountingFile;
 pub use heads::{HEAD_RUNS_MAX, add_to_runs};

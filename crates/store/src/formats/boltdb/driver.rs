@@ -5,14 +5,16 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::api::{Format, Profile, SinkOptions, Store, StoreError, io_error};
+use crate::containers::bolt::BoltLinks;
 use crate::containers::bolt::{
     Bucket, Pages, Root, buckets_including, has_pages, is_little_endian, read_metas,
 };
+use crate::containers::btree::Catcher;
 use crate::formats::boltdb::{
     BoltDbSalvage, BoltDbSink, BoltDbStore, CONF, LOGS, PROFILE, has_similar_bucket,
 };
 use crate::formats::content::Content;
-use crate::formats::driver::{DATABASE_DAMAGE, Driver, Facts, FileStart, Opening};
+use crate::formats::driver::{DATABASE_DAMAGE, Driver, Facts, FileStart, Opening, Writing};
 use crate::formats::etcd_wal::is_etcd_database;
 use crate::salvage::Salvage;
 use crate::target::{LogSink, SpaceEstimator, Target};
@@ -30,6 +32,7 @@ impl Driver for BoltDbDriver {
             why_not_smaller: None,
             can_write: true,
             repaired: DATABASE_DAMAGE,
+            can_be_caught: true,
             ..Facts::of(Format::BoltDb, "the magic number of its meta pages")
         }
     }
@@ -40,6 +43,12 @@ impl Driver for BoltDbDriver {
 
     fn recognise_file(&self, file: &FileStart<'_>) -> Result<Option<Content>, StoreError> {
         recognise(file)
+    }
+
+    fn writing(&self, file: &FileStart<'_>) -> Option<Writing> {
+        let links = BoltLinks::of(file.head)?;
+        let metas_bytes = usize::try_from(2 * links.0).ok()?;
+        Some(Writing::Tree(Box::new(Catcher::new(links)), metas_bytes))
     }
 
     fn open(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Store>, StoreError> {

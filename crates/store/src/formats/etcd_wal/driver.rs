@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use crate::api::{Format, Profile, SinkOptions, Store, StoreError};
 use crate::formats::content::{Content, SEGMENTS_PROBED, content};
-use crate::formats::driver::{Driver, Facts, FileStart, Opening};
+use crate::formats::driver::{Driver, Facts, FileStart, Opening, Writing};
 use crate::formats::etcd_wal::format::SegmentName;
 use crate::formats::etcd_wal::{EtcdWalSalvage, EtcdWalStore, PROFILE, is_segment, segment_paths};
 use crate::salvage::Salvage;
@@ -20,6 +20,7 @@ impl Driver for EtcdWalDriver {
             can_follow: true,
             // Not R119: only the key-value store has pages, and raftlog does not repair it.
             repaired: &[Code::R115, Code::R116, Code::R120, Code::R122],
+            can_be_caught: true,
             ..Facts::of(
                 Format::EtcdWal,
                 "member/wal with segments that begin with a checksum record",
@@ -60,6 +61,10 @@ impl Driver for EtcdWalDriver {
         let evidence =
             || "the files are named like etcd segments, but none begins like one".to_owned();
         Ok(has_data.then(|| vec![evidence()]))
+    }
+
+    fn writing(&self, file: &FileStart<'_>) -> Option<Writing> {
+        SegmentName::read(file.path.file_name()?.to_str()?).map(|_| Writing::InOrder(0))
     }
 
     fn open(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Store>, StoreError> {

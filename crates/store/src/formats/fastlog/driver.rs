@@ -4,16 +4,19 @@ use std::path::{Path, PathBuf};
 
 use crate::api::{Format, Profile, SinkOptions, Store, StoreError};
 use crate::formats::content::Content;
-use crate::formats::driver::{DAMAGE, Driver, Facts, FileStart, Opening};
+use crate::formats::driver::{DAMAGE, Driver, Facts, FileStart, Opening, Writing};
 use crate::formats::fastlog::recognise::evidence_in;
 use crate::formats::fastlog::{
     ANCHOR_FILE, FastLogSalvage, FastLogSink, FastLogStore, PROFILE, is_part,
 };
 use crate::salvage::Salvage;
 use crate::target::{LogSink, Target};
+use raftlog_fastlog::format::{Anchor, FRAMES_OFFSET, SegmentNo};
+use raftlog_fastlog::policy::{Flush, Strategy};
 use raftlog_model::rules::PurgeMark;
 use raftlog_model::{LogState, SharedBytes};
 use raftlog_vfs::Fs;
+use std::time::Duration;
 
 pub(crate) struct FastLogDriver;
 
@@ -23,6 +26,7 @@ impl Driver for FastLogDriver {
             can_follow: true,
             can_write: true,
             repaired: DAMAGE,
+            can_be_caught: true,
             ..Facts::of(Format::FastLog, "the magic numbers of its anchors and segments")
         }
     }
@@ -58,6 +62,22 @@ impl Driver for FastLogDriver {
         names: &[PathBuf],
     ) -> Result<Option<Vec<String>>, StoreError> {
         evidence_in(fs, dir, names)
+    }
+
+    /// By its name, because a spare segment has no header.
+    fn writing(&self, file: &FileStart<'_>) -> Option<Writing> {
+        let name = file.path.file_name()?.to_str()?;
+        let is_part = name == ANCHOR_FILE || SegmentNo::from_file_name(name).is_some();
+        is_part.then_some(Writing::InOrder(usize::try_from(FRAMES_OFFSET).ok()?))
+    }
+
+    fn delay(&self, file: &FileStart<'_>) -> Option<Duration> {
+        let settings = Anchor::decode(file.head.first_chunk()?, 0).ok()?.settings;
+        match (settings.strategy, settings.flush) {
+            (Strategy::DiskFirst, _) => None,
+            (Strategy::MemFirst, Flush::Immediate) => Some(Duration::ZERO),
+            (Strategy::MemFirst, Flush::Batch { interval, .. }) => Some(interval),
+        }
     }
 
     fn open(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Store>, StoreError> {

@@ -2,7 +2,7 @@
 
 use crate::api::{Format, Profile, SinkOptions, Store, StoreError};
 use crate::formats::content::Content;
-use crate::formats::driver::{DAMAGE, Driver, Facts, FileStart, Opening};
+use crate::formats::driver::{DAMAGE, Driver, Facts, FileStart, Opening, Writing};
 use crate::formats::raft_fastlog::format::MARKERS;
 use crate::formats::raft_fastlog::recognise::recognise;
 use crate::formats::raft_fastlog::{
@@ -25,6 +25,7 @@ impl Driver for RaftFastlogDriver {
             repaired: DAMAGE,
             // A copy has no deleted entries that reappear (R104), and no interrupted write (R114).
             cured_by_copy: &[Code::R104, Code::R114],
+            can_be_caught: true,
             ..Facts::of(Format::RaftFastlog, "raft-fastlog records starting at the first byte")
         }
     }
@@ -39,6 +40,10 @@ impl Driver for RaftFastlogDriver {
         }
         let evidence = recognise(&Source::open(file.fs, file.path)?)?;
         Ok(evidence.map(|evidence| Content::Store(Format::RaftFastlog, evidence)))
+    }
+
+    fn writing(&self, file: &FileStart<'_>) -> Option<Writing> {
+        matches!(self.recognise_file(file), Ok(Some(_))).then_some(Writing::InOrder(0))
     }
 
     fn open(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Store>, StoreError> {

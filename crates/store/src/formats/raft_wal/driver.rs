@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use crate::api::{Format, Profile, SinkOptions, Store, StoreError};
 use crate::formats::content::{Content, SEGMENTS_PROBED, content};
-use crate::formats::driver::{DAMAGE, Driver, Facts, FileStart, Opening};
+use crate::formats::driver::{DAMAGE, Driver, Facts, FileStart, Opening, Writing};
 use crate::formats::raft_wal::format::MAGIC_AND_VERSION;
 use crate::formats::raft_wal::{META_FILE, PROFILE, RaftWalSalvage, RaftWalSink, RaftWalStore};
 use crate::salvage::Salvage;
@@ -23,6 +23,7 @@ impl Driver for RaftWalDriver {
             repaired: DAMAGE,
             // raft-wal 0.4.0 cannot open its own log after some truncations, but it opens a copy.
             cured_by_copy: &[Code::R121],
+            can_be_caught: true,
             ..Facts::of(
                 Format::RaftWal,
                 "wal-meta.db next to .wal segments with their magic number",
@@ -79,6 +80,13 @@ impl Driver for RaftWalDriver {
             None => "no .wal file".to_owned(),
         };
         Ok(Some(vec![evidence, segments]))
+    }
+
+    /// By its name, because a segment has no header before its first entry.
+    fn writing(&self, file: &FileStart<'_>) -> Option<Writing> {
+        let is_segment = file.path.extension().is_some_and(|suffix| suffix == "wal")
+            && file.fs.metadata(&file.path.with_file_name(META_FILE)).is_ok();
+        is_segment.then_some(Writing::InOrder(0))
     }
 
     fn open(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Store>, StoreError> {

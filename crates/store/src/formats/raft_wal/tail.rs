@@ -148,7 +148,14 @@ pub fn torn_end_fault(
         let entries = lost.map_or(String::new(), |lost| format!(", with {}", lost.words()));
         let found =
             format!("{why}: an incomplete write; raft-wal removes {torn_bytes} bytes{entries}");
-        fault_with_message(Code::R114, found)
+        match cut_batch {
+            // A write that is under way has no commit yet, so this one may have been acknowledged.
+            Some(_) => {
+                let expected = "the checksum in the batch's commit".to_owned();
+                Fault::new(Code::R114, raftlog_model::FaultKind::Rule { expected, found })
+            }
+            None => fault_with_message(Code::R114, found),
+        }
     };
     fault.at(segment.place(from, torn_bytes)).at_index(LogIndex(next))
 }

@@ -3,8 +3,13 @@
 use std::path::Path;
 
 use crate::api::{Format, Profile, RedbFormat, SinkOptions, Store, StoreError, StoreFile};
+use crate::containers::btree::Catcher;
 use crate::formats::content::Content;
-use crate::formats::driver::{DATABASE_DAMAGE, Driver, Facts, FileStart, LogRules, Opening};
+use crate::formats::driver::{
+    DATABASE_DAMAGE, Driver, Facts, FileStart, LogRules, Opening, Writing,
+};
+use crate::formats::redb::format::{HEADER_BYTES, Header, MAGIC};
+use crate::formats::redb::links::RedbLinks;
 use crate::formats::redb::lock::lock;
 use crate::formats::redb::{
     RedbDirectory, RedbDirectorySalvage, RedbDirectorySink, RedbSalvage, RedbSink, RedbStore,
@@ -25,6 +30,7 @@ impl Driver for RedbDriver {
             why_not_smaller: None,
             can_write: true,
             repaired: DATABASE_DAMAGE,
+            can_be_caught: true,
             ..Facts::of(Format::Redb, "redb's magic number; a table whose values decode as entries")
         }
     }
@@ -73,6 +79,11 @@ impl Driver for RedbDriver {
             return Ok(Some(Content::Placeholder(fastlog)));
         }
         Ok(recognise(file.head).map(|evidence| Content::Store(Format::Redb, evidence)))
+    }
+
+    fn writing(&self, file: &FileStart<'_>) -> Option<Writing> {
+        let header = Header::read(file.head).filter(|header| header.magic == MAGIC)?;
+        Some(Writing::Tree(Box::new(Catcher::new(RedbLinks(header.geometry))), HEADER_BYTES))
     }
 
     fn open(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Store>, StoreError> {

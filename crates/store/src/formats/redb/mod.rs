@@ -17,6 +17,7 @@ mod entries;
 mod format;
 mod heads;
 pub(crate) mod layout;
+mod links;
 mod lock;
 pub(crate) mod note;
 mod origin;

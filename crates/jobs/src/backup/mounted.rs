@@ -1,0 +1,109 @@
+//! Opens a backup as if it were restored.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::archive::{BLOCK_BYTES, Piece};
+use crate::backup::check::file_input;
+use crate::backup::manifest::{DATA_NAME, Origin};
+use crate::backup::progress::Progress;
+use crate::backup::read::{becomes_hole, read_through, visit_files};
+use crate::backup::{Error, Foreign, io_error, unpacked_observed};
+use crate::event::{Observer, Phase};
+use crate::store::Level;
+use crate::vfs::view::{Shown, View, made_up};
+use crate::vfs::{FileKind, Fs, VfsFile};
+
+/// A backup that can be read.
+#[non_exhaustive]
+pub struct Mounted {
+    /// The file system in which the archive is a directory.
+    pub fs: Arc<dyn Fs>,
+    /// What was backed up, in that directory.
+    pub path: PathBuf,
+    /// Where that was; `None` if the archive does not say.
+    pub origin: Option<Origin>,
+}
+
+/// Verifies the archive at `path`, and unpacks it into a file without a name in `scratch`. A tar
+/// archive that is no backup is unpacked into memory.
+///
+/// # Errors
+/// As [`restore`](super::restore()).
+pub fn mount(
+    fs: &Arc<dyn Fs>,
+    path: &Path,
+    scratch: &Path,
+    observer: &mut dyn Observer,
+) -> Result<Mounted, Error> {
+    let input = || file_input(fs.as_ref(), path);
+    let read = read_through(input()?, Level::Full, Progress::new(observer, Phase::Verifying))?;
+    let manifest = match (read.manifest, read.foreign) {
+        (Some(manifest), _) if read.findings.errors() == 0 => manifest,
+        (_, Some(Foreign::Tree { .. })) if read.findings.errors() == 0 => {
+            let fs = unpacked_observed(fs, path, observer)?;
+            // The name of the directory may say which node it is.
+            let top = fs.list(path).ok().and_then(|names| <[PathBuf; 1]>::try_from(names).ok());
+            return Ok(Mounted {
+                path: top.map_or(path.to_owned(), |[top]| top),
+                fs,
+                origin: None,
+            });
+        }
+        (_, Some(foreign)) => return Err(Error::Foreign { path: path.to_owned(), foreign }),
+        _ => return Err(Error::Damaged { path: path.to_owned(), findings: read.findings }),
+    };
+    let needed_bytes = manifest.stored_bytes().saturating_sub(read.zero_bytes);
+    if let Ok(Some(free_bytes)) = fs.free_bytes(scratch)
+        && free_bytes < needed_bytes
+    {
+        return Err(Error::NoSpace { path: scratch.join("copy"), needed_bytes, free_bytes });
+    }
+    let failed = || io_error("write a temporary copy into", scratch);
+    let copy: Arc<dyn VfsFile> = fs.scratch_file(scratch).map_err(failed())?.into();
+    let name = Path::new(&manifest.source).file_name().unwrap_or(DATA_NAME.as_ref());
+    let top = if manifest.directories.is_empty() { path.to_owned() } else { path.join(name) };
+    let below = |name: &str| {
+        top.iter().chain(name.split('/').skip(1).map(AsRef::as_ref)).collect::<PathBuf>()
+    };
+    // No other file has the archive's inode as its device.
+    let (_, inode) = fs.metadata(path).map_err(io_error("access", path))?.identity;
+    let mut identities = (0..).map(|number| (!inode, number));
+    let mut metadata =
+        |kind, size_bytes| made_up(kind, size_bytes, identities.next().unwrap_or_default());
+    let mut view = View::new(Arc::clone(fs));
+    view.add_root(path).map_err(io_error("resolve", path))?;
+    for dir in manifest.directories.iter().map(|line| below(&line.path)).chain([path.to_owned()]) {
+        view.show(&dir, Shown::Dir(metadata(FileKind::Dir, 0)));
+    }
+    let mut progress = Progress::new(observer, Phase::Unpacking);
+    progress.begin(Some(manifest.stored_bytes()))?;
+    let (mut buffer, mut end) = (vec![0; BLOCK_BYTES], 0u64);
+    let visited = visit_files(input()?, &manifest, &read.prefix, &mut |line, content| {
+        let found = metadata(FileKind::File, line.size_bytes);
+        view.show(&below(&line.path), Shown::File(found, Arc::clone(&copy), end));
+        loop {
+            match content.next(&mut buffer)? {
+                Piece::End => return Ok(()),
+                Piece::Hole(len_bytes) => end = end.saturating_add(len_bytes),
+                Piece::Bytes(count) => {
+                    let bytes = buffer.get(..count).unwrap_or_default();
+                    if !becomes_hole(bytes) {
+                        copy.write_at(end, bytes).map_err(failed())?;
+                    }
+                    end = end.saturating_add(count as u64);
+                    progress.advance(count as u64)?;
+                }
+            }
+        }
+    })?;
+    if visited != manifest.files.len() {
+        let what = "the archive changed after it was verified".to_owned();
+        return Err(Error::Changed { path: path.to_owned(), what });
+    }
+    copy.set_size(end).map_err(failed())?;
+    progress.finish()?;
+    let only_file = manifest.files.first().filter(|_| manifest.directories.is_empty());
+    let path = only_file.map_or(top.clone(), |line| below(&line.path));
+    Ok(Mounted { fs: Arc::new(view), path, origin: read.origin })
+}

@@ -1,0 +1,251 @@
+//! Chooses what a backup sees of its source: not what is excluded, and copies of the files that hold
+//! no Raft state, so that their programs cannot make it fail.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use glob::{MatchOptions, Pattern};
+
+use crate::archive::check_name;
+use crate::backup::manifest::{DATA_NAME, NAMES_MAX};
+use crate::backup::{Error, io_error};
+use crate::event::{Event, Observer, Phase};
+use crate::live;
+use crate::model::{Code, Fault, FaultKind, Findings, Place, Severity};
+use crate::node::files::unrelated;
+use crate::store::StoreError;
+use crate::store::open::live::{check_room, copy_stored};
+use crate::store::servers::with_known_state;
+use crate::vfs::view::{Shown, View};
+use crate::vfs::{FileKind, Fs, OpenMode, VfsFile};
+
+/// A file that was not written for this long is read where it is, once `COPIED_BYTES` are copied.
+const QUIET: Duration = Duration::from_secs(3600);
+const COPIED_BYTES: u64 = 64 << 20;
+
+/// What [`backup_selected`](super::backup_selected) packs.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Selection {
+    /// What is left out.
+    pub exclude: Vec<Exclusion>,
+    /// The directory for copies of files that other programs may be writing.
+    pub scratch: Option<PathBuf>,
+    /// Set if the server may be running.
+    pub live: Option<live::Options>,
+    /// The name of this machine. If it is set, the manifest records it with the source's path.
+    pub host: Option<String>,
+}
+
+/// A shell pattern. Without a slash it matches a name at any depth, and otherwise a path from the top
+/// of the source.
+#[derive(Clone, Debug)]
+pub struct Exclusion(Pattern);
+
+impl std::str::FromStr for Exclusion {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Exclusion, String> {
+        Pattern::new(text.trim_end_matches('/'))
+            .map(Exclusion)
+            .map_err(|error| error.msg.to_owned())
+    }
+}
+
+impl Exclusion {
+    /// Whether it matches the path `below` the source. People also write the source before it, in
+    /// one of its `spellings`.
+    fn matches(&self, below: &Path, spellings: &[PathBuf]) -> bool {
+        let options = MatchOptions { require_literal_separator: true, ..MatchOptions::new() };
+        let matches = |path: &Path| self.0.matches_with(&path.to_string_lossy(), options);
+        match self.0.as_str().contains('/') {
+            true => spellings.iter().any(|source| matches(&source.join(below))),
+            false => below.file_name().is_some_and(|name| matches(name.as_ref())),
+        }
+    }
+}
+
+/// The source as the backup sees it.
+pub(super) struct Selected {
+    pub fs: Arc<dyn Fs>,
+    /// What had to be left out.
+    pub findings: Findings,
+    /// The paths without Raft state.
+    pub unrelated: Vec<PathBuf>,
+}
+
+impl Selection {
+    pub(super) fn patterns(&self) -> Vec<String> {
+        self.exclude.iter().map(|one| one.0.as_str().to_owned()).collect()
+    }
+
+    fn without_excluded(&self, fs: &Arc<dyn Fs>, path: &Path) -> Result<Arc<dyn Fs>, Error> {
+        let mut view = View::new(Arc::clone(fs));
+        let root = view.add_root(path).map_err(io_error("resolve", path))?;
+        let typed: PathBuf = path.components().collect();
+        let spellings = ["".into(), ".".into(), "/".into(), typed, root.clone()];
+        let exclude = self.exclude.clone();
+        view.hide(move |path| {
+            let above = path.strip_prefix(&root).into_iter().flat_map(Path::ancestors);
+            let mut above = above.filter(|below| !below.as_os_str().is_empty());
+            above.any(|below| exclude.iter().any(|one| one.matches(below, &spellings)))
+        });
+        Ok(Arc::new(view))
+    }
+
+    /// `log` has the files of the log. Without `now`, every unrelated file is copied.
+    pub(super) fn select(
+        &self,
+        real: &Arc<dyn Fs>,
+        (path, log): (&Path, &[PathBuf]),
+        now: Option<Duration>,
+        observer: &mut dyn Observer,
+    ) -> Result<Selected, Error> {
+        let mut fs = Arc::clone(real);
+        let root = fs.metadata(path).ok().filter(|found| found.kind == FileKind::Dir);
+        let Some(root) = root else {
+            return Ok(Selected { fs, findings: Findings::default(), unrelated: Vec::new() });
+        };
+        if !self.exclude.is_empty() {
+            fs = self.without_excluded(real, path)?;
+        }
+        if let Some(file) =
+            log.iter().find(|file| real.metadata(file).is_ok() && fs.metadata(file).is_err())
+        {
+            let what = "this file of the log is excluded, so the backup could not restore its node";
+            let way_out = "exclude only what the server does not need".to_owned();
+            return Err(
+                StoreError::Refused { path: file.clone(), what: what.to_owned(), way_out }.into()
+            );
+        }
+        let mut unrelated = unrelated(fs.as_ref(), path);
+        // The backup reports a link itself.
+        unrelated
+            .retain(|path| fs.symlink_metadata(path).is_ok_and(|it| it.kind != FileKind::Link));
+        unrelated.retain(|path| !log.iter().any(|file| file.starts_with(path)));
+        if unrelated.is_empty() {
+            return Ok(Selected { fs, findings: Findings::default(), unrelated });
+        }
+        let mut view = View::new(Arc::clone(&fs));
+        view.add_root(path).map_err(io_error("resolve", path))?;
+        view.show(path, Shown::Dir(root));
+        for name in fs.list(path).map_err(io_error("list", path))? {
+            if !unrelated.contains(&name) {
+                view.show(&name, Shown::Below);
+            }
+        }
+        let scratch =
+            self.scratch.as_ref().and_then(|dir| Some((dir, fs.scratch_file(dir).ok()?.into())));
+        let tasks = with_known_state(fs.as_ref(), path).map(|server| server.task_folders());
+        let mut copier = Copier {
+            fs: fs.as_ref(),
+            root: path,
+            tasks: tasks.unwrap_or_default(),
+            scratch,
+            quiet_before: now.map(|now| now.saturating_sub(QUIET)),
+            view,
+            findings: Findings::default(),
+        };
+        copier.copy_all(unrelated.clone(), observer)?;
+        let Copier { view, findings, .. } = copier;
+        Ok(Selected { fs: Arc::new(view), findings, unrelated })
+    }
+}
+
+/// Copies unrelated files one behind the other into one temporary file.
+struct Copier<'c> {
+    fs: &'c dyn Fs,
+    root: &'c Path,
+    tasks: &'c [&'c str],
+    scratch: Option<(&'c PathBuf, Arc<dyn VfsFile>)>,
+    /// `None` if every file is copied.
+    quiet_before: Option<Duration>,
+    view: View,
+    findings: Findings,
+}
+
+impl Copier<'_> {
+    fn copy_all(
+        &mut self,
+        mut waiting: Vec<PathBuf>,
+        observer: &mut dyn Observer,
+    ) -> Result<(), Error> {
+        let mut names = 0;
+        while let Some(path) = waiting.pop() {
+            let mut progress = |_| {
+                let event = Event::Advanced { phase: Phase::Reading, bytes: 0, entries: 0 };
+                observer.on(&event).continue_value().ok_or(io::ErrorKind::Interrupted.into())
+            };
+            let shown = match names < NAMES_MAX / 2 {
+                true => progress(0).and_then(|()| self.shown(&path, &mut waiting, &mut progress)),
+                false => Err(io::Error::other("the archive has room for no more names")),
+            };
+            match shown {
+                Ok(shown) => {
+                    names += 1;
+                    self.view.show(&path, shown);
+                }
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {
+                    return Err(Error::Cancelled);
+                }
+                Err(error) => self.note(&path, &error),
+            }
+        }
+        Ok(())
+    }
+
+    fn note(&mut self, path: &Path, error: &io::Error) {
+        let is_of_task = self.tasks.iter().any(|folder| path.starts_with(self.root.join(folder)));
+        let is_socket = self.fs.symlink_metadata(path).is_ok_and(|it| it.kind == FileKind::Other);
+        let severity = if is_of_task || is_socket { Severity::Info } else { Severity::Warning };
+        let found = format!("this holds no Raft state, and is not in the archive: {error}");
+        let place = Place { file: path.into(), offset_bytes: 0, len_bytes: 0 };
+        self.findings
+            .add(Fault::new(Code::R117, FaultKind::Note { found }).at(place).as_severity(severity));
+    }
+
+    fn shown(
+        &self,
+        path: &Path,
+        waiting: &mut Vec<PathBuf>,
+        progress: &mut dyn FnMut(u64) -> io::Result<()>,
+    ) -> io::Result<Shown> {
+        let below = path.strip_prefix(self.root).ok().and_then(Path::to_str);
+        let name = format!(
+            "{DATA_NAME}/{}",
+            below.ok_or_else(|| io::Error::other("the name is not valid UTF-8"))?
+        );
+        check_name(&name).map_err(|fault| io::Error::other(fault.to_string()))?;
+        let found = self.fs.symlink_metadata(path)?;
+        let is_top = path.parent().is_some_and(|dir| dir.components().eq(self.root.components()));
+        match found.kind {
+            FileKind::Link => return Err(io::Error::other("it is a symbolic link")),
+            FileKind::Other => return Err(io::Error::other("it is a socket, pipe or device")),
+            FileKind::Dir if !is_top && self.fs.is_mount_point(path)? => {
+                return Err(io::Error::other("it is a mount point"));
+            }
+            FileKind::Dir => {
+                waiting.extend(self.fs.list(path)?);
+                return Ok(Shown::Dir(found));
+            }
+            FileKind::File => {}
+        }
+        let source = self.fs.open(path, OpenMode::Read)?;
+        let Some((dir, copy)) = &self.scratch else { return Ok(Shown::Below) };
+        let start = copy.size()?;
+        let is_before = |time: Duration| {
+            i128::try_from(time.as_nanos()).is_ok_and(|ns| found.modified_unix_ns < ns)
+        };
+        let is_quiet = self.quiet_before.is_some_and(is_before);
+        let has_room =
+            || check_room(source.as_ref(), self.fs.free_bytes(dir).unwrap_or_default()).is_ok();
+        if is_quiet && start.saturating_add(found.size_bytes) > COPIED_BYTES || !has_room() {
+            return Ok(Shown::Below);
+        }
+        copy_stored(source.as_ref(), found.size_bytes, (copy.as_ref(), start), progress)?;
+        Ok(Shown::File(found, Arc::clone(copy), start))
+    }
+}

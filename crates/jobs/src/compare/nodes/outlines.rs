@@ -1,0 +1,142 @@
+//! Compares one group across all nodes by the outlines of their logs, because some are summaries.
+//!
+//! The outlines stand in for the entries: only the indexes at which something changes are compared,
+//! and an entry's payload is a label that differs where the digests do.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::compare::group::Side;
+use crate::compare::nodes::merge::LogMerge;
+use crate::compare::nodes::subject::Origin;
+use crate::compare::nodes::{ComparedNode, Failure};
+use crate::compare::outline::Outline;
+use crate::compare::summary::{marks_of, outline_of};
+use crate::event::{Meter, Observer};
+use crate::model::{Entry, GroupId, IndexRange, LogIndex};
+
+/// Something that a summary cannot tell.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[non_exhaustive]
+pub struct Untold {
+    /// The group.
+    pub group: GroupId,
+    /// What is not known.
+    pub kind: UntoldKind,
+    /// The entries that it is about.
+    pub entries: IndexRange,
+    /// The two nodes.
+    pub nodes: [String; 2],
+}
+
+/// The kinds of [`Untold`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum UntoldKind {
+    /// The entries have the same terms, so Raft makes them equal. Their contents were not compared.
+    Contents,
+    /// The contents of some of these entries differ. The conflict is reported at the first of them.
+    FirstDifference,
+}
+
+/// The outline of each node's log. `sides` has those nodes that are stores.
+pub(super) fn read(
+    nodes: &[ComparedNode<'_>],
+    group: &GroupId,
+    sides: &mut [Side<'_>],
+    meter: &mut Meter,
+    observer: &mut dyn Observer,
+) -> Result<Vec<Outline>, Failure> {
+    let recorded = |node: &ComparedNode<'_>| match node.source {
+        Origin::Summary(_, read) => Some(read.outlines.get(group).cloned().unwrap_or_default()),
+        Origin::Store(_) => None,
+    };
+    let mut marks: BTreeSet<u64> =
+        nodes.iter().filter_map(|node| node.content.log(group)).flat_map(marks_of).collect();
+    marks.extend(nodes.iter().filter_map(recorded).flat_map(|outline| outline.digests.into_keys()));
+    let mut sides = sides.iter_mut();
+    let outline = |(at, node): (usize, &ComparedNode<'_>)| {
+        if let Some(outline) = recorded(node) {
+            return Ok(outline);
+        }
+        let Some((side, log)) = sides.next().zip(node.content.log(group)) else {
+            return Ok(Outline::default());
+        };
+        outline_of(side, log, &marks, meter, observer)
+            .map_err(|error| Failure { node: Some(at), error })
+    };
+    nodes.iter().enumerate().map(outline).collect()
+}
+
+/// Feeds the `outlines` of the `nodes` to `merge`, and returns what they cannot tell.
+pub(super) fn merge(
+    merge: &mut LogMerge<'_>,
+    (nodes, group): (&[ComparedNode<'_>], &GroupId),
+    outlines: &[Outline],
+) -> Vec<Untold> {
+    let own_first = merge.has_own_first_entries().then(|| IndexRange::single(LogIndex(1)));
+    let (mut untold, mut different) = (Vec::new(), BTreeMap::new());
+    let logs = || nodes.iter().zip(outlines).enumerate();
+    for (a, (node_a, outline_a)) in logs() {
+        for (b, (node_b, outline_b)) in logs().skip(a + 1) {
+            let hold_extensions =
+                [node_a, node_b].iter().all(|node| node.source.traits().holds_extensions);
+            let has_digests =
+                hold_extensions || !outline_a.has_extensions && !outline_b.has_extensions;
+            let contents = outline_a.compare(outline_b, (merge.has_terms(), has_digests));
+            let tell = |kind, entries| {
+                let nodes = [node_a, node_b].map(|node| node.path.to_owned());
+                Untold { group: group.clone(), kind, entries, nodes }
+            };
+            untold.extend(
+                contents.unknown.into_iter().map(|entries| tell(UntoldKind::Contents, entries)),
+            );
+            if let Some(first) =
+                contents.different.into_iter().find(|range| Some(*range) != own_first)
+            {
+                untold
+                    .extend((first.count() > 1).then(|| tell(UntoldKind::FirstDifference, first)));
+                different.insert((a, b), first);
+            }
+        }
+    }
+    let runs = outlines.iter().flat_map(|outline| &outline.runs).map(|(range, _)| *range);
+    let ends =
+        runs.chain(different.values().copied()).flat_map(|range| [range.first(), range.last()]);
+    let around = |index: LogIndex| [index.previous(), Some(index), index.next()];
+    let indexes: BTreeSet<LogIndex> =
+        ends.chain(merge.snapshot_ends()).flat_map(around).flatten().collect();
+    let rows = indexes.into_iter().map(|index| {
+        let labels = labels(index, outlines.len(), &different);
+        let entry = |(outline, label): (&Outline, usize)| {
+            Some(Entry::command(index, outline.term_at(index)?, label.to_string().as_bytes()))
+        };
+        (index, outlines.iter().zip(labels).map(entry).collect())
+    });
+    merge.run_over_samples(rows);
+    untold
+}
+
+/// A label for each node's entry at `index`. `different` has the first range in which two nodes differ.
+fn labels(
+    index: LogIndex,
+    count: usize,
+    different: &BTreeMap<(usize, usize), IndexRange>,
+) -> Vec<usize> {
+    let beginning = different.values().filter(|range| range.first() == index);
+    let Some(here) = beginning.max_by_key(|range| range.last()) else { return vec![0; count] };
+    let mut labels: Vec<usize> = Vec::new();
+    for node in 0..count {
+        // Other pairs may have their digests at other indexes.
+        let differs = |other| {
+            different.get(&(other, node)).is_some_and(|it| it.intersection(*here).is_some())
+        };
+        let taken: BTreeSet<_> =
+            labels.iter().enumerate().filter(|(at, _)| differs(*at)).map(|(_, it)| *it).collect();
+        labels.push((0..).find(|label| !taken.contains(label)).unwrap_or_default());
+    }
+    labels
+}

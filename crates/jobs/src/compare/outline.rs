@@ -1,0 +1,177 @@
+//! The outline of a log: the term of every entry, and digests of their contents at chosen indexes.
+//!
+//! The digest at an index is the sum of the hashes of all entries before it. So two logs that begin
+//! at different indexes can be compared between any two indexes at which both have a digest. Those
+//! are dense near both ends of a log, where logs usually differ, and sparse in the middle.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+use crate::decode::meaning;
+use crate::model::{Dialect, Entry, IndexRange, LogIndex, Term};
+
+/// Consecutive entries of one term.
+pub(super) type Run = (IndexRange, Term);
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Outline {
+    /// Ascending.
+    pub runs: Vec<Run>,
+    pub digests: BTreeMap<u64, u32>,
+    /// Whether an entry has extensions, which not every format can hold.
+    pub has_extensions: bool,
+}
+
+/// The indexes between the two ends of a log at which it gets a digest. This is part of the format of
+/// a summary.
+pub(super) fn marks(bounds: IndexRange) -> BTreeSet<u64> {
+    let (first, end) = (bounds.first().0, bounds.last().0.saturating_add(1));
+    // Each server of a new cluster may write its own entry 1.
+    let mut marks = BTreeSet::from([first, 2, end]);
+    for stride in std::iter::successors(Some(1u64), |stride| stride.checked_mul(4)) {
+        let (low, high) = (first.div_ceil(stride), end / stride);
+        let at_end = high.saturating_sub(if stride == 1 { 256 } else { 40 })..=high;
+        let multiples = (low..low.saturating_add(16)).chain(at_end);
+        marks.extend(multiples.filter_map(|n| n.checked_mul(stride)));
+    }
+    marks.retain(|mark| (first..=end).contains(mark));
+    marks
+}
+
+/// Builds an outline from entries in ascending order.
+pub(super) struct Outliner<'m> {
+    outline: Outline,
+    marks: &'m BTreeSet<u64>,
+    next_mark: Option<u64>,
+    dialect: Dialect,
+    sum: u32,
+}
+
+impl<'m> Outliner<'m> {
+    /// The outline gets digests at `marks`, and at both ends of each run.
+    pub fn new(marks: &'m BTreeSet<u64>, dialect: Dialect) -> Outliner<'m> {
+        Outliner {
+            outline: Outline::default(),
+            marks,
+            next_mark: marks.first().copied(),
+            dialect,
+            sum: 0,
+        }
+    }
+
+    pub fn add(&mut self, entry: &Entry) {
+        let (index, runs) = (entry.index, &mut self.outline.runs);
+        match runs.last_mut() {
+            Some((range, _)) if index <= range.last() => return,
+            Some((range, term)) if range.last().next() == Some(index) && *term == entry.term => {
+                *range = IndexRange::new(range.first(), index).unwrap_or(*range);
+            }
+            _ => {
+                self.end_run();
+                self.outline.digests.insert(index.0, self.sum);
+                self.outline.runs.push((IndexRange::single(index), entry.term));
+            }
+        }
+        if self.next_mark.is_some_and(|mark| mark <= index.0) {
+            if self.marks.contains(&index.0) {
+                self.outline.digests.insert(index.0, self.sum);
+            }
+            self.next_mark = self.marks.range(index.0..).find(|mark| **mark > index.0).copied();
+        }
+        let meant = meaning(self.dialect, entry.kind, entry.payload_bytes());
+        let payload = meant.as_ref().map_or(entry.payload_bytes(), String::as_bytes);
+        let parts = [entry.kind.as_str().as_bytes(), payload, entry.extensions_bytes()];
+        let [a, b, c, d, ..] = parts
+            .into_iter()
+            .fold(index.0, |seed, part| xxh3_64_with_seed(part, seed))
+            .to_le_bytes();
+        self.sum = self.sum.wrapping_add(u32::from_le_bytes([a, b, c, d]));
+        self.outline.has_extensions |= !entry.extensions_bytes().is_empty();
+    }
+
+    fn end_run(&mut self) {
+        let end = self.outline.runs.last().map(|(range, _)| range.last().0.saturating_add(1));
+        self.outline.digests.extend(end.map(|end| (end, self.sum)));
+    }
+
+    pub fn finish(mut self) -> Outline {
+        self.end_run();
+        self.outline
+    }
+}
+
+/// How the contents of two logs compare where their terms are the same.
+#[derive(Default)]
+pub(super) struct Contents {
+    /// In each of these ranges, some entry differs.
+    pub different: Vec<IndexRange>,
+    /// No digests cover these.
+    pub unknown: Vec<IndexRange>,
+}
+
+impl Outline {
+    /// The indexes at which a summary has the digests of a log with these runs.
+    pub fn summary_marks(runs: &[Run]) -> BTreeSet<u64> {
+        let ends = runs.first().zip(runs.last());
+        let bounds =
+            ends.and_then(|((first, _), (last, _))| IndexRange::new(first.first(), last.last()));
+        let mut all = bounds.map(marks).unwrap_or_default();
+        all.retain(|mark| term_in(runs, LogIndex(*mark)).is_some());
+        all.extend(
+            runs.iter().flat_map(|(range, _)| [range.first().0, range.last().0.saturating_add(1)]),
+        );
+        all
+    }
+
+    pub fn term_at(&self, index: LogIndex) -> Option<Term> {
+        term_in(&self.runs, index)
+    }
+
+    /// The ranges in which both logs have entries, of the same term if `by_terms`.
+    fn shared(&self, other: &Outline, by_terms: bool) -> Vec<IndexRange> {
+        let overlapping = |(range, term): &Run| {
+            let from = other.runs.partition_point(|(theirs, _)| theirs.last() < range.first());
+            let (range, term) = (*range, *term);
+            let runs = other
+                .runs
+                .iter()
+                .skip(from)
+                .map_while(move |(it, term)| Some((it.intersection(range)?, *term)));
+            runs.filter(move |(_, theirs)| !by_terms || *theirs == term).map(|(range, _)| range)
+        };
+        self.runs.iter().flat_map(overlapping).collect()
+    }
+
+    /// Without `has_digests`, all shared entries are unknown.
+    pub fn compare(&self, other: &Outline, (by_terms, has_digests): (bool, bool)) -> Contents {
+        let mut contents = Contents::default();
+        let between =
+            |from: u64, end: u64| IndexRange::new(LogIndex(from), LogIndex(end.checked_sub(1)?));
+        for shared in self.shared(other, by_terms) {
+            let (mut from, end) = (shared.first().0, shared.last().0.saturating_add(1));
+            let mut before = None;
+            for (mark, own) in self.digests.range(from..=end).filter(|_| has_digests) {
+                let Some(gap) = other.digests.get(mark).map(|theirs| own.wrapping_sub(*theirs))
+                else {
+                    continue;
+                };
+                match before.replace(gap) {
+                    None => contents.unknown.extend(between(from, *mark)),
+                    Some(before) if before != gap => {
+                        contents.different.extend(between(from, *mark))
+                    }
+                    Some(_) => {}
+                }
+                from = *mark;
+            }
+            contents.unknown.extend(between(from, end));
+        }
+        contents
+    }
+}
+
+fn term_in(runs: &[Run], index: LogIndex) -> Option<Term> {
+    let (range, term) = runs.get(runs.partition_point(|(range, _)| range.last() < index))?;
+    range.contains(index).then_some(*term)
+}

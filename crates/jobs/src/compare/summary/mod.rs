@@ -1,0 +1,207 @@
+//! The summary of a node: what a comparison needs to know of it, in a few KiB, without payloads and
+//! without the values of the program's own keys.
+
+mod file;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use sha2::{Digest, Sha256};
+use xxhash_rust::xxh3::Xxh3;
+
+use crate::compare::Error;
+use crate::compare::group::{GroupState, Side};
+use crate::compare::outline::{Outline, Outliner, marks};
+use crate::event::{EntryCount, Meter, Observer, Phase};
+use crate::model::remedy::Wording;
+use crate::model::{Findings, GroupId, IndexRange};
+use crate::node::{Log, Node};
+use crate::store::open::memberships;
+use crate::store::{Description, Format, Level, Opened, Store};
+use crate::vfs::{FileKind, Fs, OpenMode};
+
+pub use file::{BYTES_MAX, NoSummary, SummaryFile};
+
+/// The summary of a node.
+#[derive(Clone, Debug)]
+pub struct Summary {
+    /// The machine on which it was made.
+    pub host: String,
+    /// The node's absolute path there.
+    pub path: PathBuf,
+    /// When it was made, in seconds since 1970.
+    pub made_unix_s: u64,
+    /// Whether the server may have been running.
+    pub is_live: bool,
+    /// The error says why the log could not be opened.
+    pub(super) read: Result<Box<Summarized>, String>,
+}
+
+/// What was read of a node.
+#[derive(Clone, Debug)]
+pub(super) struct Summarized {
+    pub node: Node,
+    /// Only its paths and its format.
+    pub description: Description,
+    pub traits: Traits,
+    pub likeness: Likeness,
+    pub outlines: BTreeMap<GroupId, Outline>,
+    /// The damage that reading the entries met.
+    pub met: Findings,
+    /// Whether that has hidden entries.
+    pub has_unreadable: bool,
+}
+
+/// What a comparison asks of a store besides its entries.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Traits {
+    pub format: Format,
+    pub holds_terms: bool,
+    pub holds_extensions: bool,
+    pub is_in_use: bool,
+}
+
+impl Traits {
+    pub fn of(store: &dyn Store) -> Traits {
+        let (holds, is_in_use) = (&store.profile().holds, store.is_in_use());
+        Traits {
+            format: store.format(),
+            holds_terms: holds.terms,
+            holds_extensions: holds.extensions,
+            is_in_use,
+        }
+    }
+}
+
+/// Digests that show whether one node is a copy of another.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Likeness {
+    /// Of the bytes of the store.
+    pub log: Option<String>,
+    /// Of the names and sizes in the data directory, and the bytes of its small files.
+    pub directory: Option<String>,
+}
+
+impl Likeness {
+    pub fn of(fs: &dyn Fs, description: &Description) -> Likeness {
+        const SMALL_BYTES: u64 = 64 << 10;
+        const NAMES_MAX: usize = 20_000;
+        let mut buffer = vec![0; 1 << 20];
+        let mut bytes_of = |path: &Path| {
+            let (file, mut hash, mut at) = (fs.open(path, OpenMode::Read).ok()?, Xxh3::new(), 0);
+            while let read @ 1.. = file.read_at(at, &mut buffer).ok()? {
+                hash.update(buffer.get(..read)?);
+                at += read as u64;
+            }
+            Some(hash.digest128().to_le_bytes())
+        };
+        let short = |hash: Sha256| data_encoding::HEXLOWER.encode(hash.finalize().split_at(8).0);
+        let mut files = description.files.iter();
+        let log = files
+            .try_fold(Sha256::new(), |hash, file| Some(hash.chain_update(bytes_of(&file.path)?)));
+        let directory = description.data_dir.as_ref().and_then(|dir| {
+            let mut hash = Sha256::new();
+            for (path, found) in fs.walk(dir, NAMES_MAX).ok()? {
+                hash.update(path.strip_prefix(dir).ok()?.as_os_str().as_encoded_bytes());
+                hash.update(found.size_bytes.to_le_bytes());
+                if found.kind == FileKind::File && found.size_bytes <= SMALL_BYTES {
+                    hash.update(bytes_of(&path)?);
+                }
+            }
+            Some(hash)
+        });
+        Likeness { log: log.map(short), directory: directory.map(short) }
+    }
+}
+
+impl Summary {
+    /// The summary of a node whose log could not be opened, and why.
+    pub fn of_unopened(host: String, path: PathBuf, made_unix_s: u64, why: String) -> Summary {
+        Summary { host, path, made_unix_s, is_live: false, read: Err(why) }
+    }
+
+    /// Reads the whole node. `host` and `path` say where it is. `fs` has its files.
+    ///
+    /// # Errors
+    /// If the store cannot be read, or the observer cancels. Damage is recorded.
+    pub fn of(
+        (fs, opened): (&dyn Fs, &Opened),
+        (host, path, made_unix_s): (String, PathBuf, u64),
+        wording: Wording,
+        observer: &mut dyn Observer,
+    ) -> Result<Summary, Error> {
+        let mut node = Node::read(opened.into(), (Level::Full, None), None, observer)?;
+        (node.damage, node.broken) = (node.damage.worded(wording), node.broken.worded(wording));
+        let total = node.logs.iter().map(|log| log.entries).fold(0, u64::saturating_add);
+        let mut meter = Meter::start(Phase::Reading, None, Some(EntryCount(total)), observer)?;
+        let (mut side, mut outlines) = (Side::new(opened.store.as_ref()), BTreeMap::new());
+        for log in &node.logs {
+            let mut outline = outline_of(&mut side, log, &marks_of(log), &mut meter, observer)?;
+            // Damage may have taken an entry at one end, on which the marks depend.
+            let marks = Outline::summary_marks(&outline.runs);
+            if !marks.iter().all(|mark| outline.digests.contains_key(mark)) {
+                outline =
+                    outline_of(&mut Side::new(side.store), log, &marks, &mut meter, observer)?;
+            }
+            outlines.insert(log.group.clone(), outline);
+        }
+        meter.finish(observer)?;
+        let given = &opened.description;
+        let at_home = |inside: &Path| relocated(inside, &given.path, &path);
+        node.other_logs = node.other_logs.iter().map(|other| at_home(other)).collect();
+        let description = Description {
+            data_dir: given.data_dir.as_deref().map(at_home),
+            ..Description::of(&at_home(&given.store), given.format)
+        };
+        let (traits, likeness) = (Traits::of(side.store), Likeness::of(fs, given));
+        let (met, has_unreadable) = (side.findings, side.unreadable);
+        let read =
+            Summarized { node, description, traits, likeness, outlines, met, has_unreadable };
+        Ok(Summary { host, path, made_unix_s, is_live: false, read: Ok(Box::new(read)) })
+    }
+
+    /// What was read of the node, and its paths; or why its log could not be opened.
+    ///
+    /// # Errors
+    /// The reason that the summary records.
+    pub fn node(&self) -> Result<(&Node, &Description), &str> {
+        self.read.as_ref().map(|read| (&read.node, &read.description)).map_err(String::as_str)
+    }
+}
+
+/// Where `inside` is if `here` is at `there`. It may also lie beside or above `here`.
+pub fn relocated(inside: &Path, here: &Path, there: &Path) -> PathBuf {
+    let [inside, here] =
+        [inside, here].map(|path| std::path::absolute(path).unwrap_or_else(|_| path.to_owned()));
+    let mut pairs = here.ancestors().zip(there.ancestors());
+    let moved = pairs.find_map(|(here, there)| {
+        Some(there.iter().chain(inside.strip_prefix(here).ok()?).collect())
+    });
+    moved.unwrap_or(inside)
+}
+
+pub(super) fn marks_of(log: &Log) -> BTreeSet<u64> {
+    let bounds =
+        log.first.zip(log.last).and_then(|(first, last)| IndexRange::new(first.index, last.index));
+    bounds.map(marks).unwrap_or_default()
+}
+
+/// Reads the entries of `log`. Their damage goes to `side`.
+pub(super) fn outline_of(
+    side: &mut Side<'_>,
+    log: &Log,
+    marks: &BTreeSet<u64>,
+    meter: &mut Meter,
+    observer: &mut dyn Observer,
+) -> Result<Outline, Error> {
+    let mut outliner = Outliner::new(marks, memberships(&log.state, side.store.profile()).dialect);
+    std::thread::scope(|scope| {
+        let state = GroupState(Some(log.state.clone()));
+        let mut entries = side.log(scope, &log.group, &state, IndexRange::ALL)?;
+        while let Some(entry) = side.peek(&mut entries)?.and_then(|_| side.take(&mut entries)) {
+            outliner.add(&entry);
+            meter.entry(entry.payload_bytes().len() as u64, observer)?;
+        }
+        Ok(outliner.finish())
+    })
+}

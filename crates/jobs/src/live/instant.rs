@@ -1,0 +1,329 @@
+//! Copies the files of a running node as they all are at one instant.
+//!
+//! Most of each file is copied beforehand. Then, in some microseconds, the heads of all files and the
+//! parts that keep changing are read. If the heads and the list of files are the same afterwards,
+//! and the other parts prove to be unchanged, the copies show one instant. Otherwise it is tried
+//! again.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::event::{Event, Meter, Observer, Phase};
+use crate::live::listing::{Lister, Listing, Role};
+use crate::live::{Error, Options};
+use crate::model::IoError;
+use crate::store::StoreError;
+use crate::store::open::live::{FileCopy, Habits};
+use crate::vfs::os::Pause;
+use crate::vfs::view::{Shown, View};
+use crate::vfs::{Clock, Fs, Holder, Metadata, OpenMode, Writers};
+
+/// How often the instant is tried between two listings, unless that takes longer than `BURST`.
+const TRIES: usize = 32;
+const BURST: Duration = Duration::from_millis(20);
+/// The time between two bursts, which the server gets for itself.
+const BREAK: Duration = Duration::from_millis(1);
+/// How long it is tried without a pause, if one is allowed.
+const TIME_BEFORE_PAUSE: Duration = Duration::from_secs(2);
+/// Large files need more time, so this many proofs are tried in any case.
+const PROOFS_MIN: u32 = 5;
+
+pub(super) struct Catcher<'c> {
+    fs: &'c Arc<dyn Fs>,
+    clock: &'c dyn Clock,
+    options: &'c Options,
+    lister: Lister<'c>,
+    listing: Listing,
+    pub copies: BTreeMap<PathBuf, FileCopy>,
+    server: Option<Holder>,
+    /// Whether some processes could not be examined.
+    may_miss_server: bool,
+    pause_left: Duration,
+    /// The file that spoiled the last try.
+    busy: PathBuf,
+}
+
+impl<'c> Catcher<'c> {
+    /// Looks for the server, and waits until it has written what it had acknowledged.
+    pub fn new(
+        (fs, clock): (&'c Arc<dyn Fs>, &'c dyn Clock),
+        (path, is_whole): (&Path, bool),
+        options: &'c Options,
+        observer: &mut dyn Observer,
+    ) -> Result<Catcher<'c>, Error> {
+        let mut lister = Lister::new(fs.as_ref(), path, is_whole);
+        let listing = lister.list(clock.wall())?;
+        let caught = listing.iter().filter(|(_, (role, _))| *role == Role::Caught);
+        let habits = |(path, (_, found)): (&PathBuf, &(_, Metadata))| {
+            let habits = Habits::of(fs.as_ref(), path).ok().filter(Habits::are_known)?;
+            Some((found.modified_unix_ns, path.clone(), habits.delay))
+        };
+        let mut known: Vec<_> = caught.filter_map(habits).collect();
+        known.sort();
+        let (mut server, mut may_miss_server) = (None, false);
+        // Even a look at a lock takes it for a moment, in which a starting server would fail.
+        for (_, path, _) in known.iter().rev().take(4) {
+            match fs.writers(path) {
+                Ok(Writers::Seen(holder)) => {
+                    server = Some(holder);
+                    break;
+                }
+                writers => {
+                    may_miss_server |= !matches!(writers, Ok(Writers::NoneSeen { hidden: 0 }))
+                }
+            }
+        }
+        lister.is_server_seen = server.is_some();
+        if let Some(delay) = known.iter().filter_map(|(.., delay)| *delay).max() {
+            let wait = delay.min(Duration::from_secs(60)) * 2 + Duration::from_millis(500);
+            let message = format!(
+                "this log acknowledges writes before it has written them (mem-first), so raftlog \
+                 gives it {} ms. A write that takes longer is missing, as after a crash",
+                wait.as_millis()
+            );
+            tell(observer, Event::Noted { message })?;
+            let (began, step) = (clock.monotonic(), Duration::from_millis(50));
+            while clock.monotonic().saturating_sub(began) < wait {
+                clock.sleep(step);
+                tell(observer, Event::Advanced { phase: Phase::Copying, bytes: 0, entries: 0 })?;
+            }
+        }
+        Ok(Catcher {
+            fs,
+            clock,
+            options,
+            lister,
+            listing,
+            copies: BTreeMap::new(),
+            server,
+            may_miss_server,
+            pause_left: options.pause.unwrap_or_default(),
+            busy: path.to_owned(),
+        })
+    }
+
+    /// Whether a server is using the files, or may be.
+    pub fn is_running(&self) -> bool {
+        self.server.is_some()
+            || self.may_miss_server
+            || self.copies.values().any(|it| it.has_changed)
+    }
+
+    /// Makes `copies` show one instant after this call began.
+    pub fn catch(&mut self, observer: &mut dyn Observer) -> Result<(), Error> {
+        let mut meter = Meter::start(Phase::Copying, None, None, observer)?;
+        self.copies.clear();
+        self.copy_new_files(&mut meter, observer)?;
+        let (began, mut proofs) = (self.clock.monotonic(), 0);
+        loop {
+            tell(observer, Event::Advanced { phase: Phase::Copying, bytes: 0, entries: 0 })?;
+            let spent = self.clock.monotonic().saturating_sub(began);
+            let pid = self.server.as_ref().and_then(|server| server.pid);
+            let pid = pid.filter(|_| spent > TIME_BEFORE_PAUSE && !self.pause_left.is_zero());
+            let is_caught = match pid {
+                Some(pid) => self.try_in_pause(pid, &mut meter, observer)?,
+                None => self.try_instant(&mut meter, observer)?,
+            };
+            if is_caught && self.prove(&mut meter, observer)? {
+                break;
+            }
+            proofs += u32::from(is_caught);
+            let patience = self.options.patience;
+            if spent > patience && (proofs >= PROOFS_MIN || !is_caught && spent > patience * 2) {
+                return Err(self.too_busy());
+            }
+            self.clock.sleep(BREAK);
+        }
+        for (path, copy) in &self.copies {
+            copy.finish().map_err(failure(path, self.options))?;
+        }
+        Ok(meter.finish(observer)?)
+    }
+
+    pub fn too_busy(&self) -> Error {
+        let is_known = self.copies.get(&self.busy).is_none_or(FileCopy::is_known);
+        Error::Busy { path: self.busy.clone(), is_known, is_server_seen: self.server.is_some() }
+    }
+
+    /// Lists the files, and copies those that are new or were replaced.
+    fn copy_new_files(
+        &mut self,
+        meter: &mut Meter,
+        observer: &mut dyn Observer,
+    ) -> Result<(), Error> {
+        let (fs, scratch, now) = (self.fs.as_ref(), &self.options.scratch, self.clock.wall());
+        self.listing = self.lister.list(now)?;
+        let listing = &self.listing;
+        self.copies
+            .retain(|path, copy| listing.get(path).is_some_and(|(_, found)| copy.is_of(found)));
+        for (path, (role, found)) in listing.iter().filter(|(_, (role, _))| is_caught(*role)) {
+            if let Some(copy) = self.copies.get_mut(path) {
+                copy.listed = *found;
+                continue;
+            }
+            let opened =
+                fs.open(path, OpenMode::Read).and_then(|it| Ok((it, Habits::of(fs, path)?)));
+            let (source, habits) = match opened {
+                // The next listing lacks it too.
+                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+                opened => opened.map_err(|error| IoError::new("open", path, error))?,
+            };
+            let copy = match role {
+                Role::Finished => FileCopy::of_finished(source, *found),
+                _ => {
+                    let copy =
+                        fs.scratch_file(scratch).map_err(|it| Error::scratch(scratch, it))?;
+                    let room = fs.free_bytes(scratch).unwrap_or_default();
+                    let progress = &mut progress(meter, observer);
+                    FileCopy::new((source, *found, habits), (copy, room), now, progress)
+                        .map_err(failure(path, self.options))?
+                }
+            };
+            self.copies.insert(path.clone(), copy);
+        }
+        Ok(())
+    }
+
+    fn try_instant(
+        &mut self,
+        meter: &mut Meter,
+        observer: &mut dyn Observer,
+    ) -> Result<bool, Error> {
+        self.copy_new_files(meter, observer)?;
+        let mut copies: Vec<_> = self.copies.iter_mut().collect();
+        // The busiest file gets the shortest time between the two looks at its head.
+        copies.sort_by_key(|(_, copy)| (copy.is_log(), copy.listed.modified_unix_ns));
+        let (began, mut busy) = (self.clock.monotonic(), None);
+        for _ in 0..TRIES {
+            busy = busy_file(&mut copies, self.options)?;
+            if busy.is_none() || self.clock.monotonic().saturating_sub(began) > BURST {
+                break;
+            }
+        }
+        if busy.is_none() {
+            let later = self.lister.list(self.clock.wall())?;
+            let is_other = |(path, (role, found)): &(&PathBuf, &(Role, Metadata))| {
+                is_caught(*role) && !self.copies.get(*path).is_some_and(|copy| copy.is_of(found))
+            };
+            let gone = self.copies.keys().find(|path| !later.contains_key(*path));
+            busy = later.iter().find(is_other).map(|(path, _)| path).or(gone).cloned();
+        }
+        Ok(busy.map(|path| self.busy = path).is_none())
+    }
+
+    fn try_in_pause(
+        &mut self,
+        pid: u32,
+        meter: &mut Meter,
+        observer: &mut dyn Observer,
+    ) -> Result<bool, Error> {
+        self.copy_new_files(meter, observer)?;
+        self.copies.values_mut().for_each(FileCopy::forget);
+        let (began, clock) = (self.clock.monotonic(), self.clock);
+        let spent = || clock.monotonic().saturating_sub(began);
+        let pause =
+            Pause::of(pid, self.pause_left).map_err(|source| Error::Pause { pid, source })?;
+        // The first try may meet a write that was under way.
+        let mut is_caught = false;
+        for _ in 0..2 {
+            is_caught =
+                is_caught || spent() < self.pause_left && self.try_instant(meter, observer)?;
+        }
+        drop(pause);
+        let paused = spent().min(self.pause_left);
+        self.pause_left -= paused;
+        let message = format!("paused process {pid} for {} ms", paused.as_millis());
+        tell(observer, Event::Noted { message })?;
+        Ok(is_caught)
+    }
+
+    fn prove(&mut self, meter: &mut Meter, observer: &mut dyn Observer) -> Result<bool, Error> {
+        let mut is_proven = true;
+        let mut copies: Vec<_> = self.copies.iter_mut().collect();
+        // The pages of a tree are overwritten soon, and a log keeps what it has.
+        copies.sort_by_key(|(_, copy)| (copy.is_log(), copy.listed.size_bytes));
+        for (path, copy) in copies {
+            if !copy.prove(&mut progress(meter, observer)).map_err(failure(path, self.options))? {
+                (is_proven, self.busy) = (false, path.clone());
+            }
+        }
+        Ok(is_proven)
+    }
+
+    /// The file system with the copies in the place of their sources.
+    pub fn view(&self) -> Result<Arc<dyn Fs>, Error> {
+        let mut view = View::new(Arc::clone(self.fs));
+        view.forgo_locks();
+        for root in self.lister.roots.iter().filter(|root| self.listing.contains_key(*root)) {
+            view.add_root(root).map_err(|error| IoError::new("resolve", root, error))?;
+        }
+        for (path, (role, found)) in &self.listing {
+            let shown = match (role, self.copies.get(path)) {
+                (Role::Dir, _) => Shown::Dir(*found),
+                (Role::Other, _) => Shown::Below,
+                (_, None) => continue,
+                (_, Some(FileCopy { copy, .. })) => {
+                    let size_bytes = copy.size().map_err(failure(path, self.options))?;
+                    Shown::File(Metadata { size_bytes, ..*found }, Arc::clone(copy), 0)
+                }
+            };
+            view.show(path, shown);
+        }
+        Ok(Arc::new(view))
+    }
+}
+
+fn is_caught(role: Role) -> bool {
+    matches!(role, Role::Caught | Role::Finished)
+}
+
+/// Tries the instant once, and returns the file that has changed in it.
+fn busy_file(
+    copies: &mut [(&PathBuf, &mut FileCopy)],
+    options: &Options,
+) -> Result<Option<PathBuf>, Error> {
+    let mut busy = None;
+    for (path, copy) in copies.iter_mut() {
+        if !copy.follow().map_err(failure(path, options))? {
+            busy = Some(path.to_path_buf());
+        }
+    }
+    for (path, copy) in copies.iter_mut().rev() {
+        if !copy.has_same_head().map_err(failure(path, options))? {
+            return Ok(Some(path.to_path_buf()));
+        }
+    }
+    Ok(busy)
+}
+
+fn tell(observer: &mut dyn Observer, event: Event) -> Result<(), Error> {
+    observer.on(&event).continue_value().ok_or(StoreError::Stopped.into())
+}
+
+fn progress<'p>(
+    meter: &'p mut Meter,
+    observer: &'p mut dyn Observer,
+) -> impl FnMut(u64) -> io::Result<()> + 'p {
+    |bytes| {
+        meter
+            .entries(crate::event::EntryCount(0), bytes, observer)
+            .map_err(|_| io::ErrorKind::Interrupted.into())
+    }
+}
+
+/// The error for a copy of `path` that failed.
+pub(super) fn failure<'f>(
+    path: &'f Path,
+    options: &'f Options,
+) -> impl FnOnce(io::Error) -> Error + 'f {
+    |error| match error.kind() {
+        io::ErrorKind::Interrupted => StoreError::Stopped.into(),
+        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {
+            Error::scratch(&options.scratch, error)
+        }
+        _ => IoError::new("copy", path.to_owned(), error).into(),
+    }
+}

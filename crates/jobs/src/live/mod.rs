@@ -1,0 +1,243 @@
+//! Reads a node while its server runs.
+//!
+//! [`catch`] copies the node's files as they are at one instant, which is what `kill -9` would have
+//! left. It takes no lock. The other jobs then work on the file system that it returns.
+
+mod instant;
+mod listing;
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::event::{Event, Observer, Stopped};
+use crate::live::instant::{Catcher, failure};
+use crate::model::{Code, Fault, FaultKind, IoError, Severity};
+use crate::node::Node;
+use crate::store::detect::{candidates, detect};
+use crate::store::open::open_with_archive;
+use crate::store::{Description, Detected, Format, Level, OpenOptions, StoreError, unwatched};
+use crate::vfs::{Clock, Fs};
+
+/// How often a node is caught before raftlog gives up on findings that keep changing.
+const CATCHES_MAX: usize = 6;
+/// A step of a server, such as deleting an old snapshot, is over after this time.
+const STEP: Duration = Duration::from_millis(300);
+
+/// Options of [`catch`].
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Options {
+    /// The directory for the copies. They have no names, and go when they are closed.
+    pub scratch: PathBuf,
+    /// How long the server may be paused in all, if its files cannot be caught otherwise.
+    pub pause: Option<Duration>,
+    /// How long to keep trying.
+    pub patience: Duration,
+}
+
+impl Options {
+    /// Ten seconds of patience, and no pause.
+    pub fn new(scratch: PathBuf) -> Options {
+        Options { scratch, pause: None, patience: Duration::from_secs(10) }
+    }
+}
+
+/// Why a node was not caught.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Error {
+    /// A file cannot be read, the format cannot be caught, or the observer has cancelled.
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    /// The copies cannot be written.
+    #[error(transparent)]
+    Scratch(IoError),
+    /// A file changed during every try.
+    #[error("{} changes too fast: raftlog cannot prove that its copy shows one instant", path.display())]
+    Busy {
+        /// The file.
+        path: PathBuf,
+        /// Whether it is a log or a database that raftlog knows.
+        is_known: bool,
+        /// Whether the process that writes was found.
+        is_server_seen: bool,
+    },
+    /// The server cannot be paused.
+    #[error("cannot pause process {pid}")]
+    Pause {
+        /// The process.
+        pid: u32,
+        /// The reason.
+        source: io::Error,
+    },
+}
+
+impl Error {
+    fn scratch(dir: &Path, error: io::Error) -> Error {
+        Error::Scratch(IoError::new("write a temporary copy into", dir, error))
+    }
+}
+
+impl From<IoError> for Error {
+    fn from(error: IoError) -> Error {
+        Error::Store(error.into())
+    }
+}
+
+impl From<Stopped> for Error {
+    fn from(_: Stopped) -> Error {
+        Error::Store(StoreError::Stopped)
+    }
+}
+
+/// Returns a file system in which the log at `path`, its snapshots and the databases beside it are
+/// as they were at one instant during this call. `open` is how the caller will open the log.
+///
+/// # Errors
+/// See [`Error`].
+pub fn catch(
+    fs: &Arc<dyn Fs>,
+    clock: &dyn Clock,
+    (path, open): (&Path, &OpenOptions),
+    options: &Options,
+    observer: &mut dyn Observer,
+) -> Result<Arc<dyn Fs>, Error> {
+    let is_whole = false;
+    catch_files(fs, clock, (path, open, is_whole), options, observer)
+}
+
+/// As [`catch`]. With `is_whole`, every file below `path` is caught.
+pub(crate) fn catch_files(
+    fs: &Arc<dyn Fs>,
+    clock: &dyn Clock,
+    (path, open, is_whole): (&Path, &OpenOptions, bool),
+    options: &Options,
+    observer: &mut dyn Observer,
+) -> Result<Arc<dyn Fs>, Error> {
+    // Anything else that is recognised now may be a glimpse of a write.
+    match detect(fs, path, open) {
+        Ok(Detected::Store(found)) => refuse_format(&found)?,
+        Ok(Detected::Archive { .. })
+            if fs.writers(path).is_ok_and(|it| !matches!(it, crate::vfs::Writers::Seen(_))) =>
+        {
+            return Ok(Arc::clone(fs));
+        }
+        _ if fs.metadata(path).is_err() => return Ok(Arc::clone(fs)),
+        _ => {}
+    }
+    let mut catcher = Catcher::new((fs, clock), (path, is_whole), options, observer)?;
+    let mut earlier = None;
+    for _ in 0..CATCHES_MAX {
+        catcher.catch(observer)?;
+        let mut check = Check { catcher: &catcher, clock, path, open, options };
+        let mut faults = check.faults(observer)?;
+        if check.undo_writes(&faults, |has_changed| has_changed)? {
+            faults = check.faults(observer)?;
+        }
+        // What the server is in the middle of is gone next time. Damage stays.
+        let file = |fault: &Fault| fault.place.as_ref().map(|place| Arc::clone(&place.file));
+        let found: BTreeSet<_> = faults.iter().map(|fault| (fault.code, file(fault))).collect();
+        if found.is_subset(&earlier.take().unwrap_or_default()) {
+            if check.undo_writes(&faults, |_| catcher.is_running())? {
+                let message =
+                    "the log ends with a write that the server has not finished; it is left out";
+                let _stops_later = observer.on(&Event::Noted { message: message.to_owned() });
+            }
+            return catcher.view();
+        }
+        earlier = Some(found);
+        clock.sleep(STEP);
+    }
+    Err(catcher.too_busy())
+}
+
+fn refuse_format(found: &Description) -> Result<(), StoreError> {
+    if found.format.can_be_caught() {
+        return Ok(());
+    }
+    let known = Format::ALL.into_iter().filter(|format| format.can_be_caught());
+    Err(StoreError::Unsupported {
+        path: found.store.clone(),
+        what: format!("raftlog cannot read {} while its server runs", found.format),
+        way_out: format!(
+            "stop the server, or read a snapshot of its volume. `--live` works with {}",
+            known.map(Format::as_str).collect::<Vec<_>>().join(", ")
+        ),
+    })
+}
+
+/// Looks at what was caught.
+struct Check<'c> {
+    catcher: &'c Catcher<'c>,
+    clock: &'c dyn Clock,
+    path: &'c Path,
+    open: &'c OpenOptions,
+    options: &'c Options,
+}
+
+impl Check<'_> {
+    /// The warnings and errors of every log, and its incomplete writes.
+    fn faults(&mut self, observer: &mut dyn Observer) -> Result<Vec<Fault>, Error> {
+        let fs = &self.catcher.view()?;
+        let mut paths = vec![self.path.to_owned()];
+        if matches!(detect(fs, self.path, self.open), Err(StoreError::Ambiguous { .. })) {
+            paths = candidates(fs, self.path, self.open);
+        }
+        let mut faults = Vec::new();
+        for path in paths {
+            if let Ok(Detected::Store(found)) = detect(fs, &path, self.open) {
+                refuse_format(&found)?;
+            }
+            let opened = open_with_archive(fs, self.clock, &path, self.open, &mut unwatched);
+            match opened
+                .and_then(|it| Node::read((&it).into(), (Level::Quick, None), None, observer))
+            {
+                Ok(node) => faults.extend(node.findings().into_sorted()),
+                Err(StoreError::Fault(fault) | StoreError::Hidden { fault, .. }) => {
+                    faults.push(*fault)
+                }
+                Err(StoreError::Stopped) => return Err(Stopped.into()),
+                // The caller meets this too.
+                Err(_) => {}
+            }
+        }
+        faults.retain(|fault| fault.severity > Severity::Info || fault.code == Code::R114);
+        Ok(faults)
+    }
+
+    /// Takes incomplete writes out of the copies, which leaves the state before them. `may_undo` is
+    /// told whether the file was seen to change. Returns whether there was such a write.
+    fn undo_writes(
+        &self,
+        faults: &[Fault],
+        may_undo: impl Fn(bool) -> bool,
+    ) -> Result<bool, Error> {
+        let mut has_undone = false;
+        // A write that is complete but breaks a rule is damage.
+        let is_torn = |fault: &&Fault| {
+            fault.code == Code::R114 && matches!(fault.kind, FaultKind::Note { .. })
+        };
+        let view = self.catcher.view()?;
+        for place in faults.iter().filter(is_torn).filter_map(|fault| fault.place.as_ref()) {
+            let identity = view.metadata(&place.file).map(|found| found.identity).ok();
+            let mut copies = self.catcher.copies.values();
+            let copy = copies.find(|copy| copy.is_log() && Some(copy.listed.identity) == identity);
+            let Some(copy) = copy.filter(|copy| may_undo(copy.has_changed)) else { continue };
+            // Segments are allocated in advance. A log of one file ends with its last record.
+            let is_whole_log = matches!(
+                detect(&view, &place.file, &OpenOptions { alone: true, ..self.open.clone() }),
+                Ok(Detected::Store(found)) if found.format == Format::RaftFastlog
+            );
+            match is_whole_log {
+                true => copy.copy.set_size(place.offset_bytes),
+                false => copy.erase_from(place.offset_bytes),
+            }
+            .map_err(failure(&place.file, self.options))?;
+            has_undone = true;
+        }
+        Ok(has_undone)
+    }
+}

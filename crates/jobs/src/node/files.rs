@@ -1,0 +1,50 @@
+//! Which files beside a log belong to its node.
+
+use std::path::{Path, PathBuf};
+
+use crate::store::servers::with_known_state;
+use crate::vfs::{Fs, OpenMode};
+
+/// Where servers keep the state that replaces the beginning of their log.
+pub(crate) const STATE: [&str; 10] = [
+    "snapshots",
+    "snapshot",
+    "snap",
+    "vault.db",
+    "db",
+    "tablets",
+    "p",
+    "state_machine",
+    "rsnapshots",
+    "wsnapshots",
+];
+/// Where programs keep their term and vote outside the log.
+pub(crate) const VOTE: [&str; 4] = ["meta-data", "raft_meta", "meta/raft_meta", "stable.dat"];
+/// Other files that decide whether a server starts, and as which node.
+pub(crate) const OTHERS: [&str; 5] = ["node-id", "peers.info", "peers.json", "keystore", "meta"];
+
+/// The names in the directory `root` that certainly hold no Raft state: a program's text log, and
+/// whatever a known server keeps beside that state.
+pub(crate) fn unrelated(fs: &dyn Fs, root: &Path) -> Vec<PathBuf> {
+    let own = with_known_state(fs, root).map(|server| server.raft_state());
+    let is_own = |path: &Path, name: &&str| root.join(name).starts_with(path);
+    let mut paths = fs.list(root).unwrap_or_default();
+    paths.retain(|path| match own {
+        Some(own) => !own.iter().any(|name| is_own(path, name)),
+        None => is_text_log(fs, path),
+    });
+    paths
+}
+
+/// RocksDB calls its write-ahead logs `*.log` too.
+fn is_text_log(fs: &dyn Fs, path: &Path) -> bool {
+    let mut head = [0; 256];
+    let mut is_text = || {
+        let read = fs.open(path, OpenMode::Read).ok()?.read_at(0, &mut head).ok()?;
+        Some(!head.iter().take(read).any(|byte| matches!(byte, 0..=6)))
+    };
+    let stem = path.file_stem().unwrap_or_default().to_string_lossy();
+    path.extension().is_some_and(|end| end == "log" || end == "out" || end == "err")
+        && stem.parse::<u64>().is_err()
+        && is_text() == Some(true)
+}

@@ -1,0 +1,222 @@
+//! Opens the nodes of a cluster, each a directory, a backup or a summary, and knows on which machine
+//! a command for it must run.
+
+use std::io::Read;
+use std::path::{Path, PathBuf};
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::archive::FileReader;
+use crate::compare::nodes::{Subject, Untold, UntoldKind};
+use crate::compare::summary::{BYTES_MAX, NoSummary, Summary};
+use crate::store::{Opened, Product};
+use crate::ui::failure::{Failure, Kind, Result};
+use crate::ui::opening::{source_at, source_of};
+use crate::ui::pipe::is_piped;
+use crate::ui::quote::quoted_path;
+use crate::ui::report::{Source, words};
+use crate::ui::session::Session;
+use crate::ui::step::Step;
+use crate::vfs::OpenMode;
+
+/// A node that the operator named.
+pub struct Given {
+    pub name: PathBuf,
+    pub read: Result<Stored>,
+    /// `None` for a directory of this machine.
+    pub home: Option<Home>,
+}
+
+pub enum Stored {
+    Opened(Box<Opened>),
+    Summary(Summary),
+}
+
+/// Where the files of a node are.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct Home {
+    /// The summary or the backup, as the operator named it.
+    pub node: String,
+    /// The machine; null if a backup does not record it.
+    pub host: Option<String>,
+    /// The path there. Without a host, only its last name is known.
+    pub path: PathBuf,
+    /// `summary` or `backup`.
+    pub kind: &'static str,
+    /// When a summary was made, if its server may have been running.
+    pub live_at: Option<String>,
+}
+
+/// A result about nodes, some of which may be elsewhere.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "{T}Located")]
+pub struct Located<T> {
+    #[serde(flatten)]
+    pub value: T,
+    /// Where the nodes are that were given as summaries or backups.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub homes: Vec<Home>,
+    /// What the summaries cannot tell.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub cannot_tell: Vec<Untold>,
+}
+
+impl<T> Located<T> {
+    pub fn new(value: T, nodes: &[Given], cannot_tell: Vec<Untold>) -> Located<T> {
+        Located {
+            value,
+            homes: nodes.iter().filter_map(|node| node.home.clone()).collect(),
+            cannot_tell,
+        }
+    }
+
+    /// The lines about the summaries and backups.
+    pub fn text(&self) -> String {
+        const SHOWN: usize = 6;
+        let homes = self.homes.iter().map(|home| {
+            let live = home.live_at.as_ref().map_or(String::new(), |at| {
+                format!(", made with --live at {at}: its server may have gone on since")
+            });
+            format!("{} is a {} of {}{live}", home.node, home.kind, home.words())
+        });
+        let mut untold: Vec<&Untold> = self.cannot_tell.iter().collect();
+        untold.sort_by_key(|one| one.kind == UntoldKind::Contents);
+        let told = untold.iter().take(SHOWN).map(|Untold { kind, entries, nodes: [a, b], .. }| match kind {
+            UntoldKind::Contents => format!(
+                "a summary cannot tell whether {a} and {b} have the same contents in {}; the terms are the same",
+                words::range(entries)
+            ),
+            _ => format!(
+                "a summary cannot tell at which of {} {a} and {b} first differ; their directories or backups can",
+                words::range(entries)
+            ),
+        });
+        let more = untold.len().checked_sub(SHOWN).filter(|more| *more > 0);
+        let more = more.map(|more| format!("and {more} more such ranges, which --json lists"));
+        homes
+            .chain(told)
+            .chain(more)
+            .map(|line| words::escaped_except_backslashes(&line) + "\n")
+            .collect()
+    }
+}
+
+impl Home {
+    pub fn machine(&self) -> String {
+        self.host.clone().unwrap_or_else(|| format!("the machine where {} was made", self.node))
+    }
+
+    pub fn words(&self) -> String {
+        format!("{} on {}", self.path.display(), self.machine())
+    }
+}
+
+impl Given {
+    pub fn subject(&self) -> Option<Subject<'_>> {
+        Some(match self.read.as_ref().ok()? {
+            Stored::Opened(opened) => Subject::Opened(opened),
+            Stored::Summary(summary) => Subject::Summary(summary),
+        })
+    }
+
+    /// `None` if the node cannot be read.
+    pub fn product(&self) -> Option<Option<Product>> {
+        match self.read.as_ref().ok()? {
+            Stored::Opened(opened) => Some(opened.description.product()),
+            Stored::Summary(summary) => Some(summary.node().ok()?.0.product),
+        }
+    }
+
+    /// `raftlog COMMAND PATH MORE` on the node's own files.
+    pub fn at_home(&self, command: &str, more: &str) -> Step {
+        let path = self.home.as_ref().map_or(&self.name, |home| &home.path);
+        let command = format!("raftlog {command} {}{more}", quoted_path(path));
+        Step {
+            say: self.home.as_ref().map(|home| format!("on {}", home.machine())),
+            ..Step::run(command)
+        }
+    }
+
+    /// As [`Given::at_home`], for a command that can read a backup where it is.
+    pub fn reading(&self, command: &str, more: &str) -> Step {
+        match &self.read {
+            Ok(Stored::Summary(_)) => self.at_home(command, more),
+            _ => Step::run(format!("raftlog {command} {}{more}", quoted_path(&self.name))),
+        }
+    }
+}
+
+impl Session {
+    /// Opens a node and describes it. From then on, this session sees the files in its backup.
+    pub fn open_node(&mut self, name: &Path) -> (Given, Source) {
+        let (mut source, mut home, node) =
+            (source_at(name), None, name.to_string_lossy().into_owned());
+        let read = self.read_summary(name).and_then(|summary| {
+            if let Some(summary) = summary {
+                if let Ok((_, description)) = summary.node() {
+                    source = Source { path: source.path.clone(), ..source_of(description) };
+                }
+                let made = i64::try_from(summary.made_unix_s)
+                    .ok()
+                    .and_then(|it| jiff::Timestamp::from_second(it).ok());
+                let live_at = made.filter(|_| summary.is_live).map(|time| time.to_string());
+                let (host, path) = (Some(summary.host.clone()), summary.path.clone());
+                home = Some(Home { node, host, path, kind: "summary", live_at });
+                return Ok(Stored::Summary(summary));
+            }
+            let options = self.open_options();
+            let reached = self.reach(name, &options)?;
+            home = reached.backup.as_ref().map(|origin| Home {
+                node,
+                host: origin.as_ref().map(|origin| origin.host.clone()),
+                path: origin
+                    .as_ref()
+                    .map_or(reached.path.file_name().unwrap_or_default().into(), |it| {
+                        it.path.clone().into()
+                    }),
+                kind: "backup",
+                live_at: None,
+            });
+            self.fs = reached.session.fs.clone();
+            Ok(Stored::Opened(Box::new(reached.open(name, &mut source, &options)?)))
+        });
+        (Given { name: name.to_owned(), read, home }, source)
+    }
+
+    /// The summary at `path`. `None` if this is something else.
+    pub fn read_summary(&self, path: &Path) -> Result<Option<Summary>> {
+        const HEAD_BYTES: u64 = 32 << 10;
+        let mut file = match (is_piped(path), self.fs.open(path, OpenMode::Read)) {
+            (true, _) => self.open_pipe(path)?,
+            (_, Ok(file)) => Box::new(FileReader::new(file)),
+            _ => return Ok(None),
+        };
+        let (mut bytes, name) = (Vec::new(), words::path(path));
+        file.by_ref()
+            .take(HEAD_BYTES)
+            .read_to_end(&mut bytes)
+            .map_err(self.io_failure("read", path))?;
+        let again = "make it again on the node's machine: raftlog summary DIR";
+        if !Summary::begins(&bytes) {
+            let is_named = path.extension().is_some_and(|end| end == "summary");
+            let what = if bytes.is_empty() {
+                "is empty: the command that should have written a summary has failed"
+            } else {
+                "holds no summary"
+            };
+            return match is_piped(path) || is_named {
+                true => Err(Failure::new(Kind::NotFound, format!("{name} {what}")).hint(again)),
+                false => Ok(None),
+            };
+        }
+        file.take(BYTES_MAX as u64)
+            .read_to_end(&mut bytes)
+            .map_err(self.io_failure("read", path))?;
+        Summary::from_json(&bytes).map(Some).map_err(|error| match error {
+            NoSummary::Newer(_) => Failure::new(Kind::Unsupported, format!("{name}: {error}"))
+                .hint("use the raftlog that made it"),
+            _ => Failure::new(Kind::Damaged, format!("{name}: {error}")).hint(again),
+        })
+    }
+}

@@ -1,0 +1,140 @@
+"""Runs the recipes of docs/operations.md. Only their absolute paths are changed, to lie in a temporary root."""
+
+import fcntl
+import functools
+import http.server
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import threading
+import urllib.request
+from pathlib import Path
+
+from servers import wait
+
+PROJECT = Path(__file__).parents[2]
+
+
+class Machine:
+    """A root with the files of the recipes, and the log of a Dkron server."""
+
+    def __init__(self, root):
+        self.root = root
+        page = (PROJECT / "docs/operations.md").read_text()
+        page = re.sub(r'(?<=[ "=])/(?=(var|etc|usr|root|data|backup)\b)', f"{root}/", page)
+        blocks = re.findall(r"(?s)```\w+\n(.*?)```", page)
+        self.recipes = {re.search(r"(?m)^# (.*)", block)[1].removeprefix(str(root)): block for block in blocks}
+        for name in [it for it in self.recipes if it.startswith("/")]:
+            path = root / name[1:]
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_text(self.recipes[name])
+            path.chmod(0o755 if "/bin/" in name else 0o644)
+        self.run("mkdir -p usr/bin root backup data var/lib/dkron var/lib/node_exporter var/backups/raft")
+        self.run(f"tar xzf {PROJECT}/fixtures/boltdb/dkron-single.tar.gz --strip-components 1 -C var/lib/dkron")
+        self.run(f"ln -s {shutil.which('raftlog')} usr/bin/raftlog")
+        self.log = root / "var/lib/dkron/raft/raft.db"
+
+    def run(self, script, code=0):
+        settings = {"RESTIC_REPOSITORY": f"{self.root}/restic", "RESTIC_PASSWORD": "x", "RESTIC_CACHE_DIR": f"{self.root}/cache"}
+        done = subprocess.run(["bash", "-c", script], cwd=self.root, env=os.environ | settings, capture_output=True, text=True, check=False)
+        assert done.returncode == code, f"{script}: exit {done.returncode}\n{done.stdout}{done.stderr}"
+        return done.stdout + done.stderr
+
+    def command(self, unit, key):
+        return re.search(rf"(?m)^{key}=(.*)", self.recipes[f"/etc/systemd/system/{unit}"])[1]
+
+    def container(self, recipe):
+        return "raftlog " + " ".join(json.loads(re.search(r"args: (.*)", self.recipes[recipe])[1]))
+
+
+def nightly(machine):
+    assert machine.run(machine.command("raft-backup.service", "ExecStart")) == ""
+    machine.run("raftlog verify --strict var/backups/raft/*.tar.zst")
+
+
+def units(machine):
+    machine.run("printf '[Service]\\nExecStart=/bin/true\\n' > etc/systemd/system/dkron.service")
+    machine.run("cd etc/systemd/system && systemd-analyze verify ./raft-backup.timer ./raft-backup.service ./dkron.service")
+
+
+def with_age(machine):
+    machine.run("age-keygen -o root/raft-backup.key && age-keygen -y root/raft-backup.key > etc/raft-backup.pub")
+    assert "sound" in machine.run(machine.recipes["with age"])
+
+
+def with_restic(machine):
+    machine.run("restic init")
+    assert "sound" in machine.run(machine.recipes["with restic"])
+
+
+def alert(machine):
+    """The real Prometheus scrapes the file, and judges the rules."""
+
+    class Files(http.server.SimpleHTTPRequestHandler):
+        def log_message(self, *_):
+            pass
+
+    def ask(query):
+        try:
+            with urllib.request.urlopen(f"http://127.0.0.1:{port}/api/v1/query?query={query}") as answer:
+                return json.load(answer)["data"]["result"]
+        except OSError:
+            return []
+
+    def alerts():
+        return [it["metric"]["alertname"] for it in ask("ALERTS")]
+
+    machine.run("usr/local/bin/raft-metrics")
+    files = http.server.HTTPServer(("127.0.0.1", 0), functools.partial(Files, directory=machine.root / "var/lib/node_exporter"))
+    threading.Thread(target=files.serve_forever, daemon=True).start()
+    job = {"job_name": "node", "metrics_path": "/raftlog.prom", "static_configs": [{"targets": [f"127.0.0.1:{files.server_port}"]}]}
+    times = {"scrape_interval": "1s", "evaluation_interval": "1s"}
+    settings = {"global": times, "rule_files": ["etc/prometheus/raftlog.rules.yml"], "scrape_configs": [job]}
+    (machine.root / "prometheus.yml").write_text(json.dumps(settings))
+    port = int(os.environ.get("PORT", "21690"))
+    server = subprocess.Popen(["prometheus", f"--web.listen-address=127.0.0.1:{port}"], cwd=machine.root, stderr=subprocess.DEVNULL)
+    try:
+        assert wait(lambda: len(ask("raftlog_last_index==613")) == 2, 60) and not alerts()
+        machine.run("rm var/backups/raft/*.zst && SOURCE_DATE_EPOCH=1 usr/local/bin/raft-backup && usr/local/bin/raft-metrics")
+        assert wait(lambda: alerts() == ["RaftBackupTooOld"], 30), alerts()
+        machine.run("rm var/backups/raft/*.zst && usr/local/bin/raft-metrics")
+        assert wait(lambda: alerts() == ["RaftLogNotSound"], 30), alerts()
+    finally:
+        server.kill()
+        server.wait()
+
+
+def stopped(machine):
+    before_start = machine.command("dkron.service.d/raftlog.conf", "ExecStartPre")
+    init = machine.container("in the pod of the server")
+    machine.run(f"{init} && {before_start} && cp -r var/lib/dkron/. data && {init}")
+    machine.run(machine.container("a pod of its own"))
+    machine.run("rm -r data/* && mkdir data/lost+found && raftlog restore backup/n0.tar.zst data && raftlog diff data var/lib/dkron")
+    machine.run(f"truncate -s 20000 {machine.log} data/raft/raft.db")
+    machine.run(before_start, 1)
+    machine.run(init, 1)
+
+
+def main():
+    with tempfile.TemporaryDirectory() as temporary:
+        machine = Machine(Path(temporary))
+        recipes = [(nightly, "sh"), (units, "systemd-analyze"), (with_age, "age"), (with_restic, "restic"), (alert, "prometheus")]
+        # The lock of a running server.
+        with open(machine.log, "r+b") as log:
+            fcntl.flock(log, fcntl.LOCK_EX)
+            for recipe, program in recipes:
+                if shutil.which(program):
+                    recipe(machine)
+                    print(f"recipe {recipe.__name__}: works", flush=True)
+                else:
+                    print(f"skipped: recipe {recipe.__name__}, as {program} is not installed")
+        stopped(machine)
+        print("recipes for a stopped server: work")
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,80 @@
+//! Nodes on several machines: summaries and backups stand in for directories.
+
+use std::fs;
+
+use serde_json::Value;
+
+use super::Shell;
+use crate::support;
+
+/// With the nodes `s1`, `s2` and `s3` of a Nomad cluster, and a summary and a backup of each.
+fn with_cluster() -> Shell {
+    let shell = Shell::new();
+    support::archives::unpack("nomad-3node-tailcut", shell.0.path());
+    let each = "raftlog summary $n --host host-$n > $n.summary; raftlog backup -q $n $n.tgz";
+    shell.run(0, &format!("mv nomad-3node-*/s? . && for n in s?; do {each}; done"));
+    shell
+}
+
+#[test]
+fn summaries_and_backups_give_the_answer_of_directories() {
+    let shell = with_cluster();
+    let answer = |nodes: &str| {
+        let output = shell.command(&format!("raftlog compare --json {nodes}")).output().unwrap();
+        let text = String::from_utf8(output.stdout).unwrap();
+        let json: Value =
+            serde_json::from_str(&text.replace(".summary", "").replace(".tgz", "")).unwrap();
+        (
+            json["exit_code"].clone(),
+            json["result"]["groups"].clone(),
+            json["result"]["nodes"].clone(),
+        )
+    };
+    for nodes in ["s1.summary s2.summary s3.summary", "s1.tgz s2 s3.summary"] {
+        assert_eq!(answer(nodes), answer("s1 s2 s3"));
+    }
+    assert_eq!(answer("s1.summary s3.summary"), answer("s1 s3"));
+}
+
+#[test]
+fn steps_name_the_host_and_the_path() {
+    let shell = with_cluster();
+    let step = format!("on host-s1: raftlog recover {} --write", shell.path("s1").display());
+    shell.says(0, "raftlog recover s1.summary", &step);
+    shell.says(12, "raftlog recover s1.summary --write", "host-s1");
+    assert!(!shell.path("s1/server/raft/peers.json").exists());
+}
+
+#[test]
+fn a_summary_is_small_and_has_no_payload() {
+    let shell = Shell::new();
+    let payloads: Vec<Vec<u8>> = (0..20_000).map(|at| format!("secret {at}").into()).collect();
+    shell.write_log(&payloads.iter().map(Vec::as_slice).collect::<Vec<_>>());
+    let summary = shell.run(0, "raftlog summary f.db");
+    assert!(summary.len() < 8 << 10 && !summary.contains("secret"), "{summary}");
+}
+
+#[test]
+fn a_summary_is_read_as_people_save_it_but_not_if_it_is_cut_or_edited() {
+    let shell = with_cluster();
+    let text = fs::read_to_string(shell.path("s1.summary")).unwrap();
+    for (code, saved) in [
+        (0, format!("\u{feff}{}\r\n", text.trim_end())),
+        (4, text[..text.len() / 2].to_owned()),
+        (4, text.replace("\"entries\":31", "\"entries\":32")),
+        (4, String::new()),
+    ] {
+        fs::write(shell.path("s1.summary"), saved).unwrap();
+        shell.run(code, "raftlog compare s1.summary s2.summary s3.summary");
+    }
+}
+
+#[test]
+fn inspect_and_diff_read_a_backup() {
+    let shell = with_cluster();
+    let entries =
+        |path: &str| shell.run(0, &format!("raftlog inspect -q {path} --entries --output csv"));
+    assert_eq!(entries("s1.tgz"), entries("s1"));
+    shell.run(0, "raftlog diff s1.tgz s1");
+    shell.run(1, "raftlog diff s1.tgz s3.tgz");
+}
