@@ -6,15 +6,16 @@
 //! evicts blocks that were not read recently (second-chance policy).
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 
-use crate::format::{FRAME_HEADER_BYTES, Found, LogUid, SegmentNo};
+use crate::format::{FRAME_HEADER_BYTES, Found, GroupNo, LogUid, SegmentNo};
 use crate::options::Memory;
+use crate::runs::{Publisher, Runs};
 use crate::segment::{Files, FramePlace, SegmentReader};
-use crate::tables::Tables;
-use raftlog_model::SharedBytes;
+use crate::tables::{Edit, Tables};
+use raftlog_model::{IndexRange, LogIndex, SharedBytes};
 
 /// Written batches are joined into blocks of this size, because each block has some memory
 /// overhead.
@@ -38,13 +39,16 @@ impl Block {
     /// The records of the frame at `place` and everything after them; `None` if the frame is not in
     /// this block.
     pub(super) fn records(&self, place: FramePlace) -> Option<SharedBytes> {
-        let skip = usize::try_from(place.offset.checked_sub(self.place.offset)?).ok()?;
-        let start = skip.checked_add(FRAME_HEADER_BYTES)?;
-        let inside = place.segment == self.place.segment && skip < self.bytes.len();
-        self.bytes.slice(start..self.bytes.len()).filter(|_| inside)
+        self.bytes.slice(self.records_at(place)?..self.bytes.len())
     }
 
-    fn holds(&self, place: FramePlace) -> bool {
+    /// Where in this block the records of the frame at `place` begin.
+    pub(super) fn records_at(&self, place: FramePlace) -> Option<usize> {
+        let skip = usize::try_from(place.offset.checked_sub(self.place.offset)?).ok()?;
+        skip.checked_add(FRAME_HEADER_BYTES).filter(|_| self.holds(place))
+    }
+
+    pub(super) fn holds(&self, place: FramePlace) -> bool {
         (self.place..end_of(self.place, self.bytes.len())).contains(&place)
     }
 
@@ -72,6 +76,10 @@ pub(super) struct FrameCache {
     misses: VecDeque<FramePlace>,
     /// The end of the written part of the log.
     end: FramePlace,
+    publisher: Publisher,
+    /// The groups whose newest entries are being read. Their appends are published at once, which
+    /// other groups need not pay for.
+    followed: BTreeSet<GroupNo>,
 }
 
 impl FrameCache {
@@ -87,7 +95,60 @@ impl FrameCache {
             held_bytes: 0,
             misses: VecDeque::new(),
             end,
+            publisher: Publisher::new(),
+            followed: BTreeSet::new(),
         }
+    }
+
+    /// What readers search without the lock.
+    pub(super) fn runs(&self) -> Arc<Runs> {
+        Arc::clone(&self.publisher.runs)
+    }
+
+    /// Lets the next readers find the entries of `range` without the lock, as far as they are in
+    /// memory.
+    pub(super) fn publish(&mut self, tables: &mut Tables, number: GroupNo, range: IndexRange) {
+        if !self.keeps_written() {
+            return;
+        }
+        tables.edits.get_or_insert_default();
+        let Some((group, Some(bounds))) = tables.group(number).map(|it| (it, it.bounds)) else {
+            return;
+        };
+        let mut next = bounds.intersection(range).map(IndexRange::first);
+        while let Some(index) = next.filter(|next| *next <= range.last().min(bounds.last()))
+            && let Some(span) = group.entries.span(index)
+            && let Some(block) = self.find(span.frame).cloned()
+        {
+            let last = self.publisher.publish((number, &group.entries), (bounds, index), &block);
+            if last == Some(bounds.last()) {
+                self.followed.insert(number);
+            }
+            next = last.and_then(LogIndex::next);
+        }
+    }
+
+    /// Brings the runs up to date with the batch that was just applied to `tables`.
+    pub(super) fn follow_edits(&mut self, tables: &mut Tables) {
+        let Some(mut edits) = tables.edits.take() else { return };
+        // All removals come first, so that no reader sees a part of the batch and then old entries.
+        for edit in &edits {
+            if let Edit::Removed(group, range) = edit {
+                self.publisher.withdraw(*group, *range);
+            }
+        }
+        for edit in edits.drain(..) {
+            match edit {
+                Edit::Appended(group, range) if self.followed.contains(&group) => {
+                    self.publish(tables, group, range);
+                }
+                Edit::Removed(group, _) if tables.group(group).is_none() => {
+                    _ = self.followed.remove(&group)
+                }
+                _ => {}
+            }
+        }
+        tables.edits = Some(edits);
     }
 
     /// Whether frames stay in memory once they are written.
@@ -113,7 +174,7 @@ impl FrameCache {
     }
 
     /// Records that the next `count` batches were written, and that the file now ends at `end`.
-    pub(super) fn record_written(&mut self, count: usize, end: FramePlace) {
+    pub(super) fn record_written(&mut self, tables: &mut Tables, count: usize, end: FramePlace) {
         self.end = end;
         if self.recent.is_empty() {
             return;
@@ -126,13 +187,14 @@ impl FrameCache {
         self.written_bytes += new.map(|batch| batch.bytes.len()).sum::<usize>();
         self.written += count;
         if self.written_bytes >= JOIN_BYTES {
-            self.join();
+            self.join(tables);
         }
     }
 
-    fn join(&mut self) {
-        let mut blocks: Vec<(FramePlace, Vec<u8>)> = Vec::new();
+    fn join(&mut self, tables: &mut Tables) {
+        let (mut blocks, mut released): (Vec<(FramePlace, Vec<u8>)>, _) = (Vec::new(), Vec::new());
         for Block { place, bytes } in self.recent.drain(..self.written.min(self.recent.len())) {
+            released.push(place);
             match blocks.last_mut() {
                 Some((first, joined)) if end_of(*first, joined.len()) == place => {
                     joined.extend_from_slice(&bytes);
@@ -141,8 +203,22 @@ impl FrameCache {
             }
         }
         (self.written, self.written_bytes) = (0, 0);
+        let runs: Vec<_> =
+            released.into_iter().flat_map(|place| self.publisher.release(place)).collect();
         for (place, bytes) in blocks {
             self.insert(Block { place, bytes: SharedBytes::from(bytes) });
+        }
+        // The entries of groups that are being read are published again, in the joined blocks.
+        let mut read = BTreeMap::new();
+        for (group, first, was_read) in runs {
+            let known = read.entry(group).or_insert((first, false));
+            *known = (first.min(known.0), known.1 || was_read);
+        }
+        for (group, (first, was_read)) in read {
+            match IndexRange::new(first, LogIndex(u64::MAX)).filter(|_| was_read) {
+                Some(range) => self.publish(tables, group, range),
+                None => _ = self.followed.remove(&group),
+            }
         }
     }
 
@@ -154,7 +230,7 @@ impl FrameCache {
             && let Some(place) = self.order.pop_front()
         {
             let was_read = self.blocks.get_mut(&place).map(|(_, read)| std::mem::take(read));
-            match was_read {
+            match was_read.map(|was_read| self.publisher.take_was_read(place) || was_read) {
                 // Second chance.
                 Some(true) => self.order.push_back(place),
                 Some(false) => self.remove(place),
@@ -164,7 +240,10 @@ impl FrameCache {
         }
         self.held_bytes += new_bytes;
         match self.blocks.insert(place, (block, false)) {
-            Some((replaced, _)) => self.held_bytes -= replaced.held_bytes(),
+            Some((replaced, _)) => {
+                self.held_bytes -= replaced.held_bytes();
+                self.publisher.release(place);
+            }
             None => self.order.push_back(place),
         }
     }
@@ -172,6 +251,7 @@ impl FrameCache {
     fn remove(&mut self, place: FramePlace) {
         if let Some((block, _)) = self.blocks.remove(&place) {
             self.held_bytes -= block.held_bytes();
+            self.publisher.release(place);
         }
     }
 

@@ -27,6 +27,7 @@ use crate::monotonic_clock::MonotonicClock;
 use crate::open::Opened;
 use crate::policy::{Ack, Durability, Promise};
 use crate::read::{Lookup, RangeReader, Source};
+use crate::runs::Runs;
 use crate::segment::{Files, FramePlace};
 use crate::spare::Spares;
 use crate::state::{Failure, Receipt, State};
@@ -49,6 +50,7 @@ const GROUPS_AT_ONCE: usize = 1000;
 
 pub(super) struct Core {
     state: Mutex<State>,
+    runs: Arc<Runs>,
     /// Wakes the threads that wait for operations to make progress.
     progress: Condvar,
     /// Incremented whenever operations make progress, provided that some thread is waiting for its
@@ -110,6 +112,7 @@ impl Core {
         }
         let (loaded_bytes, took) = (cache.held_bytes(), time.now().saturating_sub(begun));
         let core = Core {
+            runs: cache.runs(),
             state: Mutex::new(State::new(opened, cache, time, promise, options)),
             progress: Condvar::new(),
             wakeups: AtomicU64::new(0),

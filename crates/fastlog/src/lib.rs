@@ -43,6 +43,7 @@ pub mod policy;
 mod read;
 mod records;
 mod recovery;
+mod runs;
 mod scan;
 mod segment;
 mod spare;

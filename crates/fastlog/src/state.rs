@@ -576,7 +576,11 @@ impl State {
         if accepted.op == OpNo(0) {
             return Ok(());
         }
-        accepted.apply(&mut self.tables).map_err(|_| self.syncs.apply_failed())
+        let applied = accepted.apply(&mut self.tables);
+        if self.tables.edits.is_some() {
+            self.cache.follow_edits(&mut self.tables);
+        }
+        applied.map_err(|_| self.syncs.apply_failed())
     }
 
     /// Takes all waiting batches to flush them.
@@ -604,7 +608,7 @@ impl State {
             self.make_visible(accepted)?;
         }
         if let Some(last) = done.last() {
-            self.cache.record_written(done.len(), last.end.place);
+            self.cache.record_written(&mut self.tables, done.len(), last.end.place);
             self.active_segment = last.end.place.segment;
             self.counted.flushes += 1;
         }

@@ -109,7 +109,15 @@ impl From<Malformed> for ApplyError {
     }
 }
 
+/// What a record did to the entries of a group.
+pub(super) enum Edit {
+    Appended(GroupNo, IndexRange),
+    Removed(GroupNo, IndexRange),
+}
+
 pub(super) struct Tables {
+    /// The edits that the frame cache has not seen yet. `None` until it wants to see them.
+    pub(super) edits: Option<Vec<Edit>>,
     pub(super) groups: BTreeMap<GroupNo, Group>,
     pub(super) names: BTreeMap<GroupId, GroupNo>,
     /// The segment with which the replay begins. A base that needs an older segment is skipped.
@@ -140,6 +148,7 @@ impl Tables {
     /// Empty tables for a replay that begins with segment `oldest`.
     pub(super) fn new(oldest: SegmentNo) -> Tables {
         Tables {
+            edits: None,
             groups: BTreeMap::new(),
             names: BTreeMap::new(),
             oldest,
@@ -185,6 +194,9 @@ impl Tables {
     pub(super) fn apply(&mut self, place: FramePlace, payload: &[u8]) -> Result<(), ApplyError> {
         let mut records = Records::new(payload);
         while let Some(record) = records.next_record()? {
+            if self.edits.is_some() {
+                self.note_edits(&record);
+            }
             match &record.op {
                 Op::Entries(entries) => self.append(record.group, entries.range, |index| {
                     spans_of(place, entries, |span| index.push(&span))
@@ -193,6 +205,27 @@ impl Tables {
             }
         }
         Ok(())
+    }
+
+    /// Notes what `record` is about to do. A running log applies no base.
+    fn note_edits(&mut self, record: &Record<'_>) {
+        let (group, last_index) = (record.group, LogIndex(u64::MAX));
+        let bounds = self.group(group).and_then(|group| group.bounds);
+        let removed = match &record.op {
+            Op::Entries(entries) => IndexRange::new(entries.range.first(), last_index),
+            Op::Truncation(first) => IndexRange::new(*first, last_index),
+            Op::Compaction(through) => IndexRange::new(LogIndex(0), through.index),
+            Op::SnapshotMarker(snapshot) => IndexRange::new(LogIndex(0), snapshot.last.index),
+            Op::GroupRemoval => Some(IndexRange::ALL),
+            _ => None,
+        };
+        let edits = self.edits.get_or_insert_default();
+        let removed =
+            removed.zip(bounds).and_then(|(removed, bounds)| removed.intersection(bounds));
+        edits.extend(removed.map(|range| Edit::Removed(group, range)));
+        if let Op::Entries(entries) = &record.op {
+            edits.push(Edit::Appended(group, entries.range));
+        }
     }
 
     /// Ends a batch. If the batch had a base that was not skipped, this removes all groups that are

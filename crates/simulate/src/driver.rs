@@ -93,6 +93,18 @@ impl Run {
         Ok(())
     }
 
+    /// Like [`Run::run_steps`], with a reader after each step.
+    #[cfg(test)]
+    pub fn run_steps_and_read(&mut self, steps: &[Step], read: fn(&FastLog)) -> Result<(), Error> {
+        self.open()?;
+        for step in steps {
+            self.run_step(step)?;
+            self.advance(Duration::ZERO)?;
+            self.log.as_deref().into_iter().for_each(read);
+        }
+        Ok(())
+    }
+
     /// Keeps using the log after an operation failed with `error`, as other callers would. Checks
     /// what readers see, submits more operations, and syncs.
     pub fn continue_after_failure(&mut self, error: &Error) {

@@ -12,8 +12,8 @@ use std::time::Duration;
 
 use raftlog_fastlog::format::{GroupNo, LogUid};
 use raftlog_fastlog::policy::{Ack, Flush, Strategy};
-use raftlog_fastlog::{Batch, FastLog, Fill, Options, Stepping};
-use raftlog_model::{Durability, Entry, GroupId, IndexRange, LogIndex, Term};
+use raftlog_fastlog::{AppliedAndSynced, Batch, FastLog, Fill, Memory, Options, Stepping};
+use raftlog_model::{Durability, Entry, GroupId, IndexRange, LogId, LogIndex, Term};
 use raftlog_vfs::sim::{Profile, SimClock, SimFs, Tries};
 use raftlog_vfs::{Held, LockError, LockMode, OpenMode, Vfs, VfsFile};
 
@@ -315,5 +315,53 @@ fn every_waiting_thread_wakes_up_in_every_schedule() {
             assert_eq!(callbacks.load(Ordering::SeqCst), WRITERS as usize);
         };
         shuttle::check_random(run, SCHEDULES / 3);
+    }
+}
+
+/// Entries 1 to 6 of term 1 are in memory. One batch replaces 4 to 6, and the next compacts 1 and 2.
+#[test]
+fn readers_beside_truncation_and_compaction_see_the_log_before_or_after() {
+    const GROUP: GroupNo = GroupNo(1);
+    fn of_term(term: u64, indexes: std::ops::RangeInclusive<u64>) -> Vec<Entry> {
+        indexes.map(|index| Entry { term: Term(term), ..entry(index) }).collect()
+    }
+    fn read(log: &FastLog, is_written: &AtomicUsize) {
+        let range = IndexRange::new(LogIndex(3), LogIndex(6)).expect("a range");
+        let (before, after) = (of_term(1, 3..=6), [of_term(1, 3..=3), of_term(2, 4..=6)].concat());
+        for _ in 0..3 {
+            let writes = is_written.load(Ordering::SeqCst);
+            if let Some(found) = log.entries_in_memory(GROUP, range) {
+                assert!(found == after || found == before && writes == 0, "a mixture, or stale");
+            }
+            let term = log.read(GROUP, LogIndex(5)).expect("reads").expect("there").term;
+            assert!(term == Term(2) || writes == 0, "a replaced entry");
+            let first = log.read(GROUP, LogIndex(1)).expect("reads");
+            assert!(first.is_none() || first == Some(entry(1)) && writes < 2, "a compacted entry");
+        }
+    }
+    for memory in [Memory::EAGER, Memory::LAZY] {
+        let run = move || {
+            let options = Options { memory, ..options(Durability::High, Strategy::DiskFirst) };
+            let log = Arc::new(create_log(&SlowDisk::new(), &options));
+            (1..=6).for_each(|index| drop(log.write(append(1, index)).expect("written")));
+            let writes = Arc::new(AtomicUsize::new(0));
+            read(&log, &writes);
+            let readers = [(); 2].map(|()| {
+                let (log, writes) = (Arc::clone(&log), Arc::clone(&writes));
+                shuttle::thread::spawn(move || read(&log, &writes))
+            });
+            let (mut replace, mut compact) = (Batch::new(), Batch::new());
+            replace.truncate(GROUP, LogIndex(4));
+            replace.append(GROUP, &of_term(2, 4..=6)).expect("fits");
+            let through = LogId { index: LogIndex(2), term: Term(1) };
+            compact.compact(GROUP, through, AppliedAndSynced::through(through.index));
+            for batch in [replace, compact] {
+                log.write(batch).expect("written");
+                writes.fetch_add(1, Ordering::SeqCst);
+            }
+            readers.into_iter().for_each(|reader| reader.join().expect("ended"));
+            read(&log, &writes);
+        };
+        shuttle::check_random(run, SCHEDULES);
     }
 }

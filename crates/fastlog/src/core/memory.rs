@@ -1,12 +1,16 @@
-//! Reads that never touch a file: they use only the index and the frame cache.
+//! Reads that never touch a file: they use only the index and the frame cache. They take the lock
+//! only if the entries are in no [run](crate::runs).
 
 use super::Core;
 use crate::format::{EntryView, GroupNo};
-use crate::index::{Shape, Span};
-use raftlog_model::{Entry, EntryExtra, IndexRange, LogIndex, SharedBytes, Term};
+use crate::index::Span;
+use raftlog_model::{Entry, IndexRange, LogIndex, SharedBytes, Term};
 
 impl Core {
     pub(crate) fn term(&self, group: GroupNo, index: LogIndex) -> Option<Term> {
+        if let Some(term) = self.runs.term(group, index) {
+            return Some(term);
+        }
         let state = self.state();
         let group = state.tables.group(group)?;
         if group.bounds.is_some_and(|bounds| bounds.contains(index)) {
@@ -16,9 +20,15 @@ impl Core {
     }
 
     /// One entry from memory; `None` if it must be read from the file.
+    #[inline]
     pub(crate) fn entry_in_memory(&self, group: GroupNo, index: LogIndex) -> Option<Entry> {
+        self.runs.entry(group, index).or_else(|| self.entry_under_lock(group, index))
+    }
+
+    fn entry_under_lock(&self, group: GroupNo, index: LogIndex) -> Option<Entry> {
         let (span, records) = {
-            let mut state = self.state();
+            let state = &mut *self.state();
+            state.cache.publish(&mut state.tables, group, IndexRange::single(index));
             let group = state.tables.group(group)?;
             group.bounds.filter(|bounds| bounds.contains(index))?;
             let span = group.entries.span(index)?;
@@ -26,15 +36,6 @@ impl Core {
         };
         let skip = index.0 - span.range.first().0;
         let at = usize::try_from(span.at).ok()?;
-        // Fast path: the span (a run of similar entries in the index) consists of just this entry,
-        // and the entry has no optional field except its payload. The span then holds the entry's
-        // other fields and the position of the payload, so nothing has to be decoded.
-        if let (0, Some(payload)) = (skip, span.payload()) {
-            let Shape { term, kind, kind_code, .. } = span.shape;
-            let payload = Some(records.slice(payload)?);
-            let extra = EntryExtra::default();
-            return Some(Entry { index, term, kind, kind_code, payload, extra });
-        }
         EntryView::decode_after(&records, at, skip, index, span.shape.term).ok()?.to_entry(&records)
     }
 
@@ -44,6 +45,9 @@ impl Core {
         group: GroupNo,
         range: IndexRange,
     ) -> Option<Vec<Entry>> {
+        if let Some(entries) = self.runs.entries(group, range) {
+            return Some(entries);
+        }
         let mut entries = Vec::new();
         for (span, wanted, records) in self.spans_in_memory(group, range)? {
             let mut at = usize::try_from(span.at).ok()?;
@@ -66,6 +70,7 @@ impl Core {
         range: IndexRange,
     ) -> Option<Vec<(Span, IndexRange, SharedBytes)>> {
         let (mut spans, state) = (Vec::new(), &mut *self.state());
+        state.cache.publish(&mut state.tables, group, range);
         let Some(group) = state.tables.group(group) else { return Some(spans) };
         let mut left = group.bounds.and_then(|bounds| bounds.intersection(range));
         while let Some(range) = left {

@@ -23,7 +23,7 @@ use crate::shape::Shape;
 use crate::tally::Tally;
 use crate::trial::{AFTER_APPENDING, Continuation, FastlogTrial, moments_of_recovery};
 use crate::workload::{Step, plan};
-use raftlog_fastlog::{Error, LogView, Options as LogOptions, PastCache};
+use raftlog_fastlog::{Error, LogView, Memory, Options as LogOptions, PastCache};
 use raftlog_model::{Durability, Entry, GroupId, LogIndex, Severity, Term};
 use raftlog_vfs::sim::{
     CallNo, Disk, Fault, FaultPlan, ImageSampling, Profile, Refusal, Seed, SimFs, Torn,
@@ -95,6 +95,17 @@ fn promises_hold_on_every_disk_and_with_writes_past_the_page_cache() {
                 assert!(tally.counts.images_distinct > 10, "{mode}: {:?}", tally.counts);
             }
         }
+    }
+}
+
+#[test]
+fn promises_hold_with_entries_in_memory_and_a_reader_after_every_step() {
+    for (seed, mode) in (2000..).zip(Mode::all()) {
+        let log = LogOptions { memory: Memory::EAGER, ..options(mode) };
+        let mut run = Run::new(&SimFs::new(Profile::StrictPosix), mode, log, NO_TIME);
+        let steps = plan(Seed(seed), &Shape::usual(amount(24, 100)));
+        run.run_steps_and_read(&steps, super::assert_reads_agree).expect("nothing fails");
+        explore(&Record { log, ..run.finish() }, mode, seed, few_images(Torn::No));
     }
 }
 

@@ -12,3 +12,20 @@ pub fn amount<T>(sample: T, full: T) -> T {
         Ok(other) => panic!("RAFTLOG_TESTS={other}: write quick, ci or deep"),
     }
 }
+
+/// Reads every entry, and the indexes just outside the log, as a leader does: without the writers'
+/// lock if it can. The answers must be those of a walk through the log.
+fn assert_reads_agree(log: &raftlog_fastlog::FastLog) {
+    for (_, group) in log.groups() {
+        let walked = log.entries(group, raftlog_model::IndexRange::ALL);
+        let walked: Vec<_> = walked.map(|found| found.expect("reads").entry).collect();
+        let last = walked.last().map_or(0, |entry| entry.index.0);
+        let first = walked.first().map_or(0, |entry| entry.index.0);
+        for index in
+            (first.saturating_sub(20)..=last.saturating_add(20)).map(raftlog_model::LogIndex)
+        {
+            let expected = walked.iter().find(|entry| entry.index == index);
+            assert_eq!(log.read(group, index).expect("reads").as_ref(), expected);
+        }
+    }
+}

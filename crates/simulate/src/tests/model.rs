@@ -104,6 +104,7 @@ proptest! {
         for step in plan(Seed(seed), &Shape::usual(steps)) {
             both.do_step(&step);
             prop_assert_eq!(engine::state_of(both.log()).expect("reads"), both.model.state());
+            super::assert_reads_agree(both.log());
         }
         both.close();
         let view = LogView::open(Arc::new(both.fs.clone()), engine::dir()).expect("opens");
