@@ -111,6 +111,8 @@ def rolling(manager):
     code, output = manager.run("vault-wal", flags=["--rolling"], START=f"touch {manager.inbox}/bolt-$NODE")
     assert code == 12 and len({node for node, _ in manager.stops}) == 1, output
     scene.write_surely(5)
+    # It does so even if the quorum is gone meanwhile.
+    next(cluster.processes[it] for it in cluster.nodes if cluster.is_alive(it)).kill()
     code, output = manager.run("vault-wal", "rollback", flags=["--rolling"], KEEP="wal")
     assert code == 0, output
     for how in [manager.run] + [manager.play] * bool(shutil.which("ansible-playbook")):
@@ -144,8 +146,9 @@ def finds_leader(manager):
     """The releases that can be installed cannot open raft-wal, but they answer the rolling script's questions."""
     name = f"{manager.scene.server}-wal"
     assert manager.run(name, "ready", flags=["--rolling"])[0] == 0
-    assert manager.run(name, "ready", flags=["--rolling"], VOTERS="4", PATIENCE="1")[0] == 1
-    assert manager.run(name, "rank", flags=["--rolling"])[1].split()[:3].count("2") == 1
+    assert all(manager.run(name, "ready", flags=["--rolling"], VOTERS=it, PATIENCE="1")[0] == 1 for it in "24")
+    assert manager.run(name, "roll", flags=["--rolling"], STOP="")[0] == 2
+    assert manager.run(name, "rank", flags=["--rolling"])[1].split()[:3].count("3") == 1
     too_old(manager)
 
 

@@ -119,13 +119,13 @@ fn a_paused_server_goes_on_if_raftlog_is_killed() {
         return;
     }
     let shell = Shell::new();
-    // It has the log open, and rewrites a large file of an unknown format without a break.
-    let server = "exec 3>>d/raft/raft.db; head -c 50M /dev/zero > d/state; exec 4<>d/state
-        while :; do echo $((n += 1)) 1<>d/state; done";
+    // It has the log open, and appends to a large file of an unknown format without a break.
+    let server = "exec 3>>d/raft/raft.db; head -c 50M /dev/zero > d/state; exec 4>>d/state
+        while :; do echo >&4; done";
     let mut server = shell.command(server).spawn().unwrap();
     let outcome = std::panic::catch_unwind(|| {
         wait_until("it writes", || {
-            fs::metadata(shell.path("d/state")).is_ok_and(|it| it.len() == 50 << 20)
+            fs::metadata(shell.path("d/state")).is_ok_and(|it| it.len() > 50 << 20)
         });
         let mut backup = shell.command("exec raftlog backup --live --pause 30s d b.tgz");
         let mut backup = backup.stderr(Stdio::null()).stdout(Stdio::null()).spawn().unwrap();

@@ -30,7 +30,7 @@ fn the_files_of_nomads_tasks_cannot_make_a_backup_fail() {
     let _socket = UnixListener::bind(shell.path("n/alloc/a/socket")).unwrap();
     let task = "while :; do echo line >> n/alloc/a/log; touch n/alloc/a/$RANDOM; rm n/alloc/a/[0-9]*; done";
     shell.run(0, &format!("({task}) & trap \"kill $!\" EXIT; raftlog backup n b.tgz"));
-    shell.run(0, "raftlog verify --strict b.tgz && raftlog restore b.tgz r && raftlog diff n r");
+    shell.run(0, "raftlog verify --strict n b.tgz && raftlog restore b.tgz r && raftlog diff n r");
 }
 
 #[test]
@@ -67,8 +67,9 @@ fn a_backup_tells_its_date_its_node_and_its_last_index() {
 fn a_check_before_the_start_stops_only_for_errors() {
     let shell = Shell::new();
     shell.write_log(&[b"one"]);
-    shell.run(3, "mkdir -p new/lost+found && printf '[' >> f.db && raftlog verify f.db");
+    shell.run(3, "mkdir -p new/{lost+found,raft} n/.raftlog.partial && touch new/.keep && printf '[' >> f.db && raftlog verify f.db");
     shell.run(0, "raftlog verify --before-start f.db new");
+    shell.says(12, "raftlog verify --before-start n", "unfinished");
     shell.run(10, "raftlog verify --before-start misspelt");
     shell.run(1, "truncate -s 20000 d/raft/raft.db && raftlog verify --before-start d");
 }

@@ -242,29 +242,47 @@
   any_errors_fatal: true
   tags: [roll, rollback]
   tasks:
-    - name: Wait until the others can serve without it
-      ansible.builtin.command:
-        argv: [sh, "{{ hostvars[item].script }}", ready]
-      environment: "{{ hostvars[item].settings }}"
-      delegate_to: "{{ item }}"
-      loop: "{{ groups['raft'] | difference([inventory_hostname]) }}"
-      changed_when: false
-    - name: Stop it, change its log, start it, and wait until it is healthy
-      ansible.builtin.command:
-        argv: [sh, "{{ script }}", "turn{{ direction }}", ready]
-      environment: "{{ settings }}"
     - name: Ask what the others have applied
       ansible.builtin.command:
         argv: [sh, "{{ hostvars[item].script }}", ready]
       environment: "{{ hostvars[item].settings }}"
       delegate_to: "{{ item }}"
       loop: "{{ groups['raft'] | difference([inventory_hostname]) }}"
-      register: others
+      register: asked
       changed_when: false
-    - name: Wait until it has caught up
+      when: rank.stdout != '0'
+    - name: Wait until each has caught up
       ansible.builtin.command:
-        argv: [sh, "{{ script }}", ready]
-      environment: "{{ settings | combine({'INDEX': others.results | map(attribute='stdout') | map('int') | max}) }}"
+        argv: [sh, "{{ hostvars[item].script }}", ready]
+      environment: "{{ hostvars[item].settings | combine({'INDEX': asked.results | map(attribute='stdout') | map('int') | max}) }}"
+      delegate_to: "{{ item }}"
+      loop: "{{ groups['raft'] | difference([inventory_hostname]) }}"
+      changed_when: false
+      when: rank.stdout != '0'
+    - name: Stop it, change its log, and start it
+      ansible.builtin.command:
+        argv: [sh, "{{ script }}", "turn{{ direction }}"]
+      environment: "{{ settings }}"
+
+- name: Check the whole cluster
+  hosts: raft[0]
+  gather_facts: false
+  tags: [roll, rollback]
+  tasks:
+    - name: Ask what the servers have applied
+      ansible.builtin.command:
+        argv: [sh, "{{ hostvars[item].script }}", ready]
+      environment: "{{ hostvars[item].settings }}"
+      delegate_to: "{{ item }}"
+      loop: "{{ groups['raft'] }}"
+      register: asked
+      changed_when: false
+    - name: Wait until each has caught up
+      ansible.builtin.command:
+        argv: [sh, "{{ hostvars[item].script }}", ready]
+      environment: "{{ hostvars[item].settings | combine({'INDEX': asked.results | map(attribute='stdout') | map('int') | max}) }}"
+      delegate_to: "{{ item }}"
+      loop: "{{ groups['raft'] }}"
       changed_when: false
 
 <!-- both -->
