@@ -629,7 +629,7 @@ _raftlog() {
                     return 0
                     ;;
                 --from)
-                    COMPREPLY=($(compgen -W "redb fastlog boltdb raft-fastlog raft-wal etcd-wal raft-engine rocksdb dgraph d-engine pebble badger lmdb" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "redb fastlog boltdb raft-fastlog raft-wal etcd-wal raft-engine rocksdb dgraph d-engine pebble badger lmdb dqlite" -- "${cur}"))
                     return 0
                     ;;
                 --to)
@@ -801,7 +801,7 @@ _raftlog() {
                     return 0
                     ;;
                 --from)
-                    COMPREPLY=($(compgen -W "redb fastlog boltdb raft-fastlog raft-wal etcd-wal raft-engine rocksdb dgraph d-engine pebble badger lmdb" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "redb fastlog boltdb raft-fastlog raft-wal etcd-wal raft-engine rocksdb dgraph d-engine pebble badger lmdb dqlite" -- "${cur}"))
                     return 0
                     ;;
                 --redb-schema)

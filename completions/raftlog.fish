@@ -255,7 +255,8 @@ dgraph\t''
 d-engine\t''
 pebble\t''
 badger\t''
-lmdb\t''"
+lmdb\t''
+dqlite\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l to -d 'Format of DST' -r -f -a "redb\t''
 fastlog\t''
 boltdb\t''
@@ -1050,7 +1051,8 @@ dgraph\t''
 d-engine\t''
 pebble\t''
 badger\t''
-lmdb\t''"
+lmdb\t''
+dqlite\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
 zlayer\t''

@@ -228,7 +228,9 @@ fn check_migration(
         // that names tables which its schema lacks is forged, and so is a vote that contradicts its
         // keys. It is right that the target is not published.
         Err(migrate::Error::Mismatch { difference, .. })
-            if ["state:note", "state:vote", "state:term"].iter().any(|it| difference.contains(it)) => {}
+            if ["state:note", "state:vote", "state:term"]
+                .iter()
+                .any(|it| difference.contains(it)) => {}
         Err(migrate::Error::Mismatch { difference, .. }) => {
             fail(&format!("property migrate-{to}-mismatch"), difference);
         }
@@ -422,7 +424,7 @@ const PROGRAMS: [Option<Program>; 9] = [
     Some(Program::DgraphZero),
 ];
 /// How the programs and libraries encode memberships.
-const DIALECTS: [Dialect; 12] = [
+const DIALECTS: [Dialect; 13] = [
     Dialect::Any,
     Dialect::Hashicorp,
     Dialect::OpenraftJson,
@@ -435,6 +437,7 @@ const DIALECTS: [Dialect; 12] = [
     Dialect::Sofa,
     Dialect::RaftRs,
     Dialect::DEngine,
+    Dialect::Dqlite,
 ];
 
 /// Decodes a payload with the decoder of each program in `PROGRAMS`, and as each entry kind.

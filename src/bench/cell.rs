@@ -147,6 +147,12 @@ named_enum! {
         AfterGroups => "after-groups",
         /// Appends to a log with [`Cell::extent`] segments.
         AfterSegments => "after-segments",
+        /// As `RandomRead`, on entries that were appended in batches of 1,000.
+        BatchRead => "batch-read",
+        /// As `RandomRead`, in two threads at once.
+        TwoReaders => "two-readers",
+        /// As `RandomRead`, while a thread appends batches of 64 x 4 KiB to another group.
+        ReadBesideWriter => "read-beside-writer",
     }
 }
 

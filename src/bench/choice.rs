@@ -80,6 +80,9 @@ const SERIES: &[Series] = &[
     Series { batches: &[1, 64], ..series(Workload::D, Operation::Append, &[Low, Mid], SIZES) },
     series(Workload::E, Operation::Mixed, &[High], &[KIB1]),
     reads(Operation::RandomRead),
+    reads(Operation::BatchRead),
+    reads(Operation::TwoReaders),
+    reads(Operation::ReadBesideWriter),
     reads(Operation::RangeRead),
     series(Workload::G, Operation::OpenIndex, &[High], &[]),
     series(Workload::G, Operation::OpenEntries, &[High], &[]),
@@ -317,6 +320,7 @@ fn is_on_the_tour(cell: &Cell) -> bool {
         Workload::D if cell.batch > 1 => false,
         Workload::D if cell.durability == Mid => cell.value == KIB1,
         Workload::D => cell.value != KIB4,
+        Workload::F => matches!(cell.operation, Operation::RandomRead | Operation::RangeRead),
         Workload::H => cell.value == KIB1 && cell.operation == Operation::Interleaved,
         Workload::I => matches!(cell.operation, Set | DeleteRange | StoreLog),
         // Leave out the middle of the three sizes.

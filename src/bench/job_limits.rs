@@ -110,6 +110,23 @@ pub fn compressor() -> &'static str {
     if has_pigz { "pigz" } else { "gzip" }
 }
 
+/// Runs a shell command in `dir`. Each of `paths` lies in `dir`, and its name is in a variable.
+pub fn run_shell(
+    script: &str,
+    dir: &Path,
+    paths: &[(&str, Option<PathBuf>)],
+) -> Result<(), IoError> {
+    let names = paths.iter().filter_map(|(name, path)| Some((name, path.as_ref()?.file_name()?)));
+    let mut command = Command::new("sh");
+    command.args(["-c", script]).current_dir(dir).envs(names).stdout(Stdio::null());
+    match command.status().map_err(io_error("run a baseline in", dir))? {
+        status if status.success() => Ok(()),
+        status => Err(io_error("run a baseline in", dir)(std::io::Error::other(format!(
+            "{script}: {status}"
+        )))),
+    }
+}
+
 /// Packs `path` into `to` with the system `tar` and `compressor`.
 pub fn tar_and_compress(path: &Path, to: &Path, compressor: &str) -> Result<(), IoError> {
     let parent = parent_of(path);

@@ -11,9 +11,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::bench::job_limits::{
-    compressor, copy_and_sync, files_at, io_error, prepare_machine, read_and_crc, tar_and_compress,
+    compressor, copy_and_sync, files_at, io_error, prepare_machine, read_and_crc, run_shell,
+    tar_and_compress,
 };
-use crate::bench::jobs::list::{Job, Limit, PeerTarget, archive_path, choose_jobs};
+use crate::bench::jobs::list::{Job, Limit, PeerTarget, choose_jobs};
 use crate::bench::rounds::{Measured, check_free_space, notify, run_rounds};
 use crate::bench::{BenchResult, Error, JobRow, LogShape, Machine, Pace, Peer, Spread};
 use crate::event::{Event, Observer};
@@ -88,10 +89,10 @@ pub fn run_jobs(
         return Measured { result, ended: Err(Error::NoJob { words: options.words.clone() }) };
     }
     let mut measure = |shape: &LogShape| {
-        // An entry's index and term take 16 bytes. All logs exist at the same time, and a job may
-        // write one more.
+        // An entry's index and term take 16 bytes. All logs exist at the same time, beside an
+        // archive and the outputs of a job and of its limit.
         let log_bytes = shape.entries.saturating_mul(shape.payload_bytes as u64 + 16);
-        let log_count = log_names(&jobs).len() as u64 + 1;
+        let log_count = log_names(&jobs).len() as u64 + 3;
         check_free_space(fs.as_ref(), &options.dir, log_bytes.saturating_mul(log_count))?;
         fs.create_dir(&dir).map_err(io_error("create", &dir))?;
         let (launch, go) = (&mut *launch, options.go.as_deref());
@@ -164,14 +165,13 @@ impl Run<'_, '_> {
                 _ => shape.write_etcd(fs, &path)?,
             }
         }
-        if !jobs.iter().any(Job::needs_archive) {
-            return Ok(());
+        for (job, archive) in jobs.iter().filter_map(|job| Some((job, job.archive(self.dir)?))) {
+            let arguments = ["backup".into(), self.dir.join(job.log).into(), archive.into()];
+            let raftlog = None;
+            let packed = (self.launch)(raftlog, &arguments);
+            packed.map_err(|message| Error::Job { job: "backup".to_owned(), message })?;
         }
-        let (log, archive) = (self.dir.join("log.fastlog"), archive_path(self.dir));
-        let arguments = ["backup".into(), log.into_os_string(), archive.into_os_string()];
-        let raftlog = None;
-        let packed = (self.launch)(raftlog, &arguments);
-        packed.map(drop).map_err(|message| Error::Job { job: "backup".to_owned(), message })
+        Ok(())
     }
 
     fn measure_once(&mut self, job: &Job, times: &mut Times) -> Result<(), Error> {
@@ -181,7 +181,7 @@ impl Run<'_, '_> {
         let writing_bytes = if job_output.is_some() { total_file_bytes(fs, &log)? } else { 0 };
         let prepare = || -> Result<(), Error> {
             prepare_machine(fs, &limit_output, writing_bytes)?;
-            if job.limit == Limit::ReadAndCrc {
+            if job_output.is_none() || matches!(job.limit, Limit::Shell(_)) {
                 // Read everything once, so that the job and its limit both read from memory.
                 std::hint::black_box(read_and_crc(fs, &log)?);
             }
@@ -192,10 +192,11 @@ impl Run<'_, '_> {
         let program = self.go.filter(|_| job.is_go);
         let launched = (self.launch)(program, &job.arguments(self.dir))
             .map_err(|message| Error::Job { job: job.name.to_owned(), message })?;
-        if let Some(output) = &job_output {
-            remove_tree(fs, output)?;
-        }
         prepare()?;
+        if let (Some(output), Limit::Shell(_)) = (&job_output, job.limit) {
+            // The job may have written past the page cache.
+            std::hint::black_box(read_and_crc(fs, output)?);
+        }
         let start = self.clock.monotonic();
         match job.limit {
             Limit::CopyAndSync => copy_and_sync(fs, &log, &limit_output)?,
@@ -203,9 +204,19 @@ impl Run<'_, '_> {
                 std::hint::black_box(read_and_crc(fs, &log)?);
             }
             Limit::TarAndCompress => tar_and_compress(&log, &limit_output, compressor())?,
+            Limit::Shell(command) => {
+                let (result, archive) = (job_output.clone(), job.archive(self.dir));
+                let paths = [
+                    ("LOG", Some(log.clone())),
+                    ("RESULT", result),
+                    ("ARCHIVE", archive),
+                    ("OUT", Some(limit_output.clone())),
+                ];
+                run_shell(command, self.dir, &paths)?;
+            }
         }
         let elapsed = self.clock.monotonic().saturating_sub(start);
-        remove_tree(fs, &limit_output)?;
+        job_output.iter().chain([&limit_output]).try_for_each(|path| remove_tree(fs, path))?;
         times.seconds.push(launched.elapsed.as_secs_f64());
         times.limit_seconds.push(elapsed.as_secs_f64());
         times.rss_bytes = times.rss_bytes.max(launched.rss_bytes);
@@ -228,6 +239,8 @@ impl Run<'_, '_> {
             let met = entries_per_s.median >= target;
             Pace { entries_per_s, target, met }
         });
+        let is_small = shape.payload_bytes < 1024;
+        let target = if is_small { job.target_for_small_entries } else { job.target_times_limit };
         Ok(JobRow {
             job: job.name.to_owned(),
             log: shape.description(),
@@ -237,8 +250,8 @@ impl Run<'_, '_> {
             limit: job.describe_limit(),
             limit_seconds: Spread::of(&times.limit_seconds),
             times_limit,
-            target_times_limit: job.target_times_limit,
-            met: job.target_times_limit.map(|target| times_limit.median <= target),
+            target_times_limit: target,
+            met: target.map(|target| times_limit.median <= target),
             pace,
             peer,
             rss_bytes: times.rss_bytes,

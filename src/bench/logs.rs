@@ -37,11 +37,11 @@ pub struct LogShape {
 }
 
 impl LogShape {
-    /// The default logs on which `bench` times commands: 1 GiB in entries of 1 KiB, and 1 million
+    /// The default logs on which `bench` times commands: 1 GiB in entries of 1 KiB, and 4 million
     /// entries of 128 B.
     pub const FULL: [LogShape; 2] = [
         LogShape { entries: 1 << 20, payload_bytes: 1 << 10 },
-        LogShape { entries: 1_000_000, payload_bytes: 128 },
+        LogShape { entries: 4_000_000, payload_bytes: 128 },
     ];
 
     /// A description such as "1000 entries of 128 B".
@@ -54,8 +54,7 @@ impl LogShape {
     /// # Errors
     /// When the log cannot be written.
     pub fn write(&self, fs: &Arc<dyn Fs>, format: Format, path: &Path) -> Result<(), Error> {
-        let noise = noise();
-        let entry = |index| Some(self.entry(index, &noise));
+        let entry = |index| Some(self.entry_with(index, Some(self.text_and_noise(index))));
         self.write_with(create(fs, format, path, &SinkOptions::default())?, &self.state(), entry)
     }
 
@@ -156,12 +155,28 @@ impl LogShape {
         // The step is a prime number, so each payload begins at a different offset in the noise.
         let starts = noise.len().saturating_sub(self.payload_bytes).max(1) as u64;
         let start = usize::try_from(index.wrapping_mul(7_919) % starts).unwrap_or_default();
+        self.entry_with(index, noise.slice(start..start + self.payload_bytes))
+    }
+
+    /// A payload whose first half is text, and whose second half is noise that no other entry has.
+    fn text_and_noise(&self, index: u64) -> SharedBytes {
+        let words = format!("job {index} has run on its node and ended well; ");
+        let mut bytes: Vec<u8> = words.bytes().cycle().take(self.payload_bytes / 2).collect();
+        let mut dice = Dice::new(Seed(Dice::new(Seed(index)).next_u64()));
+        while bytes.len() < self.payload_bytes {
+            bytes.extend_from_slice(&dice.next_u64().to_le_bytes());
+        }
+        bytes.truncate(self.payload_bytes);
+        bytes.into()
+    }
+
+    fn entry_with(&self, index: u64, payload: Option<SharedBytes>) -> Entry {
         Entry {
             index: LogIndex(index),
             term: Term(1 + index * 2 / self.entries.max(1)),
             kind: EntryKind::Command,
             kind_code: Some(0),
-            payload: noise.slice(start..start + self.payload_bytes),
+            payload,
             extra: EntryExtra {
                 appended_at: AppendTime::At(AppendInstant {
                     unix_seconds: 1_700_000_000 + i64::try_from(index / 1_000).unwrap_or_default(),

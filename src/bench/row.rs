@@ -45,6 +45,8 @@ pub struct Latency {
     pub p50: f64,
     /// The 99th percentile.
     pub p99: f64,
+    /// The 99.9th percentile.
+    pub p999: f64,
     /// The longest timed call.
     pub max: f64,
 }
@@ -52,10 +54,9 @@ pub struct Latency {
 impl Latency {
     /// The latency of calls whose times were recorded in nanoseconds.
     pub(super) fn of(nanoseconds: &Histogram) -> Latency {
-        let [p50, p99, max] =
-            [nanoseconds.percentile(50), nanoseconds.percentile(99), nanoseconds.max]
-                .map(|nanoseconds| nanoseconds as f64 / 1e3);
-        Latency { p50, p99, max }
+        let us = |nanoseconds: u64| nanoseconds as f64 / 1e3;
+        let [p50, p99, p999] = [500, 990, 999].map(|share| us(nanoseconds.per_mille(share)));
+        Latency { p50, p99, p999, max: us(nanoseconds.max) }
     }
 }
 
@@ -184,6 +185,7 @@ impl MeasuredCell {
         Latency {
             p50: spread(|latency| latency.p50).median,
             p99: spread(|latency| latency.p99).median,
+            p999: spread(|latency| latency.p999).median,
             max: spread(|latency| latency.max).max,
         }
     }
@@ -245,7 +247,7 @@ mod tests {
         let outcome = |rate: &f64| Outcome {
             operations: (*rate * 2.0) as u64,
             seconds: 2.0,
-            latency_us: Latency { p50: *rate, p99: *rate, max: *rate },
+            latency_us: Latency { p50: *rate, p99: *rate, p999: *rate, max: *rate },
             ..Outcome::default()
         };
         let cell = cell.parse().expect("a cell");

@@ -190,8 +190,10 @@ fn refused(session: &Session, why: &Refusal, arguments: &Recover, nodes: &[Given
         Refusal::CanLead(nodes) if nodes.len() == 1 && arguments.compare.nodes.len() == 1 => Step::say(
             "if the id in its configuration has changed, set it back, or give the new one: --member ID",
         ),
-        Refusal::Unreadable { path } if let Some(node) = node_called(nodes, path) => {
-            node.at_home("repair", &format!(" --out REPAIRED{flags}"))
+        Refusal::Unreadable { path } if let Some(node) = node_called(nodes, path) => match node.read {
+            // A summary does not say whether a repair can help.
+            Ok(Stored::Summary(_)) => node.at_home("verify", &flags),
+            _ => node.at_home("repair", &format!(" --out REPAIRED{flags}")),
         }
         Refusal::DoesNotStart { path, .. } if let Some(node) = node_called(nodes, path) => {
             node.at_home("verify", &flags)
@@ -247,6 +249,16 @@ fn text(recovery: &Recovery, home: Option<&Home>, paint: Paint) -> String {
         1..1,
         recovery.peers.as_ref().map(|peers| (peers_step(peers, home), peers.text.as_str())),
     );
+    let restore = home.filter(|home| home.kind == "backup").map(|home| {
+        let (backup, place) = (quoted(home.node.as_ref()), home.words());
+        let step = format!(
+            "if {place} is still there, it may be newer than this backup: run recover with it \
+             instead. Otherwise put the backup there: raftlog restore {backup} {}",
+            quoted_path(&home.path)
+        );
+        (words::escaped_except_backslashes(&step), "")
+    });
+    steps.splice(0..0, restore);
     for (number, (step, file)) in steps.iter().enumerate() {
         text.push_str(&paint.folded(&format!("{}. {step}\n", number + 1)));
         text.extend(

@@ -73,7 +73,7 @@ pub struct Simulate {
     #[arg(long, value_name = "DISK", default_value = "nvme", value_parser = disk)]
     pub disk: Disk,
     /// Number of workload steps
-    #[arg(long, value_name = "N", default_value_t = 60)]
+    #[arg(long, value_name = "N", default_value_t = 200)]
     #[arg(value_parser = value_parser!(u16).range(2..=10_000), help_heading = ADVANCED)]
     pub steps: u16,
     /// How many crash points to test in each run, spread evenly: a number, or all

@@ -38,7 +38,10 @@ pub fn run(session: &Session, arguments: &Summary) -> Result<Exit> {
         Some(origin) => (origin.host, origin.path.into()),
         None => (host_name(), absolute(session, path)?),
     };
-    let (host, now) = (arguments.host.clone().unwrap_or(host), session.clock.wall().as_secs());
+    let (host, now) = (
+        arguments.host.clone().unwrap_or(host),
+        reached.made_unix_s.unwrap_or(session.clock.wall().as_secs()),
+    );
     let (mut summary, trouble) = match reached.open(path, &mut source_at(path), &options) {
         Ok(opened) => {
             let node = (reached.session.fs.as_ref(), &opened);

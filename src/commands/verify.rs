@@ -12,7 +12,7 @@ use crate::commands::compact;
 use crate::model::remedy::{Advice, Remedy};
 use crate::model::{Code, Findings, GroupId};
 use crate::store::detect::detect;
-use crate::store::{Detected, Level, OpenOptions, StoreError};
+use crate::store::{Detected, Level, OpenOptions, StoreError, target};
 use crate::ui::errors;
 use crate::ui::failure::{Context, Failure, Kind, Result};
 use crate::ui::flags::*;
@@ -80,6 +80,16 @@ pub fn run(session: &Session, arguments: &Verify) -> Result<Exit> {
     session.run("verify", |answer| {
         let mut results = Vec::new();
         for path in &arguments.paths {
+            let unfinished = path.join(target::INSIDE);
+            if arguments.before_start && session.fs.symlink_metadata(&unfinished).is_ok() {
+                let message = format!(
+                    "a restore into {} is unfinished: found {}",
+                    path.display(),
+                    unfinished.display()
+                );
+                return Err(Failure::new(Kind::Refused, message)
+                    .hint("empty the directory, and restore again"));
+            }
             if arguments.before_start && is_unused(session, path) {
                 continue;
             }
@@ -98,7 +108,13 @@ pub fn run(session: &Session, arguments: &Verify) -> Result<Exit> {
 
 /// Whether `path` is a directory on which no server has run yet.
 fn is_unused(session: &Session, path: &Path) -> bool {
-    session.fs.list(path).is_ok_and(|names| names.iter().all(|name| name.ends_with("lost+found")))
+    let is_data = |path: &PathBuf| {
+        let is_hidden =
+            path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"."));
+        let is_empty = || session.fs.list(path).is_ok_and(|names| names.is_empty());
+        !(is_hidden || path.ends_with("lost+found") || is_empty())
+    };
+    session.fs.list(path).is_ok_and(|names| !names.iter().any(is_data))
 }
 
 /// Reports the results for all paths. Each result comes with its source and its duration in
@@ -111,7 +127,13 @@ fn report(
 ) {
     answer.exit =
         results.iter().map(|(_, _, judged, _)| judged.exit).fold(Exit::Ok, Exit::more_serious);
-    if arguments.before_start && answer.exit == Exit::Warnings {
+    let lets_start = |judged: &Judged| {
+        matches!(judged.exit, Exit::Ok | Exit::Warnings)
+            || judged.start.as_ref().is_some_and(|start| start.answer == verify::Answer::Yes)
+    };
+    let may_start =
+        arguments.before_start && results.iter().all(|(_, _, judged, _)| lets_start(judged));
+    if may_start {
         answer.exit = Exit::Ok;
     }
     let (mut sources, mut verdicts, mut compact) = (Vec::new(), VerdictsWithStart::default(), None);
@@ -183,7 +205,11 @@ fn next_steps(context: &Context, judged: &Judged) -> Vec<Step> {
     let advice = judged.start.as_ref().and_then(|start| start.advice.as_ref());
     let is_new = |advice: &&Advice| match advice.remedy {
         Remedy::Repair(_) | Remedy::Copy(_) | Remedy::RewriteTimes(..) => false,
-        Remedy::MoveAway(..) | Remedy::WriteNodeId(..) | Remedy::WriteCurrent(_) => true,
+        Remedy::MoveAway(..)
+        | Remedy::Refill { .. }
+        | Remedy::WriteYaml(_)
+        | Remedy::WriteNodeId(..)
+        | Remedy::WriteCurrent(_) => true,
         _ => judged.failure.is_none() && judged.verdict.error.is_none() && !advice.is_untold(),
     };
     let steps =

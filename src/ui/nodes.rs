@@ -44,8 +44,10 @@ pub struct Home {
     pub path: PathBuf,
     /// `summary` or `backup`.
     pub kind: &'static str,
-    /// When a summary was made, if its server may have been running.
-    pub live_at: Option<String>,
+    /// When it was made; null if that is not recorded.
+    pub made_at: Option<String>,
+    /// Whether it was made while its server may have been running.
+    pub live: bool,
 }
 
 /// A result about nodes, some of which may be elsewhere.
@@ -75,10 +77,15 @@ impl<T> Located<T> {
     pub fn text(&self) -> String {
         const SHOWN: usize = 6;
         let homes = self.homes.iter().map(|home| {
-            let live = home.live_at.as_ref().map_or(String::new(), |at| {
-                format!(", made with --live at {at}: its server may have gone on since")
-            });
-            format!("{} is a {} of {}{live}", home.node, home.kind, home.words())
+            let at = home.made_at.as_ref().map_or(String::new(), |at| format!(", made at {at}"));
+            let caveat = match (home.kind, home.live) {
+                (_, true) => {
+                    " with --live. The answer is for that moment, and its server may have gone on"
+                }
+                ("backup", _) => ". The answer holds only if its server has not run since",
+                _ => "",
+            };
+            format!("{} is a {} of {}{at}{caveat}", home.node, home.kind, home.words())
         });
         let mut untold: Vec<&Untold> = self.cannot_tell.iter().collect();
         untold.sort_by_key(|one| one.kind == UntoldKind::Contents);
@@ -147,6 +154,10 @@ impl Given {
     }
 }
 
+fn in_utc(unix_s: u64) -> Option<String> {
+    Some(jiff::Timestamp::from_second(unix_s.try_into().ok()?).ok()?.to_string())
+}
+
 impl Session {
     /// Opens a node and describes it. From then on, this session sees the files in its backup.
     pub fn open_node(&mut self, name: &Path) -> (Given, Source) {
@@ -157,12 +168,9 @@ impl Session {
                 if let Ok((_, description)) = summary.node() {
                     source = Source { path: source.path.clone(), ..source_of(description) };
                 }
-                let made = i64::try_from(summary.made_unix_s)
-                    .ok()
-                    .and_then(|it| jiff::Timestamp::from_second(it).ok());
-                let live_at = made.filter(|_| summary.is_live).map(|time| time.to_string());
                 let (host, path) = (Some(summary.host.clone()), summary.path.clone());
-                home = Some(Home { node, host, path, kind: "summary", live_at });
+                let (made_at, live) = (in_utc(summary.made_unix_s), summary.is_live);
+                home = Some(Home { node, host, path, kind: "summary", made_at, live });
                 return Ok(Stored::Summary(summary));
             }
             let options = self.open_options();
@@ -176,7 +184,8 @@ impl Session {
                         it.path.clone().into()
                     }),
                 kind: "backup",
-                live_at: None,
+                made_at: reached.made_unix_s.and_then(in_utc),
+                live: false,
             });
             self.fs = reached.session.fs.clone();
             Ok(Stored::Opened(Box::new(reached.open(name, &mut source, &options)?)))

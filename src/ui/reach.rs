@@ -19,6 +19,8 @@ pub struct Reached {
     pub path: PathBuf,
     /// Set for a backup: where it was made, if it says that.
     pub backup: Option<Option<Origin>>,
+    /// When the backup was made.
+    pub made_unix_s: Option<u64>,
 }
 
 impl Session {
@@ -49,7 +51,7 @@ impl Session {
     pub fn reach(&self, path: &Path, open: &OpenOptions) -> Result<Reached> {
         let session = self.caught(path, open)?;
         if !matches!(detect(&session.fs, path, open), Ok(Detected::Archive { .. })) {
-            return Ok(Reached { session, path: path.to_owned(), backup: None });
+            return Ok(Reached { session, path: path.to_owned(), backup: None, made_unix_s: None });
         }
         let mounted = backup::mount(&self.fs, path, &self.scratch_dir(), &mut self.watch());
         let mounted = mounted.map_err(|error| match error {
@@ -79,6 +81,7 @@ impl Session {
             session: self.with_fs(mounted.fs),
             path: mounted.path,
             backup: Some(mounted.origin),
+            made_unix_s: mounted.made_unix_s,
         })
     }
 }

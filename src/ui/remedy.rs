@@ -280,6 +280,43 @@ pub fn told(advice: &Advice, flags: &str) -> Told {
             );
             ("delete-text-logs", format!(": {step}"), vec![step])
         }
+        Remedy::WriteYaml(file) => {
+            let what = match file.ends_with("info.yaml") {
+                true => "`ID: NUMBER`, `Address: HOST:PORT` and `Role: 0` of this node",
+                false => "`- ID: NUMBER`, `  Address: HOST:PORT` and `  Role: 0` of each member",
+            };
+            let text = format!(
+                "Write {} anew, with the lines {what}. `raftlog inspect` shows the members",
+                file.display()
+            );
+            ("write-yaml", format!(". {text}"), vec![Step::say(&text)])
+        }
+        Remedy::Refill { dir, has_lost_vote } => {
+            let (aside, dir) = (new_path(&subject_name(subject), ".aside"), quoted_path(dir));
+            let metadata = if *has_lost_vote { " -o -name 'metadata[12]'" } else { "" };
+            let names = format!(
+                r"\( -name '[0-9]*-[0-9]*' -o -name 'open-*' -o -name 'snapshot-*' -o -name 'corrupt-*'{metadata} \)"
+            );
+            let mut command = format!(
+                "mkdir -p {aside} && find {dir}/ -maxdepth 1 {names} -exec mv -t {aside} {{}} +"
+            );
+            if *has_lost_vote {
+                // Version, counter and term are 1, and there is no vote.
+                command += &format!(
+                    r" && printf '%b\0\0\0\0\0\0\0' '\01' '\01' '\01' '\0' > {dir}/metadata1 && chown --reference={dir} {dir}/metadata1"
+                );
+            }
+            let text = "If the other nodes have a leader, move the segments and snapshots away, keep the \
+                        other files, and start the node: it gets everything again. If they have none, \
+                        `raftlog repair` saves what can be proven";
+            ("refill", format!(". {text}"), vec![Step::both(text, command)])
+        }
+        Remedy::RejoinSwarm => sentence(
+            "rejoin-swarm",
+            "If the other managers have a leader, run `docker node demote NODE` and `docker node rm NODE` on one \
+             of them, and here `docker swarm leave --force` and `docker swarm join`. An only manager needs a \
+             backup of its directory, and then `docker swarm init --force-new-cluster`",
+        ),
         // The lint above keeps every known variant from getting here.
         _ => ("unknown", String::new(), Vec::new()),
     };
@@ -438,6 +475,13 @@ fn repair_words(effect: RepairEffect) -> (String, &'static str) {
             ". `raftlog repair` says what to do next".to_owned(),
             "find out how far the log reaches",
         ),
+        RepairEffect::Completes => (
+            ". `raftlog repair` writes a directory with every entry".to_owned(),
+            "write a directory with every entry",
+        ),
+        RepairEffect::Reaches(last) => {
+            (format!(". `raftlog repair` writes a directory with every entry up to {last}"), saves)
+        }
         RepairEffect::Searches => (String::new(), "if this is a damaged log"),
         _ => (String::new(), saves),
     }
@@ -490,6 +534,11 @@ fn moving_away(obstacle: Obstacle, paths: &[PathBuf]) -> String {
         ),
         Obstacle::Vote => {
             ". This node is the only voter and needs no vote: move the file away".to_owned()
+        }
+        Obstacle::Unneeded => {
+            let names: Vec<_> =
+                paths.iter().filter_map(|path| Some(path.file_name()?.to_string_lossy())).collect();
+            format!(". Nothing is lost if you move {} out of the directory", names.join(" and "))
         }
         Obstacle::SnapshotCopy => ": move the copy away".to_owned(),
         Obstacle::EtcdStore => ". The log holds all entries from 1 on: move this file out of the \

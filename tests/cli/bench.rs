@@ -439,7 +439,15 @@ fn only_the_chosen_jobs_are_measured() {
     let value: Value = serde_json::from_str(&stdout).expect("one object");
     let jobs = value["result"]["jobs"].as_array().expect("jobs");
     let names: Vec<&str> = jobs.iter().filter_map(|job| job["job"].as_str()).collect();
-    assert_eq!(names, ["restore fastlog", "verify etcd-wal", "inspect --entries etcd-wal"]);
+    assert_eq!(
+        names,
+        [
+            "restore redb from zstd",
+            "restore fastlog",
+            "verify etcd-wal",
+            "inspect --entries etcd-wal"
+        ]
+    );
 }
 
 #[test]

@@ -462,6 +462,19 @@ fn dgraph_state() {
     });
 }
 
+#[test]
+fn dqlite_segments() {
+    damage(&FormatRules {
+        stores: |dir| vec![unpacked("dqlite", "recovered", dir).join("n2")],
+        can_damage: |path| path.file_name().is_some_and(|name| name.as_encoded_bytes()[0] == b'0'),
+        // The number of entries in a batch, then term and length of its first entry.
+        integer_fields: &[(8, 8), (16, 8), (28, 4)],
+        // No batch stores its index, so one that was copied over another looks right.
+        unreported_entries_are_correct: false,
+        ..WITH_CHECKSUMS
+    });
+}
+
 /// d-engine's log has no checksums.
 const D_ENGINE: FormatRules = FormatRules {
     stores: |dir| {

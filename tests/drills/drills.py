@@ -99,7 +99,8 @@ class Scene:
             for entry in filter(lambda line: line["type"] == "entry", map(json.loads, lines)):
                 payload = base64.b64decode(entry.get("data_b64") or "")
                 for key in re.findall(rb"key\d{4}x", payload):
-                    self.index_of[key.decode()] = entry["index"]
+                    if not (self.cluster.repeats_keys and key.decode() in self.index_of):
+                        self.index_of[key.decode()] = entry["index"]
         assert self.index_of, self.name
         index = 0
         for key in self.acknowledged:
@@ -123,6 +124,9 @@ class Scene:
         # Nothing shows that the only copy of a young log has lost whole records at its end.
         is_log = name.endswith(("raft.db", ".log")) and self.server != "vault"
         if kind == "older" and is_log and len(self.cluster.nodes) == 1 and not self.cluster.is_trimmed:
+            return False
+        is_open = name.startswith("open-") and any(file.read_bytes()[:PAGE])
+        if is_open and kind in ("older", "deleted", "emptied") and len(self.cluster.nodes) == 1:
             return False
         if kind == "older":
             return older.exists() and older.read_bytes() != file.read_bytes()
@@ -211,6 +215,9 @@ class Drill:
         others = self.cluster.nodes[1:] if with_others else []
         for node in others:
             self.cluster.start(node)
+        if others and scene.server == "dqlite":
+            # A node that has forgotten what it confirmed must not take part in the election.
+            self.cluster.takes_writes(2)
         has_started = scene.start([1])
         for node in others:
             self.cluster.has_started(node)
@@ -255,6 +262,8 @@ class Drill:
             return self.restore()
         if remedy["name"] == "write-node-id" and not self.is_alone:
             self.write_node_id(remedy["steps"][0]["say"])
+        if remedy["name"] == "write-yaml":
+            self.write_yaml()
         for step in remedy["steps"]:
             if step["command"]:
                 self.scene.shell(step["command"])
@@ -269,6 +278,13 @@ class Drill:
         others = [next(self.cluster.data(node).rglob("node-id")) for node in self.cluster.nodes[1:]]
         [own] = set(sentence.rsplit(": ", 1)[1].split(", ")) - {it.read_text() for it in others}
         (self.cluster.data(1) / others[0].relative_to(self.cluster.data(2))).write_text(own)
+
+    def write_yaml(self):
+        """The operator knows the address of the node."""
+        members = self.ask("inspect", "n1")["result"]["groups"][0]["membership"]["servers"]
+        lines = {it["address"]: [f"ID: {it['id']}", f"Address: {it['address']}", "Role: 0"] for it in members}
+        (self.cluster.data(1) / "info.yaml").write_text("\n".join(lines[self.cluster.address(1, 1)]))
+        (self.cluster.data(1) / "cluster.yaml").write_text("".join("- " + "\n  ".join(it) + "\n" for it in lines.values()))
 
     def restore(self):
         """The last resort of an only voter. The remedy has said that it loses the later writes."""
@@ -296,6 +312,8 @@ class Drill:
         self.note_lost(result["lost"])
         if result["missing_voters"]:
             self.lost.append((result["last_index"] + 1, float("inf")))
+        if self.scene.server == "dqlite":
+            self.scene.shell(next(step.split(": ", 1)[1] for step in result["steps"] if ".reconfigure " in step))
         if result["peers"]:
             self.ask("recover", "n1", *member, "--write")
         self.scene.start([1], *self.cluster.recovery_flags())

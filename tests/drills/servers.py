@@ -35,6 +35,8 @@ class Cluster:
     program = ""
     # How the server says that it has started, with or without a leader.
     status = "/v1/status/leader"
+    # Whether later entries hold the keys of earlier ones again.
+    repeats_keys = False
 
     def __init__(self, root, port, size, is_trimmed):
         self.root, self.first_port, self.is_trimmed = Path(root), port, is_trimmed
@@ -388,4 +390,54 @@ class SofaJraft(Cluster):
         return self.ask(node, "GET", f"/kv/{key}")[1] == value_of(key)
 
 
-SERVERS = {"etcd": Etcd, "consul": Consul, "nomad": Nomad, "vault": Vault, "sofajraft": SofaJraft}
+class Dqlite(Cluster):
+    """The example server of go-dqlite."""
+
+    program = "dqlite-demo"
+    repeats_keys = True
+
+    def command(self, node):
+        joins = ["--join", self.address(1, 1)] * (node > 1)
+        return [self.program, "--api", self.address(node), "--db", self.address(node, 1), "--dir", self.root / "dirs", *joins]
+
+    def start(self, node, *flags):
+        # The server names its directory after its address.
+        link = self.root / "dirs" / self.address(node, 1)
+        link.parent.mkdir(exist_ok=True)
+        if not link.is_symlink():
+            link.symlink_to(f"../n{node}")
+        super().start(node, *flags)
+
+    def is_up(self, node):
+        """Its API opens only under a leader. A server that has loaded its log prepares open segments."""
+        try:
+            files = [os.readlink(it) for it in Path(f"/proc/{self.processes[node].pid}/fd").iterdir()]
+        except OSError:
+            return False
+        return self.ask(node, "GET", "/probe", seconds=0.3)[0] != 0 or any("/open-" in it for it in files) or self.listens(node)
+
+    def listens(self, node):
+        command = ["dqlite", "-s", self.address(node, 1), "db", f".describe {self.address(node, 1)}"]
+        try:
+            return subprocess.run(command, capture_output=True, timeout=1, check=False).returncode == 0
+        except subprocess.TimeoutExpired:
+            return True
+
+    def found(self):
+        for node in self.nodes:
+            self.start(node)
+            assert self.takes_writes(node)
+
+    def snapshot(self):
+        """It takes one every 1,024 entries."""
+        for number in range(1030):
+            self.put(1, f"filler{number % 10}")
+
+    def put(self, node, key):
+        return self.ask(node, "PUT", f"/{key}", value_of(key)) == (200, "done\n")
+
+    def has(self, node, key):
+        return self.ask(node, "GET", f"/{key}")[1] == value_of(key) + "\n"
+
+
+SERVERS = {"etcd": Etcd, "consul": Consul, "nomad": Nomad, "vault": Vault, "sofajraft": SofaJraft, "dqlite": Dqlite}

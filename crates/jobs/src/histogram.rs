@@ -52,11 +52,16 @@ impl Histogram {
     /// The value that `percent` percent of all numbers do not exceed. The result may be up to 1.6 %
     /// too high. It is 0 if there are no numbers.
     pub fn percentile(&self, percent: u64) -> u64 {
-        let wanted = u128::from(self.count) * u128::from(percent);
+        self.per_mille(percent.saturating_mul(10))
+    }
+
+    /// As [`Histogram::percentile`], in thousandths.
+    pub fn per_mille(&self, share: u64) -> u64 {
+        let wanted = u128::from(self.count) * u128::from(share);
         let mut seen = 0u128;
         for (largest, count) in self.buckets() {
             seen += u128::from(count);
-            if seen * 100 >= wanted {
+            if seen * 1000 >= wanted {
                 return largest.clamp(self.min, self.max);
             }
         }

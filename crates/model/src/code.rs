@@ -83,7 +83,7 @@ codes! {
     R127 Error "index that the format cannot hold"
     R128 Info "data that cannot be checked, because the format has no checksum or no lock"
     R129 Info "files that take space, and why"
-    R130 Warning "an entry that does harm at the next start"
+    R130 Warning "the next start does harm"
 }
 
 impl fmt::Display for Code {

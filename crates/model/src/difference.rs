@@ -3,6 +3,7 @@
 
 use std::fmt;
 
+use crate::shared::same_bytes;
 use crate::{AppendTime, Entry, LogState, SharedBytes, StableValue};
 
 /// A part in which two logs differ.
@@ -97,7 +98,7 @@ impl Entry {
     /// The first field in which two entries differ, in the order of [`EntryFields`].
     pub fn difference(&self, other: &Entry, fields: &EntryFields) -> Option<Field> {
         let same = |a: &Option<SharedBytes>, b: &Option<SharedBytes>| {
-            a.as_deref().unwrap_or_default() == b.as_deref().unwrap_or_default()
+            same_bytes(a.as_deref().unwrap_or_default(), b.as_deref().unwrap_or_default())
                 && (!fields.nil_payload || a.is_some() == b.is_some())
         };
         if fields.term && self.term != other.term {

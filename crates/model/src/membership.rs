@@ -79,6 +79,8 @@ pub enum Dialect {
     DEngine,
     /// As openraft does, in bincode 2.
     OpenraftBincode2(NodeIds),
+    /// As dqlite does. Its forced recovery appends a configuration of term 1, whatever came before.
+    Dqlite,
 }
 
 /// The type of node ids. postcard and bincode do not store types, so a reader must be told which

@@ -107,6 +107,17 @@ pub enum Remedy {
     },
     /// Delete these text logs, which no server reads.
     DeleteTextLogs(PathBuf),
+    /// dqlite: move the segments and snapshots away. The leader then fills the node again.
+    Refill {
+        /// The node's directory.
+        dir: PathBuf,
+        /// Whether it needs a new metadata file. Without one, the first node founds a new cluster.
+        has_lost_vote: bool,
+    },
+    /// dqlite: write this `info.yaml` or `cluster.yaml` anew.
+    WriteYaml(PathBuf),
+    /// Docker Swarm: let the manager leave, and join again.
+    RejoinSwarm,
 }
 
 /// What a repair does about one fault.
@@ -123,6 +134,10 @@ pub enum RepairEffect {
     Decides,
     /// It looks for entries in a file of no known format.
     Searches,
+    /// It writes a directory that has every entry.
+    Completes,
+    /// It writes a directory that has every entry up to this one.
+    Reaches(LogIndex),
 }
 
 /// Why files must be rearranged.
@@ -164,6 +179,8 @@ pub enum Obstacle {
         /// Whether older snapshots stay.
         are_newer: bool,
     },
+    /// Segments or snapshots whose contents the other files have too.
+    Unneeded,
 }
 
 /// A file of etcd that is missing or unusable.
@@ -258,6 +275,7 @@ impl Remedy {
         use Remedy as R;
         match self {
             R::Repair(RepairEffect::DropsRecord) | R::CutTail(..) => Loss::TornWrite,
+            R::Repair(RepairEffect::Completes) => Loss::Nothing,
             R::Repair(_) => Loss::UnprovenEntries,
             R::Rejoin(Rejoin { other_log: Some(_), .. })
             | R::Copy(_)
@@ -275,11 +293,13 @@ impl Remedy {
             | R::NameOne(_)
             | R::RenameSegments
             | R::WriteNodeId(..)
+            | R::WriteYaml(_)
             | R::WriteCurrent(_)
             | R::DeleteTextLogs(_)
             | R::FindNames => Loss::Nothing,
             R::Rejoin(Rejoin { is_only_voter: Some(false), .. })
             | R::RestoreFile(_, _, WithoutBackup::Rejoin)
+            | R::Refill { .. }
             | R::NewReplica
             | R::RebuildReplica
             | R::RemoveStore => Loss::OwnCopy,
@@ -294,6 +314,7 @@ impl Remedy {
             R::Rejoin(Rejoin { is_only_voter: None, .. })
             | R::KeepAndRejoin { .. }
             | R::AddMemberAgain
+            | R::RejoinSwarm
             | R::NewMember { is_only_member: false }
             | R::StartAfterLeader { has_other_voters: false } => Loss::OwnCopyOrLaterWrites,
         }
@@ -334,6 +355,7 @@ impl Advice {
     pub fn usual(remedy: Remedy, subject: Arc<Path>) -> Advice {
         let lost = match remedy {
             Remedy::Start(last)
+            | Remedy::Repair(RepairEffect::Reaches(last))
             | Remedy::StartOnSnapshot(_, last)
             | Remedy::MemberFromStore { applied: last, .. } => {
                 vec![Lost::After(last)]

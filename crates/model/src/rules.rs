@@ -5,7 +5,7 @@
 //! facts from outside the log. Each rule has a [`Code`], which `docs/codes.md` explains.
 
 use crate::{
-    Code, EntryHead, EntryKind, Fault, FaultKind, Findings, GroupId, HardState, HeadRun,
+    Code, Dialect, EntryHead, EntryKind, Fault, FaultKind, Findings, GroupId, HardState, HeadRun,
     IndexRange, LogId, LogIndex, LogState, Place, Severity, Term,
 };
 
@@ -95,6 +95,8 @@ pub struct Checker<'s> {
     after_unreadable: bool,
     /// Whether any entry so far held a decodable membership.
     has_membership: bool,
+    /// See [`Checker::for_dialect`].
+    allows_forced_configuration: bool,
 }
 
 impl<'s> Checker<'s> {
@@ -108,7 +110,13 @@ impl<'s> Checker<'s> {
             previous_place: None,
             after_unreadable: false,
             has_membership: false,
+            allows_forced_configuration: false,
         }
+    }
+
+    /// Allows what the library of this dialect writes although it breaks a rule.
+    pub fn for_dialect(self, dialect: Dialect) -> Checker<'s> {
+        Checker { allows_forced_configuration: dialect == Dialect::Dqlite, ..self }
     }
 
     /// Checks the next entry.
@@ -382,6 +390,11 @@ impl<'s> Checker<'s> {
     }
 
     fn report_lower_term(&self, before: LogId, head: &EntryHead, findings: &mut Findings) {
+        if self.allows_forced_configuration
+            && (head.kind, head.term) == (EntryKind::Configuration, Term(1))
+        {
+            return;
+        }
         let message = format!(
             "the term goes down from {} at index {} to {} at index {}",
             before.term, before.index, head.term, head.index

@@ -92,8 +92,15 @@ impl AsRef<[u8]> for SharedBytes {
 
 impl PartialEq for SharedBytes {
     fn eq(&self, other: &Self) -> bool {
-        **self == **other
+        same_bytes(self, other)
     }
+}
+
+/// Like `==`. An empty slice has no valid address, and `memcmp` with AVX-512 takes a hundred times
+/// as long for that as for a short slice.
+#[inline]
+pub(crate) fn same_bytes(a: &[u8], b: &[u8]) -> bool {
+    a.len() == b.len() && (a.is_empty() || a == b)
 }
 
 impl Eq for SharedBytes {}

@@ -116,7 +116,7 @@ impl Default for Options {
             profiles: vec![Profile::StrictPosix],
             torn: Torn::Sectors,
             seed: Seed(0x7f3a),
-            shape: Shape::usual(60),
+            shape: Shape::usual(200),
             disk: DiskModel::Nvme,
             points: None,
             images: IMAGES,

@@ -42,8 +42,8 @@ pub use api::{
 #[cfg(any(feature = "memory", test))]
 pub use formats::memory;
 pub use formats::{
-    GroupedStore, boltdb, d_engine, dgraph, embedded, etcd_wal, fastlog, raft_engine, raft_fastlog,
-    raft_wal, redb, rocksdb,
+    GroupedStore, boltdb, d_engine, dgraph, dqlite, embedded, etcd_wal, fastlog, raft_engine,
+    raft_fastlog, raft_wal, redb, rocksdb,
 };
 pub use io::prefetch as ahead;
 #[doc(hidden)]

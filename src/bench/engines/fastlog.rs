@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::bench::Error;
 use crate::bench::batches::BatchSource;
-use crate::bench::cell::{Engine, Operation, SEGMENT_BYTES, ValueBytes};
+use crate::bench::cell::{Engine, Operation, SEGMENT_BYTES, ValueBytes, Workload};
 use crate::bench::engines::{Setup, log_path};
 use crate::fastlog::format::GroupNo;
 use crate::fastlog::policy::{Ack, Durability, Strategy};
@@ -31,10 +31,8 @@ const REUSE_MATTERS_FROM_BYTES: u64 = 64 << 10;
 /// The log caches entries in memory if the cell reads entries, as a node that reads its log would.
 /// For all other cells, it keeps only its index in memory. The setting does not affect writes.
 fn memory_of(setup: &Setup<'_>) -> Memory {
-    match setup.cell.operation {
-        Operation::RandomRead | Operation::RangeRead | Operation::GetLog => Memory::EAGER,
-        _ => Memory::Index,
-    }
+    let reads = setup.cell.workload == Workload::F || setup.cell.operation == Operation::GetLog;
+    if reads { Memory::EAGER } else { Memory::Index }
 }
 
 fn failed(error: impl std::fmt::Display) -> Error {

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use crate::bench::Error;
-use crate::bench::cell::Engine;
+use crate::bench::cell::{Engine, Operation};
 use crate::bench::engines::{SYNC_INTERVAL, Setup, failed, log_path};
 use crate::bench::job_limits::read_and_crc;
 use crate::model::{Durability, Entry, IndexRange, IoError, LogIndex};
@@ -99,6 +99,7 @@ impl BareWrites {
         let writers = match setup.cell.engine {
             // One thread writes the data of all writers.
             Engine::LimitJoined => 1,
+            _ if setup.cell.operation == Operation::ReadBesideWriter => setup.group_count(),
             _ => setup.cell.writers.max(1),
         };
         let syncs_each_write = durability == Durability::High;

@@ -147,6 +147,7 @@ impl Setup<'_> {
         match (self.cell.workload, self.cell.operation) {
             // One group for the log, and one for the state machine.
             (Workload::H, _) => 2,
+            (_, Operation::ReadBesideWriter) => 2,
             (_, Operation::AfterGroups) => {
                 u32::try_from(self.cell.extent).unwrap_or(u32::MAX).max(1)
             }

@@ -12,7 +12,15 @@ pub(super) enum Limit {
     CopyAndSync,
     ReadAndCrc,
     TarAndCompress,
+    /// A shell command. `$LOG` is the log, `$RESULT` what the job wrote, `$ARCHIVE` what it
+    /// restores, and `$OUT` a free name.
+    Shell(&'static str),
 }
+
+const CP: Limit = Limit::Shell("cp -r $RESULT $OUT && sync -f $OUT");
+const CKSUM: Limit = Limit::Shell("cksum $LOG");
+const GREP: Limit = Limit::Shell("! grep -rac no-such-text $LOG");
+const BASE64: Limit = Limit::Shell("base64 $LOG");
 
 /// A command, what it reads and writes, and how fast it should be.
 #[derive(Clone, Copy)]
@@ -20,13 +28,16 @@ pub(super) struct Job {
     pub(super) name: &'static str,
     /// The name of the log that the job reads. For `restore`, the log that the archive contains.
     pub(super) log: &'static str,
-    /// The space-separated arguments. `LOG`, `ARCHIVE` and `OUT` stand for paths.
+    /// The space-separated arguments. `LOG`, `ARCHIVE` and `OUT` stand for paths, and the last two may
+    /// have an ending.
     command: &'static str,
     /// Whether the Go program in `tests/interop` runs the command, instead of raftlog.
     pub(super) is_go: bool,
     pub(super) limit: Limit,
     /// The job should take at most this many times as long as its limit.
     pub(super) target_times_limit: Option<f64>,
+    /// The same for entries of less than 1 KiB.
+    pub(super) target_for_small_entries: Option<f64>,
     /// Target throughput, in entries per second.
     pub(super) target_entries_per_s: Option<f64>,
     pub(super) peer: Option<PeerTarget>,
@@ -45,6 +56,7 @@ pub(super) struct PeerTarget {
 
 const VERIFY: &str = "verify LOG";
 const ENTRIES: &str = "inspect --entries --format jsonl LOG";
+const SEARCH: &str = "inspect --entries --grep no-such-text LOG";
 const TO_FASTLOG: &str = "migrate LOG OUT --to fastlog";
 
 /// A read-only job should reach 70% of its baseline's speed.
@@ -56,12 +68,25 @@ const GO_WAL: &str = "Go: boltdb to raft-wal";
 
 /// The two numbers passed to `faster_than` are the target speedups for large and small entries.
 const JOBS: &[Job] = &[
-    writes("migrate redb to fastlog", "log.redb", TO_FASTLOG).within(4.0),
-    writes("migrate fastlog to redb", "log.fastlog", "migrate LOG OUT --to redb"),
-    reads("verify redb", "log.redb", VERIFY),
+    writes("migrate redb to fastlog", "log.redb", TO_FASTLOG).against(CP, 1.5, 3.0),
+    writes("migrate fastlog to redb", "log.fastlog", "migrate LOG OUT --to redb")
+        .against(CP, 3.5, 3.5),
+    reads("verify redb", "log.redb", VERIFY).against(CKSUM, 1.5, 3.0),
+    reads("inspect --grep redb", "log.redb", SEARCH).against(GREP, 3.0, 5.0),
+    writes("backup redb", "log.redb", "backup LOG OUT").against(Limit::TarAndCompress, 1.0, 1.0),
+    writes("backup redb to zstd", "log.redb", "backup LOG OUT.zst").against(
+        Limit::Shell("tar -cf - $LOG | zstd -T0 > $OUT"),
+        1.5,
+        1.5,
+    ),
+    writes("restore redb from zstd", "log.redb", "restore ARCHIVE.zst OUT").against(
+        Limit::Shell("mkdir $OUT && tar -C $OUT --zstd -xf $ARCHIVE && sync -f $OUT"),
+        1.5,
+        1.5,
+    ),
     reads("verify fastlog", "log.fastlog", VERIFY).within(READ_SLOWDOWN_MAX),
     reads("reopen fastlog with its index", "log.fastlog", "inspect LOG").within(2.0),
-    reads("inspect --entries redb", "log.redb", ENTRIES),
+    reads("inspect --entries redb", "log.redb", ENTRIES).against(BASE64, 3.0, 3.0),
     reads("inspect --entries fastlog", "log.fastlog", ENTRIES),
     Job {
         limit: Limit::TarAndCompress,
@@ -74,9 +99,14 @@ const JOBS: &[Job] = &[
     writes("migrate redb (postcard) to fastlog", "log.postcard.redb", TO_FASTLOG),
     reads("verify redb (JSON)", "log.json.redb", VERIFY).at_pace(5e5),
     writes("migrate redb (JSON) to fastlog", "log.json.redb", TO_FASTLOG),
-    reads("verify boltdb", "log.boltdb", VERIFY).faster_than(GO_READ, 4.0, 4.0),
-    reads("inspect --entries boltdb", "log.boltdb", ENTRIES),
-    writes("migrate boltdb to fastlog", "log.boltdb", TO_FASTLOG).faster_than(GO_FAST, 1.2, 2.5),
+    reads("verify boltdb", "log.boltdb", VERIFY)
+        .against(CKSUM, 1.5, 3.0)
+        .faster_than(GO_READ, 4.0, 4.0),
+    reads("inspect --grep boltdb", "log.boltdb", SEARCH).against(GREP, 3.0, 5.0),
+    reads("inspect --entries boltdb", "log.boltdb", ENTRIES).against(BASE64, 3.0, 3.0),
+    writes("migrate boltdb to fastlog", "log.boltdb", TO_FASTLOG)
+        .against(CP, 1.5, 3.0)
+        .faster_than(GO_FAST, 1.2, 2.5),
     writes(
         "migrate boltdb to raft-fastlog",
         "log.boltdb",
@@ -111,6 +141,7 @@ const fn reads(name: &'static str, log: &'static str, command: &'static str) -> 
         is_go: false,
         limit: Limit::ReadAndCrc,
         target_times_limit: None,
+        target_for_small_entries: None,
         target_entries_per_s: None,
         peer: None,
     }
@@ -124,7 +155,17 @@ const fn writes(name: &'static str, log: &'static str, command: &'static str) ->
 impl Job {
     /// Sets the target time, as a multiple of the baseline's time.
     const fn within(self, times_limit: f64) -> Job {
-        Job { target_times_limit: Some(times_limit), ..self }
+        self.against(self.limit, times_limit, times_limit)
+    }
+
+    /// Sets the baseline, and the targets for large and for small entries.
+    const fn against(self, limit: Limit, large: f64, small: f64) -> Job {
+        Job {
+            limit,
+            target_times_limit: Some(large),
+            target_for_small_entries: Some(small),
+            ..self
+        }
     }
 
     /// Sets the target throughput.
@@ -146,11 +187,18 @@ impl Job {
 
     /// The path that the job writes, if it writes anything.
     pub(super) fn output(&self, dir: &Path) -> Option<PathBuf> {
-        (self.limit != Limit::ReadAndCrc).then(|| dir.join("output"))
+        self.path_of("OUT", dir, "output")
     }
 
-    pub(super) fn needs_archive(&self) -> bool {
-        self.command.contains("ARCHIVE")
+    /// The archive that the job restores.
+    pub(super) fn archive(&self, dir: &Path) -> Option<PathBuf> {
+        self.path_of("ARCHIVE", dir, &format!("{}.tar", self.log))
+    }
+
+    /// The path for the word of the command that begins with `word`. It keeps the word's ending.
+    fn path_of(&self, word: &str, dir: &Path, name: &str) -> Option<PathBuf> {
+        let ending = self.command.split(' ').find_map(|found| found.strip_prefix(word))?;
+        Some(dir.join(format!("{name}{ending}")))
     }
 
     /// The arguments of the command, with paths for the logs in `dir`.
@@ -158,8 +206,8 @@ impl Job {
         let argument = |word: &str| -> OsString {
             match word {
                 "LOG" => dir.join(self.log).into(),
-                "ARCHIVE" => archive_path(dir).into(),
-                "OUT" => self.output(dir).unwrap_or_default().into(),
+                "ARCHIVE" | "ARCHIVE.zst" => self.archive(dir).unwrap_or_default().into(),
+                "OUT" | "OUT.zst" => self.output(dir).unwrap_or_default().into(),
                 word => word.into(),
             }
         };
@@ -172,12 +220,11 @@ impl Job {
             Limit::CopyAndSync => format!("copy and sync {}", self.log),
             Limit::ReadAndCrc => format!("read {} with CRC-32", self.log),
             Limit::TarAndCompress => format!("tar {} | {}", self.log, compressor()),
+            Limit::Shell(command) => {
+                command.replace("$LOG", self.log).replace(['$', '!'], "").trim().to_owned()
+            }
         }
     }
-}
-
-pub(super) fn archive_path(dir: &Path) -> PathBuf {
-    dir.join("archive.tar.gz")
 }
 
 /// Selects the jobs to measure. Go jobs are included only if `has_go` is set. A non-empty `words`

@@ -2,6 +2,7 @@
 //! one engine: it times many calls to the engine, which all perform the same operation.
 
 mod appends;
+mod reads;
 mod repeater;
 
 use std::path::Path;
@@ -21,8 +22,6 @@ use crate::vfs::{Clock, Fs};
 
 /// Entries in each append that fills a log before the measurement begins.
 const FILL_BATCH: u32 = 256;
-/// Entries in each call of the operation `range-read`.
-const RANGE_ENTRIES: u64 = 64;
 /// A stable (metadata) key with a text value, and that value.
 const TEXT_KEY: &[u8] = b"LastVoteCand";
 const TEXT: [u8; 16] = *b"node-1:7000.....";
@@ -68,7 +67,7 @@ pub fn measure(
     let measure: fn(&dyn Log, &Setup<'_>) -> Result<Outcome, Error> = match cell.workload {
         Workload::A | Workload::B | Workload::C | Workload::D => appends::measure_appends,
         Workload::E => appends::measure_mixed_writes,
-        Workload::F => measure_reads,
+        Workload::F => reads::measure_reads,
         Workload::G => return measure_opening(&setup),
         Workload::H => return measure_pair(&setup),
         Workload::I => measure_raft_fastlog_operation,
@@ -93,7 +92,11 @@ fn wrong_answer(setup: &Setup<'_>, message: String) -> Error {
 fn fill(log: &dyn Log, setup: &Setup<'_>, entries: u64) -> Result<u64, Error> {
     let has_single_entries =
         setup.cell.engine == Engine::FastLog && setup.cell.workload != Workload::S;
-    let batch = if has_single_entries { 1 } else { FILL_BATCH };
+    let batch = match setup.cell.operation {
+        Operation::BatchRead => 1_000,
+        _ if has_single_entries => 1,
+        _ => FILL_BATCH,
+    };
     let mut batches = BatchSource::new(setup.cell.value, batch);
     // `append_unmeasured` does not wait for the acknowledgement, so the engine may still be
     // preparing its next segment after the last append has returned. That work would disturb the
@@ -108,31 +111,6 @@ fn fill(log: &dyn Log, setup: &Setup<'_>, entries: u64) -> Result<u64, Error> {
     }
     log.drain()?;
     Ok(batches.next_index().0)
-}
-
-/// Workload F: fills a log, and reads single entries at random indexes, or ranges in order.
-fn measure_reads(log: &dyn Log, setup: &Setup<'_>) -> Result<Outcome, Error> {
-    let cell = setup.cell;
-    let last = fill(log, setup, cell.extent.max(RANGE_ENTRIES))? - 1;
-    let (mut dice, mut first) = (Dice::new(Seed(0)), 1);
-    let waits_for_disk = false;
-    Repeater::new(setup.clock.as_ref(), cell, waits_for_disk).measure(&mut || {
-        let range = match cell.operation {
-            Operation::RangeRead => {
-                first = if first + RANGE_ENTRIES > last { 1 } else { first + RANGE_ENTRIES };
-                IndexRange::new(LogIndex(first), LogIndex(first + RANGE_ENTRIES - 1))
-            }
-            _ => Some(IndexRange::single(LogIndex(1 + dice.below(last)))),
-        };
-        let range = range.filter(|range| range.last().0 <= last);
-        let operations = range.map_or(0, IndexRange::count);
-        let found = range.map_or(Ok(0), |range| log.read(range))?;
-        let wanted = operations.saturating_mul(cell.value.0 as u64);
-        if found != wanted {
-            return Err(wrong_answer(setup, format!("it read {found} bytes, expected {wanted}")));
-        }
-        Ok(Some(Step { operations, bytes: 0 }))
-    })
 }
 
 /// Workload G: opens a log once.

@@ -3,6 +3,7 @@
 use crate::model::remedy::{Advice, Remedy};
 use crate::model::{Findings, GroupId};
 use crate::repair::{GroupRepair, Repair, Wholeness};
+use crate::store::Format;
 use crate::ui::remedy::last_sentence;
 use crate::ui::report::table::detail;
 use crate::ui::report::{Paint, findings, words};
@@ -43,9 +44,13 @@ pub(crate) fn text_with_advice(
     let run = words::index_span(repair.first_index, repair.last_index);
     let saved = words::entries_with_payload(repair.entries, repair.payload_bytes);
     line("entries", &format!("{run}   {saved}"));
+    let orphans = match repair.format.as_str() == Format::Dqlite.as_str() {
+        true => "recovered from files that the server had put aside",
+        false => "recovered from orphaned pages",
+    };
     for (count, what) in [
         (repair.from_commit_before, "recovered from the previous database commit"),
-        (repair.from_orphans, "recovered from orphaned pages"),
+        (repair.from_orphans, orphans),
         (repair.unchecked, unproven_words(repair)),
     ] {
         if count > 0 {

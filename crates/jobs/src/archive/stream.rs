@@ -78,6 +78,8 @@ impl<'f> FileSink<'f> {
 impl Write for FileSink<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.file.write_at(self.offset, bytes)?;
+        // The disk works meanwhile, so the final sync is short.
+        self.file.write_out(self.offset, bytes.len() as u64);
         self.offset += bytes.len() as u64;
         Ok(bytes.len())
     }

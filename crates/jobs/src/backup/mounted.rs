@@ -23,6 +23,8 @@ pub struct Mounted {
     pub path: PathBuf,
     /// Where that was; `None` if the archive does not say.
     pub origin: Option<Origin>,
+    /// When that was, in seconds since 1970.
+    pub made_unix_s: Option<u64>,
 }
 
 /// Verifies the archive at `path`, and unpacks it into a file without a name in `scratch`. A tar
@@ -48,6 +50,7 @@ pub fn mount(
                 path: top.map_or(path.to_owned(), |[top]| top),
                 fs,
                 origin: None,
+                made_unix_s: None,
             });
         }
         (_, Some(foreign)) => return Err(Error::Foreign { path: path.to_owned(), foreign }),
@@ -105,5 +108,10 @@ pub fn mount(
     progress.finish()?;
     let only_file = manifest.files.first().filter(|_| manifest.directories.is_empty());
     let path = only_file.map_or(top.clone(), |line| below(&line.path));
-    Ok(Mounted { fs: Arc::new(view), path, origin: read.origin })
+    Ok(Mounted {
+        fs: Arc::new(view),
+        path,
+        origin: read.origin,
+        made_unix_s: Some(manifest.created_unix_s),
+    })
 }

@@ -297,6 +297,8 @@ impl FileWriter<'_> {
                     if !becomes_hole(bytes) {
                         let write_error = |source| IoError::new("write", &path, source).at(offset);
                         file.write_at(offset, bytes).map_err(write_error)?;
+                        // The disk works meanwhile, so the sync is short.
+                        file.write_out(offset, count as u64);
                         written_end = offset + count as u64;
                     }
                     offset += count as u64;

@@ -13,6 +13,7 @@ mod comparison;
 mod left_out;
 mod merge;
 mod outlines;
+mod reconfigured;
 mod subject;
 mod twins;
 mod verdict;
@@ -402,7 +403,10 @@ fn compare_nodes(
             return Err(error.into());
         }
         match compare_logs(&compared, group, observer) {
-            Ok(result) => break result,
+            Ok(mut result) => {
+                reconfigured::add_findings(&compared, &mut result.outcome);
+                break result;
+            }
             // The entries of one node cannot be read. Compare the other nodes again without it.
             Err(Failure { node: Some(at), error: Error::Store(error) }) => {
                 let reason = positions.get(at).and_then(|position| left_out.get_mut(*position));

@@ -101,7 +101,7 @@ pub enum Refusal {
     },
     /// The program is unknown, or raftlog does not know how its clusters are recovered.
     #[error(
-        "raftlog can recover clusters of Dkron, Consul, Nomad, Vault, OpenBao, rqlite and etcd; the \
+        "raftlog can recover clusters of Dkron, Consul, Nomad, Vault, OpenBao, rqlite, etcd and dqlite; the \
          log comes from another program, or an unknown one"
     )]
     UnknownProgram,
@@ -286,6 +286,7 @@ pub fn plan_across(
     if let Some(why) = product.rules().own_recovery() {
         return Err(Refusal::Doubtful { path: keep.clone(), why: why.to_owned() });
     }
+    let mut own_join = None;
     let (peers, start) = match product.server().peers.filter(|_| is_supported(product)) {
         Some(rules) => {
             let server = own_server((node, best), member)?;
@@ -305,9 +306,20 @@ pub fn plan_across(
                  answers, restart it without that flag"
             ),
         ),
+        None if product.rules().recovery() == Some(servers::Recovery::Reconfigure) => {
+            let own = own_server((node, best), member);
+            let Some([step, join]) =
+                product.rules().reconfiguration(&description.store, own.as_ref().ok())
+            else {
+                return Err(own.err().unwrap_or(Refusal::UnknownProgram));
+            };
+            own_join = Some(join);
+            (None, format!("stop every node. Before you start {place}, {step}"))
+        }
         None => return Err(Refusal::UnknownProgram),
     };
     let join = match is_forced {
+        _ if let Some(join) = &own_join => join,
         true => {
             "for each other node: run etcdctl member add, move its data directory away, and start \
              it with --initial-cluster-state existing"

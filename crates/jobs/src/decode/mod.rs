@@ -4,12 +4,14 @@
 //! identifies the Raft library that encoded its memberships.
 
 mod d_engine;
+mod dqlite;
 mod etcd;
 mod hashicorp;
 mod msgpack;
 mod openraft;
 mod program;
 mod readable;
+mod search;
 mod sofa;
 
 use std::collections::{BTreeSet, HashSet};
@@ -22,6 +24,7 @@ use crate::model::{Dialect, Entry, EntryKind, Server};
 pub(crate) use etcd::{IdNotation, JointStep, apply_change, joint_step};
 pub(crate) use program::unknown_request;
 pub use program::{Program, RequestType, request_type};
+pub(crate) use search::RawSearch;
 
 #[doc(hidden)]
 pub use crate::compat::decode::*;
@@ -126,6 +129,7 @@ pub fn decode(
             let value = d_engine::command(payload, values);
             value.map(|value| Decoded { decoder: "d-engine", value })
         }
+        EntryKind::Command if dialect == Dialect::Dqlite => dqlite::command(payload),
         EntryKind::Command => {
             program.and_then(|program| program::command(program, payload, values))
         }
@@ -283,6 +287,7 @@ pub fn membership(dialect: Dialect, kind: EntryKind, payload: &[u8]) -> Option<M
             hashicorp::configuration(payload).or_else(|| openraft::membership(dialect, payload))
         }
         (EntryKind::Configuration, Dialect::Hashicorp) => hashicorp::configuration(payload),
+        (EntryKind::Configuration, Dialect::Dqlite) => dqlite::membership(payload),
         (EntryKind::Configuration, Dialect::Sofa) => sofa::membership(payload),
         (EntryKind::Configuration, _) => openraft::membership(dialect, payload),
         (EntryKind::AddPeer | EntryKind::RemovePeer, _) => hashicorp::peers(payload),

@@ -31,7 +31,11 @@ pub(super) fn membership(dialect: Dialect, payload: &[u8]) -> Option<Membership>
                 || encodings.into_iter().find_map(|one| plain((one, NodeIds::Numbers), payload));
             msgpack(payload).or_else(any_plain).or_else(|| sorock(payload))
         }
-        Dialect::Hashicorp | Dialect::RaftRs | Dialect::Sofa | Dialect::DEngine => None,
+        Dialect::Hashicorp
+        | Dialect::RaftRs
+        | Dialect::Sofa
+        | Dialect::DEngine
+        | Dialect::Dqlite => None,
         Dialect::OpenraftJson => json(payload),
         Dialect::OpenraftMsgpack => msgpack(payload),
         Dialect::OpenraftPostcard(ids) => plain((Plain::Postcard, ids), payload),

@@ -15,7 +15,12 @@ pub fn text(bytes: &[u8]) -> String {
     let mut text = String::with_capacity(bytes.len());
     for chunk in bytes.utf8_chunks() {
         text.push_str(chunk.valid());
-        text.extend(chunk.invalid().iter().map(|byte| format!("\\x{byte:02x}")));
+        for byte in chunk.invalid() {
+            text.push_str("\\x");
+            text.extend(
+                [byte >> 4, byte & 15].into_iter().filter_map(|it| char::from_digit(it.into(), 16)),
+            );
+        }
     }
     text
 }

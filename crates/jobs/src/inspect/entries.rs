@@ -2,13 +2,14 @@
 
 use std::ops::ControlFlow;
 
-use crate::decode::Program;
+use crate::decode::{Program, RawSearch};
 use crate::event::{EntryCount, Meter, Observer, Phase};
 use crate::inspect::{
     EntryItem, EntryLine, EntryOptions, Error, PayloadMode, PayloadView, Streamed, UtcTime,
     chosen_groups, fault_or_error, program_of, without_unusual_index_faults,
 };
 use crate::model::{Dialect, Entry, Fault, GroupId, IndexRange, LogIndex, Selection, Term};
+use crate::store::ahead::read_ahead;
 use crate::store::detect::{product_of, product_of_requests};
 use crate::store::open::memberships;
 use crate::store::{HeadPiece, Located, Store};
@@ -41,23 +42,26 @@ pub fn entries(
             break;
         }
         stream.decoding = decoding_of(store, &group, options);
-        for located in store.entries(&group, range.indexes)? {
-            flow = match located {
-                Ok(located) => {
-                    meter.entry(located.entry.payload_bytes().len() as u64, observer)?;
-                    stream.withheld_bytes = store.withheld_bytes(located.entry.index);
-                    stream.entry(&group, located, range.terms)
+        std::thread::scope(|scope| {
+            for located in read_ahead(scope, store.entries(&group, range.indexes)?) {
+                flow = match located {
+                    Ok(located) => {
+                        meter.entry(located.entry.payload_bytes().len() as u64, observer)?;
+                        stream.withheld_bytes = store.withheld_bytes(located.entry.index);
+                        stream.entry(&group, located, range.terms)
+                    }
+                    Err(error) => {
+                        let fault = fault_or_error(error)?;
+                        let is_reported = opening.iter().any(|known| fault.repeats(known));
+                        if is_reported { flow } else { stream.finding(fault) }
+                    }
+                };
+                if flow.is_break() {
+                    break;
                 }
-                Err(error) => {
-                    let fault = fault_or_error(error)?;
-                    let is_reported = opening.iter().any(|known| fault.repeats(known));
-                    if is_reported { flow } else { stream.finding(fault) }
-                }
-            };
-            if flow.is_break() {
-                break;
             }
-        }
+            Ok::<_, Error>(())
+        })?;
     }
     // With these options only part of the log may have been read. If no entry was found there,
     // damage elsewhere in the log may be the reason.
@@ -179,6 +183,8 @@ pub(super) struct Stream<'v> {
     /// Payload length of the current entry, if the store withholds the payload because it is
     /// encrypted or damaged.
     withheld_bytes: Option<u64>,
+    /// For the text of the filter.
+    search: Option<RawSearch>,
 }
 
 /// The program that wrote the commands, and how memberships are encoded.
@@ -214,6 +220,7 @@ impl<'v> Stream<'v> {
             streamed: Streamed::default(),
             decoding: (None, Dialect::Any),
             withheld_bytes: None,
+            search: options.filter.text.as_deref().map(RawSearch::new),
         }
     }
 
@@ -228,6 +235,11 @@ impl<'v> Stream<'v> {
     /// If the filter asks for a key, but it is unknown which key the entry writes, the result is
     /// `None` and the entry is counted as `keyless`.
     fn matching_payload(&mut self, entry: &Entry) -> Option<PayloadView> {
+        let may_match =
+            |search: &RawSearch| search.may_match(self.decoding, entry.kind, entry.payload_bytes());
+        if !self.search.as_ref().is_none_or(may_match) {
+            return None;
+        }
         let payload = PayloadView::of(entry, PayloadMode::Readable, self.decoding);
         let is_selected = self.options.filter.selects(self.decoding.0, entry.kind, &payload);
         self.streamed.keyless += u64::from(is_selected.is_none());

@@ -43,7 +43,8 @@ pub(crate) fn advise_with(
     findings: &mut Findings,
 ) {
     let Some(description) = source.description else { return };
-    let advisor = Advisor { logs, ..Advisor::of(description) };
+    let advisor =
+        Advisor { logs, for_errors: source.store.usual_remedy(), ..Advisor::of(description) };
     findings.advise(|fault| {
         let specific = noted.of(fault).or_else(|| source.store.remedy(fault));
         advisor.advice(fault, specific.or_else(|| source.snapshots?.remedy(fault)))
@@ -77,11 +78,13 @@ pub(crate) struct Advisor<'a> {
     description: &'a Description,
     /// Empty if they were not read.
     logs: &'a [Log],
+    /// See [`Store::usual_remedy`](crate::store::Store::usual_remedy).
+    for_errors: Option<Remedy>,
 }
 
 impl<'a> Advisor<'a> {
     pub(crate) fn of(description: &'a Description) -> Advisor<'a> {
-        Advisor { description, logs: &[] }
+        Advisor { description, logs: &[], for_errors: None }
     }
 
     /// `specific` is the remedy that was found together with `fault`, if there is one.
@@ -104,12 +107,16 @@ impl<'a> Advisor<'a> {
 
     /// Adds to a `Rejoin` what only the log and the server can say.
     pub(crate) fn completed(&self, remedy: Remedy, fault: Option<&Fault>) -> Remedy {
-        let Remedy::Rejoin(mut rejoin) = remedy else { return remedy };
+        let own = |remedy| match self.description.product() {
+            Some(product) => product.rules().own_remedy(remedy, &self.description.store),
+            None => remedy,
+        };
+        let Remedy::Rejoin(mut rejoin) = remedy else { return own(remedy) };
         // Damage may have taken the entries that added other voters.
         let log = fault.and_then(|fault| self.log_of(fault)).filter(|log| !log.is_damaged);
         rejoin.is_only_voter = rejoin.is_only_voter.or(log.and_then(Log::is_only_voter));
         rejoin.afterwards = self.description.product().and_then(|it| it.rules().after_start());
-        Remedy::Rejoin(rejoin)
+        own(Remedy::Rejoin(rejoin))
     }
 
     fn for_node_id(&self, fault: &Fault) -> Option<Remedy> {
@@ -130,6 +137,9 @@ impl<'a> Advisor<'a> {
 
     fn usual(&self, fault: &Fault) -> Option<Remedy> {
         let is_error = fault.severity == Severity::Error;
+        if let Some(remedy) = self.for_errors.clone().filter(|_| is_error) {
+            return Some(remedy);
+        }
         let (format, log) = (self.description.format, self.log_of(fault));
         let ends_before_snapshot = log.is_some_and(|log| {
             let snapshot = log.state.snapshot.as_ref().map(|snapshot| snapshot.index);

@@ -87,7 +87,8 @@ pub(super) fn find(
     }
     let id_in_file = description.and_then(|description| description.layout.as_ref()?.node.clone());
     if let Some(id) = id_in_file {
-        return (proven(id, "recorded in the node-id file"), None);
+        let source = description.and_then(Description::product).map(|it| it.rules().id_source());
+        return (proven(id, &format!("recorded in {}", source.unwrap_or_default())), None);
     }
     let Some(dir) = description.and_then(|description| description.data_dir.as_deref()) else {
         return (None, None);

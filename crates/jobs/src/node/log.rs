@@ -11,7 +11,8 @@ use crate::node::membership::{MembershipEntries, full_membership};
 use crate::node::{Membership, Source};
 use crate::store::open::{memberships, records_initial_members};
 use crate::store::raft_engine::is_peer;
-use crate::store::{Snapshot, StoreError};
+use crate::store::servers::product_of;
+use crate::store::{Product, Snapshot, StoreError};
 
 /// Maximum number of holes in [`Log::holes`]. [`Log::holes_total`] counts all of them.
 const HOLES_MAX: usize = 1_000;
@@ -94,7 +95,7 @@ impl Log {
 
     /// Whether numeric member ids are written in hexadecimal. That is the case for ids from
     /// membership changes and from etcd and Dgraph snapshots. Ids are decimal in entries that hold
-    /// a full membership, and in TiKV regions.
+    /// a full membership, in TiKV regions and in dqlite.
     pub(super) fn has_hex_ids(&self) -> bool {
         let mut counts = EntryKind::ALL.into_iter().zip(self.by_kind);
         // If TiKV has not yet applied the change that adds a peer, that peer has no address, so
@@ -104,6 +105,7 @@ impl Log {
         let mut servers = memberships.flat_map(|membership| &membership.servers);
         !counts.any(|(kind, count)| kind == EntryKind::Configuration && count > 0)
             && !servers.any(is_peer)
+            && product_of(&self.state) != Some(Product::Dqlite)
     }
 
     /// The gaps of the log: indexes that are neither in the log nor in its snapshot, although the
@@ -222,7 +224,7 @@ impl LogReader {
             .extend(newest.and_then(|newest| Membership::of_snapshot_with_joint(newest, &state)));
         let of_group = store.snapshot_of(&group).filter(|it| !it.servers.is_empty());
         memberships.extend(of_group.map(|it| Membership {
-            since: LogId { index: it.note.index, term: it.note.term },
+            since: LogId { index: it.members_since.unwrap_or(it.note.index), term: it.note.term },
             servers: it.servers.clone(),
             joint: it.joint.clone(),
         }));

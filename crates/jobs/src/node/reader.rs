@@ -327,9 +327,14 @@ impl<'s> Reader<'s> {
         let mut requests = UnknownRequests::of(self.source, &state);
         let mut surroundings = self.surroundings(&group, &state);
         adjust(&mut surroundings);
-        let mut checker = Checker::new(&group, &state, surroundings);
         let store = self.source.store;
         self.memberships = memberships(&state, store.profile());
+        let product = self.source.description.and_then(Description::product);
+        if product.is_some_and(|product| product.rules().encrypts_entries()) {
+            (self.memberships.must, surroundings.membership_in_snapshot) = (&[], true);
+        }
+        let mut checker =
+            Checker::new(&group, &state, surroundings).for_dialect(self.memberships.dialect);
         let mut unreadable_times = UnreadableTimes::of(self.source);
         let (mut visit_run, mut visit_head, mut visit_entry) = match visitor {
             EntryVisitor::None => (None, None, None),

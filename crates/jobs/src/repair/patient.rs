@@ -83,9 +83,9 @@ impl Patient {
         });
         let from_store = || member_from_store(fs.as_ref(), &description.path);
         let remedy = repair.remedy().map(|remedy| match remedy {
-            Remedy::NewMember { .. } => {
-                from_store().filter(|it| *it != Remedy::AddMemberAgain).unwrap_or(remedy)
-            }
+            Remedy::NewMember { .. } => from_store()
+                .filter(|it| *it != Remedy::AddMemberAgain)
+                .unwrap_or_else(|| advisor.completed(remedy, None)),
             Remedy::Rejoin(Rejoin { is_only_voter: Some(true), other_log: None, .. }) => {
                 self.start_on_snapshot().unwrap_or_else(|| advisor.completed(remedy, None))
             }

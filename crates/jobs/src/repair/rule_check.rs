@@ -7,7 +7,7 @@ use crate::model::{
 use crate::repair::outcome::state_word;
 use crate::repair::{GroupRepair, HOLES_MAX, Job, Repair};
 use crate::rules::{Checker, PurgeMark, Surroundings};
-use crate::store::open::{SinkOptions, profile, purge_mark, terms_may_fall};
+use crate::store::open::{SinkOptions, memberships, profile, purge_mark, terms_may_fall};
 use crate::store::salvage::{Salvage, Salvaged, StateOrigin};
 use crate::store::snapshots::Checked as CheckedSnapshots;
 
@@ -50,7 +50,9 @@ impl<'s> RuleCheck<'s> {
             is_gapless: job.salvage.format().is_gapless(),
             ..Surroundings::of(state, LogIndex(usual_min), entry_bytes_max)
         };
-        let checker = Checker::new(group, state, surroundings);
+        let dialect = profile.map(|profile| memberships(state, profile).dialect);
+        let checker =
+            Checker::new(group, state, surroundings).for_dialect(dialect.unwrap_or_default());
         RuleCheck { state, checker, found: Findings::default() }
     }
 

@@ -71,7 +71,8 @@ impl Start {
         options: &Options,
     ) -> Option<Start> {
         let has_all_in_view = description.format == Format::RocksDb && description.layout.is_some();
-        if description.store == description.path && !has_all_in_view {
+        if description.store == description.path && !has_all_in_view && !description.is_whole_node()
+        {
             return None;
         }
         let Some(server) = known_server(description) else { return Some(Start::of_unknown()) };
@@ -88,6 +89,11 @@ impl Start {
             doubts.extend(node.logs.iter().filter_map(|log| short_log(server, description, log)));
             doubts.extend(unknown_id(fs, server, description, node));
         }
+        let unprovable = findings.kept().find_map(|fault| server.unprovable(fault));
+        doubts.splice(
+            0..0,
+            unprovable.map(|reason| Doubt { effect: Effect::Torn, ..unknown(reason.to_owned()) }),
+        );
         let is_partial = options.level == Level::Quick || options.group.is_some();
         doubts.extend(is_partial.then(|| unknown("only a part was checked".to_owned())));
         Some(Start::of(fs, description, server, doubts))
@@ -150,7 +156,10 @@ impl Start {
         mut doubts: Vec<Doubt>,
     ) -> Start {
         let unread = match (description.format, description.store.ends_with("member/wal")) {
-            (Format::EtcdWal, false) if description.store != description.path => {
+            (Format::EtcdWal, false)
+                if description.store != description.path
+                    && description.product() == Some(Product::Etcd) =>
+            {
                 &["whether it is etcd at all: other programs use its format"]
             }
             _ => server.unread(),

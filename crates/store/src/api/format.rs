@@ -52,6 +52,8 @@ formats! {
     Badger = "badger",
     /// LMDB, as Consul before 0.5.1 used it; recognised but not read.
     Lmdb = "lmdb",
+    /// The Raft directory of dqlite and cowsql.
+    Dqlite = "dqlite",
 }
 
 impl fmt::Display for Format {

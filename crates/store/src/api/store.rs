@@ -155,6 +155,10 @@ pub trait Store: LogSource + RecordScan {
     fn remedy(&self, _fault: &Fault) -> Option<Remedy> {
         None
     }
+    /// The remedy of every error that has none of its own, if one remedy mends the whole store.
+    fn usual_remedy(&self) -> Option<Remedy> {
+        None
+    }
     /// The newest snapshot of a group, if each group keeps its snapshots beside its own log.
     fn snapshot_of(&self, _group: &GroupId) -> Option<&GroupSnapshot> {
         None
@@ -177,6 +181,8 @@ pub struct GroupSnapshot {
     pub note: SnapshotNote,
     /// The members at that entry.
     pub servers: Vec<Server>,
+    /// The entry that introduced these members, if the snapshot records it.
+    pub members_since: Option<LogIndex>,
     /// The ids of the old and the new voters, during joint consensus.
     pub joint: Vec<Vec<String>>,
     /// The size of its files.

@@ -8,6 +8,7 @@ pub mod boltdb;
 pub(crate) mod content;
 pub mod d_engine;
 pub mod dgraph;
+pub mod dqlite;
 pub(crate) mod driver;
 pub mod embedded;
 pub mod etcd_wal;
@@ -45,6 +46,7 @@ impl Format {
             Format::Pebble => &unread::PEBBLE,
             Format::Badger => &unread::BADGER,
             Format::Lmdb => &unread::LMDB,
+            Format::Dqlite => &dqlite::DqliteDriver,
         }
     }
 

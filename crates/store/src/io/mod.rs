@@ -1,6 +1,7 @@
 //! Reading and locking files, whatever is in them.
 
 pub(crate) mod files;
+pub(crate) mod handover;
 pub(crate) mod lock;
 mod next_pieces;
 pub(crate) mod packing;

@@ -141,6 +141,10 @@ impl Store for AdvisedStore {
         self.remedies.of(fault).or_else(|| self.store.remedy(fault))
     }
 
+    fn usual_remedy(&self) -> Option<Remedy> {
+        self.store.usual_remedy()
+    }
+
     fn snapshot_of(&self, group: &GroupId) -> Option<&GroupSnapshot> {
         self.store.snapshot_of(group)
     }

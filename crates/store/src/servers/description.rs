@@ -88,10 +88,15 @@ impl Description {
     /// one log).
     pub fn why_same_node_as(&self, other: &Description) -> Option<&'static str> {
         let (own, path) = (&self.store, &other.store);
-        if own.parent() == path.parent() && self.data_dir.is_some() {
+        if own.parent() == path.parent() && self.data_dir.is_some() && !self.is_whole_node() {
             return Some("both are in the same data directory");
         }
         is_in_copied_folder(own, path).then_some("one directory is named like a copy")
+    }
+
+    /// Whether the store is itself the data directory of its server.
+    pub fn is_whole_node(&self) -> bool {
+        data_dir(self.format, &self.store).is_some_and(|dir| dir == self.store)
     }
 
     /// The files to lock in order to keep the server from opening the store.

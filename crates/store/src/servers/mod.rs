@@ -8,6 +8,7 @@ mod consul;
 mod description;
 mod dgraph;
 mod dkron;
+mod dqlite;
 mod etcd;
 mod identity;
 mod nacos;
@@ -20,6 +21,7 @@ mod seata;
 mod seaweedfs;
 pub mod snapshots;
 pub mod start;
+mod swarm;
 mod tikv;
 mod unknown;
 mod vault;
@@ -110,6 +112,16 @@ servers! {
     SeaweedFs = "seaweedfs" => seaweedfs::SeaweedFs,
     /// A Seata server in its Raft mode.
     Seata = "seata" => seata::Seata,
+    /// LXD.
+    Lxd = "lxd" => dqlite::Dqlite::Lxd,
+    /// Incus.
+    Incus = "incus" => dqlite::Dqlite::Incus,
+    /// MicroK8s.
+    MicroK8s = "microk8s" => dqlite::Dqlite::MicroK8s,
+    /// Any other program on dqlite or cowsql.
+    Dqlite = "dqlite" => dqlite::Dqlite::Any,
+    /// A manager of Docker Swarm.
+    Swarm = "swarm" => swarm::Swarm,
 }
 
 /// A store in a directory that may be a server's.
@@ -140,6 +152,8 @@ pub enum Recovery {
     PeersFile,
     /// With the server's flag `--force-new-cluster`.
     ForceNewCluster,
+    /// With a command that appends a configuration to the log of the stopped node.
+    Reconfigure,
 }
 
 /// Numbers of request types, and the release that introduced them.
@@ -286,6 +300,36 @@ pub trait Server: Sync {
         None
     }
 
+    /// Where [`Recognition::node`] comes from.
+    fn id_source(&self) -> &'static str {
+        "the node-id file"
+    }
+
+    /// Whether it encrypts the data of its entries, memberships included.
+    fn encrypts_entries(&self) -> bool {
+        false
+    }
+
+    /// Why a finding leaves open whether it has all its data, although it starts.
+    fn unprovable(&self, _fault: &Fault) -> Option<&'static str> {
+        None
+    }
+
+    /// What it does in the place of a general remedy, or of that of its format's usual server.
+    fn own_remedy(&self, remedy: Remedy, _store: &Path) -> Remedy {
+        remedy
+    }
+
+    /// For [`Recovery::Reconfigure`]: the step on the node to keep, whose log is in `dir`, and the step
+    /// for the others. `None` if they need `own`, the node's id and address.
+    fn reconfiguration(
+        &self,
+        _dir: &Path,
+        _own: Option<&raftlog_model::Server>,
+    ) -> Option<[String; 2]> {
+        None
+    }
+
     /// Whether each node that joins writes its own entry 1, which is never replicated.
     fn writes_own_first_entry(&self) -> bool {
         false
@@ -319,6 +363,11 @@ pub trait Server: Sync {
     /// If it was copying one log into `other`, which it deletes at its next start: the reason.
     fn half_copy(&self, _fs: &dyn Fs, _other: &Path) -> Option<&'static str> {
         None
+    }
+
+    /// Whether it leaves this copy of its log behind on purpose.
+    fn keeps_copy(&self, _format: Format, _copy: &Path) -> bool {
+        false
     }
 
     /// If `file` is its log in a format that raftlog does not read: that format.
@@ -378,7 +427,13 @@ impl Site<'_> {
     /// The server that owns the directory.
     pub(crate) fn owner(self) -> Option<(Product, Recognition)> {
         let mut products = Product::ALL;
-        products.sort_by_key(|product| !product.rules().is_known());
+        // A server that knows the log by its name comes before one that knows only its format.
+        let is_etcd = |product: Product| {
+            product == Product::Etcd && !product.rules().opens(self.format, self.store)
+        };
+        products.sort_by_key(|product| {
+            (!product.rules().is_known(), is_etcd(*product) && self.format == Format::EtcdWal)
+        });
         products.into_iter().find_map(|product| Some((product, product.rules().recognise(self)?)))
     }
 

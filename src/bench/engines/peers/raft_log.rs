@@ -50,7 +50,10 @@ impl Log {
             let dir = setup.dir.join(format!("group-{number}"));
             let created = setup.fs.create_dir(&dir);
             created.map_err(|error| crate::model::IoError::new("create", &dir, error))?;
-            let config = Config::new(Path::display(&dir));
+            let mut config = Config::new(Path::display(&dir));
+            // By default, each flush waits 1 ms for more writes. With one writer for each log, none
+            // can come.
+            config.wal.flush_batch_wait = Some(std::time::Duration::ZERO);
             Ok(Mutex::new(RaftLog::open(Arc::new(config)).map_err(failed)?))
         };
         let groups: Result<Vec<_>, Error> = (0..setup.group_count()).map(open).collect();

@@ -99,7 +99,10 @@ pub fn table(rows: &[&Row], repeats_subject: bool) -> Grid {
         (false, false) => [">entries/s", ">of the limit"],
     });
     headings.extend(has_targets.then_some("target"));
-    headings.extend_from_slice(if is_opening { &[">memory"] } else { &[">p50 us", ">p99 us"] });
+    // A reader that waits for a writer does so too rarely for the 99th percentile.
+    let is_reading = rows.iter().all(|row| row.workload == Workload::F.as_str());
+    let slow = if is_reading { ">p99.9 us" } else { ">p99 us" };
+    headings.extend(if is_opening { vec![">memory"] } else { vec![">p50 us", slow] });
     let mut grid = Grid::new(&headings).compact();
     let mut previous = String::new();
     for row in rows.iter().filter(|row| row.not_measured.is_none()) {
@@ -122,6 +125,7 @@ pub fn table(rows: &[&Row], repeats_subject: bool) -> Grid {
         };
         match is_opening {
             true => cells.push(words::or_dash(row.rss_bytes.map(words::size))),
+            false if is_reading => cells.extend([latency(|it| it.p50), latency(|it| it.p999)]),
             false => cells.extend([latency(|latency| latency.p50), latency(|latency| latency.p99)]),
         }
         grid.row(cells);
@@ -241,7 +245,7 @@ pub(super) mod tests {
             target_us: None,
             target_ratio: target.map(|(ratio, _)| ratio),
             met: target.map(|(_, met)| met),
-            latency_us: Some(Latency { p50: 12_345.6, p99: 123_456.7, max: 1e6 }),
+            latency_us: Some(Latency { p50: 12_345.6, p99: 123_456.7, p999: 1e6, max: 1e6 }),
             rss_bytes: None,
             not_measured: None,
             cell: String::new(),

@@ -1,6 +1,6 @@
 //! Reads the pages of a database file. Nearby pages are fetched in a single read.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -32,14 +32,22 @@ pub struct Pages<Geometry> {
 ///
 /// A buffer also has a read budget, which it shares with its clones. In a damaged file, many pages
 /// may refer to the same long page, and reading it again for each of them would take too long.
-#[derive(Clone)]
 pub struct PageBuffer {
     bytes: Arc<Vec<u8>>,
+    /// Earlier contents of `bytes`, oldest first, whose pages may still be in use.
+    earlier: VecDeque<Arc<Vec<u8>>>,
     offset_bytes: u64,
     /// Size of all pages that were read with this buffer and its clones.
     read_bytes: Arc<AtomicU64>,
     /// Limit of `read_bytes`, as a multiple of the file size.
     reads_max: u64,
+}
+
+impl Clone for PageBuffer {
+    fn clone(&self) -> PageBuffer {
+        let (read_bytes, bytes) = (Arc::clone(&self.read_bytes), Arc::clone(&self.bytes));
+        PageBuffer { bytes, earlier: VecDeque::new(), read_bytes, ..*self }
+    }
 }
 
 impl Default for PageBuffer {
@@ -51,8 +59,18 @@ impl Default for PageBuffer {
 impl PageBuffer {
     /// A buffer with a read budget of `reads_max` times the file size.
     pub fn with_read_budget(reads_max: u64) -> PageBuffer {
-        let (bytes, read_bytes) = Default::default();
-        PageBuffer { bytes, offset_bytes: 0, read_bytes, reads_max }
+        let (bytes, earlier, read_bytes) = Default::default();
+        PageBuffer { bytes, earlier, offset_bytes: 0, read_bytes, reads_max }
+    }
+
+    /// Empties the buffer, and returns memory that no page shares any more. New memory would cost a
+    /// page fault for every page that is read.
+    fn take_unused(&mut self) -> Vec<u8> {
+        const EARLIER_MAX: usize = 64;
+        self.earlier.push_back(std::mem::take(&mut self.bytes));
+        let is_full = self.earlier.len() > EARLIER_MAX;
+        let oldest = self.earlier.pop_front_if(|bytes| is_full || Arc::strong_count(bytes) == 1);
+        oldest.and_then(Arc::into_inner).unwrap_or_default()
     }
 
     fn slice(&self, offset_bytes: u64, len_bytes: u64) -> Option<SharedBytes> {
@@ -166,9 +184,7 @@ impl<Geometry> Pages<Geometry> {
         }
         let read_ahead_bytes = read_ahead_bytes();
         if read_ahead_bytes > len {
-            // The memory is reused, unless a page that is still in use shares it.
-            let old = std::mem::take(&mut buffer.bytes);
-            let mut bytes = Arc::try_unwrap(old).unwrap_or_default();
+            let mut bytes = buffer.take_unused();
             self.read_into(&mut bytes, offset, read_ahead_bytes)?;
             (buffer.bytes, buffer.offset_bytes) = (Arc::new(bytes), offset);
             return Ok(buffer.slice(offset, len).unwrap_or_default());

@@ -4,7 +4,7 @@
 use std::ops::Range;
 
 use crate::api::{Located, StoreError, fault_with_message};
-use crate::codec::{INDEX_USUAL_MIN, decode_in, entry_faults};
+use crate::codec::{INDEX_USUAL_MIN, decode_in, entry_faults, usual_head};
 use crate::containers::bolt::{Element, Leaf, Pages, Root, Visit, Walk};
 use crate::containers::btree::{HEAD_RUNS_MAX, add_to_runs};
 use raftlog_model::{Code, Fault, FaultKind, GroupId, HeadRun, IndexRange, LogIndex, Severity};
@@ -116,11 +116,15 @@ pub(super) fn entry_at(
 pub fn add_runs(pages: &Pages, leaf: &Leaf, runs: &mut Vec<HeadRun>) -> bool {
     leaf.elements().all(|element| {
         let index = index_of(leaf.slice(&element.key));
-        let located = entry_at(pages, leaf, &element, index);
-        let Some(located) = located.ok().filter(|located| located.faults.is_empty()) else {
-            return false;
-        };
-        add_to_runs(runs, &located.into_head().head, element.value.len() as u64);
+        let usual = index.filter(|_| !element.is_bucket);
+        let usual =
+            usual.and_then(|index| usual_head(leaf.slice(&element.value), index, USUAL_MIN));
+        let head = usual.or_else(|| {
+            let located = entry_at(pages, leaf, &element, index).ok()?;
+            located.faults.is_empty().then(|| located.into_head().head)
+        });
+        let Some(head) = head else { return false };
+        add_to_runs(runs, &head, element.value.len() as u64);
         runs.len() <= HEAD_RUNS_MAX
     })
 }

@@ -21,6 +21,7 @@ use crate::containers::bolt::{
 use crate::containers::btree::PageBuffer;
 use crate::formats::boltdb::entries::{EntryWalk, add_runs, bounds, zeroed_sectors};
 use crate::formats::boltdb::{CONF, LOGS, PROFILE, has_similar_bucket, scan};
+use crate::io::handover::hand_over;
 use crate::salvage::CorrectedView;
 use raftlog_model::remedy::{Remedy, RepairEffect};
 use raftlog_model::{
@@ -184,18 +185,22 @@ impl BoltDbStore {
             return Ok(Some(known));
         }
         let (mut runs, mut zeroed) = (Some(Vec::new()), Vec::new());
-        let mut visit_leaf = |bucket: &[u8], leaf: &Leaf| {
-            if bucket != LOGS {
-                return;
-            }
-            if !runs.as_mut().is_some_and(|runs| add_runs(&self.pages, leaf, runs)) {
+        let decode = |leaf: Leaf| {
+            if !runs.as_mut().is_some_and(|runs| add_runs(&self.pages, &leaf, runs)) {
                 runs = None;
             }
             if zeroed.len() < ZEROED_MAX {
-                zeroed.extend(zeroed_sectors(&self.pages, leaf));
+                zeroed.extend(zeroed_sectors(&self.pages, &leaf));
             }
         };
-        let found = survey(&self.pages, &self.metas.used, &mut visit_leaf, progress)?;
+        let found = hand_over(decode, |pass| {
+            let mut visit_leaf = |bucket: &[u8], leaf: &Leaf| {
+                if bucket == LOGS {
+                    pass(leaf.clone(), leaf.buffer().len());
+                }
+            };
+            survey(&self.pages, &self.metas.used, &mut visit_leaf, progress)
+        })?;
         Ok(found.map(|mut found| {
             found.faults.extend(zeroed);
             let is_damaged = found.faults.iter().any(|fault| fault.severity == Severity::Error);

@@ -8,7 +8,7 @@ use crate::api::{
     Space, Store, StoreError, StoreFile, describe_group,
 };
 use crate::codec::raft_protobuf::write_snapshot_metadata;
-use crate::codec::{Flavor, ValueCodec, stable_to_store, stable_value};
+use crate::codec::{Flavor, ValueCodec, kind_of, stable_to_store, stable_value};
 use crate::formats::embedded::rows::entry_at;
 use crate::formats::embedded::{GroupLayout, Record, RedbTables};
 use crate::formats::redb::note::RedbNote;
@@ -321,6 +321,14 @@ impl Rows {
         self.previous = Some(found.clone());
         Ok(found)
     }
+
+    /// Whether the entry is already as its row would give it back.
+    fn keeps(&self, entry: &Entry) -> bool {
+        let code = entry.kind_code.and_then(|code| u8::try_from(code).ok());
+        self.layout.codec() == ValueCodec::RaftLog
+            && entry.extra.note.is_empty()
+            && code.map(kind_of) == Some(entry.kind)
+    }
 }
 
 impl LogSource for WayBack<'_> {
@@ -355,6 +363,9 @@ impl LogSource for WayBack<'_> {
         let (refusals, is_strict) = (self.refusals(group), self.is_strict);
         Ok(Box::new(entries.map(move |located| {
             let located = located?;
+            if rows.keeps(&located.entry) {
+                return Ok(located);
+            }
             match rows.convert(&located.entry) {
                 Ok(entry) => Ok(Located { entry, ..located }),
                 Err(what) if is_strict => Err(refusals.unwritable(&what)),

@@ -68,13 +68,13 @@ impl Start {
     }
 }
 
-/// The snapshot directory for the log in `dir`. `None` if there is no such directory, or if `dir`
-/// is not named `wal`.
+/// The snapshot directory for the log in `dir`: `snap` beside `wal`, and `snap-v3-encrypted` beside
+/// `wal-v3-encrypted`. `None` if there is no such directory, or if `dir` has another name.
 pub fn snap_dir(fs: &dyn Fs, dir: &Path) -> Option<PathBuf> {
-    let snap = parent_of(dir).join(SNAP_DIR);
-    let is_in_place = dir.file_name().is_some_and(|name| name == "wal");
-    let is_dir = fs.metadata(&snap).is_ok_and(|found| found.kind == FileKind::Dir);
-    (is_in_place && is_dir).then_some(snap)
+    let suffix = dir.file_name()?.to_str()?.strip_prefix("wal");
+    let suffix = suffix.filter(|suffix| matches!(*suffix, "" | "-v3-encrypted"))?;
+    let snap = parent_of(dir).join(format!("{SNAP_DIR}{suffix}"));
+    fs.metadata(&snap).is_ok_and(|found| found.kind == FileKind::Dir).then_some(snap)
 }
 
 /// Determines where `log` begins. `snap` is the snapshot directory, if there is one. `from_marker`

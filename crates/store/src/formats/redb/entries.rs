@@ -3,11 +3,11 @@
 //! entries of other groups are skipped.
 
 use crate::api::{Located, LocatedHead, StoreError};
-use crate::codec::entry_faults;
+use crate::codec::{ValueCodec, entry_faults, usual_head};
 use crate::formats::redb::page::Leaf;
 use crate::formats::redb::page_reader::{Damaged, Pages, Visit, Walk};
 use crate::formats::redb::schema::GroupLog;
-use raftlog_model::{Code, Fault, FaultKind, GroupId, IndexRange, LogIndex, Place};
+use raftlog_model::{Code, EntryHead, Fault, FaultKind, GroupId, IndexRange, LogIndex, Place};
 
 /// A page that may have rows of a log.
 pub enum LogPage {
@@ -156,6 +156,26 @@ pub fn entry_at(
     let decoded = log.codec.decode_in(leaf.buffer(), value, index).map_err(&fault)?;
     let faults = entry_faults(&decoded.head(), log.index_usual_min, &place, group);
     Ok(Located { entry: decoded.entry, place: Some(place), faults })
+}
+
+/// The head and the stored length of the entry in a row, if it has no fault.
+pub fn sound_head(
+    pages: &Pages,
+    (group, log): (&GroupId, &GroupLog),
+    leaf: &Leaf,
+    row: usize,
+) -> Option<(EntryHead, u64)> {
+    let (index, value) = (log.key.index(leaf.key(row))?, log.value_range(leaf, row)?);
+    let bytes = leaf.buffer().get(value).filter(|_| log.codec == ValueCodec::RaftLog);
+    if let Some(bytes) = bytes
+        && let Some(head) = usual_head(bytes, index, log.index_usual_min)
+    {
+        return Some((head, bytes.len() as u64));
+    }
+    let located =
+        entry_at(pages, (group, log), leaf, row).ok().filter(|it| it.faults.is_empty())?;
+    let stored_bytes = located.place.as_ref().map_or(0, |place| place.len_bytes);
+    Some((located.into_head().head, stored_bytes))
 }
 
 /// Like [`EntryWalk`], but without payloads. If a whole table was read, and its stored row count is

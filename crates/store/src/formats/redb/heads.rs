@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::containers::btree::{HEAD_RUNS_MAX, add_to_runs};
-use crate::formats::redb::entries::entry_at;
+use crate::formats::redb::entries::sound_head;
 use crate::formats::redb::page::Leaf;
 use crate::formats::redb::page_reader::Pages;
 use crate::formats::redb::schema::{AssignedTables, GroupLog};
@@ -39,12 +39,12 @@ impl<'a> HeadCollector<'a> {
         let Some(mut runs) = heads.take() else { return };
         let before = runs.len();
         for row in 0..leaf.row_count() {
-            let Ok(located) = entry_at(self.pages, (*group, *log), leaf, row) else { return };
-            if !located.faults.is_empty() || runs.len() - before >= self.runs_left {
+            let head = sound_head(self.pages, (*group, *log), leaf, row);
+            let Some((head, encoded_bytes)) = head else { return };
+            if runs.len() - before >= self.runs_left {
                 return;
             }
-            let encoded_bytes = located.place.as_ref().map_or(0, |place| place.len_bytes);
-            add_to_runs(&mut runs, &located.into_head().head, encoded_bytes);
+            add_to_runs(&mut runs, &head, encoded_bytes);
         }
         self.runs_left -= runs.len() - before;
         *heads = Some(runs);

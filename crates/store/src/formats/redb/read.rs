@@ -21,12 +21,14 @@ use crate::formats::redb::format::{HEADER_BYTES, Header, PAGE_BYTES, Slot};
 use crate::formats::redb::heads::{HeadCollector, KnownHeads};
 use crate::formats::redb::layout::Layout;
 use crate::formats::redb::note::RedbNote;
+use crate::formats::redb::page::Leaf;
 use crate::formats::redb::page_reader::{Pages, Visit};
 use crate::formats::redb::schema::{AssignedTables, GroupTables, TableRoles};
 use crate::formats::redb::schemas::{self, Schema};
 use crate::formats::redb::survey::{ReadPage, survey};
 use crate::formats::redb::tables::{Table, read_tables};
 use crate::formats::redb::{scan, stable};
+use crate::io::handover::hand_over;
 use raftlog_model::{Code, Fault, FaultKind, GroupId, IndexRange, KnownFaults, LogIndex, LogState};
 use raftlog_vfs::{Fs, Held, OpenMode};
 
@@ -425,13 +427,20 @@ impl Store for RedbStore {
         let mut checked = Checked { faults: self.faults.clone(), ..Checked::default() };
         let mut heads =
             (level == Level::Full).then(|| HeadCollector::new(&self.pages, &self.assigned));
-        let found = survey(&self.pages, &self.commit, &self.roles, level, &mut |page| {
-            if let (Some(heads), Some(table), Visit::Leaf(leaf)) =
-                (&mut heads, page.owner.table, page.visit)
-            {
-                heads.add_leaf(&table.name, leaf);
-            }
-            progress(page.checked_bytes)
+        let collect = |(table, leaf): (Arc<str>, Leaf)| {
+            heads.iter_mut().for_each(|heads| heads.add_leaf(&table, &leaf));
+        };
+        let found = hand_over(collect, |pass| {
+            let mut name = Arc::from("");
+            survey(&self.pages, &self.commit, &self.roles, level, &mut |page| {
+                if let (Some(table), Visit::Leaf(leaf)) = (page.owner.table, page.visit) {
+                    if *name != *table.name {
+                        name = Arc::from(table.name.as_str());
+                    }
+                    pass((Arc::clone(&name), leaf.clone()), leaf.buffer().len());
+                }
+                progress(page.checked_bytes)
+            })
         })?;
         let Some(found) = found else { return Ok(checked) };
         // Cache the heads of sound logs. Skip this if some damage went unreported, because we then

@@ -38,7 +38,11 @@ pub(super) fn link_fault(
 /// The fault for a log that no server opens.
 pub(super) fn unused_log_fault(log: &Candidate) -> Fault {
     let explanation = format!("a {} log that no server opens", log.format);
-    leftover_fault(&log.path, total_bytes(&log.files), &explanation)
+    let fault = leftover_fault(&log.path, total_bytes(&log.files), &explanation);
+    match servers::all().any(|server| server.keeps_copy(log.format, &log.path)) {
+        true => fault.as_severity(Severity::Info),
+        false => fault,
+    }
 }
 
 /// The fault for a file left behind by an interrupted run of raftlog, by an interrupted rewrite of
@@ -86,7 +90,9 @@ pub(super) fn other_logs_beside(
     store: &Path,
     schema: &RedbSchema,
 ) -> Result<Vec<(Option<PathBuf>, Fault)>, StoreError> {
-    let Some(parent) = store.parent().filter(|_| servers::data_dir(format, store).is_some()) else {
+    // Beside a store that is a whole node lie other nodes.
+    let is_in_node = servers::data_dir(format, store).is_some_and(|dir| dir != store);
+    let Some(parent) = store.parent().filter(|_| is_in_node) else {
         return Ok(Vec::new());
     };
     let mut found_beside = Vec::new();

@@ -175,7 +175,10 @@ impl DirectoryContents {
             return Ok(());
         }
         self.expected_log_paths.extend(expected_log_path(dir, &names));
-        for path in names {
+        let tasks = servers::with_known_state(fs, dir).map_or(&[][..], |it| it.task_folders());
+        // What other programs keep there says nothing about this node.
+        for path in names.into_iter().filter(|path| !tasks.iter().any(|name| path.ends_with(name)))
+        {
             self.names_checked += 1;
             if self.names_checked > NAMES_MAX {
                 self.note(format!("more than {NAMES_MAX} names; the others were not checked"));

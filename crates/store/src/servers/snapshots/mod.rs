@@ -188,7 +188,7 @@ impl Snapshots {
         if matches!(description.format, Format::DEngine | Format::RocksDb) {
             return Snapshots::of_d_engine(fs, &description.store);
         }
-        if description.format == Format::Dgraph {
+        if matches!(description.format, Format::Dgraph | Format::Dqlite) {
             return Ok(None);
         }
         let raft_dir = match description.store.parent() {

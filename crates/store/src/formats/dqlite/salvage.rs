@@ -1,0 +1,214 @@
+//! Writes a directory on which the server starts with everything that can be proven.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use crate::api::{Entries, Format, StoreError, StoreFile, io_error, leftover_fault};
+use crate::formats::dqlite::entries::{Flipped, by_segment, entries, mended_bytes};
+use crate::formats::dqlite::format::{Checksum, METADATA_FILES, Metadata, SegmentName, VERSION};
+use crate::formats::dqlite::layout::Spot;
+use crate::formats::dqlite::read::DqliteStore;
+use crate::salvage::{Salvage, Salvaged, StateOrigin};
+use crate::target::{PartialTarget, Sealed, Target};
+use raftlog_model::{Code, Fault, GroupId, IndexRange, LogIndex, LogState, Place};
+use raftlog_vfs::{FileKind, Fs, OpenMode, VfsFile, have_same_bytes};
+
+pub struct DqliteSalvage {
+    store: DqliteStore,
+    spots: Vec<Spot>,
+    metadata: Option<Metadata>,
+    salvaged: Salvaged,
+    mended: Vec<Place>,
+    renewed: Vec<Fault>,
+    left_out: Vec<Fault>,
+}
+
+impl DqliteSalvage {
+    pub fn new(store: DqliteStore) -> DqliteSalvage {
+        let DqliteStore { dir, layout, diagnosis, fs, .. } = &store;
+        let spots = layout.usable(dir.covered());
+        let reached = LogIndex(spots.last().map_or(dir.covered(), |spot| spot.last));
+        let mut salvaged = Salvaged {
+            missing: Vec::from_iter(
+                reached.next().and_then(|it| IndexRange::new(it, LogIndex(layout.last))),
+            ),
+            open_end: layout.is_open_ended.then_some(Some(reached).filter(|it| it.0 > 0)),
+            ..Salvaged::default()
+        };
+        let flipped = |spot: &Spot| {
+            let Checksum::Flipped(at, _) = spot.batch().checksum else { return None };
+            let at = spot.batch().bytes.start + at;
+            Some(spot.segment.place(&(at..at + 1)))
+        };
+        let mended: Vec<Place> = spots.iter().filter_map(flipped).collect();
+        let is_mended = |place: &Place| {
+            let bytes = place.offset_bytes..place.offset_bytes + place.len_bytes;
+            mended.iter().any(|it| it.file == place.file && bytes.contains(&it.offset_bytes))
+        };
+        let (mut renewed, mut left_out) = (Vec::new(), Vec::new());
+        for fault in diagnosis.damage.iter().filter(|it| !it.place.as_ref().is_some_and(is_mended))
+        {
+            match fault.code {
+                Code::R113 | Code::R125 => renewed.push(fault.clone()),
+                Code::R117 if fault.place.as_ref().is_some_and(|it| is_taken(&spots, &it.file)) => {
+                }
+                _ => salvaged.add_dropped(fault.clone()),
+            }
+        }
+        salvaged.from_orphans = layout
+            .aside
+            .iter()
+            .filter(|it| it.last <= reached.0)
+            .map(|it| it.batch().entries)
+            .sum();
+        for other in
+            dir.others.iter().filter(|it| fs.metadata(it).is_ok_and(|it| it.kind == FileKind::Dir))
+        {
+            left_out.push(leftover_fault(other, 0, "a directory, which is not copied"));
+        }
+        let mut metadata = dir.metadata;
+        if !renewed.is_empty() {
+            let terms = spots.iter().map(|spot| spot.batch().terms.1);
+            let term = terms.chain(dir.snapshot().map(|it| it.note.term.0)).max().unwrap_or(1);
+            metadata = metadata
+                .filter(|it| it.term >= term)
+                .or(Some(Metadata { term, ..Metadata::default() }));
+            // An only member cannot give its vote to two candidates.
+            if dir.is_alone() != Some(true) {
+                salvaged.state = StateOrigin::Lost;
+            }
+        }
+        if reached.0 == 0 && layout.last > 0 {
+            salvaged.state = StateOrigin::Lost;
+        }
+        DqliteSalvage { store, spots, metadata, salvaged, mended, renewed, left_out }
+    }
+}
+
+/// Whether every batch of the segment in `file` is among `spots`.
+fn is_taken(spots: &[Spot], file: &Path) -> bool {
+    by_segment(spots).any(|(first, spots)| {
+        let entries: u64 = spots.iter().map(|spot| spot.batch().entries).sum();
+        let segment = &first.segment;
+        *segment.path == *file
+            && segment.range().map_or(segment.entries(), IndexRange::count) == entries
+    })
+}
+
+impl Salvage for DqliteSalvage {
+    fn format(&self) -> Format {
+        Format::Dqlite
+    }
+
+    fn files(&self) -> &[StoreFile] {
+        &self.store.dir.files
+    }
+
+    fn mended(&self) -> &[Place] {
+        &self.mended
+    }
+
+    fn renewed(&self) -> &[Fault] {
+        &self.renewed
+    }
+
+    fn left_out(&self) -> &[Fault] {
+        &self.left_out
+    }
+
+    fn groups(&self) -> Vec<GroupId> {
+        vec![GroupId::Unnamed]
+    }
+
+    fn state(&self, _group: &GroupId) -> LogState {
+        self.store.state_of(&self.spots, self.metadata)
+    }
+
+    fn salvaged(&self, _group: &GroupId) -> &Salvaged {
+        &self.salvaged
+    }
+
+    fn entries(&self, _group: &GroupId) -> Result<Entries<'_>, StoreError> {
+        Ok(entries(self.store.fs.as_ref(), &self.spots, IndexRange::ALL, Flipped::Mended))
+    }
+
+    fn is_copied(&self) -> bool {
+        true
+    }
+
+    fn copy(&self, target: &Target) -> Result<Option<Sealed>, StoreError> {
+        let (dir, fs) = (&self.store.dir, &self.store.fs);
+        let partial = PartialTarget::directory(target.clone())?;
+        let mut writer = Writer { fs, dir: partial.path(), files: 0, bytes: 0 };
+        for (first, spots) in by_segment(&self.spots) {
+            let (bytes, last) =
+                (mended_bytes(fs.as_ref(), &first.segment)?, spots.last().unwrap_or(first));
+            let batches =
+                bytes.get(first.batch().bytes.start..last.batch().bytes.end).unwrap_or_default();
+            writer.write(&SegmentName::of_closed(first.first, last.last), &[&VERSION, batches])?;
+        }
+        if let Some(metadata) = self.metadata {
+            let [name, _] = METADATA_FILES;
+            writer.write(name, &[&Metadata { counter: 1, ..metadata }.bytes()])?;
+        }
+        let snapshots =
+            dir.snapshots.iter().filter(|it| it.sound().is_some()).flat_map(|it| &it.files);
+        let others = dir
+            .others
+            .iter()
+            .filter(|it| fs.metadata(it).is_ok_and(|it| it.kind == FileKind::File));
+        let aside = dir
+            .aside
+            .iter()
+            .map(|(_, it)| it)
+            .filter(|it| it.is_used() && !is_taken(&self.spots, &it.path));
+        for file in snapshots.chain(others).map(|it| it.as_path()).chain(aside.map(|it| &*it.path))
+        {
+            writer.copy(file)?;
+        }
+        let Writer { files, bytes, .. } = writer;
+        partial.seal(files, bytes).map(Some)
+    }
+}
+
+struct Writer<'w> {
+    fs: &'w Arc<dyn Fs>,
+    dir: &'w Path,
+    files: u64,
+    bytes: u64,
+}
+
+impl Writer<'_> {
+    fn create(
+        &mut self,
+        name: &Path,
+        fill: impl FnOnce(&dyn VfsFile) -> std::io::Result<()>,
+    ) -> Result<(), StoreError> {
+        let path = self.dir.join(name);
+        let file = self.fs.open(&path, OpenMode::CreateNew).map_err(io_error("create", &path))?;
+        let size = fill(file.as_ref()).and_then(|()| file.sync()).and_then(|()| file.size());
+        (self.files, self.bytes) =
+            (self.files + 1, self.bytes + size.map_err(io_error("write", &path))?);
+        Ok(())
+    }
+
+    fn write(&mut self, name: &str, pieces: &[&[u8]]) -> Result<(), StoreError> {
+        self.create(name.as_ref(), |file| file.write_pieces_at(0, pieces))
+    }
+
+    /// Copies a file as it is, and compares the copy.
+    fn copy(&mut self, path: &Path) -> Result<(), StoreError> {
+        let source = self.fs.open(path, OpenMode::Read).map_err(io_error("open", path))?;
+        self.create(path.file_name().unwrap_or_default().as_ref(), |file| {
+            let (mut block, mut at) = (vec![0; 1 << 20], 0);
+            while let read @ 1.. = source.read_at(at, &mut block)? {
+                file.write_at(at, block.get(..read).unwrap_or_default())?;
+                at += read as u64;
+            }
+            match have_same_bytes(source.as_ref(), file)? {
+                true => Ok(()),
+                false => Err(std::io::Error::other("the copy differs from its source")),
+            }
+        })
+    }
+}

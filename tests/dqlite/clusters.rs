@@ -1,0 +1,104 @@
+//! `compare`, `summary` and `recover` on clusters of dqlite.
+
+use std::fs;
+use std::path::Path;
+
+use serde_json::{Value, json};
+
+use crate::support::dumps::unpacked;
+use crate::support::{problem_codes, raftlog_in};
+
+fn ask(cluster: &Path, arguments: &[&str]) -> (i32, Value) {
+    let (code, out, err) = raftlog_in(cluster, &[arguments, &["--json"]].concat());
+    (code, serde_json::from_str(&out).expect(&err))
+}
+
+#[test]
+fn the_newest_node_is_found_in_open_segments_and_from_summaries() {
+    let dir = tempfile::tempdir().expect("directory");
+    for (name, leaders) in [("quorum-lost", json!(["n2"])), ("lagging", json!(["n2"]))] {
+        let cluster = unpacked("dqlite", name, dir.path());
+        let (_, report) = ask(&cluster, &["compare", "n3", "n2"]);
+        assert_eq!(report["result"]["groups"][0]["may_lead"], leaders, "{report}");
+        let (_, summary, _) = raftlog_in(&cluster, &["summary", "n3"]);
+        fs::write(cluster.join("n3.summary"), summary).expect("written");
+        let (_, mixed) = ask(&cluster, &["compare", "n3.summary", "n2"]);
+        assert_eq!(mixed["result"]["groups"][0]["may_lead"], leaders, "{mixed}");
+        assert!(!mixed.to_string().contains("R110"), "{mixed}");
+    }
+}
+
+#[test]
+fn entries_that_have_shifted_are_noticed() {
+    let dir = tempfile::tempdir().expect("directory");
+    let cluster = unpacked("dqlite", "conflict-resolved", dir.path());
+    let names = crate::support::names_in(&cluster.join("n2"));
+    let last_closed = names.iter().filter(|name| name.starts_with('0')).max().expect("a segment");
+    fs::remove_file(cluster.join("n2").join(last_closed)).expect("removed");
+    let (code, report) = ask(&cluster, &["compare", "n1", "n2", "n3"]);
+    assert!(code == 1 && problem_codes(&report).contains(&"R116"), "{report}");
+    let leaders = report["result"]["groups"][0]["may_lead"].as_array().expect("a list");
+    assert!(!leaders.contains(&json!("n2")), "{report}");
+}
+
+#[test]
+fn a_stale_peer_that_would_win_after_reconfigure_is_an_error() {
+    let dir = tempfile::tempdir().expect("directory");
+    let cluster = unpacked("dqlite", "reconfigured-stale-peer", dir.path());
+    let (code, report) = ask(&cluster, &["compare", "n2", "n3"]);
+    assert_eq!((code, problem_codes(&report)), (1, vec!["R130"]), "{report}");
+}
+
+#[test]
+fn recover_prints_the_owners_procedure_for_the_node_that_is_left() {
+    let dir = tempfile::tempdir().expect("directory");
+    let cluster = unpacked("dqlite", "quorum-lost", dir.path());
+    let (_, report) = ask(&cluster, &["recover", "n2"]);
+    let steps = report["result"]["steps"].to_string();
+    assert!(steps.contains("'.reconfigure n2 n2/cluster.yaml'"), "{report}");
+    assert!(steps.contains("10445064951715389763 127.0.0.1:25042"), "{report}");
+}
+
+#[test]
+fn a_first_node_that_would_lead_alone_is_filled_again_and_founds_no_cluster() {
+    let dir = tempfile::tempdir().expect("directory");
+    let cluster = unpacked("dqlite", "membership", dir.path());
+    let listed =
+        "- ID: 1\r\n  Address: a:1\r\n  Role: 0\r\n- Address: b:1 # new\r\n  ID: 2\r\n  Role: 0";
+    fs::write(cluster.join("n1/cluster.yaml"), listed).expect("written");
+    for name in ["open-1", "metadata1"] {
+        fs::remove_file(cluster.join("n1").join(name)).expect("removed");
+    }
+    let (_, report) = ask(&cluster, &["verify", "n1"]);
+    let start = &report["result"]["stores"][0]["start"];
+    assert_eq!((&start["answer"], &start["remedy"]["name"]), (&json!("no"), &json!("refill")));
+    super::damage::carry_out(&start["remedy"], &cluster);
+    let expected = [1u64, 1, 1, 0].map(u64::to_le_bytes).concat();
+    assert_eq!(fs::read(cluster.join("n1/metadata1")).expect("read"), expected);
+}
+
+#[test]
+fn a_yaml_file_on_which_the_server_stops_is_an_error() {
+    let dir = tempfile::tempdir().expect("directory");
+    let cluster = unpacked("dqlite", "clean", dir.path());
+    fs::write(cluster.join("n1/info.yaml"), [0; 57]).expect("written");
+    let (code, report) = ask(&cluster, &["verify", "n1"]);
+    let start = &report["result"]["stores"][0]["start"];
+    assert_eq!(
+        (code, &start["starts"], &start["remedy"]["name"]),
+        (1, &json!("no"), &json!("write-yaml"))
+    );
+}
+
+#[test]
+fn a_damaged_follower_is_filled_again_and_keeps_its_vote() {
+    let dir = tempfile::tempdir().expect("directory");
+    let cluster = unpacked("dqlite", "killed", dir.path());
+    super::damage::zero(&cluster.join("n1/open-1"), 4096..8192);
+    let (_, report) = ask(&cluster, &["verify", "n1"]);
+    let remedy = &report["result"]["stores"][0]["start"]["remedy"];
+    assert_eq!(remedy["name"], "refill", "{report}");
+    super::damage::carry_out(remedy, &cluster);
+    let left = crate::support::names_in(&cluster.join("n1"));
+    assert_eq!(left, ["cluster.yaml", "dqlite-lock", "info.yaml", "metadata1", "metadata2"]);
+}
