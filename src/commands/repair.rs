@@ -253,7 +253,7 @@ fn uncopied_files_line(
         };
         let dir = words::path(snapshots.dir());
         format!(
-            "  left out   {files} stay in {dir}: only the log is copied, and etcd needs them too\n"
+            "  left out   {files} stay in {dir}: only the log is copied, and the server needs them too\n"
         )
     })
 }

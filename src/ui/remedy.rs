@@ -291,23 +291,25 @@ pub fn told(advice: &Advice, flags: &str) -> Told {
             );
             ("write-yaml", format!(". {text}"), vec![Step::say(&text)])
         }
-        Remedy::Refill { dir, has_lost_vote } => {
+        Remedy::Refill { dir, metadata } => {
             let (aside, dir) = (new_path(&subject_name(subject), ".aside"), quoted_path(dir));
-            let metadata = if *has_lost_vote { " -o -name 'metadata[12]'" } else { "" };
+            let old = if metadata.is_some() { " -o -name 'metadata[12]'" } else { "" };
             let names = format!(
-                r"\( -name '[0-9]*-[0-9]*' -o -name 'open-*' -o -name 'snapshot-*' -o -name 'corrupt-*'{metadata} \)"
+                r"\( -name '[0-9]*-[0-9]*' -o -name 'open-*' -o -name 'snapshot-*' -o -name 'corrupt-*'{old} \)"
             );
             let mut command = format!(
                 "mkdir -p {aside} && find {dir}/ -maxdepth 1 {names} -exec mv -t {aside} {{}} +"
             );
-            if *has_lost_vote {
-                // Version, counter and term are 1, and there is no vote.
+            if let Some((term, vote)) = metadata {
+                // The file begins with its version and a counter.
+                let bytes = [1, 1, term.0, *vote].into_iter().flat_map(u64::to_le_bytes);
+                let bytes: String = bytes.map(|byte| format!(r"\{byte:o}")).collect();
                 command += &format!(
-                    r" && printf '%b\0\0\0\0\0\0\0' '\01' '\01' '\01' '\0' > {dir}/metadata1 && chown --reference={dir} {dir}/metadata1"
+                    " && printf '{bytes}' > {dir}/metadata1 && chown --reference={dir} {dir}/metadata1"
                 );
             }
-            let text = "If the other nodes have a leader, move the segments and snapshots away, keep the \
-                        other files, and start the node: it gets everything again. If they have none, \
+            let text = "If the other nodes have a leader, move the segments and snapshots away, keep term, \
+                        vote and the YAML files, and start the node: it gets everything again. If they have none, \
                         `raftlog repair` saves what can be proven";
             ("refill", format!(". {text}"), vec![Step::both(text, command)])
         }

@@ -469,8 +469,12 @@ fn dqlite_segments() {
         can_damage: |path| path.file_name().is_some_and(|name| name.as_encoded_bytes()[0] == b'0'),
         // The number of entries in a batch, then term and length of its first entry.
         integer_fields: &[(8, 8), (16, 8), (28, 4)],
-        // No batch stores its index, so one that was copied over another looks right.
-        unreported_entries_are_correct: false,
+        // No batch stores its index, so batches that have changed places look right.
+        may_invent: |case| {
+            let records = case.subject.records(case.damage.file);
+            case.damage.kind == Kind::Overwrite
+                && records.iter().any(|it| it.start == case.damage.at)
+        },
         ..WITH_CHECKSUMS
     });
 }

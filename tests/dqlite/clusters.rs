@@ -29,16 +29,65 @@ fn the_newest_node_is_found_in_open_segments_and_from_summaries() {
 }
 
 #[test]
-fn entries_that_have_shifted_are_noticed() {
+fn entries_that_have_shifted_are_noticed_and_only_their_node_is_blamed() {
+    for (name, nodes) in [
+        ("conflict-resolved", &["n2", "n1", "n3"][..]),
+        ("conflict-resolved", &["n2", "n1"]),
+        ("lagging", &["n1", "n2"]),
+        ("killed", &["n2", "n3"]),
+        ("quorum-lost", &["n3", "n2"]),
+    ] {
+        let dir = tempfile::tempdir().expect("directory");
+        let (cluster, shifted) = (unpacked("dqlite", name, dir.path()), nodes[0]);
+        let names = crate::support::names_in(&cluster.join(shifted));
+        let last_closed =
+            names.iter().filter(|name| name.starts_with('0')).max().expect("a segment");
+        fs::remove_file(cluster.join(shifted).join(last_closed)).expect("removed");
+        let (_, report) = ask(&cluster, &[&["compare"], nodes].concat());
+        let blamed =
+            |node: &str| report.to_string().contains(&format!("the entries of {node} differ"));
+        let why_not = report["result"]["nodes"][0]["why_not"].to_string();
+        assert!(blamed(shifted) || why_not.contains("R116"), "{name}: {report}");
+        assert!(!nodes[1..].iter().any(|node| blamed(node)), "{name}: {report}");
+        let verdict = &report["result"]["groups"][0];
+        assert!(
+            !format!("{}{}", verdict["may_lead"], verdict["most_complete"]).contains(shifted),
+            "{report}"
+        );
+    }
+}
+
+#[test]
+fn a_former_member_on_its_old_files_is_an_error() {
     let dir = tempfile::tempdir().expect("directory");
-    let cluster = unpacked("dqlite", "conflict-resolved", dir.path());
-    let names = crate::support::names_in(&cluster.join("n2"));
-    let last_closed = names.iter().filter(|name| name.starts_with('0')).max().expect("a segment");
-    fs::remove_file(cluster.join("n2").join(last_closed)).expect("removed");
-    let (code, report) = ask(&cluster, &["compare", "n1", "n2", "n3"]);
-    assert!(code == 1 && problem_codes(&report).contains(&"R116"), "{report}");
-    let leaders = report["result"]["groups"][0]["may_lead"].as_array().expect("a list");
-    assert!(!leaders.contains(&json!("n2")), "{report}");
+    for name in ["reconfigured-stale-peer", "quorum-lost"] {
+        unpacked("dqlite", name, dir.path());
+    }
+    let (code, report) =
+        ask(dir.path(), &["compare", "reconfigured-stale-peer/n2", "quorum-lost/n1"]);
+    assert_eq!((code, problem_codes(&report)), (1, vec!["R130"]), "{report}");
+}
+
+#[test]
+fn a_damaged_node_with_later_entries_is_named_beside_the_most_complete() {
+    let dir = tempfile::tempdir().expect("directory");
+    let cluster = unpacked("dqlite", "quorum-lost", dir.path());
+    super::damage::flip(&cluster.join("n2/open-1"), 20_000);
+    let (_, out, _) = raftlog_in(&cluster, &["compare", "n2", "n3"]);
+    assert!(out.contains("lacks the later entries of n2"), "{out}");
+}
+
+#[test]
+fn a_damaged_older_metadata_file_costs_neither_vote_nor_entries() {
+    let dir = tempfile::tempdir().expect("directory");
+    let cluster = unpacked("dqlite", "killed", dir.path());
+    super::damage::zero(&cluster.join("n2/metadata2"), 0..32);
+    let (_, report) = ask(&cluster, &["verify", "n2"]);
+    super::damage::carry_out(&report["result"]["stores"][0]["start"]["remedy"], &cluster);
+    let (code, report) = ask(&cluster, &["inspect", "n2"]);
+    let group = &report["result"]["groups"][0];
+    assert_eq!((code, &group["last_index"]), (0, &json!(83)), "{report}");
+    assert_eq!(group["hard_state"]["vote"]["candidate"], "2731564381671220050");
 }
 
 #[test]

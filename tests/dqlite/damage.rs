@@ -32,7 +32,7 @@ pub fn zero(file: &Path, bytes: Range<u64>) {
         .expect("written");
 }
 
-fn flip(file: &Path, at: u64) {
+pub fn flip(file: &Path, at: u64) {
     let mut byte = [0];
     opened(file).read_exact_at(&mut byte, at).expect("read");
     opened(file).write_all_at(&[byte[0] ^ 4], at).expect("written");
@@ -85,7 +85,7 @@ use Server::{Drops, Refuses, Shifts, Starts};
 type Row = (&'static str, fn(&Path), Server, Option<&'static str>, Option<u64>);
 
 #[rustfmt::skip]
-const TABLE: [Row; 31] = [
+const TABLE: [Row; 32] = [
     ("torn end", |n| zero(&n.join("open-1"), 9 * BATCH + 200..10 * BATCH + 8), Starts, Some("start"), Some(247)),
     ("bit in open-1", |n| flip(&n.join("open-1"), 5 * BATCH + 500), Drops(244), Some("repair"), Some(248)),
     ("bytes in open-1", |n| zero(&n.join("open-1"), 5 * BATCH + 60..5 * BATCH + 500), Drops(244), Some("repair"), Some(243)),
@@ -116,6 +116,7 @@ const TABLE: [Row; 31] = [
     ("metadata empty", |n| cut(&n.join("metadata1"), 0), Starts, None, Some(248)),
     ("bit in a header", |n| flip(&n.join("open-1"), 5 * BATCH + 25), Drops(244), Some("repair"), Some(248)),
     ("entries in open-2", spread_over_two, Starts, None, None),
+    ("the snapshot's segments missing", |n| remove(n, &["0000000000000183", "00000000000002"]), Refuses, Some("repair"), Some(200)),
     // Small rows leave no trace of the gap, so the answer is unknown.
     ("last closed missing", |n| remove(n, &["0000000000000227"]), Starts, None, None),
 ];
@@ -179,6 +180,8 @@ fn a_missing_segment_that_breaks_the_database_is_noticed() {
     let node = unpacked("dqlite", "single-wide", dir.path()).join("n1");
     remove(&node, &["0000000000000023"]);
     assert_eq!(predicted(&run_json(&["verify", text(&node)]).1), Shifts(23));
+    remove(&node, &["0"]);
+    assert_eq!(predicted(&run_json(&["verify", text(&node)]).1), Shifts(1));
 }
 
 #[test]
@@ -189,4 +192,30 @@ fn repair_brings_back_what_the_server_has_put_aside() {
     assert_eq!(code, 3, "{out}{err}");
     let written = dumped_entries(&dump("single"), &json!("n1"));
     assert!(entries(&cluster.join("repaired")) == written);
+}
+
+#[test]
+fn repair_does_not_give_unproven_indexes_a_name() {
+    let dir = tempfile::tempdir().expect("directory");
+    let node = single(dir.path());
+    remove(&node, &["0000000000000227"]);
+    raftlog_in(dir.path(), &["repair", text(&node), "--out", "repaired"]);
+    let (_, report) = run_json(&["verify", text(&dir.path().join("repaired"))]);
+    assert_eq!(report["result"]["stores"][0]["start"]["answer"], "unknown", "{report}");
+}
+
+#[test]
+fn an_open_segment_that_was_put_aside_is_used_only_if_nothing_was_written_since() {
+    for (seconds, last) in [(1_700_000_000, 248), (1_900_000_000, 238)] {
+        let dir = tempfile::tempdir().expect("directory");
+        let node = single(dir.path());
+        flip(&node.join("open-1"), 0);
+        fs::rename(node.join("open-1"), node.join("corrupt-1800000000000000000-open-1"))
+            .expect("moved");
+        remove(&node, &["open-"]);
+        let written = std::time::UNIX_EPOCH + std::time::Duration::from_secs(seconds);
+        opened(&closed(&node, 227, 238)).set_modified(written).expect("set");
+        raftlog_in(dir.path(), &["repair", text(&node), "--out", "repaired"]);
+        assert_eq!(entries(&dir.path().join("repaired")).last().expect("an entry")[0], last);
+    }
 }

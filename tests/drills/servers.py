@@ -6,6 +6,8 @@ import json
 import os
 import shutil
 import signal
+import socket
+import struct
 import subprocess
 import time
 from pathlib import Path
@@ -409,19 +411,13 @@ class Dqlite(Cluster):
         super().start(node, *flags)
 
     def is_up(self, node):
-        """Its API opens only under a leader. A server that has loaded its log prepares open segments."""
+        """Its API opens only under a leader, so this asks in dqlite's own protocol who leads."""
         try:
-            files = [os.readlink(it) for it in Path(f"/proc/{self.processes[node].pid}/fd").iterdir()]
+            with socket.create_connection(("127.0.0.1", self.port(node, 1)), timeout=1) as connection:
+                connection.sendall(struct.pack("<QIIQ", 1, 1, 0, 0))
+                return bool(connection.recv(8))
         except OSError:
             return False
-        return self.ask(node, "GET", "/probe", seconds=0.3)[0] != 0 or any("/open-" in it for it in files) or self.listens(node)
-
-    def listens(self, node):
-        command = ["dqlite", "-s", self.address(node, 1), "db", f".describe {self.address(node, 1)}"]
-        try:
-            return subprocess.run(command, capture_output=True, timeout=1, check=False).returncode == 0
-        except subprocess.TimeoutExpired:
-            return True
 
     def found(self):
         for node in self.nodes:

@@ -62,7 +62,7 @@ fn redb_is_caught_while_it_reuses_its_pages() {
 fn fastlog_is_caught_while_it_rotates() {
     let shell = Shell::new();
     let options = Options { segment_bytes: Some(64 << 10), ..Options::default() };
-    let log = FastLog::on_disk(&shell.path("log"), &options).unwrap();
+    let log = FastLog::on_disk(shell.path("log"), &options).unwrap();
     let group = log.create_group(&GroupId::Unnamed).unwrap();
     back_up_beside(&shell, "log", |index| {
         let mut batch = Batch::new();

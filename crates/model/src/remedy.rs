@@ -111,8 +111,8 @@ pub enum Remedy {
     Refill {
         /// The node's directory.
         dir: PathBuf,
-        /// Whether it needs a new metadata file. Without one, the first node founds a new cluster.
-        has_lost_vote: bool,
+        /// Term and vote, if it needs a new metadata file. Without one, the first node founds a new cluster.
+        metadata: Option<(crate::Term, u64)>,
     },
     /// dqlite: write this `info.yaml` or `cluster.yaml` anew.
     WriteYaml(PathBuf),

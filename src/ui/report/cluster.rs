@@ -222,7 +222,16 @@ fn most_complete(
     let snapshot = first.snapshot.as_ref().map(|snapshot| (snapshot.term, snapshot.index));
     let (term, index) = log.max(snapshot).unwrap_or_default();
     let its_log = if best.len() == 1 { "its log" } else { "each log" };
+    let is_damaged_but_later = |node: &&&NodeView| {
+        node.why_not.as_ref().is_some_and(|why| why.kind == WhyNotKind::Fault)
+            && node.last_term.zip(node.last_index) > Some((term, index))
+    };
+    let later = nodes.iter().find(is_damaged_but_later);
     let lacks = match first.lacks.as_slice() {
+        [] if let Some(later) = later => format!(
+            "lacks the later entries of {}, which is damaged: repair that node first",
+            words::escaped_except_backslashes(&later.path)
+        ),
         [] if verdict.is_majority_given(joint) && verdict.voters.is_some() => {
             "lacks nothing that may be committed".to_owned()
         }

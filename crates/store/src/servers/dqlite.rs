@@ -142,7 +142,7 @@ impl Server for Dqlite {
     fn own_remedy(&self, remedy: Remedy, store: &Path) -> Remedy {
         match remedy {
             Remedy::Rejoin(Rejoin { is_only_voter: Some(false), .. }) => {
-                Remedy::Refill { dir: store.to_owned(), has_lost_vote: false }
+                Remedy::Refill { dir: store.to_owned(), metadata: None }
             }
             other => other,
         }

@@ -57,7 +57,7 @@ impl Server for Swarm {
     }
 
     fn start_faults(&self, _fs: &dyn Fs, description: &Description) -> Vec<Fault> {
-        let message = "payloads and members are encrypted. raftlog checks their checksums, but cannot show them";
+        let message = "in a log of Docker Swarm, payloads and members are encrypted. raftlog checks their checksums, but cannot show them";
         vec![fault_with_message(Code::R128, message).at(place_of(&description.store))]
     }
 

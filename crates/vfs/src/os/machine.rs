@@ -53,6 +53,11 @@ fn read_size_from_procfs(path: &str, key: &str) -> Option<u64> {
     Some(kib.saturating_mul(1024))
 }
 
+/// The name of this machine.
+pub fn host_name() -> String {
+    rustix::system::uname().nodename().to_string_lossy().into_owned()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -73,9 +78,4 @@ mod tests {
         assert!(peak > 0 && peak < memory, "{peak} of {memory}");
         assert_eq!(read_size_from_procfs("/proc/meminfo", "NoSuchLine:"), None);
     }
-}
-
-/// The name of this machine.
-pub fn host_name() -> String {
-    rustix::system::uname().nodename().to_string_lossy().into_owned()
 }

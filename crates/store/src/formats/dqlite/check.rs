@@ -11,7 +11,7 @@ use crate::formats::dqlite::segment::{End, Segment};
 use crate::formats::dqlite::snapshot::State;
 use crate::formats::dqlite::start::{Loaded, Start};
 use raftlog_model::remedy::{Obstacle, Rejoin, Remedy, RepairEffect};
-use raftlog_model::{Code, Fault, GroupId, IndexRange, LogIndex, Severity};
+use raftlog_model::{Code, Fault, GroupId, IndexRange, LogIndex, Severity, Term};
 
 pub struct Diagnosis {
     /// What is wrong with the files.
@@ -77,14 +77,17 @@ impl Diagnosis {
             }
             Start::Starts(loaded) => silent_loss(dir, layout, &loaded),
         };
-        let has_lost_vote = !dir.bad_metadata.is_empty() || dir.metadata.is_none();
+        let best = dir.best_metadata();
+        let has_lost_vote = dir.metadata != Some(best);
+        let metadata =
+            (has_lost_vote || !dir.bad_metadata.is_empty()).then_some((Term(best.term), best.vote));
         let has_only_snapshots = dir.closed.is_empty() && !dir.open.iter().any(|it| it.is_used());
         let remedy = match dir.is_alone() {
             _ if is_whole && !needs_more && !unneeded.is_empty() => {
                 Remedy::MoveAway(Obstacle::Unneeded, unneeded)
             }
             Some(false) if !is_whole || has_lost_vote => {
-                Remedy::Refill { dir: dir.path.clone(), has_lost_vote }
+                Remedy::Refill { dir: dir.path.clone(), metadata }
             }
             _ if is_whole => Remedy::Repair(RepairEffect::Completes),
             _ if reached > 0 && has_only_snapshots && damage.len() == 1 => {
@@ -122,7 +125,9 @@ fn check_metadata(dir: &Directory, found: &mut Found) {
         let expected =
             "32 bytes: version 1, and a counter that differs from 0 and from the other file's";
         let fault = fault_with_expected(Code::R125, "term and vote cannot be read", expected, None);
-        found.add(fault.at(place_of(file)), &[]);
+        let is_other_current = dir.metadata == Some(dir.best_metadata());
+        found
+            .add(fault.at(place_of(file)), &Vec::from_iter(is_other_current.then(|| file.clone())));
     }
     let has_log = !dir.closed.is_empty()
         || dir.open.iter().any(|it| it.is_used())
@@ -263,7 +268,7 @@ fn check_aside(dir: &Directory, layout: &Layout, found: &mut Found) {
             ),
             false => (
                 Severity::Warning,
-                "They do not fit the end of the log, so only another node or a backup can bring them back",
+                "Nothing proves that they still continue the log, so they are not used",
             ),
         };
         let entries = segment.entries() + behind;

@@ -19,6 +19,8 @@ pub struct Directory {
     /// By first index. Of two that begin alike, the shorter comes last, as it does for the server.
     pub closed: Vec<Arc<Segment>>,
     pub open: Vec<Arc<Segment>>,
+    /// When the last closed segment was written.
+    pub closed_modified_ns: Option<i128>,
     /// The segments that the server has put aside, each with its time, oldest first.
     pub aside: Vec<(u64, Arc<Segment>)>,
     /// Newest first.
@@ -89,7 +91,9 @@ impl Directory {
         let snapshots = snapshots.collect::<Result<_, _>>()?;
         let (metadata, bad_metadata) = read_metadata(fs, path)?;
         let (path, closed, open) = (path.to_owned(), in_order(closed), in_order(open));
+        let last_closed = closed.last().and_then(|it| fs.metadata(&it.path).ok());
         Ok(Directory {
+            closed_modified_ns: last_closed.map(|it| it.modified_unix_ns),
             info: Yaml::read(fs, &path.join(INFO))?,
             cluster: Yaml::read(fs, &path.join(CLUSTER))?,
             path,
@@ -112,6 +116,22 @@ impl Directory {
     /// The last index in [`Directory::snapshot`], or 0.
     pub fn covered(&self) -> u64 {
         self.snapshot().map_or(0, |snapshot| snapshot.note.index.0)
+    }
+
+    /// The highest term in a sound snapshot or batch.
+    fn last_term(&self) -> u64 {
+        let batches = self.closed.iter().chain(&self.open).flat_map(|it| &it.batches);
+        let terms =
+            batches.map(|batch| batch.terms.1).chain(self.snapshot().map(|it| it.note.term.0));
+        terms.max().unwrap_or(1)
+    }
+
+    /// Term and vote, as far as they are known. The term is never below that of an entry.
+    pub fn best_metadata(&self) -> Metadata {
+        let term = self.last_term();
+        self.metadata
+            .filter(|it| it.term >= term)
+            .unwrap_or(Metadata { term, ..Metadata::default() })
     }
 
     /// Whether the log has lost the entries in which the other nodes joined. The first node of a

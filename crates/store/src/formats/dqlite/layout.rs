@@ -123,11 +123,31 @@ impl Layout {
             segment.range().is_some_and(|range| range.first().0 - 1 == self.last)
                 && segment.batches.first().is_none_or(|batch| batch.terms.0 >= last_term)
         };
-        let Some(at) = dir.aside.iter().rposition(continues) else { return };
-        let mut same_start = dir.aside.iter().skip(at);
-        let Some((time, closed)) = same_start.next() else { return };
-        add(&mut self.aside, closed, self.last + 1);
-        let mut next = closed.range().map_or(0, |range| range.last().0) + 1;
+        // An open segment has no index. It continues the log if no segment was written after it.
+        let is_untouched = |(time, segment): &(u64, Arc<Segment>)| {
+            segment.range().is_none()
+                && segment.is_used()
+                && dir.closed_modified_ns.is_some_and(|modified| modified <= i128::from(*time))
+                && dir
+                    .closed
+                    .last()
+                    .and_then(|it| it.range())
+                    .is_some_and(|it| it.last().0 == self.last)
+        };
+        let follows_another = |at: &usize| {
+            let before =
+                at.checked_sub(1).and_then(|before| dir.aside.get(before)).zip(dir.aside.get(*at));
+            before.is_some_and(|((earlier, _), (time, _))| time - earlier < ONE_START)
+        };
+        let of_open = || dir.aside.iter().position(is_untouched).filter(|at| !follows_another(at));
+        let Some(at) = dir.aside.iter().rposition(continues).or_else(of_open) else { return };
+        let mut same_start = dir.aside.iter().skip(at).peekable();
+        let Some((time, _)) = same_start.peek().copied() else { return };
+        let mut next = self.last + 1;
+        if let Some((_, closed)) = same_start.next_if(|(_, it)| it.range().is_some()) {
+            add(&mut self.aside, closed, next);
+            next = closed.range().map_or(0, |range| range.last().0) + 1;
+        }
         let is_same =
             |(later, it): &&(u64, Arc<Segment>)| it.range().is_none() && later - time < ONE_START;
         for (_, open) in same_start.take_while(is_same) {
@@ -161,13 +181,31 @@ impl Layout {
     }
 }
 
-/// The two ways in which a directory shows by itself that segments before the open ones are gone.
+/// The ways in which a directory shows by itself that segments before the open ones are gone.
 fn lost_before(dir: &Directory, open: &[&Arc<Segment>]) -> Option<&'static str> {
     if dir.closed.is_empty()
         && dir.snapshot().is_some_and(|it| it.servers.len() == 1)
         && dir.is_alone() == Some(true)
     {
         return Some("a node that takes its own snapshots keeps the segments before them");
+    }
+    let is_no_beginning =
+        |first: &&Arc<Segment>| !first.batches.is_empty() && !first.begins_with_members;
+    if dir.closed.is_empty()
+        && dir.snapshots.is_empty()
+        && open.first().is_some_and(is_no_beginning)
+    {
+        return Some("entry 1 is always a configuration");
+    }
+    let last_closed = dir.closed.iter().filter_map(|it| it.range()).map(|it| it.last().0).max();
+    let end =
+        last_closed.map(|last| open.iter().fold(last, |end, it| end.saturating_add(it.entries())));
+    let is_countable = open.iter().all(|it| matches!(it.end, End::Nothing | End::Zeros));
+    if end.is_some_and(|end| end < dir.covered())
+        && is_countable
+        && (!open.is_empty() || dir.is_alone() == Some(true))
+    {
+        return Some("the log would end before its own snapshot");
     }
     let mut sizes = BTreeMap::new();
     let mut next = None;

@@ -13,6 +13,9 @@ use crate::target::{PartialTarget, Sealed, Target};
 use raftlog_model::{Code, Fault, GroupId, IndexRange, LogIndex, LogState, Place};
 use raftlog_vfs::{FileKind, Fs, OpenMode, VfsFile, have_same_bytes};
 
+/// The server pads an open segment to whole blocks.
+const BLOCK_BYTES: usize = 4096;
+
 pub struct DqliteSalvage {
     store: DqliteStore,
     spots: Vec<Spot>,
@@ -68,14 +71,10 @@ impl DqliteSalvage {
         }
         let mut metadata = dir.metadata;
         if !renewed.is_empty() {
-            let terms = spots.iter().map(|spot| spot.batch().terms.1);
-            let term = terms.chain(dir.snapshot().map(|it| it.note.term.0)).max().unwrap_or(1);
-            metadata = metadata
-                .filter(|it| it.term >= term)
-                .or(Some(Metadata { term, ..Metadata::default() }));
+            metadata = Some(dir.best_metadata());
             // An only member cannot give its vote to two candidates.
             if dir.is_alone() != Some(true) {
-                salvaged.state = StateOrigin::Lost;
+                salvaged.state = StateOrigin::Unproven;
             }
         }
         if reached.0 == 0 && layout.last > 0 {
@@ -140,12 +139,24 @@ impl Salvage for DqliteSalvage {
         let (dir, fs) = (&self.store.dir, &self.store.fs);
         let partial = PartialTarget::directory(target.clone())?;
         let mut writer = Writer { fs, dir: partial.path(), files: 0, bytes: 0 };
+        let mut open = 0;
         for (first, spots) in by_segment(&self.spots) {
             let (bytes, last) =
                 (mended_bytes(fs.as_ref(), &first.segment)?, spots.last().unwrap_or(first));
             let batches =
                 bytes.get(first.batch().bytes.start..last.batch().bytes.end).unwrap_or_default();
-            writer.write(&SegmentName::of_closed(first.first, last.last), &[&VERSION, batches])?;
+            // A name with indexes would claim more than an open segment proves.
+            if first.segment.range().is_none()
+                && (writer.files > 0 || first.first - 1 == dir.covered())
+            {
+                open += 1;
+                let zeros =
+                    vec![0; 2 * BLOCK_BYTES - (VERSION.len() + batches.len()) % BLOCK_BYTES];
+                writer.write(&format!("open-{open}"), &[&VERSION, batches, &zeros])?;
+            } else {
+                writer
+                    .write(&SegmentName::of_closed(first.first, last.last), &[&VERSION, batches])?;
+            }
         }
         if let Some(metadata) = self.metadata {
             let [name, _] = METADATA_FILES;

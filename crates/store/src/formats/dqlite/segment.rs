@@ -32,6 +32,8 @@ pub struct Segment {
     /// The last members in it.
     pub members: Option<Vec<Server>>,
     pub databases: BTreeMap<String, Growth>,
+    /// Whether its first entry is a configuration, as entry 1 of every log is.
+    pub begins_with_members: bool,
 }
 
 pub struct Batch {
@@ -89,6 +91,7 @@ impl Segment {
             batches: Vec::new(),
             end: End::Cut,
             members: None,
+            begins_with_members: false,
             databases: BTreeMap::new(),
         };
         let mut at = if has_data { VERSION.len() } else { 0 };
@@ -125,6 +128,10 @@ impl Segment {
         let first_term = terms.next().unwrap_or_default();
         let terms = (first_term, terms.last().unwrap_or(first_term));
         let entries = header.heads().count() as u64;
+        if self.batches.is_empty() {
+            self.begins_with_members =
+                header.heads().next().is_some_and(|it| it.kind() == EntryKind::Configuration);
+        }
         self.batches.push(Batch { bytes: at..at + len, entries, terms, checksum });
         match checksum {
             Checksum::Wrong => self.databases.values_mut().for_each(|it| it.size = Some(u64::MAX)),
