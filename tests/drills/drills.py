@@ -128,6 +128,8 @@ class Scene:
         is_open = name.startswith("open-") and any(file.read_bytes()[:PAGE])
         if is_open and kind in ("older", "deleted", "emptied") and len(self.cluster.nodes) == 1:
             return False
+        if kind == "deleted" and len(self.cluster.nodes) == 1 and file == max(file.parent.glob("0*-0*"), default=None):
+            return self.server != "dqlite"
         if kind == "older":
             return older.exists() and older.read_bytes() != file.read_bytes()
         return kind == "deleted" or any(file.read_bytes()[: 16 * PAGE])

@@ -10,7 +10,7 @@ use crate::servers::releases::{LogStore, Releases, Server as Facts};
 use crate::servers::start::{Effect, Symptom};
 use crate::servers::{Recognition, Recovery, Server, Site};
 use raftlog_model::remedy::{Rejoin, Remedy};
-use raftlog_model::{Code, Fault, LogState};
+use raftlog_model::{Code, Fault, LogIndex, LogState};
 
 const fn facts(name: &'static str, stores: &'static [LogStore], source: &'static str) -> Facts {
     Facts {
@@ -107,6 +107,8 @@ impl Server for Dqlite {
         use Code::{R101, R107, R109, R113, R114, R115, R116, R117, R121, R125, R126, R130};
         Some(match symptom.fault.code {
             R121 => Effect::Refuses,
+            // Without its first configuration, the server may also crash.
+            R130 if symptom.fault.index == Some(LogIndex(1)) => Effect::Fails,
             R130 => Effect::Loses,
             R114 => Effect::Torn,
             R113 if !symptom.is_error() => Effect::Harmless,
