@@ -153,7 +153,7 @@ public final class History {
     close();
   }
 
-  private void step() throws RocksDBException {
+  private void step() throws Exception {
     int dice = random.nextInt(100);
     if (dice < 12 && next - first > 2) {
       conflict();
@@ -171,7 +171,12 @@ public final class History {
       // A reader's snapshot keeps several versions of a key, which may end up in different tables.
       snapshots.add(database.getSnapshot());
     } else if (dice < 33) {
-      database.syncWal();
+      // Old releases lack this method.
+      for (java.lang.reflect.Method method : RocksDB.class.getMethods()) {
+        if (method.getName().equals("syncWal")) {
+          method.invoke(database);
+        }
+      }
     } else if (dice < 40 && isOpenraft) {
       WriteOptions options = new WriteOptions().setDisableWAL(skipsLog);
       database.put(families.get(0), options, bytes("state-" + dice), bytes("applied"));

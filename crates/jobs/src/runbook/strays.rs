@@ -308,7 +308,9 @@ pub fn strays(
 /// Whether `own` has all of `old` but a tail that a later leader has replaced. Raft replaces only
 /// entries that were never committed: the last server to stop often writes some that reach nobody.
 fn is_tail_replaced(own: &FoundLog, old: &FoundLog, group: &GroupId) -> Result<bool, StoreError> {
+    // The tail is short, so a log that has not even reached its end has lost more.
     let bounds = own.bounds_of(group)?.zip(old.bounds_of(group)?);
+    let bounds = bounds.filter(|(own, old)| own.last() >= old.last());
     let Some((common, old_end)) =
         bounds.and_then(|(own, old)| Some((own.intersection(old)?, old.last())))
     else {
