@@ -343,7 +343,7 @@ fn readers_beside_truncation_and_compaction_see_the_log_before_or_after() {
         let run = move || {
             let options = Options { memory, ..options(Durability::High, Strategy::DiskFirst) };
             let log = Arc::new(create_log(&SlowDisk::new(), &options));
-            (1..=6).for_each(|index| drop(log.write(append(1, index)).expect("written")));
+            (1..=6).for_each(|index| log.write(append(1, index)).expect("written"));
             let writes = Arc::new(AtomicUsize::new(0));
             read(&log, &writes);
             let readers = [(); 2].map(|()| {
