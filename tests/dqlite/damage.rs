@@ -85,7 +85,7 @@ use Server::{Drops, Refuses, Shifts, Starts};
 type Row = (&'static str, fn(&Path), Server, Option<&'static str>, Option<u64>);
 
 #[rustfmt::skip]
-const TABLE: [Row; 32] = [
+const TABLE: [Row; 33] = [
     ("torn end", |n| zero(&n.join("open-1"), 9 * BATCH + 200..10 * BATCH + 8), Starts, Some("start"), Some(247)),
     ("bit in open-1", |n| flip(&n.join("open-1"), 5 * BATCH + 500), Drops(244), Some("repair"), Some(248)),
     ("bytes in open-1", |n| zero(&n.join("open-1"), 5 * BATCH + 60..5 * BATCH + 500), Drops(244), Some("repair"), Some(243)),
@@ -117,6 +117,7 @@ const TABLE: [Row; 32] = [
     ("bit in a header", |n| flip(&n.join("open-1"), 5 * BATCH + 25), Drops(244), Some("repair"), Some(248)),
     ("entries in open-2", spread_over_two, Starts, None, None),
     ("the snapshot's segments missing", |n| remove(n, &["0000000000000183", "00000000000002"]), Refuses, Some("repair"), Some(200)),
+    ("last closed cut, below the snapshot", |n| { fs::rename(closed(n, 201, 212), n.join("open-1")).expect("moved"); remove(n, &["00000000000002"]); cut(&closed(n, 183, 200), 9000) }, Refuses, Some("repair"), Some(212)),
     // Small rows leave no trace of the gap, so the answer is unknown.
     ("last closed missing", |n| remove(n, &["0000000000000227"]), Starts, None, None),
 ];

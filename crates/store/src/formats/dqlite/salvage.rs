@@ -146,9 +146,7 @@ impl Salvage for DqliteSalvage {
             let batches =
                 bytes.get(first.batch().bytes.start..last.batch().bytes.end).unwrap_or_default();
             // A name with indexes would claim more than an open segment proves.
-            if first.segment.range().is_none()
-                && (writer.files > 0 || first.first - 1 == dir.covered())
-            {
+            if first.segment.range().is_none() && (writer.files > 0 || dir.closed.is_empty()) {
                 open += 1;
                 let zeros =
                     vec![0; 2 * BLOCK_BYTES - (VERSION.len() + batches.len()) % BLOCK_BYTES];
