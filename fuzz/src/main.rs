@@ -1,6 +1,7 @@
 //! A fuzzer for every parser. The environment variable `FUZZ` selects the target parser.
 //! `README.md` lists the targets.
 #![no_main]
+#![allow(clippy::disallowed_methods, reason = "corpus and findings are files on the real disk")]
 
 mod archive;
 mod checksums;
