@@ -5,7 +5,7 @@
 //!
 //! In a template, the lines after `<!-- redb -->` are only for the procedure that starts from redb,
 //! and those after `<!-- others -->` only for the other procedures. `<!-- all -->` ends both. In the
-//! same way, `<!-- window -->` and `<!-- rolling -->` select by [`Pace`], up to `<!-- both -->`.
+//! same way, `<!-- window -->` and `<!-- rolling -->` select by `Pace`, up to `<!-- both -->`.
 
 mod procedure;
 pub mod strays;
