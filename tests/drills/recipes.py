@@ -25,7 +25,7 @@ class Machine:
     def __init__(self, root):
         self.root = root
         page = (PROJECT / "docs/operations.md").read_text()
-        page = re.sub(r'(?<=[ "=])/(?=(var|etc|usr|root|data|backup)\b)', f"{root}/", page)
+        page = re.sub(r'(?<=[ "=])/(?=(var|etc|usr|data|backup)\b)', f"{root}/", page)
         blocks = re.findall(r"(?s)```\w+\n(.*?)```", page)
         self.recipes = {re.search(r"(?m)^# (.*)", block)[1].removeprefix(str(root)): block for block in blocks}
         for name in [it for it in self.recipes if it.startswith("/")]:
@@ -33,7 +33,7 @@ class Machine:
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_text(self.recipes[name])
             path.chmod(0o755 if "/bin/" in name else 0o644)
-        self.run("mkdir -p usr/bin root backup data var/lib/dkron var/lib/node_exporter var/backups/raft")
+        self.run("mkdir -p usr/bin backup data var/lib/dkron var/lib/node_exporter var/backups/raft")
         self.run(f"tar xzf {PROJECT}/fixtures/boltdb/dkron-single.tar.gz --strip-components 1 -C var/lib/dkron")
         self.run(f"ln -s {shutil.which('raftlog')} usr/bin/raftlog")
         self.log = root / "var/lib/dkron/raft/raft.db"
@@ -62,7 +62,7 @@ def units(machine):
 
 
 def with_age(machine):
-    machine.run("age-keygen -o root/raft-backup.key && age-keygen -y root/raft-backup.key > etc/raft-backup.pub")
+    machine.run("age-keygen -o raft-backup.key && age-keygen -y raft-backup.key > etc/raft-backup.pub")
     assert "sound" in machine.run(machine.recipes["with age"])
 
 
