@@ -14,32 +14,36 @@ import time
 from pathlib import Path
 
 from drills import Scene
-from servers import ENVIRONMENT, SERVERS, wait
+from servers import ENVIRONMENT, SERVERS
 
 
 class Manager:
-    """Stands in for a service manager. The script asks it by creating a file."""
+    """Stands in for a service manager. The script asks it by adding a line to a file, which keeps the order."""
 
     def __init__(self, scene):
         self.scene, self.cluster = scene, scene.cluster
         self.inbox = scene.root / "inbox"
-        self.inbox.mkdir()
+        self.inbox.touch()
         # For each server that was stopped: which, and how many others were running.
         self.stops = []
         threading.Thread(target=self.serve, daemon=True).start()
 
     def serve(self):
-        while wait(lambda: any(self.inbox.glob("*")), float("inf")):
-            for order in sorted(self.inbox.glob("*")):
-                action, node = order.name.split("-n")
-                self.obey(action, int(node))
-                order.unlink()
+        with self.inbox.open() as orders:
+            while self.inbox.exists():
+                if order := orders.readline():
+                    action, node = order.split("-n")
+                    self.obey(action, int(node))
+                else:
+                    time.sleep(0.05)
 
     def obey(self, action, node):
         if action == "stop" and self.cluster.is_alive(node):
             others = sum(self.cluster.is_alive(it) for it in self.cluster.nodes if it != node)
             self.stops.append((node, others))
             self.cluster.processes[node].send_signal(signal.SIGTERM)
+            # The script may ask for a start as soon as the log is closed, which is before the process ends.
+            self.cluster.processes[node].wait()
         elif action != "stop" and not self.cluster.is_alive(node):
             self.cluster.settings = {"raft_wal": "true"} if action == "wal" else {}
             self.cluster.start(node)
@@ -54,7 +58,7 @@ class Manager:
     def settings(self, name, node):
         new, old = ("wal", "bolt") if name.endswith("wal") else ("bolt", "wal")
         orders = {"STOP": "stop", "START": new, "START_OLD": old}
-        settings = {key: f"touch {self.inbox}/{action}-{node}" for key, action in orders.items()}
+        settings = {key: f"echo {action}-{node} >> {self.inbox}" for key, action in orders.items()}
         token = self.cluster.headers().get("X-Vault-Token", "")
         return settings | {"BACKUPS": str(self.scene.root / "backups"), "VAULT_TOKEN": token}
 
@@ -108,11 +112,13 @@ class Load:
 def rolling(manager):
     scene, cluster = manager.scene, manager.cluster
     # START forgets the configuration: only that server may be lost, and the rollback brings it back.
-    code, output = manager.run("vault-wal", flags=["--rolling"], START=f"touch {manager.inbox}/bolt-$NODE")
+    code, output = manager.run("vault-wal", flags=["--rolling"], START=f"echo bolt-$NODE >> {manager.inbox}")
     assert code == 12 and len({node for node, _ in manager.stops}) == 1, output
     scene.write_surely(5)
     # It does so even if the quorum is gone meanwhile.
-    next(cluster.processes[it] for it in cluster.nodes if cluster.is_alive(it)).kill()
+    victim = next(cluster.processes[it] for it in cluster.nodes if cluster.is_alive(it))
+    victim.kill()
+    victim.wait()
     code, output = manager.run("vault-wal", "rollback", flags=["--rolling"], KEEP="wal")
     assert code == 0, output
     for how in [manager.run] + [manager.play] * bool(shutil.which("ansible-playbook")):
