@@ -104,3 +104,11 @@ fn a_log_with_its_vote_only_in_a_key_is_sound_and_opens() {
     let mut store = block_on(LogStore::<Types, Json>::open(dir.path().join(LOG))).unwrap();
     assert_eq!(Contents::of_store(&mut store), found);
 }
+
+#[test]
+fn a_log_does_not_go_back_in_another_codec() {
+    let dir = unpacked("3-adapter-born");
+    let command = ["migrate", LOG, "z.redb", "--to", "redb", "--to-redb-schema", "zlayer"];
+    let (code, out, errors) = raftlog_in(dir.path(), &command);
+    assert_eq!(code, 12, "{out}{errors}");
+}

@@ -5,7 +5,7 @@ use crate::event::Stopped;
 use crate::model::IoError;
 use crate::model::{Entry, EntryFields, GroupId};
 use crate::store::target::Sealed;
-use crate::store::{Entries, LogSink, StoreError};
+use crate::store::{Entries, Located, LogSink, StoreError};
 use crate::vfs::check_memory;
 
 /// A batch is written when its payloads and extensions reach this many bytes.
@@ -39,10 +39,7 @@ impl BatchWriter {
     /// Writes the buffered entries. Call it before the next group and before [`Self::seal`].
     pub(crate) fn write_batch(&mut self) -> Result<(), StoreError> {
         if !self.batch.is_empty() {
-            // A sink encodes the batch, and may copy the result once more.
-            let memory = check_memory(self.bytes.saturating_mul(2));
-            memory.map_err(|error| IoError::new("encode", "an entry", error))?;
-            self.sink.append(&self.batch)?;
+            append(self.sink.as_mut(), &self.batch)?;
         }
         self.batch.clear();
         self.bytes = 0;
@@ -56,6 +53,15 @@ impl BatchWriter {
     pub(crate) fn seal(self) -> Result<Sealed, StoreError> {
         self.sink.seal()
     }
+}
+
+/// Adds a batch to the current group of `sink`, if there is enough memory for that.
+pub(crate) fn append(sink: &mut dyn LogSink, batch: &[Entry]) -> Result<(), StoreError> {
+    let bytes = |entry: &Entry| entry.payload_bytes().len() + entry.extensions_bytes().len();
+    // A sink encodes the batch, and may copy the result once more.
+    let memory = check_memory(batch.iter().map(bytes).sum::<usize>().saturating_mul(2));
+    memory.map_err(|error| IoError::new("encode", "an entry", error))?;
+    sink.append(batch)
 }
 
 /// Why a written target is not published.
@@ -99,26 +105,37 @@ impl Rejection {
     }
 }
 
-/// Compares the written entries with the expected ones. After each equal entry, calls `on_equal`
-/// with the size of its payload in bytes.
+/// Compares the written entries with the expected ones, which `adjust` changes first. After each
+/// equal entry, calls `on_equal` with the size of its payload in bytes.
 pub(crate) fn compare_entries(
-    expected: impl Iterator<Item = Result<Entry, StoreError>>,
+    (mut expected, adjust): (
+        impl Iterator<Item = Result<Located, StoreError>>,
+        impl Fn(&mut Entry),
+    ),
     mut written: Entries<'_>,
     fields: &EntryFields,
-    on_equal: &mut dyn FnMut(u64) -> Result<(), Stopped>,
+    mut on_equal: impl FnMut(u64) -> Result<(), Stopped>,
 ) -> Result<(), Rejection> {
     let different = |difference| Err(Rejection::Different(difference));
-    for expected in expected {
-        let expected = expected?;
-        let index = expected.index;
-        let found = match written.next() {
+    // Entries are large, so they are compared where the readers have put them.
+    loop {
+        let mut next = expected.next();
+        let expected = match next {
+            Some(Ok(Located { ref mut entry, .. })) => entry,
+            Some(Err(error)) => return Err(error.into()),
+            None => break,
+        };
+        adjust(expected);
+        let (index, next) = (expected.index, written.next());
+        let found = match next {
+            Some(Ok(Located { ref entry, .. })) => entry,
+            Some(Err(error)) => return Err(Rejection::of_target(error)),
             None => return different(format!("entry {index} is missing")),
-            Some(read) => read.map_err(Rejection::of_target)?.entry,
         };
         if found.index != index {
             return different(format!("entry {} is where entry {index} should be", found.index));
         }
-        if let Some(field) = expected.difference(&found, fields) {
+        if let Some(field) = expected.difference(found, fields) {
             return different(format!("{field} of entry {index}"));
         }
         on_equal(expected.payload_bytes().len() as u64)?;

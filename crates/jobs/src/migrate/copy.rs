@@ -1,12 +1,13 @@
 //! Copies the groups of a source into the target, and compares the target with the source.
 
-use crate::copy::{BatchWriter, Rejection, compare_entries};
-use crate::event::{Meter, Observer, Phase};
+use crate::copy::{Rejection, append};
+use crate::event::{EntryCount, Meter, Observer, Phase};
 use crate::migrate::group::Group;
+use crate::migrate::halves::compare_in_halves;
 use crate::migrate::prepare::index_count;
 use crate::migrate::{Compared, Error, Options, TargetMaker};
-use crate::model::{Code, Field, GroupId, IndexRange, LogState, Severity};
-use crate::store::ahead::read_ahead;
+use crate::model::{Code, Field, GroupId, LogState, Severity};
+use crate::store::ahead::in_batches;
 use crate::store::target::Sealed;
 use crate::store::{LogSink, Store, StoreError};
 
@@ -15,27 +16,25 @@ use crate::store::{LogSink, Store, StoreError};
 pub(super) fn copy(
     source: &dyn Store,
     groups: &[Group],
-    sink: Box<dyn LogSink>,
+    mut sink: Box<dyn LogSink>,
     observer: &mut dyn Observer,
 ) -> Result<Sealed, Error> {
     let mut meter = Meter::start(Phase::Copying, None, Some(index_count(groups)), observer)?;
-    let mut writer = BatchWriter::new(sink);
     for group in groups {
-        let with_group = |error| with_group(error, &group.id);
-        writer.sink().begin_group(&group.written_as, &group.written_state())?;
-        std::thread::scope(|scope| {
-            for located in read_ahead(scope, source.entries(&group.id, group.range())?) {
-                let mut entry = located?.entry;
-                let payload_bytes = entry.payload_bytes().len() as u64;
-                group.fit.reduce_entry(&mut entry);
-                writer.add(entry).map_err(with_group)?;
-                meter.entry(payload_bytes, observer)?;
-            }
-            Ok::<_, Error>(writer.write_batch().map_err(with_group)?)
-        })?;
+        sink.begin_group(&group.written_as, &group.written_state())?;
+        let (entries, fit) = (source.entries(&group.id, group.range())?, group.fit);
+        in_batches(
+            entries,
+            move |entry| fit.reduce_entry(entry),
+            |batch| {
+                append(sink.as_mut(), batch).map_err(|error| with_group(error, &group.id))?;
+                let bytes = batch.iter().map(|entry| entry.payload_bytes().len() as u64).sum();
+                Ok::<_, Error>(meter.entries(EntryCount(batch.len() as u64), bytes, observer)?)
+            },
+        )?;
     }
     meter.finish(observer)?;
-    Ok(writer.seal()?)
+    Ok(sink.seal()?)
 }
 
 /// Tags a fault with the source's name for the group. In the target, the group may be unnamed.
@@ -64,21 +63,11 @@ pub(super) fn compare(
         let written = target.state(&group.written_as).map_err(Rejection::of_target)?;
         compare_states(&expected, &written, group).map_err(|found| found.in_group(&group.id))?;
         compared.state_keys += expected.stable.len() as u64;
-        let written = target.entries(&group.written_as, IndexRange::ALL);
-        let written = written.map_err(Rejection::of_target)?;
-        std::thread::scope(|scope| {
-            let entries = read_ahead(scope, source.entries(&group.id, group.range())?);
-            let expected = entries.map(|located| {
-                let mut entry = located?.entry;
-                group.fit.reduce_entry(&mut entry);
-                Ok(entry)
-            });
-            compare_entries(expected, written, &group.fit.entry_fields(), &mut |payload_bytes| {
-                compared.entries += 1;
-                meter.entry(payload_bytes, observer)
-            })
+        compare_in_halves((source, target.as_ref()), group, &mut |count, bytes| {
+            compared.entries += count.0;
+            meter.entries(count, bytes, observer)
         })
-        .map_err(|found: Rejection| found.in_group(&group.id))?;
+        .map_err(|found| found.in_group(&group.id))?;
     }
     meter.finish(observer)?;
     Ok(compared)

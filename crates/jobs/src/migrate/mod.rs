@@ -8,6 +8,7 @@ mod copy;
 mod fit;
 mod formats;
 mod group;
+mod halves;
 mod joined;
 mod other_tables;
 mod plan;

@@ -505,8 +505,8 @@ impl Job<'_> {
                 return Err(Rejection::Different(format!("{} of the state", found.field)));
             }
             let entries = written.entries(&group, IndexRange::ALL);
-            let expected = self.salvage.entries(&group)?.map(|located| Ok(located?.entry));
-            let each = &mut |payload_bytes| meter.entry(payload_bytes, observer);
+            let expected = (self.salvage.entries(&group)?, |_: &mut _| {});
+            let each = |payload_bytes| meter.entry(payload_bytes, observer);
             let entries = entries.map_err(Rejection::of_target)?;
             compare_entries(expected, entries, &EntryFields::EXACT, each)?;
         }

@@ -8,10 +8,11 @@ use std::collections::VecDeque;
 use std::panic::resume_unwind;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
+use std::sync::mpsc::{Receiver, Sender, channel, sync_channel};
 use std::thread::{Builder, Scope, ScopedJoinHandle};
 
 use crate::api::{Entries, Located, StoreError};
+use raftlog_model::Entry;
 
 /// A batch with at least this many bytes of payloads and extensions is full.
 const BATCH_BYTES: usize = 1 << 20;
@@ -22,28 +23,30 @@ const WAITING_MAX: usize = 2;
 
 type Item = Result<Located, StoreError>;
 type Batch = VecDeque<Item>;
+/// Replaces the contents of a batch with the next ones. Returns whether it is the last batch.
+type Fill<'scope, B> = Box<dyn FnMut(&mut B) -> bool + Send + 'scope>;
 
 /// Entries that another thread reads ahead, in the store's order. The thread stops when this value
 /// is dropped.
 pub struct Ahead<'scope> {
     batch: Batch,
-    source: Source<'scope>,
+    source: Source<'scope, Batch>,
 }
 
-/// Where the entries after the current batch come from.
-enum Source<'scope> {
+/// Where the batches after the current one come from.
+enum Source<'scope, B> {
     /// Another thread reads them.
-    Thread(Reader<'scope>),
+    Thread(Reader<'scope, B>),
     /// The system refused to start a thread, so the calling thread reads them.
-    Caller(Entries<'scope>),
+    Caller(Fill<'scope, B>),
     /// There are no more entries.
     Ended,
 }
 
-struct Reader<'scope> {
-    batches: Receiver<Batch>,
+struct Reader<'scope, B> {
+    batches: Receiver<B>,
     /// Returns used batches to the reader, which reuses their memory.
-    used_batches: Sender<Batch>,
+    used_batches: Sender<B>,
     thread: ScopedJoinHandle<'scope, ()>,
 }
 
@@ -52,49 +55,123 @@ pub fn read_ahead<'scope>(
     scope: &'scope Scope<'scope, '_>,
     mut entries: Entries<'scope>,
 ) -> Ahead<'scope> {
-    let mut batch = Batch::new();
-    let is_last = fill(&mut entries, &mut batch);
-    let source = if is_last { Source::Ended } else { start_reader(scope, entries) };
+    let (batch, source) = Source::start(
+        scope,
+        Box::new(move |batch| {
+            let is_last = fill(&mut entries, batch);
+            copy_path(batch);
+            is_last
+        }),
+    );
     Ahead { batch, source }
 }
 
-fn start_reader<'scope>(
-    scope: &'scope Scope<'scope, '_>,
-    entries: Entries<'scope>,
-) -> Source<'scope> {
-    let (to_caller, batches) = sync_channel(WAITING_MAX);
-    let (used_batches, used_receiver) = channel();
-    // If a thread cannot start, its closure is dropped with everything it captured. So the entries
-    // are not captured, but sent to the thread after it has started.
-    let (entries_sender, entries_receiver) = channel::<Entries<'scope>>();
-    let started = Builder::new().name("reader".to_owned()).spawn_scoped(scope, move || {
-        if let Ok(entries) = entries_receiver.recv() {
-            read_batches(entries, &to_caller, &used_receiver);
+/// Passes `entries` to `write` in batches, while another thread reads the next ones and applies
+/// `adjust` to them. The first error ends it.
+///
+/// This is faster than [`read_ahead`]: an entry is not moved again, and the thread that made it also
+/// drops it, so that only one thread changes the reference counts of the buffers.
+#[doc(hidden)]
+pub fn in_batches<E: From<StoreError>>(
+    mut entries: Entries<'_>,
+    adjust: impl Fn(&mut Entry) + Send,
+    mut write: impl FnMut(&[Entry]) -> Result<(), E>,
+) -> Result<(), E> {
+    let fill = move |(batch, error): &mut (Vec<Entry>, Option<StoreError>)| {
+        batch.clear();
+        let mut bytes = 0usize;
+        while bytes < BATCH_BYTES && batch.len() < BATCH_ENTRIES {
+            match entries.next() {
+                Some(Ok(located)) => batch.push(located.entry),
+                last => {
+                    *error = last.and_then(Result::err);
+                    return true;
+                }
+            }
+            if let Some(entry) = batch.last_mut() {
+                adjust(entry);
+                bytes = bytes.saturating_add(content_bytes(entry));
+            }
         }
-    });
-    match started {
-        Ok(thread) => match entries_sender.send(entries) {
-            Ok(()) => Source::Thread(Reader { batches, used_batches, thread }),
-            Err(unsent) => Source::Caller(unsent.0),
-        },
-        Err(_) => Source::Caller(entries),
+        false
+    };
+    std::thread::scope(|scope| {
+        let (mut batch, mut source) = Source::start(scope, Box::new(fill));
+        loop {
+            if let Some(error) = batch.1.take() {
+                return Err(error.into());
+            }
+            if !batch.0.is_empty() {
+                write(&batch.0)?;
+            }
+            if !source.advance(&mut batch) {
+                return Ok(());
+            }
+        }
+    })
+}
+
+impl<'scope, B: Default + Send + 'scope> Source<'scope, B> {
+    /// Returns the first batch, which the calling thread reads, and the source of the others.
+    fn start(scope: &'scope Scope<'scope, '_>, mut fill: Fill<'scope, B>) -> (B, Self) {
+        let mut first = B::default();
+        if fill(&mut first) {
+            return (first, Source::Ended);
+        }
+        let (to_caller, batches) = sync_channel(WAITING_MAX);
+        let (used_batches, used) = channel();
+        // If a thread cannot start, its closure is dropped with everything it captured. So `fill`
+        // is not captured, but sent to the thread after it has started.
+        let (fill_sender, fill_receiver) = channel::<Fill<'scope, B>>();
+        let started = Builder::new().name("reader".to_owned()).spawn_scoped(scope, move || {
+            let Ok(mut fill) = fill_receiver.recv() else { return };
+            loop {
+                let mut batch = used.try_recv().unwrap_or_default();
+                let is_last = fill(&mut batch);
+                if to_caller.send(batch).is_err() || is_last {
+                    return;
+                }
+            }
+        });
+        let source = match started {
+            Ok(thread) => match fill_sender.send(fill) {
+                Ok(()) => Source::Thread(Reader { batches, used_batches, thread }),
+                Err(unsent) => Source::Caller(unsent.0),
+            },
+            Err(_) => Source::Caller(fill),
+        };
+        (first, source)
+    }
+
+    /// Replaces `batch` with the next one. Returns false at the end.
+    fn advance(&mut self, batch: &mut B) -> bool {
+        match self {
+            Source::Ended => return false,
+            Source::Caller(fill) => {
+                if fill(batch) {
+                    *self = Source::Ended;
+                }
+                return true;
+            }
+            Source::Thread(reader) => {
+                let _reader_ended = reader.used_batches.send(std::mem::take(batch));
+                if let Ok(next) = reader.batches.recv() {
+                    *batch = next;
+                    return true;
+                }
+            }
+        }
+        if let Source::Thread(reader) = std::mem::replace(self, Source::Ended)
+            && let Err(panic) = reader.thread.join()
+        {
+            resume_unwind(panic);
+        }
+        false
     }
 }
 
-/// Reads until the end, or until the caller drops its [`Ahead`].
-fn read_batches(
-    mut entries: Entries<'_>,
-    to_caller: &SyncSender<Batch>,
-    used_batches: &Receiver<Batch>,
-) {
-    loop {
-        let mut batch = used_batches.try_recv().unwrap_or_default();
-        let is_last = fill(&mut entries, &mut batch);
-        copy_path(&mut batch);
-        if to_caller.send(batch).is_err() || is_last {
-            return;
-        }
-    }
+fn content_bytes(entry: &Entry) -> usize {
+    entry.payload_bytes().len().saturating_add(entry.extensions_bytes().len())
 }
 
 /// Fills an empty batch. Returns whether `entries` is exhausted.
@@ -103,8 +180,7 @@ fn fill(entries: &mut Entries<'_>, batch: &mut Batch) -> bool {
     while bytes < BATCH_BYTES && batch.len() < BATCH_ENTRIES {
         let Some(item) = entries.next() else { return true };
         if let Ok(Located { entry, .. }) = &item {
-            bytes = bytes.saturating_add(entry.payload_bytes().len());
-            bytes = bytes.saturating_add(entry.extensions_bytes().len());
+            bytes = bytes.saturating_add(content_bytes(entry));
         }
         batch.push_back(item);
     }
@@ -128,24 +204,6 @@ fn copy_path(batch: &mut Batch) {
     }
 }
 
-impl Ahead<'_> {
-    /// Takes the next batch from the reader. Returns false at the end.
-    fn next_batch(&mut self) -> bool {
-        let Source::Thread(reader) = &self.source else { return false };
-        let _reader_ended = reader.used_batches.send(std::mem::take(&mut self.batch));
-        if let Ok(batch) = reader.batches.recv() {
-            self.batch = batch;
-            return true;
-        }
-        if let Source::Thread(reader) = std::mem::replace(&mut self.source, Source::Ended)
-            && let Err(panic) = reader.thread.join()
-        {
-            resume_unwind(panic);
-        }
-        false
-    }
-}
-
 impl Iterator for Ahead<'_> {
     type Item = Item;
 
@@ -154,10 +212,7 @@ impl Iterator for Ahead<'_> {
             if let Some(item) = self.batch.pop_front() {
                 return Some(item);
             }
-            if let Source::Caller(entries) = &mut self.source {
-                return entries.next();
-            }
-            if !self.next_batch() {
+            if !self.source.advance(&mut self.batch) {
                 return None;
             }
         }
@@ -212,7 +267,8 @@ mod tests {
 
     #[test]
     fn without_a_thread_the_caller_reads_the_same_entries() {
-        let source = Source::Caller(Box::new(with_damage(MANY)));
+        let mut entries: Entries<'_> = Box::new(with_damage(MANY));
+        let source = Source::Caller(Box::new(move |batch| fill(&mut entries, batch)));
         let found = labels(Ahead { batch: Batch::new(), source });
         assert_eq!(found, labels(with_damage(MANY)));
     }

@@ -104,12 +104,30 @@ fn cancelling_takes_effect_at_once() {
 }
 
 #[test]
-fn a_difference_in_the_middle_of_a_long_log_is_found() {
-    let mut test = test_migration(&EVERYTHING);
-    test.targets.change_written = Box::new(|store| store.unnamed_entry(14_999).term = Term(9));
-    match test.run(&long_log()) {
-        Err(Error::Mismatch { difference, .. }) => assert_eq!(difference, "term of entry 15000"),
-        other => panic!("not noticed: {other:?}"),
+fn the_first_difference_in_a_long_log_is_found_in_either_half() {
+    type Change = fn(&mut MemoryStore);
+    let changes: [(&str, Change); 6] = [
+        ("term of entry 15000", |store| store.unnamed_entry(14_999).term = Term(9)),
+        ("term of entry 15001", |store| store.unnamed_entry(15_000).term = Term(9)),
+        ("term of entry 14000", |store| {
+            store.unnamed_entry(13_999).term = Term(9);
+            store.unnamed_entry(15_000).term = Term(9);
+        }),
+        ("entry 15000 is missing", |store| drop(store.group(&GroupId::Unnamed).1.remove(14_999))),
+        ("entry 30001 is unexpected", |store| {
+            store.group(&GroupId::Unnamed).1.push(Ok(located(entry(ENTRIES + 1, 1))));
+        }),
+        ("entry 0 is where entry 1 should be", |store| {
+            store.group(&GroupId::Unnamed).1.insert(0, Ok(located(entry(0, 1))));
+        }),
+    ];
+    for (expected, change) in changes {
+        let mut test = test_migration(&EVERYTHING);
+        test.targets.change_written = Box::new(change);
+        match test.run(&long_log()) {
+            Err(Error::Mismatch { difference, .. }) => assert_eq!(difference, expected),
+            other => panic!("not noticed: {other:?}"),
+        }
+        assert_eq!(test.files_except_source(), ["target.failed"]);
     }
-    assert_eq!(test.files_except_source(), ["target.failed"]);
 }

@@ -15,8 +15,8 @@ use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::{set_whereabouts, whereabouts};
 use crate::formats::redb::{interpret, origin, schemas};
 use raftlog_model::{
-    ByteOrder, Candidate, Entry, Fault, GroupId, HardState, IndexRange, LogState, SharedBytes,
-    StableValue, Term,
+    ByteOrder, Candidate, Entry, Fault, GroupId, HardState, IndexRange, LogIndex, LogState,
+    SharedBytes, StableValue, Term,
 };
 use raftlog_vfs::parent_of;
 
@@ -145,7 +145,7 @@ impl<'s> WayBack<'s> {
         let wanted = self.tables.schema.as_deref().and_then(schemas::named);
         let wanted = wanted.map(|schema| GroupLayout::new(schema, &[])).filter(|wanted| {
             let has_same_codec = own.as_ref().is_some_and(|own| own.codec() == wanted.codec());
-            has_same_codec || (state.schema.is_none() && wanted.writes_records())
+            has_same_codec || (state.schema.is_none() && own.is_none() && wanted.writes_records())
         });
         let Some(layout) = wanted.clone().or(own.clone()) else { return Ok(Err(state)) };
         let has_tables = layout.schema.known || RedbNote::read(&state.note).layout.is_some();
@@ -351,17 +351,23 @@ impl LogSource for WayBack<'_> {
     }
 
     fn entries(&self, group: &GroupId, range: IndexRange) -> Result<Entries<'_>, StoreError> {
-        let entries = self.store.entries(group, range)?;
-        let Ok(Returning { state, layout }) = self.returning(group)? else { return Ok(entries) };
+        let Ok(Returning { state, layout }) = self.returning(group)? else {
+            return self.store.entries(group, range);
+        };
         let lookup = |index| entry_at(self.store, group, index);
         let terms = [state.compacted.map(|id| id.term), state.hard.term].into_iter().flatten();
         let recorded = terms
             .filter_map(|term| Some((term, layout.leader_in(term, &state, &lookup)?)))
             .collect();
         let previous = range.first().previous().and_then(lookup);
+        // An entry that names no leader has that of the entries before it, so these must be read too.
+        let is_unknown = layout.codec().is_of_openraft()
+            && previous.as_ref().is_some_and(|previous| layout.leader_of(previous).is_none());
+        let read = IndexRange::new(LogIndex(0), range.last()).filter(|_| is_unknown);
+        let entries = self.store.entries(group, read.unwrap_or(range))?;
         let mut rows = Rows { layout, recorded, previous };
         let (refusals, is_strict) = (self.refusals(group), self.is_strict);
-        Ok(Box::new(entries.map(move |located| {
+        let entries = entries.map(move |located| {
             let located = located?;
             if rows.keeps(&located.entry) {
                 return Ok(located);
@@ -371,7 +377,12 @@ impl LogSource for WayBack<'_> {
                 Err(what) if is_strict => Err(refusals.unwritable(&what)),
                 Err(_) => Ok(located),
             }
-        })))
+        });
+        let is_before = move |located: &Located| located.entry.index < range.first();
+        Ok(match read {
+            Some(_) => Box::new(entries.filter(move |found| !found.as_ref().is_ok_and(is_before))),
+            None => Box::new(entries),
+        })
     }
 
     fn heads(&self, group: &GroupId, range: IndexRange) -> Result<Heads<'_>, StoreError> {
