@@ -1,11 +1,13 @@
 //! A program uses FastLog as its guide shows, and then goes back to redb.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use raft::Storage;
 use raftlog::fastlog::{AppliedAndSynced, Batch, FastLog, Options};
 use raftlog::model::{Candidate, Entry, HardState, LogId, LogIndex, Term, Vote};
 use raftlog_openraft::{Codec, Postcard};
+use redb2::TableDefinition;
 
 use super::field::go_back;
 use super::{Contents, log_id, unpacked};
@@ -41,6 +43,29 @@ fn a_bare_command_goes_back_as_an_entry_of_openraft() {
         (log_id(4, 7, 182), &openraft::EntryPayload::Normal("new".to_owned()))
     );
     assert_eq!((found.vote, found.committed), (Some(openraft::Vote::new(4, 7)), Some(last.log_id)));
+}
+
+#[test]
+fn a_long_run_of_bare_commands_has_the_leader_of_the_entry_before_it() {
+    let dir = unpacked("2-stale-keys");
+    let (path, command) =
+        (dir.path().join("log.redb.fastlog"), Postcard::encode(&"new".to_owned()).unwrap());
+    let log = FastLog::on_disk(&path, &Options::default()).unwrap();
+    let group = log.groups()[0].1;
+    let term = log.term(group, LogIndex(181)).unwrap();
+    let entries: Vec<_> =
+        (182..10_000).map(|index| Entry::command(LogIndex(index), term, &command)).collect();
+    let mut batch = Batch::new();
+    batch.append(group, &entries).unwrap();
+    log.write(batch).unwrap();
+    log.close().unwrap();
+    // From now on the vote no longer names that leader.
+    write_command(&path, Some(Candidate::Id(7)), &command);
+    go_back(dir.path(), "log.redb.fastlog", "log.redb", &[]);
+    let found = Contents::of_redb::<Postcard>(&dir.path().join("log.redb"), "log_entries", "meta");
+    let in_term = found.entries.iter().filter(|entry| (181..10_000).contains(&entry.log_id.index));
+    let leaders: BTreeSet<_> = in_term.map(|entry| entry.log_id.leader_id).collect();
+    assert_eq!((leaders.len(), found.entries.last().unwrap().log_id.index), (1, 10_000));
 }
 
 #[test]
@@ -85,6 +110,37 @@ fn a_protobuf_log_goes_back_after_an_append_a_vote_and_a_compaction() {
         );
         assert_eq!(&*read.unwrap()[0].data, b"new");
     }
+}
+
+#[test]
+fn raft_rs_reads_the_first_entry_of_a_log_that_does_not_record_its_compaction() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("log.redb");
+    let database = redb2::Database::create(&path).unwrap();
+    let write = database.begin_write().unwrap();
+    let (entries, records) = (
+        TableDefinition::<u64, &[u8]>::new("entries"),
+        TableDefinition::<&str, &[u8]>::new("meta"),
+    );
+    for index in 41..=60 {
+        // Term 2, the index, and one byte of data.
+        let row = [0x10, 2, 0x18, index, 0x22, 1, index];
+        write.open_table(entries).unwrap().insert(u64::from(index), &row[..]).unwrap();
+    }
+    write
+        .open_table(records)
+        .unwrap()
+        .insert("hard_state", &[8, 2, 0x10, 1, 0x18, 60][..])
+        .unwrap();
+    write.commit().unwrap();
+    drop(database);
+    let store = raftlog_raft_rs::LogStore::builder(dir.path().join("log"))
+        .import_redb(path)
+        .open()
+        .unwrap();
+    let first = store.entries(41, 42, None, raft::GetEntriesContext::empty(false)).unwrap();
+    assert_eq!((store.first_index().unwrap(), &*first[0].data), (41, &[41][..]));
+    assert_eq!(store.term(40), Err(raft::StorageError::Compacted.into()));
 }
 
 #[test]

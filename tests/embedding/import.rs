@@ -131,6 +131,50 @@ fn the_state_machine_leaves_the_shared_file_and_joins_it_again() {
     assert_eq!((state(&dir.join("log.redb")), in_redb(&dir.join("log.redb"))), (expected, log));
 }
 
+#[test]
+fn a_file_without_the_state_machine_is_taken_neither_by_the_import_nor_by_the_way_back() {
+    let nodes = unpacked("1-shared-file");
+    let dir = &nodes.path().join("n1");
+    let split =
+        ["migrate", "log.redb", "log.fastlog", "--to", "fastlog", "--other-tables-to", "sm.redb"];
+    assert_eq!(raftlog_in(dir, &split).0, 0);
+    drop(redb2::Database::create(dir.join("empty.redb")).unwrap());
+    let database = redb2::Database::create(dir.join("other.redb")).unwrap();
+    let write = database.begin_write().unwrap();
+    write
+        .open_table(redb2::TableDefinition::<&str, &str>::new("users"))
+        .unwrap()
+        .insert("a", "b")
+        .unwrap();
+    write.commit().unwrap();
+    drop(database);
+    for name in ["empty.redb", "other.redb"] {
+        let join =
+            ["migrate", "log.fastlog", "new.redb", "--to", "redb", "--other-tables-from", name];
+        let (code, _, errors) = raftlog_in(dir, &join);
+        assert!(code == 12 && errors.contains("does not hold the state machine"), "{errors}");
+        let opened = block_on(importing(dir).other_tables_to(dir.join(name)).open());
+        assert!(matches!(opened, Err(Error::Import { .. })), "{opened:?}");
+    }
+    block_on(importing(dir).other_tables_to(dir.join("sm.redb")).open()).unwrap();
+}
+
+#[test]
+fn only_the_log_that_the_placeholder_names_is_opened_or_takes_its_place() {
+    let nodes = unpacked("4-log-and-sm");
+    let dir = &nodes.path().join("n1");
+    assert_eq!(raftlog_in(dir, &["migrate", "log.redb", "trial", "--to", "fastlog"]).0, 0);
+    drop(block_on(importing(dir).open()).unwrap());
+    let opening =
+        |name| block_on(Store::builder(dir.join(name)).import_redb(dir.join("log.redb")).open());
+    assert!(matches!(opening("trial"), Err(Error::Import { .. })));
+    fs::rename(dir.join("log.fastlog"), dir.join("moved")).unwrap();
+    drop(opening("moved").unwrap());
+    let stale = ["migrate", "log.redb.imported", "log.redb", "--to", "redb"];
+    let (code, _, errors) = raftlog_in(dir, &stale);
+    assert!(code == 12 && errors.contains("another log"), "{errors}");
+}
+
 fn file_on(fs: &SimFs, path: &str) -> Option<Vec<u8>> {
     let file = fs.open(Path::new(path), OpenMode::Read).ok()?;
     let mut bytes = vec![0; file.size().unwrap() as usize];

@@ -284,6 +284,26 @@ fn the_scripts_of_the_page_run_through_and_back() {
 }
 
 #[test]
+fn the_scripts_of_the_page_go_on_after_warnings_and_reach_a_log_on_another_disk() {
+    for variables in [[LOG, NEW_LOG], [LOG, ("NEW_LOG", "../other-disk.fastlog")]] {
+        let nodes = Nodes::new(&variables);
+        let data = nodes.cluster.data("n1");
+        std::os::unix::fs::symlink("/nowhere", data.join("config")).expect("linked");
+        fs::copy(data.join(LOG.1), data.join("log.redb.bak")).expect("copied");
+        nodes.run_page(0, 1, &variables);
+        let log = data.join(new_log_in(&variables, ""));
+        write_to(&log);
+        let segment = fs::OpenOptions::new().append(true).open(log.join("00000001.seg"));
+        std::io::Write::write_all(&mut segment.expect("opens"), &[7; 300]).expect("a torn write");
+        nodes.run_page(0, 2, &variables);
+        for name in ["config", "log.redb.bak"] {
+            fs::remove_file(data.join(name)).expect("removed");
+        }
+        nodes.assert_back(1);
+    }
+}
+
+#[test]
 fn the_page_takes_back_a_node_that_imported_its_log_or_never_had_one() {
     for prepare in [Nodes::import, Nodes::join_on_fastlog] {
         for variables in [&[LOG, NEW_LOG, ("SCHEMA", "zlayer")][..], &[LOG, NEW_LOG, STATE]] {

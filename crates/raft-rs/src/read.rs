@@ -5,7 +5,7 @@ use raft::eraftpb::{ConfState, Entry, HardState, Snapshot, SnapshotMetadata};
 use raft::{GetEntriesContext, RaftState, Storage, StorageError};
 
 use crate::{Error, LogStore, decode, log_id};
-use raftlog_model::{IndexRange, LogId, LogIndex, LogState};
+use raftlog_model::{IndexRange, LogIndex, LogState, Term};
 use raftlog_store::embedded::Record;
 
 fn failed(error: impl Into<Error>) -> raft::Error {
@@ -30,18 +30,19 @@ impl LogStore {
         self.group.engine().state(self.group.number()).unwrap_or_default()
     }
 
-    /// The entry before the first one that raft-rs may read; it needs its term. A log from redb may
-    /// begin without such a mark. Its first entry then serves as one, as in `MemStorage` of etcd.
-    pub(crate) fn base(&self) -> LogId {
+    /// The index before the first entry that raft-rs may read, and its term. A log from redb may begin
+    /// without such a mark. If a snapshot covers its first entry, that serves as one. Otherwise the
+    /// entry may still have to be applied, and the term before it is unknown, as in `MemStorage`.
+    pub(crate) fn base(&self) -> (u64, Option<Term>) {
         let state = self.engine_state();
         let mark = state.compacted.or(state.snapshot_id()).unwrap_or(log_id(0, 0));
         match state.bounds.map(IndexRange::first) {
-            Some(LogIndex(1)) => log_id(0, 0),
-            Some(index) if mark.index.next() != Some(index) => {
-                let term = self.group.engine().term(self.group.number(), index);
-                LogId { index, term: term.unwrap_or_default() }
+            Some(LogIndex(1)) => (0, Some(Term(0))),
+            Some(first) if first <= mark.index => {
+                (first.0, self.group.engine().term(self.group.number(), first))
             }
-            _ => mark,
+            Some(first) if mark.index.next() != Some(first) => (first.0 - 1, None),
+            _ => (mark.index.0, Some(mark.term)),
         }
     }
 
@@ -109,20 +110,19 @@ impl Storage for LogStore {
         if let Some(term) = self.group.engine().term(self.group.number(), LogIndex(index)) {
             return Ok(term.0);
         }
-        let base = self.base();
-        match index.cmp(&base.index.0) {
-            std::cmp::Ordering::Less => Err(StorageError::Compacted.into()),
-            std::cmp::Ordering::Equal => Ok(base.term.0),
-            std::cmp::Ordering::Greater => Err(StorageError::Unavailable.into()),
+        match self.base() {
+            (base, _) if index > base => Err(StorageError::Unavailable.into()),
+            (base, Some(term)) if index == base => Ok(term.0),
+            _ => Err(StorageError::Compacted.into()),
         }
     }
 
     fn first_index(&self) -> raft::Result<u64> {
-        Ok(self.base().index.0.saturating_add(1))
+        Ok(self.base().0.saturating_add(1))
     }
 
     fn last_index(&self) -> raft::Result<u64> {
-        Ok(self.engine_state().bounds.map_or_else(|| self.base().index, IndexRange::last).0)
+        Ok(self.engine_state().bounds.map_or_else(|| self.base().0, |bounds| bounds.last().0))
     }
 
     fn snapshot(&self, request_index: u64, to: u64) -> raft::Result<Snapshot> {
@@ -138,7 +138,7 @@ impl Storage for LogStore {
             [&members.voters, &members.learners, &members.voters_outgoing, &members.learners_next];
         // A node ignores a snapshot that does not list it, so it has to wait for a newer one.
         let is_for_node = to == 0 || lists.iter().any(|list| list.contains(&to));
-        match metadata.index >= request_index.max(self.base().index.0).max(1) && is_for_node {
+        match metadata.index >= request_index.max(self.base().0).max(1) && is_for_node {
             true => Ok(snapshot),
             false => Err(StorageError::SnapshotTemporarilyUnavailable.into()),
         }

@@ -120,7 +120,7 @@ impl LogStore {
     /// If the entry at that index has another term, or the write or the sync fails.
     pub fn compact(&self, snapshot: &Snapshot) -> Result<(), Error> {
         let mut batch = Batch::new();
-        if snapshot.get_metadata().index >= self.base().index.0 {
+        if snapshot.get_metadata().index >= self.base().0 {
             self.add_snapshot(&mut batch, snapshot)?;
             self.group.engine().submit(batch)?.wait_for(Ack::Durable)?;
         }

@@ -11,7 +11,7 @@ use raftlog_store::codec::ValueCodec;
 use raftlog_store::embedded::{GroupLayout, Record, fold_records};
 use raftlog_store::fastlog::{FastLogSink, FastLogStore};
 use raftlog_store::open::open;
-use raftlog_store::redb::other_tables::{self, Whereabouts};
+use raftlog_store::redb::other_tables::{self, Split};
 use raftlog_store::target::Target;
 use raftlog_store::{
     Format, Level, LogSink, LogSource, OpenOptions, RedbSchema, Store, StoreError,
@@ -127,7 +127,7 @@ impl<'s> Source<'s> {
                 // The functions for other tables know the schema by the name that it has in redb.
                 let schema = std::mem::replace(&mut state.schema, self.store.state(&id)?.schema);
                 state = other_tables::without_other_keys(state);
-                other_tables::set_whereabouts(&mut state, Whereabouts::SplitOff);
+                other_tables::set_split_off(&mut state, self.store());
                 state.schema = schema;
             }
             sink.begin_group(&id, &state)?;
@@ -160,6 +160,12 @@ impl<'s> Source<'s> {
 
     pub(super) fn copy_other_tables(&self, target: Target) -> Result<(), Error> {
         Ok(other_tables::split(self.store(), target, &mut unstopped)?.publish().map(drop)?)
+    }
+
+    /// Whether the redb file at `path` holds exactly the other tables.
+    pub(super) fn is_split_into(&self, path: &Path) -> Result<bool, Error> {
+        let split = Split::read(&self.settings.fs, self.store(), &mut unstopped)?;
+        Ok(split.difference_at(path, &mut unstopped)?.is_none())
     }
 
     /// The first thing in which the FastLog at `path` differs from the log. Entries and records are

@@ -82,6 +82,14 @@ impl<'f> Files<'f> {
         Ok(placeholder::moved_to(&head).map_or(OldLog::Present, |_| OldLog::Placeholder))
     }
 
+    /// The log that the placeholder at `old` names, if it exists and is not `new`. One that is gone may
+    /// have been moved to `new`.
+    pub(super) fn other_log_of(self, old: &Path, new: &Path) -> Result<Option<PathBuf>, Error> {
+        let real = |path: &Path| self.0.canonicalize(path).ok();
+        let named = placeholder::read(self.0.as_ref(), old)?;
+        Ok(named.filter(|named| real(named).is_some_and(|named| Some(named) != real(new))))
+    }
+
     pub(super) fn lock(self, new: &Path) -> Result<ImportLock<'f>, Error> {
         let path = with_suffix(new, ".import-lock");
         match self.0.open(&path, OpenMode::CreateNew) {

@@ -27,6 +27,19 @@ pub(crate) fn take_over(settings: &Settings, program: &Program, old: &Path) -> R
     if state == OldLog::Present {
         import(settings, program, old)?;
     }
+    if state == OldLog::Placeholder
+        && let Some(named) = files.other_log_of(old, new)?
+    {
+        return refused(
+            old,
+            format!(
+                "expected that this log has moved to {}, but it has moved to {}. Open that log: with any \
+                 other the node could vote twice",
+                new.display(),
+                named.display()
+            ),
+        );
+    }
     if state != OldLog::Missing {
         for path in settings.other_tables.as_deref().into_iter().chain([new]) {
             files.finish(path)?;
@@ -88,7 +101,7 @@ fn import(settings: &Settings, program: &Program, old: &Path) -> Result<(), Erro
         );
     }
     let unsplit = match other_tables {
-        Some(path) if files.holds_data(path)? && is_copied => None,
+        Some(path) if is_copied && files.holds_data(path)? && source.is_split_into(path)? => None,
         Some(path) if files.holds_data(path)? => {
             return refused(
                 path,

@@ -63,16 +63,25 @@ fn why_missing(state: &LogState) -> Option<String> {
 }
 
 fn loss_in_join(join: &Join, group: &GroupId, state: &LogState) -> Option<(LossName, String)> {
+    let before_first = state.bounds.and_then(|bounds| bounds.first().previous());
+    let purged = state.compacted.map(|id| id.index).or(before_first);
     let Some(in_file) = join.applied(group) else {
+        if let Some(purged) = purged.filter(|purged| purged.0 > 0)
+            && whereabouts(state) == Some(Whereabouts::SplitOff)
+            && !join.may_be_state_of(state)
+        {
+            let reason = format!(
+                "does not hold the state machine that was split off, and the log is purged up to {purged}"
+            );
+            return Some((LossName::StateMachine, reason));
+        }
         // If the joined keys still make a claim, it comes from the log.
         let claim =
             applied(state).filter(|_| whereabouts(state) != Some(Whereabouts::NoneExisted))?;
         let reason = format!("does not confirm what the log records: {}", describe(&claim));
         return Some((LossName::StateMachine, reason));
     };
-    let before_first = state.bounds.and_then(|bounds| bounds.first().previous());
-    let purged = state.compacted.map(|id| id.index).or(before_first)?;
-    let snapshot = state.snapshot_id().map(|id| id.index);
+    let (purged, snapshot) = (purged?, state.snapshot_id().map(|id| id.index));
     let reached: LogIndex = in_file.index?.max(snapshot.unwrap_or_default());
     (reached < purged).then(|| {
         let reason = format!(

@@ -266,7 +266,8 @@ impl Target {
         }
     }
 
-    /// Refuses to replace the placeholder of a FastLog that still exists and is not `source`.
+    /// Refuses to replace the placeholder of a FastLog that is not `source`. A missing FastLog may have
+    /// been moved there, if `source` is a directory.
     ///
     /// # Errors
     /// `Refused`; `Io` when the paths cannot be resolved.
@@ -277,8 +278,11 @@ impl Target {
         }
         let source = self.fs.canonicalize(source).map_err(io_error("resolve", source))?;
         let own = placeholder::read(self.fs.as_ref(), &self.path)?;
-        match own.filter(|own| self.fs.canonicalize(own).is_ok_and(|own| !own.starts_with(&source)))
-        {
+        let is_file = self.fs.metadata(&source).is_ok_and(|found| found.kind == FileKind::File);
+        let is_other = |own: &PathBuf| {
+            self.fs.canonicalize(own).map_or(is_file, |own| !own.starts_with(&source))
+        };
+        match own.filter(is_other) {
             None => Ok(()),
             Some(own) => Err(StoreError::Refused {
                 path: self.path.clone(),
@@ -286,7 +290,9 @@ impl Target {
                     "this is the place of {}, but the source is another log",
                     own.display()
                 ),
-                way_out: "convert that log, or move it away first".to_owned(),
+                way_out:
+                    "convert that log. If it is to be given up, move it and this file away first"
+                        .to_owned(),
             }),
         }
     }

@@ -29,6 +29,9 @@ pub struct RedbNote {
     /// What became of the rest of the file when the log left it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub other_tables: Option<Whereabouts>,
+    /// The names of some tables that were split off, by which their file is recognised.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub split_tables: Vec<String>,
     /// Whether a program created the log on FastLog, and did not name its redb tables.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub tables_unknown: bool,
@@ -48,6 +51,7 @@ impl RedbNote {
     pub fn after_writing(mut self, schema: &Schema, stable: &StableMap) -> RedbNote {
         // A redb file has no place for these facts.
         (self.other_tables, self.tables_unknown) = (None, false);
+        self.split_tables.clear();
         let mut layout = self.layout.clone().unwrap_or_else(|| schema.layout_for_new_log());
         // The layout that a reader can already derive from this note or from the schema's name. It
         // is `None` if the note has no layout and the schema has no fixed tables.

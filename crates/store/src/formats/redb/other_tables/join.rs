@@ -168,6 +168,14 @@ impl Join {
         applied(&self.with_keys(group, self.empty_state())).or(self.applied_elsewhere.clone())
     }
 
+    /// Whether the file may hold the state machine of the log with this `state`: it is not empty, and
+    /// has one of the tables that were split off, if the log records them.
+    pub fn may_be_state_of(&self, state: &LogState) -> bool {
+        let (tables, wanted) = (self.tables(), RedbNote::read(&state.note).split_tables);
+        let has_contents = self.key_count() > 0 || tables.iter().any(|(_, rows)| *rows > 0);
+        has_contents && (wanted.is_empty() || tables.iter().any(|(name, _)| wanted.contains(name)))
+    }
+
     /// The logs of `source` with the keys of the file, which replace keys of the same name. A group
     /// that has only such keys gets an empty log.
     ///

@@ -128,6 +128,18 @@ pub fn set_whereabouts(state: &mut LogState, whereabouts: Whereabouts) {
     }
 }
 
+/// Records that the other tables of `source` are split off.
+pub fn set_split_off(state: &mut LogState, source: &dyn Store) {
+    const NAMES_MAX: usize = 8;
+    set_whereabouts(state, Whereabouts::SplitOff);
+    let mut note = RedbNote::read(&state.note);
+    if note.other_tables.is_some() {
+        let with_rows = source.other_contents().into_iter().filter(|(_, rows)| *rows > 0);
+        note.split_tables = with_rows.map(|(name, _)| name).take(NAMES_MAX).collect();
+        state.note = note.write();
+    }
+}
+
 /// The stable key, such as `last_applied`, which says that the state machine has applied entries.
 pub fn applied(state: &LogState) -> Option<Applied> {
     let (schema, layout) = origin_of(state)?;

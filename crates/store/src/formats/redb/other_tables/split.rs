@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::io;
+use std::path::Path;
 use std::sync::Arc;
 
 use crate::api::{Format, RedbSchema, Store, StoreError, io_error};
@@ -147,8 +148,19 @@ impl Split {
         sealed: &Sealed,
         progress: &mut Progress<'_>,
     ) -> Result<Option<String>, StoreError> {
-        let path = sealed.partial();
-        compare_written((self.fs.as_ref(), &path), &self.file, progress, |written, progress| {
+        self.difference_at(&sealed.partial(), progress)
+    }
+
+    /// Like [`Split::difference`], for the redb file at `path`.
+    ///
+    /// # Errors
+    /// As [`Split::difference`].
+    pub fn difference_at(
+        &self,
+        path: &Path,
+        progress: &mut Progress<'_>,
+    ) -> Result<Option<String>, StoreError> {
+        compare_written((self.fs.as_ref(), path), &self.file, progress, |written, progress| {
             let (found, expected) =
                 (written.tables.len(), self.kept.tables.len() + self.shared.len());
             if found != expected {

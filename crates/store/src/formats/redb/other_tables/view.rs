@@ -7,7 +7,7 @@ use crate::api::{
     Checked, Entries, Format, HeadRuns, Heads, Level, LogSource, Profile, Record, RecordScan,
     Space, Store, StoreError, StoreFile,
 };
-use crate::formats::redb::other_tables::keys::{Whereabouts, set_whereabouts, without_other_keys};
+use crate::formats::redb::other_tables::keys::{set_split_off, without_other_keys};
 use raftlog_model::{Fault, GroupId, IndexRange, LogIndex, LogState};
 
 /// The log of `source` as it is after a split: without other tables and their keys, and with a note
@@ -18,7 +18,7 @@ use raftlog_model::{Fault, GroupId, IndexRange, LogIndex, LogState};
 pub fn log_only(source: &dyn Store) -> Result<LogView<'_>, StoreError> {
     let view = LogView::new(source, |_, state| {
         let mut state = without_other_keys(state);
-        set_whereabouts(&mut state, Whereabouts::SplitOff);
+        set_split_off(&mut state, source);
         state
     })?;
     Ok(LogView { has_other_contents: false, ..view })
