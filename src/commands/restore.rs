@@ -8,6 +8,7 @@ use clap::Args;
 use crate::backup::{self, RestoreOptions, RestoreResult};
 use crate::commands::backup::failure_of;
 use crate::store::detect::candidates;
+use crate::ui::destination::refuse_false_promise_of_log;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{TargetArgs, *};
 use crate::ui::opening::{archive_source, is_stream};
@@ -48,6 +49,7 @@ fn restore_archive(
         let hint = format!("raftlog restore - {} < archive.tar.gz", quoted_path(dest));
         return Err(failure.hint(hint));
     }
+    refuse_false_promise_of_log(session.fs.as_ref(), dest)?;
     let restore = |archive, replace_partial| {
         let options = RestoreOptions { dry_run, replace_partial };
         backup::restore(&session.fs, archive, dest, options, &mut session.watch())

@@ -1,4 +1,4 @@
-//! Refuses names for a backup that promise what raftlog does not do: encryption, another
+//! Refuses names for a target that promise what raftlog does not do: encryption, another
 //! compression, or another machine.
 
 use std::path::Path;
@@ -6,6 +6,7 @@ use std::path::Path;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::quote::quoted_path;
 use crate::ui::report::words;
+use crate::vfs::os::Pipe;
 use crate::vfs::{Fs, parent_of};
 
 /// Endings, and the command that turns raftlog's output into such a file.
@@ -23,6 +24,7 @@ const FILTERS: [(&[&str], &str); 12] = [
     (&["br"], "gunzip | brotli"),
     (&["z"], "gunzip | compress"),
 ];
+const ENCRYPTED: [&str; 6] = ["age", "gpg", "pgp", "asc", "enc", "aes"];
 /// Archives that are not tar.
 const OTHER_ARCHIVES: [&str; 3] = ["zip", "7z", "rar"];
 
@@ -32,6 +34,12 @@ pub fn refuse_false_promise(fs: &dyn Fs, source: &Path, dest: &Path) -> Result<(
         let hint = format!("raftlog backup {} {rest}", quoted_path(source));
         Err(Failure::new(Kind::Refused, format!("{}: {why}", words::path(dest))).hint(hint))
     };
+    if Pipe::is_at(dest) {
+        return refused(
+            "this is a pipe. For those, the name of the archive is -",
+            format!("- > {quoted}"),
+        );
+    }
     let has_local_directory = name.contains('/') && fs.metadata(parent_of(dest)).is_ok();
     if let Some((before, after)) = place_of(&name).filter(|_| !has_local_directory) {
         let upload = match (before, after.strip_prefix("//")) {
@@ -54,6 +62,27 @@ pub fn refuse_false_promise(fs: &dyn Fs, source: &Path, dest: &Path) -> Result<(
         None if OTHER_ARCHIVES.contains(&&*ending) => refused(&why, "NEW.tar.gz".to_owned()),
         None => Ok(()),
     }
+}
+
+/// As [`refuse_false_promise`], for a log or a directory. `host:name` may be the name of a node, so only
+/// what cannot be meant as a local name is refused.
+pub fn refuse_false_promise_of_log(fs: &dyn Fs, dest: &Path) -> Result<()> {
+    let name = dest.to_string_lossy();
+    let is_remote = place_of(&name).is_some_and(|(before, after)| {
+        before.contains('@') || after.starts_with('/') && fs.metadata(parent_of(dest)).is_err()
+    });
+    let ending = dest.extension().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
+    let why = match is_remote {
+        true => "this names another machine, but raftlog writes only local files",
+        false if ENCRYPTED.contains(&&*ending) => {
+            "this name promises encryption, but raftlog does not encrypt"
+        }
+        false => return Ok(()),
+    };
+    let failure = Failure::new(Kind::Refused, format!("{}: {why}", words::path(dest)));
+    Err(failure.hint(
+        "write it under a plain local name; `raftlog backup NEW -` can then send it into any pipe",
+    ))
 }
 
 /// Splits `host:path` and `scheme://path`, as scp does. A time of day in a name is no such colon.

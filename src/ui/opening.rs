@@ -14,6 +14,7 @@ use crate::store::{
     Description, Detected, Format, OpenOptions, Opened, OpeningWatch, Product, StoreError,
     StoreFile,
 };
+use crate::ui::destination::refuse_false_promise_of_log;
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Result};
 use crate::ui::quote::{new_path, quoted_path};
@@ -111,6 +112,7 @@ impl Session {
         replace_partial: bool,
         check: impl Fn(Arc<dyn Fs>, &Path, bool) -> Result<Target, StoreError>,
     ) -> Result<Target> {
+        refuse_false_promise_of_log(self.fs.as_ref(), path)?;
         let check = |replace_partial| check(Arc::clone(&self.fs), path, replace_partial);
         let checked = match check(replace_partial) {
             Err(error) if self.may_replace(&error, path) => check(true),

@@ -1,17 +1,23 @@
-//! Reaches a node whose files cannot simply be opened: one whose server runs, or one in a backup.
+//! Reaches a node whose files cannot simply be opened: one whose server runs, or one in a backup
+//! or a pipe.
 
+use std::io::Read;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use crate::backup::{self, Origin};
 use crate::live;
-use crate::store::detect::detect;
+use crate::store::detect::{Packing, detect};
 use crate::store::{Detected, OpenOptions, Opened};
 use crate::ui::errors;
-use crate::ui::failure::{Kind, Result};
+use crate::ui::failure::{Failure, Kind, Result};
+use crate::ui::pipe::is_piped;
 use crate::ui::quote::{new_path, quoted_path};
-use crate::ui::report::Source;
+use crate::ui::report::{Source, words};
 use crate::ui::session::Session;
 use crate::ui::step::Step;
+use crate::vfs::view::{Shown, View, made_up};
+use crate::vfs::{FileKind, VfsFile};
 
 /// Where a node can be opened.
 pub struct Reached {
@@ -49,6 +55,45 @@ impl Session {
 
     /// As [`Session::caught`], and opens a backup too.
     pub fn reach(&self, path: &Path, open: &OpenOptions) -> Result<Reached> {
+        match is_piped(path) {
+            true => self.with_copy_of_pipe(path)?.reach_file(path, open),
+            false => self.reach_file(path, open),
+        }
+    }
+
+    /// A session in which the pipe at `path` is a file, because an archive is read twice.
+    fn with_copy_of_pipe(&self, path: &Path) -> Result<Session> {
+        let (mut pipe, scratch) = (self.open_pipe(path)?, self.scratch_dir());
+        let no_copy = |error| {
+            errors::for_scratch(format!("cannot copy the pipe: {error}"), &self.context(path))
+        };
+        let copy: Arc<dyn VfsFile> = self.fs.scratch_file(&scratch).map_err(no_copy)?.into();
+        let (mut block, mut len) = (Vec::new(), 0);
+        loop {
+            block.clear();
+            let read = pipe.by_ref().take(1 << 20).read_to_end(&mut block);
+            if read.map_err(self.io_failure("read", path))? == 0 {
+                break;
+            }
+            let is_tar = block.get(257..262) == Some(b"ustar");
+            if len == 0 && !is_tar && Packing::of(&block).is_none() {
+                let message = format!(
+                    "{}: a pipe must hold an archive, and this one does not",
+                    words::path(path)
+                );
+                return Err(
+                    Failure::new(Kind::NotFound, message).hint("save it in a file, and name that")
+                );
+            }
+            copy.write_at(len, &block).map_err(no_copy)?;
+            len += block.len() as u64;
+        }
+        let mut view = View::new(Arc::clone(&self.fs));
+        view.show(path, Shown::File(made_up(FileKind::File, len, (u64::MAX, len)), copy, 0));
+        Ok(self.with_fs(Arc::new(view)))
+    }
+
+    fn reach_file(&self, path: &Path, open: &OpenOptions) -> Result<Reached> {
         let session = self.caught(path, open)?;
         if !matches!(detect(&session.fs, path, open), Ok(Detected::Archive { .. })) {
             return Ok(Reached { session, path: path.to_owned(), backup: None, made_unix_s: None });

@@ -44,6 +44,10 @@ fn a_name_gets_what_it_promises_or_a_refusal() {
     ] {
         shell.says(12, &format!("raftlog backup d {name}"), pipe);
     }
+    for (name, why) in [("x.db.age", "encrypt"), ("u@host:x", "machine"), ("s3://b/x", "machine")] {
+        shell.says(12, &format!("raftlog migrate d {name} --to boltdb"), why);
+        shell.says(12, &format!("raftlog backup -q d - | raftlog restore - {name}"), why);
+    }
     assert_eq!(names_in(shell.0.path()), ["d", "n"]);
     shell.run(
         0,
@@ -65,6 +69,28 @@ fn a_pipe_can_be_given_as_a_path() {
     shell.run(0, "raftlog backup -q d b.tgz && raftlog verify <(cat b.tgz)");
     shell.run(0, "raftlog restore <(cat b.tgz) r && diff -r d r");
     shell.run(0, "mkfifo p; cat b.tgz > p & raftlog verify p");
+    shell.says(0, "raftlog inspect <(cat b.tgz) && cat b.tgz | raftlog diff - d", "613 entries");
+    shell.says(10, "raftlog inspect <(yes)", "must hold an archive");
+    shell.says(12, "raftlog backup d p", "raftlog backup d - > p");
+}
+
+#[test]
+fn a_window_that_does_not_fit_into_memory_is_no_damage() {
+    let shell = Shell::new();
+    shell.run(0, "raftlog backup -q d b.tgz");
+    let tar = inflated(&shell.path("b.tgz"));
+    // Each decoder allocates what its header asks for: 1 GiB.
+    let mut zstd = zstd::encode_all(&tar[..], 1).unwrap();
+    zstd[5] = 20 << 3;
+    let mut xz = liblzma::encode_all(&tar[..], 0).unwrap();
+    xz[16] = 36;
+    let checksum = crc32fast::hash(&xz[12..20]);
+    xz[20..24].copy_from_slice(&checksum.to_le_bytes());
+    for packed in [zstd, xz] {
+        fs::write(shell.path("b"), packed).unwrap();
+        shell.run(0, "raftlog verify b");
+        shell.says(14, "ulimit -v 700000; MALLOC_ARENA_MAX=1 raftlog verify b", "memory");
+    }
 }
 
 #[test]

@@ -36,9 +36,16 @@ fn another_link_is_not_followed_and_every_command_says_so() {
 fn a_log_without_the_state_that_it_needs_is_not_sound() {
     let shell = with_compacted_node();
     let jraft = rocksdb::unpack(rocksdb::JRAFT, shell.0.path());
-    for (log, missing) in
-        [("c/server/raft/raft.db", "snapshots"), (support::text(&jraft), "meta-data")]
-    {
+    for fixture in ["openbao-raft", "1-shared-file"] {
+        support::archives::unpack(fixture, shell.0.path());
+    }
+    shell.run(0, "raftlog migrate n1/log.redb split --to fastlog --other-tables-to state.redb");
+    for (log, missing) in [
+        ("c/server/raft/raft.db", "snapshots"),
+        (support::text(&jraft), "meta-data"),
+        ("openbao-raft/raft", "vault.db"),
+        ("split", "split off"),
+    ] {
         shell.says(3, &format!("raftlog backup {log} b.tgz"), missing);
         shell.says(1, "raftlog verify b.tgz", "cannot restore its node");
         shell.says(3, "raftlog restore -q b.tgz r", "NOT SOUND");

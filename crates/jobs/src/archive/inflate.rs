@@ -376,6 +376,9 @@ impl Worker {
         if let Some(read_error) = self.source.read_error.take() {
             return IoError::new("read", &self.path, read_error).at(offset).into();
         }
+        if error.kind() == io::ErrorKind::OutOfMemory {
+            return IoError::new("decompress", &self.path, error).into();
+        }
         let at_end = matches!(self.source.fill_buf(), Ok([]));
         if at_end && error.kind() == io::ErrorKind::UnexpectedEof {
             let len_bytes = offset.saturating_sub(start);

@@ -105,7 +105,11 @@ fn pack(
 ) -> Result<Backup, Error> {
     let dest = target.as_ref().map(Target::path);
     let ending = dest.and_then(Path::extension).unwrap_or_default().to_ascii_lowercase();
-    let method = if ending == "zst" || ending == "tzst" { Method::Zstd } else { Method::Gzip };
+    let method = if ["zst", "tzst", "zstd"].iter().any(|known| ending == *known) {
+        Method::Zstd
+    } else {
+        Method::Gzip
+    };
     let method = method(options.compression.level());
     let mut job = Job { fs: fs.as_ref(), source, method, observer };
     let verdict = job.source.verdict(fs.as_ref(), judge, job.observer)?;

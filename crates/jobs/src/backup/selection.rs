@@ -10,6 +10,7 @@ use glob::{MatchOptions, Pattern};
 
 use crate::archive::check_name;
 use crate::backup::manifest::{DATA_NAME, NAMES_MAX};
+use crate::backup::state::vote_files;
 use crate::backup::{Error, io_error};
 use crate::event::{Event, Observer, Phase};
 use crate::live;
@@ -111,8 +112,10 @@ impl Selection {
         if !self.exclude.is_empty() {
             fs = self.without_excluded(real, path)?;
         }
+        let is_excluded =
+            |file: &&PathBuf| real.metadata(file).is_ok() && fs.metadata(file).is_err();
         if let Some(file) =
-            log.iter().find(|file| real.metadata(file).is_ok() && fs.metadata(file).is_err())
+            log.iter().chain(&vote_files(real.as_ref(), path, log)).find(is_excluded)
         {
             let what = "this file of the log is excluded, so the backup could not restore its node";
             let way_out = "exclude only what the server does not need".to_owned();

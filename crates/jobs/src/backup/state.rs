@@ -1,10 +1,12 @@
 //! Knows which files beside a log a node needs, so that a backup has them or says that it lacks them.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use crate::model::{Code, Fault, FaultKind, IndexRange, LogIndex, Place};
 use crate::node::files::{OTHERS, STATE, VOTE};
 use crate::store::Opened;
+use crate::store::redb::other_tables::{Whereabouts, whereabouts};
 use crate::vfs::{FileKind, Fs, parent_of};
 
 /// Whether `path` is a file of the server whose log is `log`: it has one of the known names, in a
@@ -40,20 +42,43 @@ pub(super) fn left_out_fault(fs: &dyn Fs, root: &Path, opened: &Opened) -> Optio
     // An empty log may follow a snapshot too.
     let needs_state =
         groups.iter().any(|group| first_of(group).is_none_or(|first| first > LogIndex(1)));
+    let is_split =
+        |group| store.state(group).is_ok_and(|it| whereabouts(&it) == Some(Whereabouts::SplitOff));
+    let is_log_alone = fs.canonicalize(&description.store).is_ok_and(|log| log == root);
+    if needs_state && is_log_alone && groups.iter().any(is_split) {
+        return Some(cannot_restore("the state machine that was split off", &root));
+    }
+    // Vault cannot build its state from the log, because the keys are in it.
+    let needs_state =
+        needs_state || description.product().is_some_and(|it| it.rules().has_current_state());
     let names = STATE.iter().filter(|_| needs_state).chain(&VOTE);
     let outside = beside.ancestors().filter(|dir| dir.starts_with(&top) && !dir.starts_with(&root));
     let paths = outside.flat_map(|dir| names.clone().map(move |name| dir.join(name)));
     let left_out: Vec<PathBuf> =
         paths.filter(|path| !root.starts_with(path) && holds_data(fs, path)).collect();
     let name = |path: &PathBuf| path.strip_prefix(&top).unwrap_or(path).display().to_string();
+    let names = left_out.iter().map(name).collect::<Vec<_>>().join(" and ");
+    Some(cannot_restore(&names, left_out.first()?))
+}
+
+fn cannot_restore(needed: &str, file: &Path) -> Fault {
     let found = format!(
-        "the archive cannot restore its node: the log needs {}, which is not in it. Back up the \
-         whole data directory",
-        left_out.iter().map(name).collect::<Vec<_>>().join(" and ")
+        "the archive cannot restore its node: the log needs {needed}, which is not in it. Back up the \
+         whole data directory"
     );
-    let place = Place { file: left_out.first()?.as_path().into(), offset_bytes: 0, len_bytes: 0 };
+    let place = Place { file: file.into(), offset_bytes: 0, len_bytes: 0 };
     let expected = "the log with its snapshots and its vote".to_owned();
-    Some(Fault::new(Code::R107, FaultKind::Rule { expected, found }).at(place))
+    Fault::new(Code::R107, FaultKind::Rule { expected, found }).at(place)
+}
+
+/// Where term and vote may be, at or below `root`, for a log with these files.
+pub(super) fn vote_files(fs: &dyn Fs, root: &Path, log: &[PathBuf]) -> Vec<PathBuf> {
+    let above = log.iter().flat_map(|file| file.ancestors().skip(1));
+    let dirs: BTreeSet<&Path> = above.filter(|dir| dir.starts_with(root)).collect();
+    let names = dirs.into_iter().flat_map(|dir| fs.list(dir).unwrap_or_default());
+    // SOFAJRaft has this file in a directory that its program names.
+    let places = names.flat_map(|name| [name.join("raft_meta"), name]);
+    places.filter(|place| VOTE.iter().any(|name| place.ends_with(name))).collect()
 }
 
 fn holds_data(fs: &dyn Fs, path: &Path) -> bool {
