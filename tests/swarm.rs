@@ -48,6 +48,14 @@ fn damage_gets_swarms_own_remedy() {
 }
 
 #[test]
+fn recover_names_swarms_own_way() {
+    let dir = tempfile::tempdir().expect("directory");
+    manager("sound", dir.path());
+    let (code, _, err) = raftlog_in(dir.path(), &["recover", "sound"]);
+    assert!(code == 12 && err.contains("docker swarm init --force-new-cluster"), "{err}");
+}
+
+#[test]
 fn the_log_begins_after_the_snapshot_beside_it() {
     let dir = tempfile::tempdir().expect("directory");
     let mut log = WalBuilder::new();

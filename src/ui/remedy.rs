@@ -528,6 +528,10 @@ fn rearranging(disorder: &Disorder, changes: &[FileChange], subject: &Path) -> (
 
 fn moving_away(obstacle: Obstacle, paths: &[PathBuf]) -> String {
     let first = paths.first().map_or(Path::new(""), PathBuf::as_path);
+    let names = || {
+        let names = paths.iter().filter_map(|path| Some(path.file_name()?.to_string_lossy()));
+        names.collect::<Vec<_>>().join(" and ")
+    };
     match obstacle {
         Obstacle::BrokenSnapshots => format!(
             ". The log has every entry from 1 on, so the server needs no snapshot: move the broken \
@@ -538,10 +542,13 @@ fn moving_away(obstacle: Obstacle, paths: &[PathBuf]) -> String {
             ". This node is the only voter and needs no vote: move the file away".to_owned()
         }
         Obstacle::Unneeded => {
-            let names: Vec<_> =
-                paths.iter().filter_map(|path| Some(path.file_name()?.to_string_lossy())).collect();
-            format!(". Nothing is lost if you move {} out of the directory", names.join(" and "))
+            format!(". Nothing is lost if you move {} out of the directory", names())
         }
+        Obstacle::OneOfTwoVotes => format!(
+            ". Move {} out of the directory. That loses no entry, but the newest vote may be gone: start \
+             this node only when the others have a leader",
+            names()
+        ),
         Obstacle::SnapshotCopy => ": move the copy away".to_owned(),
         Obstacle::EtcdStore => ". The log holds all entries from 1 on: move this file out of the \
                                 directory, and etcd applies these entries again"

@@ -34,6 +34,9 @@ fn entries_that_have_shifted_are_noticed_and_only_their_node_is_blamed() {
         ("conflict-resolved", &["n2", "n1", "n3"][..]),
         ("conflict-resolved", &["n2", "n1"]),
         ("lagging", &["n1", "n2"]),
+        ("lagging", &["n1", "n2", "n3"]),
+        ("installed", &["n1", "n2", "n3"]),
+        ("conflict", &["n2", "n1", "n3"]),
         ("killed", &["n2", "n3"]),
         ("quorum-lost", &["n3", "n2"]),
     ] {
@@ -69,12 +72,84 @@ fn a_former_member_on_its_old_files_is_an_error() {
 }
 
 #[test]
+fn former_members_are_not_started_beside_a_recovered_node_that_has_gone_on() {
+    let dir = tempfile::tempdir().expect("directory");
+    for name in ["recovered", "quorum-lost"] {
+        unpacked("dqlite", name, dir.path());
+    }
+    let nodes = ["quorum-lost/n1", "recovered/n2", "quorum-lost/n3"];
+    let (code, report) = ask(dir.path(), &[&["compare"][..], &nodes].concat());
+    assert!(code == 1 && report.to_string().contains("second cluster"), "{report}");
+    let (_, report) = ask(dir.path(), &[&["recover"][..], &nodes].concat());
+    assert_eq!(report["result"]["keep"], "recovered/n2", "{report}");
+}
+
+#[test]
+fn a_lagging_node_that_was_reconfigured_is_not_the_one_to_keep() {
+    let dir = tempfile::tempdir().expect("directory");
+    let forced = unpacked("dqlite", "reconfigured-stale-peer", dir.path());
+    let cluster = unpacked("dqlite", "quorum-lost", dir.path());
+    let closed = |first: u64, last: u64| format!("{first:016}-{last:016}");
+    // This is what `.reconfigure` does to n3.
+    let (n3, open) = (cluster.join("n3"), fs::read(cluster.join("n3/open-1")).expect("read"));
+    fs::write(n3.join(closed(17, 27)), &open[..82_848]).expect("written");
+    fs::copy(forced.join("n2").join(closed(38, 38)), n3.join(closed(28, 28))).expect("copied");
+    for number in 1..=3 {
+        fs::remove_file(n3.join(format!("open-{number}"))).expect("removed");
+    }
+    let (code, report) = ask(&cluster, &["compare", "n1", "n2", "n3"]);
+    assert_eq!((code, problem_codes(&report)), (1, vec!["R130"]), "{report}");
+    assert_eq!(report["result"]["groups"][0]["most_complete"], json!(["n1", "n2"]), "{report}");
+    let (_, report) = ask(&cluster, &["recover", "n3", "n2"]);
+    assert_eq!((&report["result"]["keep"], &report["result"]["lost"]), (&json!("n2"), &json!([])));
+}
+
+#[test]
+fn sound_clusters_get_no_finding() {
+    for name in ["clean", "compacted", "conflict", "installed", "killed", "lagging", "quorum-lost"]
+    {
+        let dir = tempfile::tempdir().expect("directory");
+        let (_, report) =
+            ask(&unpacked("dqlite", name, dir.path()), &["compare", "n1", "n2", "n3"]);
+        assert_eq!(problem_codes(&report), [""; 0], "{name}: {report}");
+    }
+}
+
+#[test]
+fn a_node_without_any_entry_never_has_all_its_data() {
+    for (name, node, answer) in [("single", "n1", "no"), ("clean", "n2", "unknown")] {
+        let dir = tempfile::tempdir().expect("directory");
+        let node = unpacked("dqlite", name, dir.path()).join(node);
+        for file in crate::support::names_in(&node) {
+            if ["0", "open-", "snapshot-"].iter().any(|start| file.starts_with(start)) {
+                fs::remove_file(node.join(file)).expect("removed");
+            }
+        }
+        let (_, report) = ask(&node, &["verify", "."]);
+        assert_eq!(report["result"]["stores"][0]["start"]["answer"], answer, "{report}");
+    }
+}
+
+#[test]
+fn its_peers_show_that_the_first_node_has_forgotten_them() {
+    let dir = tempfile::tempdir().expect("directory");
+    let cluster = unpacked("dqlite", "clean", dir.path());
+    fs::remove_file(cluster.join("n1/0000000000000002-0000000000000036")).expect("removed");
+    let (code, report) = ask(&cluster, &["compare", "n1", "n2", "n3"]);
+    assert!(code == 1 && report.to_string().contains("would lead alone"), "{report}");
+}
+
+#[test]
 fn a_damaged_node_with_later_entries_is_named_beside_the_most_complete() {
     let dir = tempfile::tempdir().expect("directory");
     let cluster = unpacked("dqlite", "quorum-lost", dir.path());
     super::damage::flip(&cluster.join("n2/open-1"), 20_000);
     let (_, out, _) = raftlog_in(&cluster, &["compare", "n2", "n3"]);
     assert!(out.contains("lacks the later entries of n2"), "{out}");
+    // Now the indexes of its later entries are unknown.
+    super::damage::zero(&cluster.join("n2/open-1"), 30_000..34_096);
+    let (_, out, _) = raftlog_in(&cluster, &["compare", "n2", "n3"]);
+    assert!(out.contains("may lack entries that n2 had"), "{out}");
 }
 
 #[test]
@@ -83,6 +158,8 @@ fn a_damaged_older_metadata_file_costs_neither_vote_nor_entries() {
     let cluster = unpacked("dqlite", "killed", dir.path());
     super::damage::zero(&cluster.join("n2/metadata2"), 0..32);
     let (_, report) = ask(&cluster, &["verify", "n2"]);
+    // Nothing shows that it was the older one.
+    assert!(report.to_string().contains("the newest vote may be gone"), "{report}");
     super::damage::carry_out(&report["result"]["stores"][0]["start"]["remedy"], &cluster);
     let (code, report) = ask(&cluster, &["inspect", "n2"]);
     let group = &report["result"]["groups"][0];

@@ -253,7 +253,7 @@ class Drill:
             done = subprocess.run(f"{command} --json", shell=True, cwd=self.scene.stage, capture_output=True, check=False)
             report = json.loads(done.stdout)
             remedy = report.get("remedy", {"name": "repaired"})
-            remedy = {**remedy, "steps": report.get("next") or remedy["steps"]}
+            remedy = {**remedy, "steps": report.get("next") or remedy.get("steps", [])}
             self.notes.append(remedy["name"])
         self.note_lost(remedy.get("lost", []))
         if remedy["name"] in ("rejoin", "add-member-again", "restore-file", "restore-log") or (

@@ -37,12 +37,15 @@ fn the_only_voter_of_a_vault_starts_on_its_state() {
     assert_eq!(start["remedy"]["lost"], json!([{"first": 292, "last": null}]));
     fs::copy(case.dir.join("n1/vault.db"), case.dir.join("saved.db")).unwrap();
     case.says("verify saved.db", 0, &["vault-state", "291 applied entries"]);
+    fs::write(case.dir.join("n1/raft/raft.db"), vec![0; 1 << 20]).unwrap();
+    case.says("verify n1", 1, &["Move the log away", "start this one as it is"]);
 }
 
 #[test]
 fn a_vault_without_its_state_must_join_again() {
     let case = Case::of("vault-db-deleted-sound");
     case.says("verify n2", 1, &["vault.db is missing", "join again", "Vault will not start"]);
+    case.says("repair n2 --out repaired", 1, &["vault.db is missing", "join again"]);
     fs::write(case.dir.join("n2/vault.db"), "").unwrap();
     case.says("verify n2", 1, &["vault.db is empty"]);
     Case::of("vault-compare-damaged-state").says("compare n1 n2", 1, &["n2 cannot lead", "R109"]);
@@ -150,6 +153,7 @@ fn sofajrafts_vote_and_snapshot_are_read_wherever_they_lie() {
     case.says("inspect .", 0, &["term 4"]);
     fs::rename(case.dir.join("raft_meta"), case.dir.join("hard-state")).unwrap();
     case.says("inspect .", 0, &["term 4"]);
+    case.says("backup . ../b.tgz --exclude hard-state", 12, &["could not restore its node"]);
     let case = Case::of("nacos-address-changed");
     let command = "inspect nacos/data/protocol/raft/naming_instance_metadata";
     case.says(command, 0, &["127.0.0.1:22121 voter", "snapshot   25 of term 1"]);

@@ -45,6 +45,27 @@ fn seaweedfs_keeps_its_vote_in_a_second_file() {
 }
 
 #[test]
+fn seaweedfs_needs_both_of_its_files() {
+    let case = Case::of("seaweedfs-two-files");
+    fs::remove_file(case.dir.join("m1/m22201/stable.dat")).unwrap();
+    case.says("verify m1", 1, &["stable.dat", "could vote twice"]);
+    fs::remove_file(case.dir.join("m2/m22202/logs.dat")).unwrap();
+    case.says("verify m2", 1, &["logs.dat", "the log is missing"]);
+    fs::write(case.dir.join("m3/m22203/stable.dat"), vec![0; 32 << 10]).unwrap();
+    assert!(!case.says("verify m3", 1, &["join again"]).contains("raftlog repair"));
+}
+
+#[test]
+fn a_tikv_whose_regions_lack_entries_is_not_told_to_start() {
+    let case = Case::of("tikv-panic-mark");
+    fs::remove_file(case.dir.join("tikv/panic_mark_file")).unwrap();
+    let file = case.dir.join("tikv/raft-engine/0000000000000001.raftlog");
+    fs::write(&file, &fs::read(&file).unwrap()[..5000]).unwrap();
+    let start = case.start("tikv");
+    assert!(start["starts"] == "no" && start["remedy"]["name"] != "start", "{start}");
+}
+
+#[test]
 fn tikvs_markers_decide() {
     Case::of("tikv-panic-mark").says("verify tikv", 1, &["panic_mark_file", "will not start"]);
     let case = Case::of("tikv-switch-interrupted");

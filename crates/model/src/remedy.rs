@@ -181,6 +181,8 @@ pub enum Obstacle {
     },
     /// Segments or snapshots whose contents the other files have too.
     Unneeded,
+    /// One of two files with term and vote. It may have been the newer one.
+    OneOfTwoVotes,
 }
 
 /// A file of etcd that is missing or unusable.

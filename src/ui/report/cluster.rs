@@ -227,10 +227,21 @@ fn most_complete(
             && node.last_term.zip(node.last_index) > Some((term, index))
     };
     let later = nodes.iter().find(is_damaged_but_later);
+    // Damage may have taken the end of a log, so only sound nodes can prove what is committed.
+    let is_faulty =
+        |node: &&&NodeView| node.why_not.as_ref().is_some_and(|why| why.kind == WhyNotKind::Fault);
+    let faulty =
+        nodes.iter().filter(is_faulty).filter(|node| node.votes && node.path != first.path);
+    let is_unproven =
+        verdict.given.saturating_sub(faulty.clone().count() as u64) < verdict.majority;
     let lacks = match first.lacks.as_slice() {
         [] if let Some(later) = later => format!(
             "lacks the later entries of {}, which is damaged: repair that node first",
             words::escaped_except_backslashes(&later.path)
+        ),
+        [] if is_unproven && let Some(faulty) = faulty.clone().next() => format!(
+            "may lack entries that {} had before it was damaged",
+            words::escaped_except_backslashes(&faulty.path)
         ),
         [] if verdict.is_majority_given(joint) && verdict.voters.is_some() => {
             "lacks nothing that may be committed".to_owned()

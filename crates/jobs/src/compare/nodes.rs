@@ -10,10 +10,10 @@
 //! earlier entries: only committed entries are compacted, and those are the same on every node.
 
 mod comparison;
+mod dqlite;
 mod left_out;
 mod merge;
 mod outlines;
-mod reconfigured;
 mod subject;
 mod twins;
 mod verdict;
@@ -403,10 +403,7 @@ fn compare_nodes(
             return Err(error.into());
         }
         match compare_logs(&compared, group, observer) {
-            Ok(mut result) => {
-                reconfigured::add_findings(&compared, &mut result.outcome);
-                break result;
-            }
+            Ok(result) => break result,
             // The entries of one node cannot be read. Compare the other nodes again without it.
             Err(Failure { node: Some(at), error: Error::Store(error) }) => {
                 let reason = positions.get(at).and_then(|position| left_out.get_mut(*position));
@@ -489,7 +486,7 @@ fn compare_logs(
     let mut meter = Meter::start(Phase::Comparing, None, Some(EntryCount(total)), observer)?;
     let fields = merge::fields(nodes);
     let mut cluster = Cluster { not_comparable: fields.not_comparable(), ..Cluster::default() };
-    let mut joint_groups = JointGroups::new();
+    let (mut joint_groups, mut dqlite) = (JointGroups::new(), None);
     for group in &groups {
         let mut merge = LogMerge::new(nodes, group, fields);
         if sides.len() == nodes.len() {
@@ -498,6 +495,7 @@ fn compare_logs(
             let outlines = outlines::read(nodes, group, &mut sides, &mut meter, observer)?;
             untold.extend(outlines::merge(&mut merge, (nodes, group), &outlines));
         }
+        dqlite = dqlite.or_else(|| dqlite::Logs::of(nodes, group, &merge));
         let (views, verdict, joint) = judge(nodes, group, merge);
         joint_groups.extend(joint.map(|joint| (group.clone(), joint)));
         cluster.nodes.extend(views);
@@ -542,12 +540,10 @@ fn compare_logs(
         let logs = groups.iter().filter_map(|group| node.content.log(group));
         findings.extend(logs.filter_map(|log| outdated_voters_warning(node.path, log)));
     }
-    Ok(Comparison {
-        outcome: Outcome { cluster, findings, unreadable },
-        joint_groups,
-        obstacles,
-        untold,
-    })
+    let mut outcome = Outcome { cluster, findings, unreadable };
+    dqlite.inspect(|logs| logs.add_findings(&mut outcome));
+    let own_recovery = nodes.iter().find_map(|node| node.content.product?.rules().own_recovery());
+    Ok(Comparison { outcome, joint_groups, obstacles, untold, own_recovery })
 }
 
 /// The warning for a log whose membership changes cannot all be applied.

@@ -90,7 +90,7 @@ impl<'a> Advisor<'a> {
     /// `specific` is the remedy that was found together with `fault`, if there is one.
     pub(crate) fn advice(&self, fault: &Fault, specific: Option<Remedy>) -> Option<Advice> {
         let subject = self.subject();
-        match specific.or_else(|| self.for_node_id(fault)) {
+        match specific.or_else(|| self.for_node_id(fault)).or_else(|| self.for_stable_file(fault)) {
             Some(remedy) => Some(Advice::specific(self.completed(remedy, Some(fault)), subject)),
             None => Some(Advice::usual(self.completed(self.usual(fault)?, Some(fault)), subject)),
         }
@@ -133,6 +133,15 @@ impl<'a> Advisor<'a> {
         let is_about_file = fault.place.as_ref().map_or(is_stranger, |place| *place.file == file);
         let ids = log.membership.as_ref()?.servers.iter().map(|member| member.id.clone()).collect();
         is_about_file.then_some(Remedy::WriteNodeId(file, ids))
+    }
+
+    /// A repair writes only the log, and so cannot mend a file beside it that holds term and vote.
+    fn for_stable_file(&self, fault: &Fault) -> Option<Remedy> {
+        let Description { format, store, .. } = self.description;
+        let file = self.description.product()?.rules().stable_file(*format, store)?;
+        let is_about_file = fault.place.as_ref().is_some_and(|place| *place.file == file);
+        (is_about_file && fault.severity == Severity::Error)
+            .then(|| Remedy::Rejoin(Rejoin::default()))
     }
 
     fn usual(&self, fault: &Fault) -> Option<Remedy> {

@@ -273,7 +273,7 @@ fn short_log(server: &dyn Server, description: &Description, log: &Log) -> Optio
         // etcd's log is what follows its snapshot.
         None => has_voted && description.format != Format::EtcdWal,
     };
-    let is_alone = log.is_only_voter() != Some(false);
+    let is_alone = log.is_only_voter() != Some(false) && server.may_be_only_voter();
     (is_short && is_alone && !server.has_current_state()).then(|| Doubt {
         effect: Effect::Torn,
         reason: "its log ends too early for a node that leads: it may be an older or emptied file"

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::api::{
-    Format, Level, OpeningWatch, Profile, Store, StoreError, leftover_fault, unwatched,
+    Format, Level, LogSource, OpeningWatch, Profile, Store, StoreError, leftover_fault, unwatched,
 };
 use crate::formats::boltdb::BoltDbStore;
 use crate::formats::driver::{LogRules, Opening, unwritable_error};
@@ -347,16 +347,27 @@ pub fn open_damaged_noting(
     let driver = description.format.driver();
     let how = How { fs, clock, options, with_archive: false };
     let salvage = how.run(&mut description, watch, |opening| driver.salvage(opening))?;
-    if description.server_place.is_some() {
-        let alone = OpenOptions { alone: true, ..options.clone() };
-        let opened = open(fs, clock, &description.store, &alone);
-        if !opened.is_ok_and(|opened| is_of_known_server(opened.store.as_ref())) {
-            forget_usual_place(fs.as_ref(), &mut description);
-        }
+    // What the log says about its server can be known only if the log opens.
+    let may_have_state = |it: Product| it == Product::Hashicorp || it.rules().has_current_state();
+    let has_state = description.product().is_some_and(may_have_state);
+    let alone = OpenOptions { alone: true, ..options.clone() };
+    let opened = (has_state || description.server_place.is_some())
+        .then(|| open(fs, clock, &description.store, &alone));
+    let opened = opened.and_then(Result::ok);
+    let store = opened.as_ref().map(|opened| opened.store.as_ref() as &dyn LogSource);
+    if description.server_place.is_some() && !store.is_some_and(is_of_known_server) {
+        forget_usual_place(fs.as_ref(), &mut description);
     }
-    let server = description.product();
-    let faults = server.map(|product| product.rules().start_faults(fs.as_ref(), &description));
-    description.faults.extend(faults.into_iter().flatten());
+    if let (Some(layout), Some(store)) = (&mut description.layout, store) {
+        layout.product = product_by_content(fs.as_ref(), &description.store, store, layout.product);
+    }
+    if let Some(server) = description.product().map(Product::rules) {
+        let mismatch =
+            |log| server.mismatch(fs.as_ref(), &description, Commands::of(log), remedies);
+        let mismatch = store.and_then(mismatch);
+        let faults = server.start_faults(fs.as_ref(), &description);
+        description.faults.extend(faults.into_iter().chain(mismatch));
+    }
     let snapshots = Snapshots::beside(fs, &description)?;
     Ok(Damaged { salvage, description, snapshots })
 }

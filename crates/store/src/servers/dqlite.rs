@@ -118,14 +118,15 @@ impl Server for Dqlite {
     }
 
     fn unprovable(&self, fault: &Fault) -> Option<&'static str> {
-        let name = fault.place.as_ref()?.file.file_name()?;
+        let name = fault.place.as_ref()?.file.file_name().unwrap_or_default();
         match fault.code {
             Code::R117 if name.as_encoded_bytes().starts_with(b"corrupt-") => {
                 Some("it has put entries aside at an earlier start")
             }
-            Code::R128 => {
+            Code::R128 if name.as_encoded_bytes().starts_with(b"open-") => {
                 Some("it was killed, and a deleted segment at the end of its log would not show")
             }
+            Code::R128 => Some("it has no log, and gets one only from a leader"),
             _ => None,
         }
     }

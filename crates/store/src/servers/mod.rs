@@ -268,6 +268,11 @@ pub trait Server: Sync {
         None
     }
 
+    /// Whether the advice for an only voter can apply to it.
+    fn may_be_only_voter(&self) -> bool {
+        true
+    }
+
     /// The remedy for an error that only a node without other voters may use.
     fn remedy_alone(&self, _symptom: Symptom<'_>) -> Option<Remedy> {
         None

@@ -125,7 +125,16 @@ impl Server for Tikv {
 
     /// From its source: no drill runs TiKV.
     fn effect(&self, symptom: Symptom<'_>) -> Option<Effect> {
-        (symptom.file_name() == PANIC_MARK).then_some(Effect::Refuses)
+        // R118 about a region is the outcome of the checks with which TiKV opens that region.
+        let Fault { code, group, severity, .. } = symptom.fault;
+        let stops_at_region =
+            (*code, *severity) == (Code::R118, Severity::Error) && group.is_some();
+        (stops_at_region || symptom.file_name() == PANIC_MARK).then_some(Effect::Refuses)
+    }
+
+    /// A store has many regions, each with its own voters.
+    fn may_be_only_voter(&self) -> bool {
+        false
     }
 
     fn unread(&self) -> &'static [&'static str] {

@@ -50,7 +50,7 @@ static FASTLOG: Facts = Facts {
 };
 
 /// The names of programs that keep their entries and their vote in two files.
-const TWO_FILES: [&str; 2] = ["logs.dat", "stable.dat"];
+pub(super) const TWO_FILES: [&str; 2] = ["logs.dat", "stable.dat"];
 
 pub(super) struct OnHashicorpRaft;
 

@@ -30,6 +30,8 @@ pub struct Comparison {
     pub obstacles: Obstacles,
     /// What the summaries among the nodes cannot tell.
     pub untold: Vec<Untold>,
+    /// How the server of the nodes recovers a quorum, if it has a way of its own.
+    pub(super) own_recovery: Option<&'static str>,
 }
 
 /// How a cluster stands, from best to worst.
@@ -102,6 +104,16 @@ impl Comparison {
     /// # Errors
     /// See [`Refusal`].
     pub fn node_to_keep(&self) -> Result<(&GroupVerdict, &NodeView), Refusal> {
+        let verdict = self.outcome.cluster.groups.first();
+        // Its members may be encrypted, and then raftlog can only say which log is the newest.
+        let newest =
+            verdict.filter(|it| it.voters.is_none()).and_then(|it| it.most_complete.first());
+        if let Some((path, way)) = newest.zip(self.own_recovery) {
+            let why = format!(
+                "its log is the newest. A recovery is needed only if the quorum is lost for good. {way}"
+            );
+            return Err(Refusal::Doubtful { path: path.clone(), why });
+        }
         recover::choice_with_joint_groups(&self.outcome.cluster, &self.joint_groups)
     }
 

@@ -1,6 +1,6 @@
 //! Compares one group across all nodes, index by index, by reading their logs side by side.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::compare::group::{GroupState, Log as Entries, Side};
 use crate::compare::nodes::{ComparedNode, Conflict, ConflictKind, ConflictSide, Failure};
@@ -71,6 +71,20 @@ pub(super) struct Lane<'n> {
     is_unproven: bool,
     /// The first entry that differs from the one on most nodes.
     pub(super) first_difference: Option<LogId>,
+    /// The last entry that is followed by one of a lower term.
+    pub(super) before_fall: Option<LogId>,
+}
+
+/// Where the logs of two nodes first differ.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Parting {
+    /// The index. It is only known to lie in a range if a node is a summary.
+    pub(super) within: IndexRange,
+    /// The position of each node, and the term of its entry.
+    pub(super) sides: [(usize, Term); 2],
+    /// Whether the log with the lower term has entries of the higher one later. One leader would
+    /// then have begun its term at two indexes.
+    pub(super) has_term_later: bool,
 }
 
 impl<'n> Lane<'n> {
@@ -124,9 +138,8 @@ pub(super) struct LogMerge<'n> {
     group: GroupId,
     fields: Fields,
     pub(super) lanes: Vec<Lane<'n>>,
-    /// `diverged_pairs[a][b]`: the logs of nodes `a` and `b` have different entries at an index
-    /// that was already compared.
-    diverged_pairs: Vec<Vec<bool>>,
+    /// For the positions of two nodes, the lower one first: where their logs part.
+    pub(super) partings: BTreeMap<(usize, usize), Parting>,
     has_conflict: bool,
     /// The first conflict that is not [`ConflictKind::Impossible`].
     pub(super) diverged: Option<Conflict>,
@@ -159,7 +172,7 @@ impl<'n> LogMerge<'n> {
             group: group.clone(),
             fields,
             lanes: nodes.iter().map(|node| Lane::new(node.content.log(group))).collect(),
-            diverged_pairs: vec![vec![false; nodes.len()]; nodes.len()],
+            partings: BTreeMap::new(),
             has_conflict: false,
             diverged: None,
             higher_term_in_minority: None,
@@ -293,7 +306,9 @@ impl<'n> LogMerge<'n> {
                 lane.extend_agreement(index);
                 continue;
             };
-            lane.last = Some(entry.id());
+            let before = lane.last.replace(entry.id());
+            lane.before_fall =
+                before.filter(|before| before.term > entry.term).or(lane.before_fall);
             lane.continues_snapshot |= lane.snapshot_term_at(index) == Some(entry.term);
             if entry_count > 1 {
                 lane.compared_from.get_or_insert(index);
@@ -372,19 +387,32 @@ impl<'n> LogMerge<'n> {
             for (b, entry_b) in row.iter().enumerate().skip(a + 1) {
                 let Some(entry_b) = entry_b else { continue };
                 let is_same = is_same_entry(entry_a, entry_b, &self.fields, self.dialect);
-                let diverged = self.diverged_pairs.get_mut(a).and_then(|with_a| with_a.get_mut(b));
-                let Some(diverged) = diverged else { continue };
+                let diverged = self.partings.contains_key(&(a, b));
                 let is_same_term = self.fields.terms && entry_a.term == entry_b.term;
                 // One leader writes all entries of a term. So if two logs have entries of the same
                 // term at an index, these entries and all before them must be equal.
-                let kind = match (is_same_term, is_same, *diverged) {
+                let kind = match (is_same_term, is_same, diverged) {
                     (true, false, _) | (true, true, true) => ConflictKind::Impossible,
                     (false, false, _) => ConflictKind::Diverged,
                     (_, true, _) => continue,
                 };
-                *diverged = true;
-                self.add_conflict(index, kind, [(a, entry_a.term), (b, entry_b.term)]);
+                let sides = [(a, entry_a.term), (b, entry_b.term)];
+                let within =
+                    self.previous.and_then(|before| IndexRange::new(before.next()?, index));
+                let within = within.unwrap_or(IndexRange::single(index));
+                self.partings.entry((a, b)).or_insert(Parting {
+                    within,
+                    sides,
+                    has_term_later: false,
+                });
+                self.add_conflict(index, kind, sides);
             }
+        }
+        for parting in self.partings.values_mut() {
+            let [a, b] = parting.sides;
+            let ((lower, _), (_, higher)) = if a.1 < b.1 { (a, b) } else { (b, a) };
+            let entry = row.get(lower).and_then(Option::as_ref);
+            parting.has_term_later |= entry.is_some_and(|entry| entry.term == higher);
         }
         let Some(committed) = self.snapshot_term_at(index) else { return };
         let has_snapshot = |lane: &Lane<'_>| lane.snapshot_term_at(index).is_some();

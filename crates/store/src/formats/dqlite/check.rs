@@ -83,8 +83,13 @@ impl Diagnosis {
             (has_lost_vote || !dir.bad_metadata.is_empty()).then_some((Term(best.term), best.vote));
         let has_only_snapshots = dir.closed.is_empty() && !dir.open.iter().any(|it| it.is_used());
         let remedy = match dir.is_alone() {
-            _ if is_whole && !needs_more && !unneeded.is_empty() => {
-                Remedy::MoveAway(Obstacle::Unneeded, unneeded)
+            _ if dir.has_lost_only_log() => Remedy::RestoreLog,
+            is_alone if is_whole && !needs_more && !unneeded.is_empty() => {
+                let may_lose_vote = is_alone != Some(true) && !dir.bad_metadata.is_empty();
+                Remedy::MoveAway(
+                    if may_lose_vote { Obstacle::OneOfTwoVotes } else { Obstacle::Unneeded },
+                    unneeded,
+                )
             }
             Some(false) if !is_whole || has_lost_vote => {
                 Remedy::Refill { dir: dir.path.clone(), metadata }
@@ -213,6 +218,11 @@ fn check_segments(dir: &Directory, layout: &Layout, found: &mut Found) {
     if dir.has_forgotten_others() {
         let message = "cluster.yaml lists other nodes, but the entries in which they joined are missing. \
                        This node would lead alone";
+        found.add(at_file(Code::R116, &dir.path, message), &[]);
+    }
+    if dir.has_lost_only_log() {
+        let message = "all segments and snapshots are missing, and cluster.yaml lists no other node. If that list \
+                       is out of date, start the others first: their leader fills this node again";
         found.add(at_file(Code::R116, &dir.path, message), &[]);
     }
     if let Some(why) = layout.lost_before_open {

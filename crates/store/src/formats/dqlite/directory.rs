@@ -148,6 +148,21 @@ impl Directory {
             && self.cluster.ids().len() > 1
     }
 
+    /// Whether it has an entry or a snapshot, sound or not.
+    pub fn has_log(&self) -> bool {
+        !self.closed.is_empty()
+            || self.open.iter().any(|it| it.is_used())
+            || !self.snapshots.is_empty()
+    }
+
+    /// Whether it has run, but has no log and knows no node that could send one.
+    pub fn has_lost_only_log(&self) -> bool {
+        !self.has_log()
+            && self.aside.is_empty()
+            && self.metadata.is_some()
+            && self.cluster.ids().len() == 1
+    }
+
     /// Whether the newest configuration has one member. `None` if none can be read.
     pub fn is_alone(&self) -> Option<bool> {
         if self.has_forgotten_others() {

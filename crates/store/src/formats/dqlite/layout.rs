@@ -89,7 +89,8 @@ impl Layout {
         if open.is_empty() {
             layout.add_aside(dir);
         }
-        layout.is_open_ended |= layout.aside.is_empty() && dir.has_forgotten_others();
+        layout.is_open_ended |=
+            layout.aside.is_empty() && dir.has_forgotten_others() || dir.has_lost_only_log();
         layout
     }
 

@@ -60,11 +60,14 @@ fn missing_log(fs: &Arc<dyn Fs>, log: &Path) -> (Fault, Remedy) {
         }
     };
     // Anything else in its place would keep the server from beginning a new log.
-    let is_free = fs
-        .symlink_metadata(log)
-        .map_or(true, |found| found.kind == FileKind::File && found.size_bytes == 0);
-    match (newest.filter(|it| it.servers.len() == 1 && rules.is_some() && is_free), survivor) {
-        (Some(newest), Some(survivor)) => {
+    let in_place = fs.symlink_metadata(log).ok().map(|found| (found.kind, found.size_bytes));
+    let is_free = matches!(in_place, None | Some((FileKind::File, 0)));
+    match (newest.filter(|it| it.servers.len() == 1 && rules.is_some()), survivor) {
+        (Some(newest), Some(survivor)) if matches!(in_place, Some((FileKind::File, 1..))) => {
+            let found = format!("{reason}; {survivor}, where this node is the only voter");
+            (no_log_fault(log, found), Remedy::StartOnSnapshot(log.to_owned(), newest.index))
+        }
+        (Some(newest), Some(survivor)) if is_free => {
             let warning = match rules.is_some_and(|rules| rules.has_current_state()) {
                 true => ";",
                 false => ". Do not start the server yet: it would begin an empty log. But",
