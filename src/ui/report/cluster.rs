@@ -509,6 +509,13 @@ fn conflict_text(conflict: &Conflict, paint: Paint) -> String {
             a.term,
             b.term
         ),
+        ConflictKind::Impossible if a.term != b.term => format!(
+            "{}  at index {index}: term {} in {path_a}, term {} in {path_b}. Raft has not caused this: \
+             see the error below\n",
+            paint.bad("CONFLICT"),
+            a.term,
+            b.term
+        ),
         ConflictKind::Impossible => format!(
             "{}  at index {index}: {path_a} and {path_b} both have an entry of term {}, but their \
              logs differ here or before. Raft cannot cause this: one log was modified, \

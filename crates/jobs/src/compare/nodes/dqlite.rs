@@ -151,7 +151,9 @@ impl<'n> Logs<'n> {
             let has_entry = its.membership.iter().chain(&its.earlier).any(|it| {
                 it.since == forced.since || it.since.index > index && !other.has_entry(index)
             });
-            !has_entry && its.recency().is_some_and(|(term, _)| term > Term(1))
+            // Without a fall of its terms, only a node that had seen a later term can have been forced.
+            let is_forced = |term| before.is_some() || peer.log.state.hard.term >= Some(term);
+            !has_entry && its.recency().is_some_and(|(term, _)| term > Term(1) && is_forced(term))
         };
         let stale: Vec<_> = self.peers.iter().filter(is_stale).collect();
         let own_end = (before.map_or(Term(1), |it| it.term), index.previous().unwrap_or(index));
