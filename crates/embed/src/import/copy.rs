@@ -126,8 +126,7 @@ impl<'s> Source<'s> {
             if is_split {
                 // The functions for other tables know the schema by the name that it has in redb.
                 let schema = std::mem::replace(&mut state.schema, self.store.state(&id)?.schema);
-                state = other_tables::without_other_keys(state);
-                other_tables::set_split_off(&mut state, self.store());
+                state = other_tables::after_split(state, self.store());
                 state.schema = schema;
             }
             sink.begin_group(&id, &state)?;

@@ -32,6 +32,9 @@ pub struct RedbNote {
     /// The names of some tables that were split off, by which their file is recognised.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub split_tables: Vec<String>,
+    /// Whether the file that was split off got no row.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub split_was_empty: bool,
     /// Whether a program created the log on FastLog, and did not name its redb tables.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub tables_unknown: bool,
@@ -51,7 +54,7 @@ impl RedbNote {
     pub fn after_writing(mut self, schema: &Schema, stable: &StableMap) -> RedbNote {
         // A redb file has no place for these facts.
         (self.other_tables, self.tables_unknown) = (None, false);
-        self.split_tables.clear();
+        (self.split_tables, self.split_was_empty) = (Vec::new(), false);
         let mut layout = self.layout.clone().unwrap_or_else(|| schema.layout_for_new_log());
         // The layout that a reader can already derive from this note or from the schema's name. It
         // is `None` if the note has no layout and the schema has no fixed tables.

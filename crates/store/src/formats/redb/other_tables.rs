@@ -17,7 +17,7 @@ use std::ops::ControlFlow;
 pub(in crate::formats::redb) use file::RedbFile;
 pub use join::Join;
 pub use keys::{
-    Applied, Whereabouts, applied, has_other_tables, is_log_key, other_keys, set_split_off,
+    Applied, Whereabouts, after_split, applied, has_other_tables, is_log_key, other_keys,
     set_whereabouts, whereabouts, without_other_keys,
 };
 pub use split::{Split, split};

@@ -169,11 +169,14 @@ impl Join {
     }
 
     /// Whether the file may hold the state machine of the log with this `state`: it is not empty, and
-    /// has one of the tables that were split off, if the log records them.
+    /// has one of the tables that were split off, if the log records them. Any file will do if
+    /// nothing was split off.
     pub fn may_be_state_of(&self, state: &LogState) -> bool {
-        let (tables, wanted) = (self.tables(), RedbNote::read(&state.note).split_tables);
+        let RedbNote { split_tables: wanted, split_was_empty, .. } = RedbNote::read(&state.note);
+        let tables = self.tables();
         let has_contents = self.key_count() > 0 || tables.iter().any(|(_, rows)| *rows > 0);
-        has_contents && (wanted.is_empty() || tables.iter().any(|(name, _)| wanted.contains(name)))
+        let has_table = wanted.is_empty() || tables.iter().any(|(name, _)| wanted.contains(name));
+        split_was_empty || has_contents && has_table
     }
 
     /// The logs of `source` with the keys of the file, which replace keys of the same name. A group

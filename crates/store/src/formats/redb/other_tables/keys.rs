@@ -128,16 +128,20 @@ pub fn set_whereabouts(state: &mut LogState, whereabouts: Whereabouts) {
     }
 }
 
-/// Records that the other tables of `source` are split off.
-pub fn set_split_off(state: &mut LogState, source: &dyn Store) {
+/// The `state` of a group of `source` without the keys that are split off, and with a note of what was.
+pub fn after_split(state: LogState, source: &dyn Store) -> LogState {
     const NAMES_MAX: usize = 8;
-    set_whereabouts(state, Whereabouts::SplitOff);
+    let had_keys = !other_keys(&state).is_empty();
+    let mut state = without_other_keys(state);
+    set_whereabouts(&mut state, Whereabouts::SplitOff);
     let mut note = RedbNote::read(&state.note);
     if note.other_tables.is_some() {
         let with_rows = source.other_contents().into_iter().filter(|(_, rows)| *rows > 0);
         note.split_tables = with_rows.map(|(name, _)| name).take(NAMES_MAX).collect();
+        note.split_was_empty = note.split_tables.is_empty() && !had_keys;
         state.note = note.write();
     }
+    state
 }
 
 /// The stable key, such as `last_applied`, which says that the state machine has applied entries.

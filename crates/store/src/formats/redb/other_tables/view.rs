@@ -7,7 +7,7 @@ use crate::api::{
     Checked, Entries, Format, HeadRuns, Heads, Level, LogSource, Profile, Record, RecordScan,
     Space, Store, StoreError, StoreFile,
 };
-use crate::formats::redb::other_tables::keys::{set_split_off, without_other_keys};
+use crate::formats::redb::other_tables::keys::after_split;
 use raftlog_model::{Fault, GroupId, IndexRange, LogIndex, LogState};
 
 /// The log of `source` as it is after a split: without other tables and their keys, and with a note
@@ -16,11 +16,7 @@ use raftlog_model::{Fault, GroupId, IndexRange, LogIndex, LogState};
 /// # Errors
 /// If the state of a group cannot be read for a reason other than damage.
 pub fn log_only(source: &dyn Store) -> Result<LogView<'_>, StoreError> {
-    let view = LogView::new(source, |_, state| {
-        let mut state = without_other_keys(state);
-        set_split_off(&mut state, source);
-        state
-    })?;
+    let view = LogView::new(source, |_, state| after_split(state, source))?;
     Ok(LogView { has_other_contents: false, ..view })
 }
 
