@@ -8,7 +8,11 @@ mod guide;
 mod paths;
 #[allow(unused_imports)]
 mod paths_2f32ddd;
+#[rustfmt::skip]
+mod signatures_6641360;
 mod stores;
+#[rustfmt::skip]
+mod types_6641360;
 
 use std::path::Path;
 use std::sync::Arc;
