@@ -15,6 +15,11 @@ impl ShapeText {
 
 impl History {
     #[doc(hidden)]
+    pub fn take_back_unanswered(&mut self) -> usize {
+        self.take_back_unanswered_after(crate::oracle::OpNumber(0))
+    }
+
+    #[doc(hidden)]
     #[deprecated(note = "it is now called `promises`")]
     pub fn standing(&self, now: Duration) -> (Promises, Promises) {
         self.promises(now)

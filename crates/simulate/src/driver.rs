@@ -124,7 +124,8 @@ impl Run {
             // After a failed write the log stays usable, and the next operations replace the failed
             // ones.
             let staying = self.last_staying_operation();
-            self.failed_operations += self.recorder.notes().history.take_back_unanswered(staying);
+            self.failed_operations +=
+                self.recorder.notes().history.take_back_unanswered_after(staying);
             let notes = self.recorder.notes();
             let next = Continuation::appending(&notes.history, notes.history.accepted());
             drop(notes);

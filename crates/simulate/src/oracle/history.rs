@@ -195,7 +195,7 @@ impl History {
     /// Removes all operations after the last acknowledged one, because one of them failed. The
     /// removed operations may still turn up in a recovered log until a later operation is promised
     /// to be durable. Operations through `staying` are not removed. Returns how many were removed.
-    pub fn take_back_unanswered(&mut self, staying: OpNumber) -> usize {
+    pub(crate) fn take_back_unanswered_after(&mut self, staying: OpNumber) -> usize {
         let last_acknowledged = self.ops.iter().rposition(|op| op.acknowledged.is_some());
         let kept = last_acknowledged.map_or(0, |position| position + 1).max(staying.0);
         let failed = self.digests.split_off(kept + 1);
@@ -553,7 +553,7 @@ mod tests {
         let actions = vec![(log.id.clone(), Action::Append(vec![entry]))];
         failed.apply(&actions);
         log.history.accept(actions);
-        assert_eq!(log.history.take_back_unanswered(OpNumber(0)), 1);
+        assert_eq!(log.history.take_back_unanswered_after(OpNumber(0)), 1);
         log.append(2);
         // The log held two successful operations and the failed one. Once a third successful
         // operation is promised, the failed one must be gone.
