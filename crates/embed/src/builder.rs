@@ -10,9 +10,9 @@ use crate::{Adapter, Error, Groups, Program, Types, import, neighbours, open_gro
 use raftlog_fastlog::policy::Strategy;
 use raftlog_fastlog::{FastLog, Memory, Options, PastCache};
 use raftlog_model::LogState;
-use raftlog_store::RedbFormat;
-use raftlog_store::embedded::{GroupLayout, Record, RedbTables};
-use raftlog_store::redb::other_tables::{Whereabouts, set_whereabouts};
+use raftlog_store_core::api::RedbFormat;
+use raftlog_store_core::formats::embedded::{GroupLayout, Record, RedbTables};
+use raftlog_store_core::formats::redb::other_tables::{Whereabouts, set_whereabouts};
 use raftlog_vfs::os::{OsClock, OsFs};
 use raftlog_vfs::{Clock, Fs, Vfs};
 

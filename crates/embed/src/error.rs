@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use raftlog_fastlog::Refusal;
 use raftlog_model::IoError;
-use raftlog_store::StoreError;
+use raftlog_store_core::api::StoreError;
 
 /// Why a log could not be opened, read or written.
 #[derive(Debug, thiserror::Error)]

@@ -13,7 +13,7 @@ use raftlog_fastlog::{AppliedAndSynced, Batch, FastLog, Refusal};
 use raftlog_model::{
     Entry, HardState, LogId, LogIndex, LogState, SharedBytes, SnapshotNote, StableValue,
 };
-use raftlog_store::embedded::{GroupLayout, Record, RestartVote};
+use raftlog_store_core::formats::embedded::{GroupLayout, Record, RestartVote};
 
 /// One group of a log. The functions that take a batch only add to it; the caller submits it. They
 /// look at the group's current state, so a group must have one writer.

@@ -12,7 +12,7 @@ use raftlog_fastlog::format::GroupNo;
 use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{Batch, Counters, FastLog};
 use raftlog_model::{GroupId, LogState};
-use raftlog_store::embedded::{Record, RestartVote};
+use raftlog_store_core::formats::embedded::{Record, RestartVote};
 
 /// How many names of groups an error lists.
 const LISTED_MAX: usize = 10;

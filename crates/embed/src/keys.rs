@@ -6,8 +6,8 @@ use std::path::Path;
 use crate::builder::Settings;
 use crate::{Error, Value};
 use raftlog_model::{IndexRange, LogIndex, LogState};
-use raftlog_store::embedded::{GroupLayout, KeyNote, Record};
-use raftlog_store::redb::other_tables::other_keys;
+use raftlog_store_core::formats::embedded::{GroupLayout, KeyNote, Record};
+use raftlog_store_core::formats::redb::other_tables::other_keys;
 
 /// A key that the program has named.
 #[derive(Clone)]

@@ -5,8 +5,9 @@ use std::path::{Path, PathBuf};
 use crate::Error;
 use crate::builder::Settings;
 use crate::import::files::{EXPORTED, Files, IMPORTED};
-use raftlog_store::redb::{holds_log, placeholder};
-use raftlog_store::{RedbSchema, with_suffix};
+use raftlog_store_core::api::RedbSchema;
+use raftlog_store_core::formats::redb::{holds_log, placeholder};
+use raftlog_store_core::io::shell::with_suffix;
 use raftlog_vfs::{FileKind, parent_of};
 
 /// Files by which the directories of RocksDB and LevelDB, sled, fjall, LMDB and hiqlite-wal

@@ -10,8 +10,8 @@ use crate::{Error, Types, Value};
 use raftlog_fastlog::format::GroupNo;
 use raftlog_fastlog::{Batch, FastLog};
 use raftlog_model::{GroupId, HardState, IndexRange, LogState, StableValue};
-use raftlog_store::codec::ValueCodec;
-use raftlog_store::embedded::{GroupLayout, Record, RestartVote};
+use raftlog_store_core::codec::ValueCodec;
+use raftlog_store_core::formats::embedded::{GroupLayout, Record, RestartVote};
 
 /// A group while it is being opened. Nothing is written before every check has passed.
 struct Opening<'l> {

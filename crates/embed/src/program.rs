@@ -5,8 +5,8 @@ use std::path::Path;
 
 use crate::{Error, Group};
 use raftlog_model::{Entry, HardState, LogId, LogState};
-use raftlog_store::codec::{Encoding, ValueCodec};
-use raftlog_store::embedded::{GroupLayout, Record};
+use raftlog_store_core::codec::{Encoding, ValueCodec};
+use raftlog_store_core::formats::embedded::{GroupLayout, Record};
 
 /// The log store that a Raft library takes.
 pub trait Adapter: From<Group> + Send + 'static {

@@ -13,8 +13,8 @@ use raftlog_fastlog::format::GroupNo;
 use raftlog_fastlog::policy::Durability;
 use raftlog_fastlog::{Batch, FastLog};
 use raftlog_model::{HardState, LogState, StableValue};
-use raftlog_store::codec::ValueCodec;
-use raftlog_store::embedded::{GroupLayout, Record, RestartVote};
+use raftlog_store_core::codec::ValueCodec;
+use raftlog_store_core::formats::embedded::{GroupLayout, Record, RestartVote};
 
 /// How a log was opened, and its engine.
 pub(crate) type Context<'l> = (&'l Settings, &'l FastLog);

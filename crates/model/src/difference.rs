@@ -281,5 +281,5 @@ fn snapshot_text(state: &LogState) -> Option<String> {
 }
 
 fn hex(bytes: &[u8]) -> String {
-    data_encoding::HEXLOWER.encode(bytes)
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }

@@ -9,6 +9,8 @@ mod store;
 #[cfg(any(feature = "v0_9", feature = "v0_10"))]
 mod switch;
 #[cfg(any(feature = "v0_9", feature = "v0_10"))]
+mod threads;
+#[cfg(any(feature = "v0_9", feature = "v0_10"))]
 mod types;
 #[cfg(feature = "v0_10")]
 pub mod v0_10;
@@ -19,6 +21,6 @@ pub use codec::*;
 pub use raftlog_embed::{Builder, Error, Groups};
 pub use raftlog_fastlog::policy::{Durability, Flush};
 pub use raftlog_fastlog::{Counters, Fill, Memory, Options, PastCache};
-pub use raftlog_store::embedded::Record;
+pub use raftlog_store_core::formats::embedded::Record;
 #[cfg(feature = "v0_9")]
 pub use v0_9::{Adaptor, LogStore, Switch};

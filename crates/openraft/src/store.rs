@@ -3,16 +3,16 @@
 use std::marker::PhantomData;
 use std::ops::{Bound, RangeBounds};
 
-use blocking::unblock;
 use serde::de::DeserializeOwned;
 
 use crate::Codec;
+use crate::threads::unblock;
 use crate::types::{Types, check_readable, id_value, vote_value};
 use raftlog_embed::{Error, Group, Value};
 use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{Batch, Ticket};
 use raftlog_model::{Entry, IndexRange, LogIndex};
-use raftlog_store::embedded::Record;
+use raftlog_store_core::formats::embedded::Record;
 
 /// A read for a follower ends once it has this many bytes.
 const LIMITED_READ_BYTES: usize = 16 << 20;
@@ -253,7 +253,7 @@ macro_rules! log_store {
             /// If a write or the sync fails. The next start then recovers the log.
             pub async fn close(self) -> Result<(), Error> {
                 let group = self.0.group;
-                blocking::unblock(move || group.close()).await
+                $crate::threads::unblock(move || group.close()).await
             }
 
             /// Syncs, their time, entries, queue and segments of the whole log, for monitoring.
@@ -281,7 +281,7 @@ macro_rules! log_store {
         }
 
         impl<C: RaftTypeConfig, K: Codec> raftlog_embed::Adapter for LogStore<C, K> {
-            type Outcome<T: Send + 'static> = blocking::Task<Result<T, Error>>;
+            type Outcome<T: Send + 'static> = $crate::threads::Task<Result<T, Error>>;
 
             fn program() -> raftlog_embed::Program {
                 crate::types::program::<$types<C>, K>()
@@ -294,7 +294,7 @@ macro_rules! log_store {
             fn run<T: Send + 'static>(
                 work: impl FnOnce() -> Result<T, Error> + Send + 'static,
             ) -> Self::Outcome<T> {
-                blocking::unblock(work)
+                $crate::threads::unblock(work)
             }
         }
     };

@@ -6,10 +6,10 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use blocking::unblock;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::threads::unblock;
 use crate::types::Types;
 use crate::{Builder, Codec, Error};
 use raftlog_embed::{Adapter, Export, Import, Work};

@@ -6,8 +6,8 @@ use serde::de::DeserializeOwned;
 use crate::Codec;
 use raftlog_embed::{Program, Value};
 use raftlog_model::{Candidate, HardState, LogId, LogIndex, SharedBytes, Term};
-use raftlog_store::codec::{Encoding, ValueCodec};
-use raftlog_store::embedded::{Record, sample_rows, sample_vote};
+use raftlog_store_core::codec::{Encoding, ValueCodec};
+use raftlog_store_core::formats::embedded::{Record, sample_rows, sample_vote};
 
 /// The program's types, in one release of openraft.
 pub(crate) trait Types: 'static {

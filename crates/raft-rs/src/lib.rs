@@ -17,8 +17,8 @@ pub use raftlog_fastlog::policy::{Durability, Flush};
 pub use raftlog_fastlog::{Counters, Fill, Memory, Options, PastCache};
 use raftlog_model::bytes::fields;
 use raftlog_model::{LogId, LogIndex, Term};
-use raftlog_store::codec::{Flavor, ValueCodec, raft_hard_state};
-pub use raftlog_store::embedded::Record;
+use raftlog_store_core::codec::{Flavor, ValueCodec, raft_hard_state};
+pub use raftlog_store_core::formats::embedded::Record;
 pub use switch::{Switch, WritableStorage};
 pub use write::Persisting;
 

@@ -6,7 +6,7 @@ use raft::{GetEntriesContext, RaftState, Storage, StorageError};
 
 use crate::{Error, LogStore, decode, decode_known, log_id};
 use raftlog_model::{Candidate, IndexRange, LogIndex, Term};
-use raftlog_store::embedded::Record;
+use raftlog_store_core::formats::embedded::Record;
 
 fn failed(error: impl Into<Error>) -> raft::Error {
     match error.into() {

@@ -8,8 +8,8 @@ use crate::{Error, LogStore, log_id};
 use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{AppliedAndSynced, Batch, Refusal, Ticket};
 use raftlog_model::{LogIndex, SharedBytes, SnapshotNote};
-use raftlog_store::codec::raft_hard_state;
-use raftlog_store::embedded::Record;
+use raftlog_store_core::codec::raft_hard_state;
+use raftlog_store_core::formats::embedded::Record;
 
 /// A `Ready` that the log has accepted. raft-rs can read it, but it may not be durable yet.
 #[must_use = "wait for it before you send the persisted messages of the Ready"]

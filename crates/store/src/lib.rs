@@ -21,23 +21,21 @@
     )
 )]
 
-mod api;
-pub mod codec;
 mod compat;
 mod containers;
 mod formats;
-mod io;
 pub mod open;
-pub mod salvage;
 pub mod servers;
-pub mod target;
+
+use raftlog_store_core::{api, io};
+pub use raftlog_store_core::{codec, salvage, target};
 
 pub use api::{
     Checked, Choice, ENCRYPTED_PAYLOADS, Entries, Format, GroupSnapshot, HASHICORP_MEMBERSHIPS,
     HeadPiece, HeadRuns, Heads, Holds, Level, Located, LocatedHead, LogSource, OpenOptions,
     OpeningStep, OpeningWatch, Profile, Reading, Record, RecordChecksum, RecordRaftState,
     RecordScan, RecordStatus, RedbFormat, RedbOrigin, RedbSchema, SUPERSEDED_RECORDS, SinkOptions,
-    Space, Store, StoreError, StoreFile, VoteForm, follow, unwatched,
+    Space, Store, StoreError, StoreFile, VoteForm, unwatched,
 };
 #[cfg(any(feature = "memory", test))]
 pub use formats::memory;

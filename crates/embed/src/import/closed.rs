@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use crate::Error;
 use crate::import::files::{Files, failed};
-use raftlog_store::open::lock_shared;
+use raftlog_store_core::io::lock::lock_shared;
 use raftlog_vfs::{Clock, FileKind, Held, Metadata, Writers};
 
 /// A store may have thousands of files, and a process only so many descriptors.

@@ -16,8 +16,8 @@ use crate::import::own_store::{Work, check_places, state_machine_of, stores};
 use crate::import::{occupy, take_over, two_logs};
 use crate::{Adapter, Builder, Error};
 use raftlog_model::GroupId;
-use raftlog_store::redb::other_tables::{Whereabouts, whereabouts};
-use raftlog_store::with_suffix;
+use raftlog_store_core::formats::redb::other_tables::{Whereabouts, whereabouts};
+use raftlog_store_core::io::shell::with_suffix;
 
 /// Ends the name of a store that is being written.
 const EXPORTING: &str = ".exporting";

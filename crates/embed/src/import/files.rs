@@ -6,9 +6,10 @@ use std::sync::Arc;
 
 use crate::Error;
 use raftlog_model::IoError;
-use raftlog_store::redb::placeholder;
-use raftlog_store::target::{Target, remove_tree};
-use raftlog_store::{StoreError, with_suffix};
+use raftlog_store_core::api::StoreError;
+use raftlog_store_core::formats::redb::placeholder;
+use raftlog_store_core::io::shell::with_suffix;
+use raftlog_store_core::target::{Target, remove_tree};
 use raftlog_vfs::{FileKind, Fs, Held, LockError, LockMode, OpenMode, parent_of};
 
 /// Ends the name of a copy that is complete and compared, but not in use yet.

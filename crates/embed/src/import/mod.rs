@@ -20,8 +20,8 @@ use crate::Error;
 use crate::builder::Settings;
 use crate::import::copy::Source;
 use crate::import::files::{Files, IMPORTED, IMPORTING, OldLog};
-use raftlog_store::redb::other_tables::has_other_tables;
-use raftlog_store::with_suffix;
+use raftlog_store_core::formats::redb::other_tables::has_other_tables;
+use raftlog_store_core::io::shell::with_suffix;
 
 pub use export::Export;
 pub use own_store::{Import, Work};

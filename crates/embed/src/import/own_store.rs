@@ -12,8 +12,8 @@ use crate::import::files::{Files, IMPORTED, IMPORTING, ImportLock, OldLog};
 use crate::import::two_logs;
 use crate::{Adapter, Builder, Error};
 use raftlog_model::GroupId;
-use raftlog_store::target::Target;
-use raftlog_store::with_suffix;
+use raftlog_store_core::io::shell::with_suffix;
+use raftlog_store_core::target::Target;
 use raftlog_vfs::{FileKind, parent_of};
 
 /// What an adapter has to do with the two logs.

@@ -6,11 +6,10 @@ use std::path::Path;
 use crate::Error;
 use crate::builder::Settings;
 use raftlog_model::{Fault, GroupId, IndexRange, Severity};
-use raftlog_store::codec::ValueCodec;
-use raftlog_store::embedded::GroupLayout;
-use raftlog_store::open::open;
-use raftlog_store::redb::origin;
-use raftlog_store::{Format, Level, OpenOptions, RedbSchema, Store, StoreError};
+use raftlog_store_core::api::{Level, RedbSchema, Store, StoreError};
+use raftlog_store_core::codec::ValueCodec;
+use raftlog_store_core::formats::embedded::GroupLayout;
+use raftlog_store_core::formats::redb::{open_file, origin};
 
 pub(super) fn unstopped(_: u64) -> ControlFlow<()> {
     ControlFlow::Continue(())
@@ -34,9 +33,8 @@ pub(super) fn refuse_damage<'f>(
 pub(super) fn open_checked(settings: &Settings, path: &Path) -> Result<Box<dyn Store>, Error> {
     let (program, tables) = (&settings.program, &settings.tables);
     let open_with = |redb: RedbSchema| {
-        let options =
-            OpenOptions { format: Some(Format::Redb), alone: true, redb, ..OpenOptions::default() };
-        open(&settings.fs, settings.clock.as_ref(), path, &options).map(|opened| opened.store)
+        let store = open_file(settings.fs.as_ref(), settings.clock.as_ref(), path, &redb)?;
+        Ok::<Box<dyn Store>, StoreError>(Box::new(store))
     };
     let check = |store: Box<dyn Store>| {
         for group in store.groups()? {

@@ -44,6 +44,7 @@ pub fn crc32(bytes: &[u8]) -> u32 {
 
 /// CRC-32C (Castagnoli, as in raft-wal and etcd) of `bytes`. `crc` is the checksum of the bytes
 /// before them, or 0 if there are none.
+#[cfg(feature = "checksums")]
 #[inline]
 pub fn crc32c_resumed(crc: u32, bytes: &[u8]) -> u32 {
     crc32c::crc32c_append(crc, bytes)
@@ -54,7 +55,7 @@ const CASTAGNOLI: u32 = 0x82f6_3b78;
 /// The polynomial of CRC-32.
 const IEEE: u32 = 0xedb8_8320;
 
-/// The inverse of [`crc32c_resumed`]: `crc` is the checksum after `bytes` were added. Returns the
+/// The inverse of `crc32c_resumed`: `crc` is the checksum after `bytes` were added. Returns the
 /// checksum before they were added.
 pub fn crc32c_before(crc: u32, bytes: &[u8]) -> u32 {
     let register = bytes
@@ -162,11 +163,13 @@ fn find_wrong_byte(
 }
 
 /// Incremental CRC-64/XZ (ECMA-182 reflected, as in snapshots of hashicorp/raft).
+#[cfg(feature = "checksums")]
 #[derive(Clone, Default)]
 pub struct Crc64 {
     digest: crc64fast::Digest,
 }
 
+#[cfg(feature = "checksums")]
 impl Crc64 {
     /// The checksum of no bytes.
     pub fn new() -> Crc64 {

@@ -21,9 +21,11 @@ mod varint;
 mod zeros;
 
 pub use crc::{
-    Crc32, Crc64, crc32, crc32_forcing_bytes, crc32_likely_wrong_byte, crc32_wrong_byte,
-    crc32c_before, crc32c_resumed, crc32c_wrong_byte,
+    Crc32, crc32, crc32_forcing_bytes, crc32_likely_wrong_byte, crc32_wrong_byte, crc32c_before,
+    crc32c_wrong_byte,
 };
+#[cfg(feature = "checksums")]
+pub use crc::{Crc64, crc32c_resumed};
 pub use cursor::Cursor;
 pub use error::BytesError;
 pub use le::{u16_at, u32_at, u64_at, u128_at};

@@ -1,59 +1,19 @@
 //! Recognises a file by its content.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use crate::api::{Format, StoreError, io_error};
 use crate::containers::etcd_snap;
 use crate::formats::driver::FileStart;
+use crate::formats::driver_of;
 use crate::io::packing::Packing;
 use crate::io::window::Source;
 use raftlog_vfs::{Fs, OpenMode};
 
-/// How many files are probed to recognise a directory's format. One is not enough, because the
-/// first files may be damaged.
-pub(crate) const SEGMENTS_PROBED: usize = 8;
+pub(crate) use raftlog_store_core::formats::content::{Content, SEGMENTS_PROBED};
+
 const HEAD_BYTES: usize = 4096;
-
-/// What a file contains.
-pub(crate) enum Content {
-    /// A complete store, and how it was recognised.
-    Store(Format, String),
-    /// One file of a directory-based store, and how it was recognised.
-    Part(Format, String),
-    /// A store that cannot be read, and the reason.
-    Unreadable(Format, String),
-    /// The database of Vault or OpenBao that holds the applied entries.
-    VaultState,
-    /// The placeholder of a redb log that has moved to this FastLog.
-    Placeholder(PathBuf),
-    /// An archive or compressed data, and its description.
-    Archive(String),
-    /// Something else, and its description.
-    Other(String),
-    /// Zeros, or bytes that mean nothing to raftlog.
-    Unknown(String),
-}
-
-impl Content {
-    /// Describes the content, for a list of files.
-    pub(crate) fn describe(&self) -> String {
-        match self {
-            Content::Store(format, evidence) => format!("{format} ({evidence})"),
-            Content::Part(format, evidence) => {
-                format!("a file of a {format} directory ({evidence})")
-            }
-            Content::Unreadable(_, text)
-            | Content::Archive(text)
-            | Content::Other(text)
-            | Content::Unknown(text) => text.clone(),
-            Content::Placeholder(fastlog) => {
-                format!("the placeholder of a log that has moved to {}", fastlog.display())
-            }
-            Content::VaultState => "the state machine of Vault or OpenBao".to_owned(),
-        }
-    }
-}
 
 /// Reads the beginning of a file to recognise its content.
 ///
@@ -70,7 +30,7 @@ pub(crate) fn content(fs: &dyn Fs, path: &Path) -> Result<Content, StoreError> {
     let head = head.get(..read).unwrap_or_default();
     let start = FileStart { fs, path, size_bytes: size, head };
     for format in Format::ALL {
-        if let Some(content) = format.driver().recognise_file(&start)? {
+        if let Some(content) = driver_of(format).recognise_file(&start)? {
             return Ok(content);
         }
     }

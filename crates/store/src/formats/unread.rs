@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use crate::api::{Format, Profile, SinkOptions, Store, StoreError, io_error};
 use crate::formats::content::{Content, SEGMENTS_PROBED};
-use crate::formats::driver::{Driver, Facts, FileStart, Opening};
+use crate::formats::driver::{Driver, FileStart, Opening};
 use crate::io::files::has_bytes_at;
 use crate::salvage::Salvage;
 use raftlog_vfs::Fs;
@@ -12,8 +12,6 @@ use raftlog_vfs::Fs;
 /// A kind of database that raftlog recognises but does not read. Such a database is a directory.
 pub(crate) struct RecognisedOnly {
     format: Format,
-    /// How the database is recognised, for `raftlog formats`.
-    recognised_by: &'static str,
     /// Signatures, any one of which identifies the database.
     signatures: &'static [Signature],
     /// Describes the database, for error messages.
@@ -34,7 +32,6 @@ struct Signature {
 /// RocksDB uses the same file names as Pebble, so only the content can tell them apart.
 pub(crate) static PEBBLE: RecognisedOnly = RecognisedOnly {
     format: Format::Pebble,
-    recognised_by: "Pebble's name in OPTIONS, or its magic number in a table",
     signatures: &[
         Signature {
             matches_name: |name| name.starts_with("OPTIONS-"),
@@ -61,7 +58,6 @@ pub(crate) static PEBBLE: RecognisedOnly = RecognisedOnly {
 
 pub(crate) static BADGER: RecognisedOnly = RecognisedOnly {
     format: Format::Badger,
-    recognised_by: "the magic number of its MANIFEST",
     signatures: &[Signature {
         matches_name: |name| name == "MANIFEST",
         offset: Some(0),
@@ -75,7 +71,6 @@ pub(crate) static BADGER: RecognisedOnly = RecognisedOnly {
 
 pub(crate) static LMDB: RecognisedOnly = RecognisedOnly {
     format: Format::Lmdb,
-    recognised_by: "the magic number in data.mdb",
     signatures: &[Signature {
         matches_name: |name| name == "data.mdb",
         // The magic number follows the first page's 16-byte header.
@@ -117,8 +112,8 @@ impl RecognisedOnly {
 }
 
 impl Driver for RecognisedOnly {
-    fn facts(&self) -> Facts {
-        Facts::of(self.format, self.recognised_by)
+    fn format(&self) -> Format {
+        self.format
     }
 
     fn profile(&self, _options: &SinkOptions) -> Option<&'static Profile> {

@@ -14,6 +14,7 @@ use std::time::Duration;
 use crate::api::Format;
 use crate::containers::btree::Pair;
 use crate::formats::driver::{FileStart, Writing};
+use crate::formats::driver_of;
 use raftlog_model::bytes::first_nonzero;
 use raftlog_vfs::{Fs, Metadata, OpenMode, VfsFile};
 
@@ -41,7 +42,7 @@ impl Habits {
         let file = fs.open(path, OpenMode::Read)?;
         let head = &read(file.as_ref(), 0, 4096)?;
         let start = FileStart { fs, path, size_bytes: file.size()?, head };
-        let drivers = || Format::ALL.into_iter().map(Format::driver);
+        let drivers = || Format::ALL.into_iter().map(driver_of);
         Ok(Habits {
             writing: drivers().find_map(|driver| driver.writing(&start)),
             delay: drivers().find_map(|driver| driver.delay(&start)),

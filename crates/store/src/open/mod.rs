@@ -20,6 +20,7 @@ use crate::api::{
 };
 use crate::formats::boltdb::BoltDbStore;
 use crate::formats::driver::{LogRules, Opening, unwritable_error};
+use crate::formats::driver_of;
 use crate::open::advised::AdvisedStore;
 use crate::open::detect::{Detected, detect_noting};
 use crate::open::newer_log::report_newer_logs;
@@ -116,10 +117,10 @@ fn detect_and_open(
         });
     };
     refuse_live_reading(&description, options)?;
-    let driver = description.format.driver();
+    let driver = driver_of(description.format);
     let how = How { fs, clock, options, with_archive };
     let store = how.run(&mut description, watch, |opening| driver.open(opening))?;
-    if driver.facts().is_directory {
+    if description.format.facts().is_directory {
         add_linked_files(fs.as_ref(), store.as_ref(), &mut description);
     }
     let mut snapshots = None;
@@ -344,7 +345,7 @@ pub fn open_damaged_noting(
             });
         }
     };
-    let driver = description.format.driver();
+    let driver = driver_of(description.format);
     let how = How { fs, clock, options, with_archive: false };
     let salvage = how.run(&mut description, watch, |opening| driver.salvage(opening))?;
     // What the log says about its server can be known only if the log opens.
@@ -412,7 +413,7 @@ fn refuse_live_reading(description: &Description, options: &OpenOptions) -> Resu
 /// The rules of the program that wrote a log, even if the log has since been converted.
 fn log_rules(state: &LogState) -> Option<LogRules> {
     let schema = state.schema.as_deref()?;
-    Format::ALL.into_iter().find_map(|format| format.driver().log_rules(schema))
+    Format::ALL.into_iter().find_map(|format| driver_of(format).log_rules(schema))
 }
 
 /// Whether the program that wrote a log lets terms decrease from one entry to the next. If so,
@@ -425,7 +426,7 @@ pub fn terms_may_fall(state: &LogState) -> bool {
 /// `profile` describes the store that now holds the log.
 pub fn purge_mark(state: &LogState, profile: &Profile) -> PurgeMark {
     let for_program = log_rules(state).map_or(PurgeMark::Nothing, |rules| rules.purge_mark);
-    profile.format.driver().purge_mark(for_program, state)
+    driver_of(profile.format).purge_mark(for_program, state)
 }
 
 /// Whether a log's first entries contain the cluster's initial membership.
@@ -443,7 +444,7 @@ pub fn memberships(state: &LogState, profile: &Profile) -> Memberships {
 /// What a store of `format` with these options can hold; `None` for a format that is recognised but
 /// not read.
 pub fn profile(format: Format, options: &SinkOptions) -> Option<&'static Profile> {
-    format.driver().profile(options)
+    driver_of(format).profile(options)
 }
 
 /// What a target of `format` can hold.
@@ -455,8 +456,8 @@ pub fn target_profile(
     options: &SinkOptions,
     target: &Path,
 ) -> Result<&'static Profile, StoreError> {
-    let driver = format.driver();
-    let profile = driver.profile(options).filter(|_| driver.facts().can_write);
+    let driver = driver_of(format);
+    let profile = driver.profile(options).filter(|_| format.facts().can_write);
     profile.ok_or_else(|| unwritable_error(format, target))
 }
 
@@ -470,7 +471,7 @@ pub fn refuse_group(
     target: &Path,
     group: (&GroupId, &LogState),
 ) -> Result<(), StoreError> {
-    format.driver().refuse_group(options, target, group)
+    driver_of(format).refuse_group(options, target, group)
 }
 
 /// Estimates the disk space that a target of `format` needs.
@@ -480,7 +481,7 @@ pub fn target_room(format: Format, options: &SinkOptions) -> SpaceEstimator {
 
 /// Notes for the operator about a target of `format`, one line each.
 pub fn target_notes(format: Format, options: &SinkOptions) -> Vec<String> {
-    format.driver().target_notes(options)
+    driver_of(format).target_notes(options)
 }
 
 /// Creates an empty target of `format` under its temporary name.
@@ -492,5 +493,8 @@ pub fn create_sink(
     target: Target,
     options: &SinkOptions,
 ) -> Result<Box<dyn LogSink>, StoreError> {
-    format.driver().create_sink(target, options)
+    driver_of(format).create_sink(target, options)
 }
+
+#[cfg(test)]
+mod redb_tests;

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::api::leftover_fault;
 use crate::api::{Format, StoreFile};
+use crate::formats::driver_of;
 use crate::io::shell::unused_name;
 use crate::servers::{Product, Recognition, Site, data_dir, has_usual_name};
 use raftlog_model::remedy::{Remedies, Remedy};
@@ -102,7 +103,7 @@ impl Description {
     /// The files to lock in order to keep the server from opening the store.
     pub fn lock_files(&self) -> Vec<PathBuf> {
         let files = self.files.iter().map(|file| file.path.as_path()).collect();
-        self.format.driver().lock_files(files).into_iter().map(Path::to_owned).collect()
+        driver_of(self.format).lock_files(files).into_iter().map(Path::to_owned).collect()
     }
 
     /// Describes a store when only its path and format are known.

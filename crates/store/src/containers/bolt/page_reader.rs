@@ -1,6 +1,7 @@
 //! Locates and reads the pages of a BoltDB file. Each bucket is a tree of pages, which [`Walk`]
 //! traverses.
 
+use std::ops::{Deref, DerefMut};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -23,7 +24,7 @@ pub struct Geometry {
 }
 
 /// The pages of a BoltDB file.
-pub type Pages = btree::Pages<Geometry>;
+pub struct Pages(btree::Pages<Geometry>);
 /// A walk over the tree of a bucket.
 pub type Walk<'p> = btree::Walk<&'p Pages>;
 /// One step of a walk.
@@ -40,11 +41,25 @@ pub enum Root {
     Inline(SharedBytes, u64),
 }
 
+impl Deref for Pages {
+    type Target = btree::Pages<Geometry>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.0
+    }
+}
+
+impl DerefMut for Pages {
+    fn deref_mut(&mut self) -> &mut Self::Target {
+        &mut self.0
+    }
+}
+
 impl Pages {
     /// The pages that the commit of `meta` uses in `file`, which is `size_bytes` long.
     pub fn new(file: Box<dyn VfsFile>, path: Arc<Path>, size_bytes: u64, meta: &Meta) -> Pages {
         let geometry = Geometry { page_bytes: meta.page_bytes, end: meta.end };
-        Pages::of_file(file, path, size_bytes, geometry)
+        Pages(btree::Pages::of_file(file, path, size_bytes, geometry))
     }
 
     /// All pages of a file, ignoring its meta pages.
@@ -56,7 +71,7 @@ impl Pages {
     ) -> Pages {
         let page_bytes = page_bytes.max(1);
         let geometry = Geometry { page_bytes, end: PageId(size_bytes / page_bytes) };
-        Pages::of_file(file, path, size_bytes, geometry)
+        Pages(btree::Pages::of_file(file, path, size_bytes, geometry))
     }
 
     /// The page size.
@@ -133,7 +148,7 @@ impl Pages {
     pub fn header(&self, page: PageId) -> Result<PageHeader, StoreError> {
         let fault = |kind| StoreError::from(self.page_fault(page, kind));
         let (offset, _) = self.locate(page, 0).map_err(fault)?;
-        let bytes = self.read(offset, HEADER_BYTES as u64)?;
+        let bytes = self.0.read(offset, HEADER_BYTES as u64)?;
         PageHeader::read(&bytes).ok_or_else(|| fault(no_header()))
     }
 

@@ -14,10 +14,10 @@ use crate::formats::boltdb::{
     BoltDbSalvage, BoltDbSink, BoltDbStore, CONF, LOGS, PROFILE, has_similar_bucket,
 };
 use crate::formats::content::Content;
-use crate::formats::driver::{DATABASE_DAMAGE, Driver, Facts, FileStart, Opening, Writing};
+use crate::formats::driver::{Driver, FileStart, Opening, Writing};
 use crate::formats::etcd_wal::is_etcd_database;
 use crate::salvage::Salvage;
-use crate::target::{LogSink, SpaceEstimator, Target};
+use crate::target::{LogSink, Target};
 use raftlog_vfs::OpenMode;
 
 /// Maximum number of buckets that a message names.
@@ -26,15 +26,8 @@ const NAMES_MAX: usize = 16;
 pub(crate) struct BoltDbDriver;
 
 impl Driver for BoltDbDriver {
-    fn facts(&self) -> Facts {
-        Facts {
-            is_directory: false,
-            why_not_smaller: None,
-            can_write: true,
-            repaired: DATABASE_DAMAGE,
-            can_be_caught: true,
-            ..Facts::of(Format::BoltDb, "the magic number of its meta pages")
-        }
+    fn format(&self) -> Format {
+        Format::BoltDb
     }
 
     fn profile(&self, _options: &SinkOptions) -> Option<&'static Profile> {
@@ -65,10 +58,6 @@ impl Driver for BoltDbDriver {
     fn salvage(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Salvage>, StoreError> {
         let lock = opening.lock(opening.store)?;
         Ok(Box::new(BoltDbSalvage::open_mended(opening.fs, opening.store, lock)?))
-    }
-
-    fn target_room(&self, options: &SinkOptions) -> SpaceEstimator {
-        SpaceEstimator::of_boltdb(options.page_bytes)
     }
 
     fn create_sink(

@@ -6,7 +6,7 @@ use crate::api::{Format, Profile, SinkOptions, Store, StoreError};
 use crate::codec::d_engine::{HEAD_BYTES, Head, SavedState};
 use crate::formats::content::Content;
 use crate::formats::d_engine::{DEngineStore, LOG_FILE, PROFILE, STATE_FILE, read};
-use crate::formats::driver::{Driver, Facts, FileStart, Opening};
+use crate::formats::driver::{Driver, FileStart, Opening};
 use crate::io::files::bytes_at;
 use crate::io::lock::wait_for_writers;
 use raftlog_vfs::Fs;
@@ -20,11 +20,8 @@ fn is_log(start: &[u8]) -> bool {
 }
 
 impl Driver for DEngineDriver {
-    fn facts(&self) -> Facts {
-        Facts::of(
-            Format::DEngine,
-            "logs/log.data, with length-prefixed entries, next to meta/hard_state.bin",
-        )
+    fn format(&self) -> Format {
+        Format::DEngine
     }
 
     fn profile(&self, _options: &SinkOptions) -> Option<&'static Profile> {

@@ -7,7 +7,7 @@ use crate::api::{Format, Profile, SinkOptions, Store, StoreError, io_error};
 use crate::formats::content::{Content, SEGMENTS_PROBED};
 use crate::formats::dgraph::format::{META_FILE, SLOT_BYTES, Slot, is_numbered};
 use crate::formats::dgraph::{DgraphStore, LOG_OF_ALPHA, PROFILE, read};
-use crate::formats::driver::{Driver, Facts, FileStart, Opening};
+use crate::formats::driver::{Driver, FileStart, Opening};
 use crate::io::files::bytes_at;
 use crate::io::lock::wait_for_writers;
 use raftlog_vfs::{Fs, Writers, parent_of};
@@ -15,11 +15,8 @@ use raftlog_vfs::{Fs, Writers, parent_of};
 pub(crate) struct DgraphDriver;
 
 impl Driver for DgraphDriver {
-    fn facts(&self) -> Facts {
-        Facts::of(
-            Format::Dgraph,
-            "wal.meta beside numbered .wal files whose contents begin at 1 MiB",
-        )
+    fn format(&self) -> Format {
+        Format::Dgraph
     }
 
     fn profile(&self, _options: &SinkOptions) -> Option<&'static Profile> {

@@ -12,12 +12,12 @@ use crate::formats::dqlite::format::{
 };
 use crate::formats::dqlite::read::DqliteStore;
 use crate::formats::dqlite::salvage::DqliteSalvage;
-use crate::formats::driver::{Driver, Facts, FileStart, LogRules, Opening};
+use crate::formats::driver::{Driver, FileStart, LogRules, Opening};
 use crate::io::files::{bytes_at, metadata};
 use crate::io::lock::wait_for_writers;
 use crate::salvage::Salvage;
 use raftlog_model::rules::PurgeMark;
-use raftlog_model::{Code, Dialect, Memberships};
+use raftlog_model::{Dialect, Memberships};
 use raftlog_vfs::{FileKind, Fs};
 
 pub(crate) struct DqliteDriver;
@@ -54,10 +54,8 @@ fn open(opening: &mut Opening<'_>) -> Result<DqliteStore, StoreError> {
 }
 
 impl Driver for DqliteDriver {
-    fn facts(&self) -> Facts {
-        let recognised_by =
-            "segments named FIRST-LAST or open-N with dqlite's checksum, and metadata1";
-        Facts { repaired: &[Code::R115, Code::R116], ..Facts::of(Format::Dqlite, recognised_by) }
+    fn format(&self) -> Format {
+        Format::Dqlite
     }
 
     fn profile(&self, _options: &SinkOptions) -> Option<&'static Profile> {

@@ -52,13 +52,9 @@ impl Snapshot {
                         let (index, term, id) =
                             (LogIndex(name.index), Term(name.term), Some(name.to_string()));
                         let note = SnapshotNote { index, term, id, note: note.into() };
-                        State::Sound(GroupSnapshot {
-                            note,
-                            servers,
-                            members_since: Some(since),
-                            joint: Vec::new(),
-                            size_bytes,
-                        })
+                        let mut snapshot = GroupSnapshot::new(note, servers);
+                        (snapshot.members_since, snapshot.size_bytes) = (Some(since), size_bytes);
+                        State::Sound(snapshot)
                     }
                 }
             }

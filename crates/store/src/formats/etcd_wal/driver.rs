@@ -4,28 +4,17 @@ use std::path::{Path, PathBuf};
 
 use crate::api::{Format, Profile, SinkOptions, Store, StoreError};
 use crate::formats::content::{Content, SEGMENTS_PROBED, content};
-use crate::formats::driver::{Driver, Facts, FileStart, Opening, Writing};
+use crate::formats::driver::{Driver, FileStart, Opening, Writing};
 use crate::formats::etcd_wal::format::SegmentName;
 use crate::formats::etcd_wal::{EtcdWalSalvage, EtcdWalStore, PROFILE, is_segment, segment_paths};
 use crate::salvage::Salvage;
-use raftlog_model::Code;
 use raftlog_vfs::{Fs, Held};
 
 pub(crate) struct EtcdWalDriver;
 
 impl Driver for EtcdWalDriver {
-    fn facts(&self) -> Facts {
-        Facts {
-            why_not_smaller: Some("etcd removes old log files by itself"),
-            can_follow: true,
-            // Not R119: only the key-value store has pages, and raftlog does not repair it.
-            repaired: &[Code::R115, Code::R116, Code::R120, Code::R122],
-            can_be_caught: true,
-            ..Facts::of(
-                Format::EtcdWal,
-                "member/wal with segments that begin with a checksum record",
-            )
-        }
+    fn format(&self) -> Format {
+        Format::EtcdWal
     }
 
     fn profile(&self, _options: &SinkOptions) -> Option<&'static Profile> {

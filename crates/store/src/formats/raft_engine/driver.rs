@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use crate::api::{Format, Profile, SinkOptions, Store, StoreError};
 use crate::formats::content::{Content, SEGMENTS_PROBED, content};
-use crate::formats::driver::{DAMAGE, Driver, Facts, FileStart, LogRules, Opening};
+use crate::formats::driver::{Driver, FileStart, LogRules, Opening};
 use crate::formats::raft_engine::format::{FileName, MAGIC};
 use crate::formats::raft_engine::read::tikv_expects_log_in;
 use crate::formats::raft_engine::{
@@ -28,12 +28,8 @@ pub(crate) const TIKV: LogRules = LogRules {
 pub(crate) struct RaftEngineDriver;
 
 impl Driver for RaftEngineDriver {
-    fn facts(&self) -> Facts {
-        Facts {
-            can_write: true,
-            repaired: DAMAGE,
-            ..Facts::of(Format::RaftEngine, "the magic number of its .raftlog and .rewrite files")
-        }
+    fn format(&self) -> Format {
+        Format::RaftEngine
     }
 
     fn profile(&self, _options: &SinkOptions) -> Option<&'static Profile> {

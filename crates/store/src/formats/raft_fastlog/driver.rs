@@ -2,7 +2,7 @@
 
 use crate::api::{Format, Profile, SinkOptions, Store, StoreError};
 use crate::formats::content::Content;
-use crate::formats::driver::{DAMAGE, Driver, Facts, FileStart, Opening, Writing};
+use crate::formats::driver::{Driver, FileStart, Opening, Writing};
 use crate::formats::raft_fastlog::format::MARKERS;
 use crate::formats::raft_fastlog::recognise::recognise;
 use crate::formats::raft_fastlog::{
@@ -12,22 +12,12 @@ use crate::io::lock::wait_for_writers;
 use crate::io::window::Source;
 use crate::salvage::Salvage;
 use crate::target::{LogSink, Target};
-use raftlog_model::Code;
 
 pub(crate) struct RaftFastlogDriver;
 
 impl Driver for RaftFastlogDriver {
-    fn facts(&self) -> Facts {
-        Facts {
-            is_directory: false,
-            why_not_smaller: None,
-            can_write: true,
-            repaired: DAMAGE,
-            // A copy has no deleted entries that reappear (R104), and no interrupted write (R114).
-            cured_by_copy: &[Code::R104, Code::R114],
-            can_be_caught: true,
-            ..Facts::of(Format::RaftFastlog, "raft-fastlog records starting at the first byte")
-        }
+    fn format(&self) -> Format {
+        Format::RaftFastlog
     }
 
     fn profile(&self, _options: &SinkOptions) -> Option<&'static Profile> {

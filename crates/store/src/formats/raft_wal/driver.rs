@@ -4,31 +4,18 @@ use std::path::{Path, PathBuf};
 
 use crate::api::{Format, Profile, SinkOptions, Store, StoreError};
 use crate::formats::content::{Content, SEGMENTS_PROBED, content};
-use crate::formats::driver::{DAMAGE, Driver, Facts, FileStart, Opening, Writing};
+use crate::formats::driver::{Driver, FileStart, Opening, Writing};
 use crate::formats::raft_wal::format::MAGIC_AND_VERSION;
 use crate::formats::raft_wal::{META_FILE, PROFILE, RaftWalSalvage, RaftWalSink, RaftWalStore};
 use crate::salvage::Salvage;
 use crate::target::{LogSink, Target};
-use raftlog_model::Code;
 use raftlog_vfs::Fs;
 
 pub(crate) struct RaftWalDriver;
 
 impl Driver for RaftWalDriver {
-    fn facts(&self) -> Facts {
-        Facts {
-            is_gapless: true,
-            can_follow: true,
-            can_write: true,
-            repaired: DAMAGE,
-            // raft-wal 0.4.0 cannot open its own log after some truncations, but it opens a copy.
-            cured_by_copy: &[Code::R121],
-            can_be_caught: true,
-            ..Facts::of(
-                Format::RaftWal,
-                "wal-meta.db next to .wal segments with their magic number",
-            )
-        }
+    fn format(&self) -> Format {
+        Format::RaftWal
     }
 
     fn profile(&self, _options: &SinkOptions) -> Option<&'static Profile> {

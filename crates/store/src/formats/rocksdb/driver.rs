@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use crate::api::{Format, Profile, SinkOptions, Store, StoreError};
 use crate::containers::rocksdb::{CURRENT, MANIFEST, sample};
 use crate::formats::content::Content;
-use crate::formats::driver::{Driver, Facts, FileStart, LogRules, Opening};
+use crate::formats::driver::{Driver, FileStart, LogRules, Opening};
 use crate::formats::rocksdb::jraft::{VOTE, vote_file};
 use crate::formats::rocksdb::{RocksDbStore, layouts};
 use crate::formats::{GroupedStore, raft_engine};
@@ -92,8 +92,8 @@ pub(crate) fn nacos_data_dir(store: &Path) -> Option<PathBuf> {
 }
 
 impl Driver for RocksDbDriver {
-    fn facts(&self) -> Facts {
-        Facts::of(Format::RocksDb, "CURRENT and the column families and entries of a known layout")
+    fn format(&self) -> Format {
+        Format::RocksDb
     }
 
     fn profile(&self, _options: &SinkOptions) -> Option<&'static Profile> {

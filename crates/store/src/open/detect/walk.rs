@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use crate::api::{Format, StoreError, StoreFile, io_error};
 use crate::formats::content::{Content, content};
+use crate::formats::driver_of;
 use crate::formats::{fastlog, raft_engine};
 use crate::servers;
 use raftlog_vfs::{FileKind, Fs, Metadata, parent_of};
@@ -340,11 +341,11 @@ pub(super) fn file_candidate(path: &Path, size_bytes: u64, content: &Content) ->
 pub(super) fn directory_store(fs: &dyn Fs, dir: &Path) -> Result<Option<Candidate>, StoreError> {
     let names = fs.list(dir).map_err(io_error("list", dir))?;
     for format in Format::ALL {
-        let Some(evidence) = format.driver().recognise_directory(fs, dir, &names)? else {
+        let Some(evidence) = driver_of(format).recognise_directory(fs, dir, &names)? else {
             continue;
         };
         let mut files = Vec::new();
-        let mut below = format.driver().files_below(dir);
+        let mut below = driver_of(format).files_below(dir);
         below.retain(|path| fs.symlink_metadata(path).is_ok());
         for path in names.into_iter().chain(below) {
             let metadata = fs.symlink_metadata(&path).map_err(io_error("access", &path))?;

@@ -241,7 +241,9 @@ fn parse_meta(message: &[u8]) -> Option<GroupSnapshot> {
     let servers = servers.chain(learners.iter().map(server(Suffrage::Nonvoter))).collect();
     let joint = if old.is_empty() { Vec::new() } else { vec![old, voters] };
     let note = SnapshotNote { index: index?, term: term?, id: None, note: Default::default() };
-    Some(GroupSnapshot { note, servers, members_since: None, joint, size_bytes: 0 })
+    let mut snapshot = GroupSnapshot::new(note, servers);
+    snapshot.joint = joint;
+    Some(snapshot)
 }
 
 fn bytes_of(message: &[u8], number: u64) -> Option<&[u8]> {

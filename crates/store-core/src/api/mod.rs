@@ -1,0 +1,30 @@
+//! What all formats have in common: the traits for reading, their errors, options and results.
+
+mod check;
+mod entries;
+mod error;
+pub mod follow;
+mod format;
+pub mod not_understood;
+mod opening;
+mod options;
+mod profile;
+mod record;
+mod redb;
+pub mod release;
+mod store;
+
+pub use self::redb::{Names, RedbFormat, RedbOrigin, RedbSchema};
+pub use check::{Checked, ENCRYPTED_PAYLOADS, Level, SUPERSEDED_RECORDS};
+pub use entries::{Entries, HeadPiece, HeadRuns, Heads, Located, LocatedHead};
+pub use error::{Choice, NO_SUCH_PATH, StoreError};
+pub use error::{
+    describe_group, fault_with_expected, fault_with_message, indexes, io_error, leftover_fault,
+    place_of, reject_named_group,
+};
+pub use format::Format;
+pub use opening::{OpeningStep, OpeningWatch, unwatched};
+pub use options::{OpenOptions, Reading, SinkOptions};
+pub use profile::{HASHICORP_MEMBERSHIPS, Holds, Profile, VoteForm};
+pub use record::{Record, RecordChecksum, RecordRaftState, RecordScan, RecordStatus};
+pub use store::{GroupSnapshot, LogSource, Space, Store, StoreFile};

@@ -1,0 +1,207 @@
+//! The traits through which every format is read.
+
+use std::ops::ControlFlow;
+use std::path::PathBuf;
+
+use crate::api::{
+    Checked, Entries, Format, HeadPiece, HeadRuns, Heads, Level, Profile, RecordScan, StoreError,
+    follow,
+};
+use raftlog_model::{
+    Fault, GroupId, IndexRange, LogId, LogIndex, LogState, Remedy, Server, SnapshotNote,
+};
+
+/// How the space in the files is used.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Space {
+    /// Size of the store's files.
+    pub file_bytes: u64,
+    /// Bytes of live records or reachable pages.
+    pub live_bytes: u64,
+    /// Bytes free for reuse, if the format records them.
+    pub free_bytes: Option<u64>,
+}
+
+impl Space {
+    /// Adds the space used by another part of the store.
+    pub fn add(&mut self, part: Space) {
+        self.file_bytes = self.file_bytes.saturating_add(part.file_bytes);
+        self.live_bytes = self.live_bytes.saturating_add(part.live_bytes);
+        if let Some(bytes) = part.free_bytes {
+            self.free_bytes = Some(self.free_bytes.unwrap_or_default().saturating_add(bytes));
+        }
+    }
+}
+
+/// Reads the log that a Raft node would see if it opened the store now.
+pub trait LogSource {
+    /// What the store can hold.
+    fn profile(&self) -> &'static Profile;
+    /// The groups in ascending order.
+    fn groups(&self) -> Result<Vec<GroupId>, StoreError>;
+    /// The state of a group, without its entries.
+    fn state(&self, group: &GroupId) -> Result<LogState, StoreError>;
+    /// The entries of `group` in `range`, in index order.
+    fn entries(&self, group: &GroupId, range: IndexRange) -> Result<Entries<'_>, StoreError>;
+    /// Like [`LogSource::entries`], but without the contents. If the store has an index, no payload
+    /// is read.
+    fn heads(&self, group: &GroupId, range: IndexRange) -> Result<Heads<'_>, StoreError>;
+    /// Like [`LogSource::heads`], but consecutive entries that differ only in length may be merged
+    /// into one run. This is faster for callers that only count.
+    fn head_runs(&self, group: &GroupId, range: IndexRange) -> Result<HeadRuns<'_>, StoreError> {
+        Ok(Box::new(self.heads(group, range)?.map(|head| head.map(HeadPiece::One))))
+    }
+}
+
+/// A log store that is open for reading.
+pub trait Store: LogSource + RecordScan {
+    /// The format.
+    fn format(&self) -> Format;
+    /// The files that were opened, as the operator named them.
+    fn files(&self) -> &[StoreFile];
+    /// The faults found while opening, for example an interrupted write. [`Store::check`] returns
+    /// them too.
+    fn opening_faults(&self) -> &[Fault];
+    /// Checks the store. `progress` is called with the number of bytes checked so far, and can
+    /// return `Break` to end the check.
+    fn check(
+        &self,
+        level: Level,
+        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
+    ) -> Result<Checked, StoreError>;
+    /// Has no effect. Older programs may still call it.
+    #[doc(hidden)]
+    #[deprecated = "it has no effect"]
+    fn forgo_heads(&self) {}
+    /// How the file space is used.
+    fn space(&self) -> Result<Space, StoreError>;
+    /// The page size, in formats where it varies.
+    fn page_bytes(&self) -> Option<u64> {
+        None
+    }
+    /// The segment size, in formats where it varies.
+    fn segment_bytes(&self) -> Option<u64> {
+        None
+    }
+    /// Whether the store shows that a server has written to it. Only BoltDB stores show this, so
+    /// the answer is false for all other formats.
+    ///
+    /// The answer helps to recognise that one store is a file copy of another. The stores of two
+    /// nodes differ in their bytes once servers have written to them, even if their logs are equal.
+    /// By contrast, raftlog writes identical bytes for equal logs. So identical bytes indicate a
+    /// file copy only if a server has written to the store.
+    fn is_in_use(&self) -> bool {
+        false
+    }
+    /// Whether a node may start from this snapshot, which is stored next to the log. Some logs
+    /// record which snapshots are allowed. The rest allow any snapshot.
+    fn starts_from(&self, _snapshot: LogId) -> bool {
+        true
+    }
+    /// The index of the first entry of an interrupted write at the end of `group`; `None` if no
+    /// such write is known. The entries of that write were never acknowledged, so it is not a fault
+    /// if the stored term and vote are missing, or are older than these entries.
+    fn unfinished_from(&self, _group: &GroupId) -> Option<LogIndex> {
+        None
+    }
+    /// If an entry is encrypted or damaged, [`LogSource::entries`] may omit its payload. This
+    /// method returns the length of the omitted payload. Returns `None` if the unnamed group has no
+    /// such entry at this index.
+    fn withheld_bytes(&self, _index: LogIndex) -> Option<u64> {
+        None
+    }
+    /// The last index that was applied to the state machine database next to the log. All entries
+    /// up to this index are committed. Returns `None` if the index is not known.
+    fn applied(&self) -> Option<LogIndex> {
+        None
+    }
+    /// The members according to the state machine database, which may have rejected a membership
+    /// change that is in the log. Empty if the database does not record members.
+    fn applied_members(&self) -> Vec<Server> {
+        Vec::new()
+    }
+    /// Like [`Store::applied`], for one group.
+    fn applied_in(&self, group: &GroupId) -> Option<LogIndex> {
+        self.applied().filter(|_| *group == GroupId::Unnamed)
+    }
+    /// Like [`Store::applied_members`], for one group.
+    fn members_in(&self, group: &GroupId) -> Vec<Server> {
+        if *group == GroupId::Unnamed { self.applied_members() } else { Vec::new() }
+    }
+    /// The ids of the old and new voters, if [`Store::members_in`] is a joint configuration.
+    fn joint_voters_in(&self, _group: &GroupId) -> Option<[Vec<String>; 2]> {
+        None
+    }
+    /// A cursor for the entries that a running server appends after the end of this store; `None`
+    /// if the format does not allow it.
+    fn follow(&self) -> Option<Box<dyn follow::Follow>> {
+        None
+    }
+    /// Whether this file has redb's file format 3 and was written by redb 2.x. The writer matters,
+    /// because redb 2.x cannot open a file of format 3 that a newer release wrote.
+    fn is_of_redb_2_in_format_3(&self) -> bool {
+        false
+    }
+    /// If a second encoding fits the log as well as the one in which it is read, a sentence that
+    /// says so.
+    fn encoding_doubt(&self) -> Option<String> {
+        None
+    }
+    /// The indexes of compacted entries that are read from an archive next to the log, if any.
+    fn history(&self, _group: &GroupId) -> Option<IndexRange> {
+        None
+    }
+    /// The remedy that was found together with `fault`, a fault of this store or of its directory.
+    fn remedy(&self, _fault: &Fault) -> Option<Remedy> {
+        None
+    }
+    /// The remedy of every error that has none of its own, if one remedy mends the whole store.
+    fn usual_remedy(&self) -> Option<Remedy> {
+        None
+    }
+    /// The newest snapshot of a group, if each group keeps its snapshots beside its own log.
+    fn snapshot_of(&self, _group: &GroupId) -> Option<&GroupSnapshot> {
+        None
+    }
+    /// Why the files take much more space than the entries need (R129).
+    fn space_notes(&self) -> Vec<Fault> {
+        Vec::new()
+    }
+    /// Data in the store that is not part of a Raft log: names and row counts ("users", 12).
+    fn other_contents(&self) -> Vec<(String, u64)> {
+        Vec::new()
+    }
+}
+
+/// See [`Store::snapshot_of`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct GroupSnapshot {
+    /// Its name, and the last entry that it covers.
+    pub note: SnapshotNote,
+    /// The members at that entry.
+    pub servers: Vec<Server>,
+    /// The entry that introduced these members, if the snapshot records it.
+    pub members_since: Option<LogIndex>,
+    /// The ids of the old and the new voters, during joint consensus.
+    pub joint: Vec<Vec<String>>,
+    /// The size of its files.
+    pub size_bytes: u64,
+}
+
+impl GroupSnapshot {
+    /// A snapshot of which no more is known.
+    #[doc(hidden)]
+    pub fn new(note: SnapshotNote, servers: Vec<Server>) -> GroupSnapshot {
+        GroupSnapshot { note, servers, members_since: None, joint: Vec::new(), size_bytes: 0 }
+    }
+}
+
+/// A file of a store.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StoreFile {
+    /// The path.
+    pub path: PathBuf,
+    /// The file size.
+    pub size_bytes: u64,
+}

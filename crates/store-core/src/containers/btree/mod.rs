@@ -1,0 +1,22 @@
+//! Reads and walks B+ trees that are stored in the pages of a file, as in BoltDB and redb.
+//!
+//! The trait [`Tree`] covers the differences between the two formats: how to read and check a page,
+//! how to compare keys, and whether a key in a branch is the lowest or the highest key of a child.
+
+mod catch;
+#[cfg(any(feature = "memory", test))]
+mod counting_file;
+mod heads;
+mod pages;
+mod salvage;
+mod set;
+mod walk;
+
+pub use catch::{Catch, Catcher, Linked, Pair};
+#[cfg(any(feature = "memory", test))]
+pub use counting_file::CountingFile;
+pub use heads::{HEAD_RUNS_MAX, add_to_runs};
+pub use pages::{PageBuffer, Pages};
+pub use salvage::{LeafRun, NewestEntries, Recovered, count_entries};
+pub use set::PageSet;
+pub use walk::{BranchKeys, DEPTH_MAX, Damaged, Keys, Node, Tree, Visit, Walk};

@@ -1,0 +1,3 @@
+//! The tree of pages that redb and BoltDB have in common.
+
+pub mod btree;

@@ -1,0 +1,70 @@
+//! Recognises FastLog directories and their files by magic numbers. A FastLog directory holds
+//! segments and the anchor, a file that records which segments are in use.
+//!
+//! Directories of archived segments are recognised by their file names instead.
+
+use std::path::{Path, PathBuf};
+
+use crate::api::{StoreError, io_error};
+use crate::formats::content::SEGMENTS_PROBED;
+use crate::formats::fastlog::ANCHOR_FILE;
+use crate::io::files::has_bytes_at;
+use raftlog_fastlog::format::{ANCHOR_MAGIC, PAGE_BYTES, SEGMENT_MAGIC, SEGMENT_SUFFIX, SegmentNo};
+use raftlog_vfs::Fs;
+
+/// The evidence that `dir` is a FastLog store, as lines of text; `None` if it is not one.
+///
+/// # Errors
+/// When `dir` cannot be listed, or one of its files cannot be read.
+pub fn recognise(fs: &dyn Fs, dir: &Path) -> Result<Option<Vec<String>>, StoreError> {
+    evidence_in(fs, dir, &fs.list(dir).map_err(io_error("list", dir))?)
+}
+
+/// Like [`recognise`], but uses the existing directory listing `names`.
+pub(super) fn evidence_in(
+    fs: &dyn Fs,
+    dir: &Path,
+    names: &[PathBuf],
+) -> Result<Option<Vec<String>>, StoreError> {
+    let mut evidence = Vec::new();
+    let anchor = dir.join(ANCHOR_FILE);
+    for (slot, offset) in [(0, 0), (1, PAGE_BYTES)] {
+        // Open the anchor only if it is in `names`. In a directory that can be listed but not
+        // entered, even opening a missing file gives a permission error.
+        if names.contains(&anchor) && has_bytes_at(fs, &anchor, offset, &ANCHOR_MAGIC)? {
+            evidence
+                .push(format!("magic number of a FastLog anchor in slot {slot} of {ANCHOR_FILE}"));
+            break;
+        }
+    }
+    let is_segment = |path: &&std::path::PathBuf| {
+        path.file_name().is_some_and(|name| name.to_string_lossy().ends_with(SEGMENT_SUFFIX))
+    };
+    for path in names.iter().filter(is_segment).take(SEGMENTS_PROBED) {
+        if has_bytes_at(fs, path, 0, &SEGMENT_MAGIC)? {
+            let name = path.file_name().unwrap_or_default().to_string_lossy();
+            evidence.push(format!("magic number of a FastLog segment in {name}"));
+            break;
+        }
+    }
+    Ok((!evidence.is_empty()).then_some(evidence))
+}
+
+/// Whether `dir` holds the archived segments of one log. Such a directory is named after the log's
+/// uid, and has a lock file but no anchor.
+pub fn is_archive(dir: &Path, names: &[PathBuf]) -> bool {
+    let is_uid = |name: &str| name.len() == 32 && name.bytes().all(|byte| byte.is_ascii_hexdigit());
+    let is_archived_segment = |path: &PathBuf| {
+        let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
+        SegmentNo::from_file_name(name.strip_suffix(".lz4").unwrap_or(name)).is_some()
+    };
+    dir.file_name().and_then(|name| name.to_str()).is_some_and(is_uid)
+        && names.contains(&dir.join("lock"))
+        && names.iter().any(is_archived_segment)
+        && !names.contains(&dir.join(ANCHOR_FILE))
+}
+
+/// Whether a file that begins with `head` belongs to a FastLog directory.
+pub fn is_part(head: &[u8]) -> bool {
+    head.starts_with(&ANCHOR_MAGIC) || head.starts_with(&SEGMENT_MAGIC)
+}

@@ -1,0 +1,207 @@
+//! The [`Driver`] for Raft logs in redb databases: detection, opening, salvage and writing.
+
+use std::path::Path;
+use std::time::Duration;
+
+use crate::api::{
+    Format, Profile, RedbFormat, RedbSchema, SinkOptions, Store, StoreError, StoreFile,
+};
+use crate::containers::btree::Catcher;
+use crate::formats::content::Content;
+use crate::formats::driver::{Driver, FileStart, LogRules, Opening, Writing};
+use crate::formats::redb::format::{HEADER_BYTES, Header, MAGIC};
+use crate::formats::redb::links::RedbLinks;
+use crate::formats::redb::lock::{lock, lock_file};
+use crate::formats::redb::{
+    RedbDirectory, RedbDirectorySalvage, RedbDirectorySink, RedbSalvage, RedbSink, RedbStore,
+    UnrelatedFiles, name_pattern_of, origin, recognise, refuse_group, schemas, unread,
+};
+use crate::salvage::Salvage;
+use crate::target::{LogSink, Target, placeholder};
+use raftlog_model::rules::PurgeMark;
+use raftlog_model::{GroupId, LogState, Memberships, SharedBytes};
+use raftlog_vfs::{Clock, Fs, Held};
+
+pub struct RedbDriver;
+
+impl Driver for RedbDriver {
+    fn format(&self) -> Format {
+        Format::Redb
+    }
+
+    fn profile(&self, options: &SinkOptions) -> Option<&'static Profile> {
+        let schema = schemas::of_target(options);
+        Some(match options.redb_files {
+            Some(_) => schemas::profile_of_files(schema),
+            None => &schema.profile,
+        })
+    }
+
+    fn log_rules(&self, schema: &str) -> Option<LogRules> {
+        let schema = schemas::named(schema)?;
+        let codec = schema.codec;
+        Some(LogRules {
+            memberships: Memberships {
+                must: schema.profile.memberships,
+                dialect: codec.membership_dialect(),
+            },
+            terms_may_fall: schema.terms_may_fall,
+            // Programs on openraft store the applied state themselves, so the purge mark (the id of
+            // the last purged entry) is enough for them to start. Other programs need a snapshot of
+            // the purged entries, which is what `PurgeMark::Nothing` means.
+            purge_mark: match codec.is_of_openraft() {
+                true => PurgeMark::Enough,
+                false => PurgeMark::Nothing,
+            },
+            log_has_initial_members: !codec.is_of_raft_rs(),
+        })
+    }
+
+    /// At startup, openraft reads the purge mark (the id of the last purged entry). So the mark is
+    /// required, unless the log has no stable keys at all. In that case the program keeps its
+    /// stable keys and its purge mark in another store. A mark that raftlog cannot read is out of its
+    /// view in the same way.
+    fn purge_mark(&self, usual: PurgeMark, state: &LogState) -> PurgeMark {
+        match usual {
+            PurgeMark::Enough if unread::may_have_purge_mark(state) => PurgeMark::Elsewhere,
+            PurgeMark::Enough if !state.stable.is_empty() => PurgeMark::Needed,
+            usual => usual,
+        }
+    }
+
+    fn recognise_file(&self, file: &FileStart<'_>) -> Result<Option<Content>, StoreError> {
+        if let Some(written) = placeholder::moved_to(file.head) {
+            let fastlog = placeholder::locate(file.fs, file.path, &written);
+            return Ok(Some(Content::Placeholder(fastlog)));
+        }
+        Ok(recognise(file.head).map(|evidence| Content::Store(Format::Redb, evidence)))
+    }
+
+    fn writing(&self, file: &FileStart<'_>) -> Option<Writing> {
+        let header = Header::read(file.head).filter(|header| header.magic == MAGIC)?;
+        Some(Writing::Tree(Box::new(Catcher::new(RedbLinks(header.geometry))), HEADER_BYTES))
+    }
+
+    fn open(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Store>, StoreError> {
+        let (fs, given) = (opening.fs.as_ref(), &opening.options.redb);
+        if is_directory(opening) {
+            let files = locked_files(opening)?;
+            let mut store = RedbDirectory::open(fs, opening.store, files, given)?;
+            // The whole directory is one store, so this store also reports the files that belong to
+            // no group.
+            store.set_beside(take_unrelated_files(opening)?);
+            opening.evidence.extend(store.evidence());
+            return Ok(Box::new(store));
+        }
+        let lock = lock(opening, opening.store)?;
+        let mut store = RedbStore::open(fs, opening.store, given, lock)?;
+        if is_only_group(opening) {
+            store.set_beside(take_unrelated_files(opening)?);
+        }
+        opening.evidence.extend_from_slice(store.evidence());
+        Ok(Box::new(store))
+    }
+
+    fn salvage(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Salvage>, StoreError> {
+        let (fs, given) = (opening.fs.as_ref(), &opening.options.redb);
+        if is_directory(opening) {
+            let files = locked_files(opening)?;
+            let beside = take_unrelated_files(opening)?;
+            return Ok(Box::new(RedbDirectorySalvage::open(fs, files, given, beside)?));
+        }
+        let lock = lock(opening, opening.store)?;
+        let mut salvage = RedbSalvage::open(fs, opening.store, given, lock)?;
+        if is_only_group(opening) {
+            salvage.set_beside(take_unrelated_files(opening)?);
+        }
+        Ok(Box::new(salvage))
+    }
+
+    fn target_notes(&self, options: &SinkOptions) -> Vec<String> {
+        let schema = schemas::of_target(options);
+        let format = match (options.redb_format, &options.redb_files) {
+            (None, Some(_)) => "each file keeps the file format (2 or 3) of its source",
+            (Some(RedbFormat::V2), _) => {
+                "file format 2: for programs on redb 2; redb 3 and newer refuse it"
+            }
+            _ => "file format 3: needs redb 3.0 or newer; redb 2 panics on it",
+        };
+        let mut notes = vec![format.to_owned()];
+        if schema.name() != schemas::default().name() {
+            notes.push(format!("schema {}: {}", schema.name(), schema.project));
+        }
+        if let Some(files) = &options.redb_files {
+            notes.push(format!("a directory with one file for each group: {}", files.pattern()));
+        }
+        notes
+    }
+
+    fn note_in_target(&self, options: &SinkOptions, state: &LogState) -> SharedBytes {
+        origin::note_in_redb(options, state)
+    }
+
+    fn refuse_group(
+        &self,
+        options: &SinkOptions,
+        target: &Path,
+        group: (&GroupId, &LogState),
+    ) -> Result<(), StoreError> {
+        let schema = (schemas::of_target(options), options.redb_files.as_ref());
+        refuse_group(schema, target, group)
+    }
+
+    fn create_sink(
+        &self,
+        target: Target,
+        options: &SinkOptions,
+    ) -> Result<Box<dyn LogSink>, StoreError> {
+        let (schema, format) = (schemas::of_target(options), options.redb_format);
+        match &options.redb_files {
+            Some(names) => {
+                let files = (names.clone(), format);
+                Ok(Box::new(RedbDirectorySink::create(target, schema, files)?))
+            }
+            None => Ok(Box::new(RedbSink::create(target, schema, format.unwrap_or_default())?)),
+        }
+    }
+}
+
+/// Locks and opens the log in the file `path`, without a look at anything beside it.
+///
+/// # Errors
+/// As [`Driver::open`].
+pub fn open_file(
+    fs: &dyn Fs,
+    clock: &dyn Clock,
+    path: &Path,
+    schema: &RedbSchema,
+) -> Result<RedbStore, StoreError> {
+    RedbStore::open(fs, path, schema, lock_file(fs, clock, path, Duration::ZERO)?)
+}
+
+/// Whether the store is a directory with a file for each group.
+fn is_directory(opening: &Opening<'_>) -> bool {
+    opening.files.iter().any(|file| file.path != opening.store)
+}
+
+/// Whether the operator named a directory whose only redb file is named like the file of a group,
+/// such as `group-7.redb`. The other files in the directory are then reported, as for a directory
+/// with several groups.
+fn is_only_group(opening: &Opening<'_>) -> bool {
+    opening.named != opening.store && name_pattern_of(opening.store).is_some()
+}
+
+/// Removes the findings about unrelated files from the description, because the store reports them
+/// from now on.
+fn take_unrelated_files(opening: &mut Opening<'_>) -> Result<UnrelatedFiles, StoreError> {
+    let faults = std::mem::take(opening.faults);
+    UnrelatedFiles::new(opening.fs.as_ref(), faults, &opening.options.redb)
+}
+
+/// A file, and its lock if the file system has locks.
+type LockedFile = (StoreFile, Option<Box<dyn Held>>);
+
+fn locked_files(opening: &Opening<'_>) -> Result<Vec<LockedFile>, StoreError> {
+    let locked = |file: &StoreFile| Ok((file.clone(), lock(opening, &file.path)?));
+    opening.files.iter().map(locked).collect()
+}

@@ -1,0 +1,57 @@
+//! Raft logs in redb databases. This module parses pages directly, so that it can verify every
+//! checksum and read damaged files. Writing goes through the redb crates.
+//!
+//! A commit is a finished database transaction. Log tables hold the entries of a log. Record tables
+//! hold its term, vote and similar values.
+//!
+//! `format` defines the on-disk layout, `page` checks one page, and `page_reader` walks a tree of
+//! pages. `commit` chooses which of the two commits in a file is read. `schemas` lists the tables
+//! of known projects. `discover` finds the log if no schema is given. `schema` assigns a role to
+//! each table of a file.
+
+mod commit;
+mod directory;
+mod discover;
+mod driver;
+mod entries;
+mod format;
+mod heads;
+pub(crate) mod layout;
+mod links;
+mod lock;
+pub(crate) mod note;
+mod origin;
+pub mod other_tables;
+mod page;
+mod page_reader;
+mod read;
+mod salvage;
+mod scan;
+mod schema;
+pub mod schemas;
+mod stable;
+mod survey;
+mod tables;
+mod unread;
+mod write;
+
+pub use crate::api::{Names, RedbFormat, RedbOrigin, RedbSchema};
+pub use crate::target::placeholder;
+pub use directory::{RedbDirectory, UnrelatedFiles, group_of, name_pattern_of};
+#[doc(hidden)]
+pub use driver::{RedbDriver, open_file};
+pub use format::recognise;
+pub(crate) use origin::note_for_other_format;
+pub use origin::origin;
+pub(crate) use read::FileLayout;
+pub use read::{RedbStore, holds_log, uses_one_file_per_group};
+pub use salvage::{RedbDirectorySalvage, RedbSalvage};
+pub(crate) use stable::StateRecord;
+#[doc(hidden)]
+pub use stable::{interpret, record_fault};
+#[doc(hidden)]
+pub use unread::places_of_vote;
+pub use write::{RedbDirectorySink, RedbSink, refuse_group};
+
+#[doc(hidden)]
+pub use crate::compat::redb::*;

@@ -1,0 +1,11 @@
+//! Reading and locking files, whatever is in them.
+
+pub mod files;
+pub mod handover;
+pub mod lock;
+mod next_pieces;
+pub mod packing;
+pub mod prefetch;
+pub mod shell;
+pub mod sparse_index;
+pub mod window;

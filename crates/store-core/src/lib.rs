@@ -1,0 +1,32 @@
+//! What every format is built from, and the two formats between which a program moves: redb and
+//! FastLog. An adapter needs no more than this.
+//!
+//! Only raftlog's own crates use this one. Programs use `raftlog-store`, which re-exports it.
+
+#![doc(hidden)]
+#![deny(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::indexing_slicing,
+    clippy::cast_possible_truncation,
+    clippy::host_endian_bytes
+)]
+#![cfg_attr(
+    test,
+    allow(
+        clippy::unwrap_used,
+        clippy::expect_used,
+        clippy::indexing_slicing,
+        clippy::cast_possible_truncation,
+        clippy::disallowed_methods
+    )
+)]
+
+pub mod api;
+pub mod codec;
+mod compat;
+pub mod containers;
+pub mod formats;
+pub mod io;
+pub mod salvage;
+pub mod target;
