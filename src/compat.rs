@@ -1,5 +1,7 @@
-//! Names of earlier releases, kept so that programs written for them still compile. Each module here
-//! is re-exported where its names were.
+//! What earlier releases offered: old names, and closed types as views of the open ones. Each module
+//! here is re-exported where its names were.
+
+pub(crate) mod report;
 
 use std::io;
 use std::path::Path;
@@ -113,12 +115,59 @@ impl Output {
 }
 
 pub(crate) mod findings {
-    use crate::model::{Code, Findings};
-    use crate::ui::report::findings::is_listed;
+    use crate::model::{Code, Fault, Findings};
+    use crate::ui::report::Paint;
+    use crate::ui::report::findings::{is_listed, lines_of};
+
+    /// One finding as text.
+    pub fn lines(fault: &Fault, paint: Paint) -> String {
+        lines_of(&fault.clone().into(), paint)
+    }
 
     /// The code of the listed finding whose text is `message`.
     pub fn listed_code(findings: &Findings, message: &str) -> Option<Code> {
         let mut listed = findings.kept().filter(|fault| is_listed(findings, fault));
         listed.find(|fault| fault.to_string() == message).map(|fault| fault.code)
+    }
+}
+
+pub(crate) mod archive {
+    use crate::backup::{Backup, BackupPlan};
+    use crate::model::Findings;
+    use crate::ui::report::Paint;
+    use crate::ui::report::archive::{packed_text, planned_text};
+
+    /// A finished backup as text.
+    pub fn backup_text(source: &str, backup: &Backup, found: &Findings, paint: Paint) -> String {
+        packed_text(source, &backup.into(), found, paint)
+    }
+
+    /// The plan of a backup as text.
+    pub fn plan_text(source: &str, plan: &BackupPlan, paint: Paint) -> String {
+        planned_text(source, &plan.into(), paint)
+    }
+}
+
+pub(crate) mod repaired {
+    use std::path::Path;
+
+    use crate::model::Findings;
+    use crate::model::remedy::Advice;
+    use crate::repair::Repair;
+    use crate::store::procedure_of;
+    use crate::ui::report::Paint;
+    use crate::ui::report::repaired::text_with_advice;
+
+    /// Renders the result of repairing `source` into `out`.
+    pub fn text(
+        source: &str,
+        out: &str,
+        repair: &Repair,
+        found: &Findings,
+        paint: Paint,
+    ) -> String {
+        let remedy = repair.remedy().map(|remedy| procedure_of(&remedy).unwrap_or(remedy));
+        let advice = remedy.map(|remedy| Advice::usual(remedy, Path::new("").into()));
+        text_with_advice(source, out, (repair, advice.as_ref()), found, paint)
     }
 }

@@ -28,20 +28,28 @@
 //! | read and write the entries of any format | [`store`] | `raftlog-store` |
 //! | keep the log of your own Raft node | [`fastlog`] | `raftlog-openraft`, `raftlog-raft-rs`, `raftlog-fastlog` |
 
+#[doc(hidden)]
 pub mod bench;
 mod commands;
 mod compat;
 mod ui;
 
+#[doc(no_inline)]
 pub use raftlog_fastlog as fastlog;
 use raftlog_jobs::histogram;
-pub use raftlog_jobs::{
-    archive, backup, compact, compare, decode, dual, inspect, live, migrate, node, repair, runbook,
-    verify,
-};
-pub use raftlog_model::{self as model, bytes, event, rules};
+#[doc(hidden)]
+pub use raftlog_jobs::{archive, compact, decode, dual, node, runbook};
+#[doc(no_inline)]
+pub use raftlog_jobs::{backup, compare, inspect, live, migrate, repair, verify};
+#[doc(no_inline)]
+pub use raftlog_model::{self as model, event};
+#[doc(hidden)]
+pub use raftlog_model::{bytes, rules};
+#[doc(hidden)]
 pub use raftlog_simulate as simulate;
+#[doc(no_inline)]
 pub use raftlog_vfs as vfs;
+#[doc(hidden)]
 pub use ui::report;
 
 /// The command line.
@@ -51,9 +59,11 @@ pub mod cli {
 
 /// Readers and writers of all formats.
 pub mod store {
+    #[doc(no_inline)]
     pub use raftlog_store::*;
 
     /// etcd's write-ahead log.
+    #[doc(hidden)]
     pub mod etcd_wal {
         #[doc(hidden)]
         pub use crate::compat::etcd_wal::*;

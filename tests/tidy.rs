@@ -1,5 +1,7 @@
 //! Checks the rules of `docs/architecture.md` that Cargo cannot enforce.
 
+mod house;
+
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -10,15 +12,16 @@ use sha2::{Digest, Sha256};
 /// outside the house: it may use everything, and others re-export from it.
 type Floors = &'static [&'static [&'static str]];
 
-const HOUSES: [(&str, Floors); 3] = [
+const HOUSES: [(&str, Floors); 4] = [
+    (
+        "crates/store-core/src",
+        &[&["codec"], &["api"], &["io"], &["target"], &["salvage"], &["containers"], &["formats"]],
+    ),
+    // Its lowest floor is the crate above.
     (
         "crates/store/src",
         &[
-            &["codec"],
-            &["api"],
-            &["io"],
-            &["target"],
-            &["salvage"],
+            &["api", "codec", "io", "salvage", "target"],
             &["containers"],
             &["formats"],
             &["servers"],
@@ -30,9 +33,9 @@ const HOUSES: [(&str, Floors); 3] = [
         &[
             &["archive", "copy", "decode", "histogram"],
             &["node"],
-            &["compact", "compare", "dual", "inspect", "migrate", "repair", "runbook", "verify"],
-            &["live"],
+            &["compact", "compare", "dual", "inspect", "live", "migrate", "repair", "runbook"],
             &["backup"],
+            &["verify"],
         ],
     ),
     ("src", &[&["bench"], &["ui"], &["commands"]]),
@@ -82,15 +85,22 @@ fn used_modules(text: &str) -> BTreeSet<&str> {
 
 /// The lines of every file below `dir` that are neither comments nor tests, with the file's path.
 fn code(dir: &str) -> Vec<(String, String)> {
-    let is_test =
-        |path: &str| path.split(['/', '.']).any(|part| matches!(part, "tests" | "selfcheck"));
-    let files = sources(dir).into_iter().filter(|(path, _)| !is_test(path) && path != "compat.rs");
+    let is_test = |path: &str| {
+        path.split(['/', '.']).any(|part| matches!(part, "tests" | "redb_tests" | "selfcheck"))
+    };
+    let files =
+        sources(dir).into_iter().filter(|(path, _)| !is_test(path) && !path.starts_with("compat"));
     let code = files.map(|(path, text)| {
         let text = text.split("#[cfg(test)]\nmod tests {").next().expect("code");
         let lines = text.lines().filter(|line| !line.trim_start().starts_with("//"));
-        (path, lines.collect::<Vec<_>>().join("\n"))
+        (path, unwrapped(&lines.collect::<Vec<_>>().join("\n")))
     });
     code.collect()
+}
+
+/// `text` with each string that wraps in one line.
+fn unwrapped(text: &str) -> String {
+    text.split("\\\n").map(str::trim_start).collect()
 }
 
 /// The modules that the file `path` uses although they are not below it.
@@ -112,8 +122,8 @@ fn no_import_runs_upwards() {
             assert_eq!(forbidden_modules(floors, &path, &text), [""; 0], "{dir}/{path}");
         }
     }
-    let [(_, store), (_, jobs), _] = HOUSES;
-    assert_eq!(forbidden_modules(store, "io/mod.rs", "use crate::formats::redb;"), ["formats"]);
+    let [_, (_, store), (_, jobs), _] = HOUSES;
+    assert_eq!(forbidden_modules(store, "formats/x.rs", "use crate::servers::all;"), ["servers"]);
     assert_eq!(
         forbidden_modules(jobs, "inspect.rs", "let x = crate::migrate::plan(y);"),
         ["migrate"]
@@ -125,7 +135,7 @@ fn no_import_runs_upwards() {
 fn the_store_has_at_most_a_dozen_rooms_and_every_import_names_one() {
     let rooms = fs::read_dir(root().join("crates/store/src")).expect("the store").count();
     assert!(rooms <= 12, "{rooms}");
-    let [(dir, floors), ..] = HOUSES;
+    let [_, (dir, floors), ..] = HOUSES;
     for (path, text) in code(dir).into_iter().filter(|(path, _)| path != "lib.rs") {
         let is_room = |name: &&str| *name == "compat" || floors.concat().contains(name);
         assert_eq!(used_modules(&text).into_iter().find(|name| !is_room(name)), None, "{path}");
@@ -146,8 +156,10 @@ fn the_libraries_name_no_command_and_do_not_need_clap() {
         let manifest =
             fs::read_to_string(root().join(&dir).join("../Cargo.toml")).expect("a crate");
         assert!(!manifest.contains("clap"), "{dir}");
-        // A runbook is a script that calls the tool.
-        for (path, text) in code(&dir).iter().filter(|(path, _)| !path.starts_with("runbook/")) {
+        // The steps of a runbook or of a procedure may call the tool.
+        let has_steps =
+            |path: &str| path.starts_with("runbook/") || path.ends_with("procedures.rs");
+        for (path, text) in code(&dir).iter().filter(|(path, _)| !has_steps(path)) {
             // "A raftlog backup" is a file.
             let text =
                 text.replace("a raftlog backup", "").replace("decompressed raftlog backup", "");
@@ -184,7 +196,7 @@ fn each_command_has_its_file() {
 }
 
 #[test]
-fn old_names_stand_in_one_file_of_each_crate() {
+fn old_names_stand_in_the_compat_module_of_each_crate() {
     for dir in libraries().into_iter().chain(["src".to_owned()]) {
         // A method of a trait cannot stand anywhere else.
         for (path, text) in code(&dir).iter().filter(|(path, _)| path != "api/store.rs") {

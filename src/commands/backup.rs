@@ -6,16 +6,17 @@ use std::path::{Path, PathBuf};
 use clap::{Args, value_parser};
 
 use crate::backup::{
-    self, BackupOptions, BackupResult, Compression, Destination, Exclusion, Selection,
+    self, BackupOptions, BackupResult, Compression, Destination, Exclusion, Request, Selection,
+    Stop,
 };
 use crate::model::Findings;
-use crate::store::detect::detect;
-use crate::store::{Description, Detected, OpenOptions, StoreError};
+use crate::store::open::recognise;
+use crate::store::{Found, OpenOptions, Recognised, StoreError};
 use crate::ui::destination::refuse_false_promise;
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{TargetArgs, *};
-use crate::ui::opening::{is_locked, is_stream, source_at, source_of};
+use crate::ui::opening::{is_stream, source_at, source_of};
 use crate::ui::quote::quoted_path;
 use crate::ui::remedy;
 use crate::ui::report::output::{Watched, tell};
@@ -99,6 +100,12 @@ fn backup_options(session: &Session, arguments: &Backup) -> Result<BackupOptions
     })
 }
 
+fn request(session: &Session, arguments: &Backup) -> Result<Request> {
+    let mut request = Request::new(backup_options(session, arguments)?);
+    (request.selection, request.wording) = (selection(session, arguments), remedy::wording);
+    Ok(request)
+}
+
 fn selection(session: &Session, arguments: &Backup) -> Selection {
     let mut selection = Selection::default();
     selection.exclude.clone_from(&arguments.exclude);
@@ -114,22 +121,19 @@ fn selection(session: &Session, arguments: &Backup) -> Selection {
     selection
 }
 
-fn failure_of_selected(
-    session: &Session,
-    failure: backup::Failure,
-    arguments: &Backup,
-) -> Box<Failure> {
-    match failure {
-        backup::Failure::Backup(error) => {
-            failure_of(session, error, &arguments.path, &arguments.dest)
-        }
-        backup::Failure::Live(error) => errors::for_live(error, &session.context(&arguments.path)),
+fn failure_of_selected(session: &Session, stop: Stop, arguments: &Backup) -> Box<Failure> {
+    let context = &session.context(&arguments.path);
+    match stop {
+        Stop::Source(error) => errors::for_store(error, context),
+        Stop::Backup(error) => failure_of(session, error, &arguments.path, &arguments.dest),
+        Stop::Live(error) => errors::for_live(error, context),
+        other => Failure::new(Kind::Internal, other.to_string()),
     }
 }
 
 /// The result of `backup` or of its dry run, the description of the store, and the findings. The
 /// findings name the links, sockets and devices that were found, because these are not packed.
-type Packed = (BackupResult, Description, Findings);
+type Packed = (BackupResult, Recognised, Findings);
 
 fn make_backup(
     session: &Session,
@@ -142,37 +146,27 @@ fn make_backup(
         let hint = format!("raftlog backup {} - > NEW.tar.gz", quoted_path(path));
         return Err(failure.hint(hint));
     }
-    let mut options = backup_options(session, arguments)?;
-    let selection = selection(session, arguments);
-    if let (Ok(Detected::Store(found)), None) =
-        (detect(&session.fs, path, &options.open), &selection.live)
+    let mut request = request(session, arguments)?;
+    if let (Ok(Found::Store(found)), None) =
+        (recognise(&session.fs, path, &request.options.open), &request.selection.live)
     {
         let prints_stream = false;
         session.warn_of_lock(&found, prints_stream);
     }
     let mut pack = |replace_partial| {
-        options.replace_partial = replace_partial;
+        request.options.replace_partial = replace_partial;
         session.retry_while_locked(is_locked_backup, |lock_timeout| {
-            options.open.lock_timeout = lock_timeout;
+            request.options.open.lock_timeout = lock_timeout;
             let mut stdout = Watched(io::stdout().lock());
             let destination = match is_stream(dest) {
                 true => Destination::Stream(&mut stdout),
                 false => Destination::File(dest.clone()),
             };
-            let (fs, clock, watch) = (&session.fs, &session.clock, &mut session.watch());
-            backup::backup_selected(
-                fs,
-                clock,
-                (path, &selection),
-                destination,
-                &options,
-                &mut backup::full_verdict(remedy::wording),
-                watch,
-            )
+            request.run(&session.fs, &session.clock, path, destination, &mut session.watch())
         })
     };
     let mut done = pack(arguments.target_args.yes);
-    if let Err(backup::Failure::Backup(backup::Error::Store(error))) = &done
+    if let Err(Stop::Backup(backup::Error::Store(error))) = &done
         && session.may_replace(error, dest)
     {
         done = pack(true);
@@ -183,7 +177,7 @@ fn make_backup(
     if verdict.is_damaged() {
         answer.exit = Exit::Warnings;
     }
-    answer.text = archive::backup_text(&path.to_string_lossy(), &done, &done.findings, session.out);
+    answer.text = archive::packed_text(&path.to_string_lossy(), &done, &done.findings, session.out);
     if !is_stream(dest) {
         answer.next.push(format!("raftlog verify {}", quoted_path(dest)));
     }
@@ -196,27 +190,24 @@ fn plan_backup(
     answer: &mut Answer<BackupResult>,
 ) -> Result<Packed> {
     let (path, dest) = (&arguments.path, &arguments.dest);
-    let mut options = backup_options(session, arguments)?;
+    let mut request = request(session, arguments)?;
     let planned = session.retry_while_locked(is_locked_backup, |lock_timeout| {
-        options.open.lock_timeout = lock_timeout;
+        request.options.open.lock_timeout = lock_timeout;
         let file = (!is_stream(dest)).then_some(dest.as_path());
-        backup::plan_selected(
-            &session.fs,
-            &session.clock,
-            (path, &selection(session, arguments)),
-            file,
-            &options,
-        )
+        request.plan(&session.fs, &session.clock, path, file)
     });
     let plan = planned.map_err(|error| failure_of_selected(session, error, arguments))?;
-    answer.text = archive::plan_text(&path.to_string_lossy(), &plan, session.out);
+    answer.text = archive::planned_text(&path.to_string_lossy(), &plan, session.out);
     answer.is_plan = true;
     answer.next.push(session.context(path).without_dry_run());
     Ok((plan.result, plan.description, plan.findings))
 }
 
-fn is_locked_backup(error: &backup::Failure) -> bool {
-    matches!(error, backup::Failure::Backup(backup::Error::Store(error)) if is_locked(error))
+fn is_locked_backup(stop: &Stop) -> bool {
+    match stop {
+        Stop::Source(error) => error.is_locked(),
+        other => matches!(other, Stop::Backup(backup::Error::Store(StoreError::Locked { .. }))),
+    }
 }
 
 /// Converts an error of `backup` or `restore` to a [`Failure`] with hints for the operator. The

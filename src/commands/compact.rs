@@ -7,10 +7,10 @@ use std::path::PathBuf;
 use clap::{ArgGroup, Args};
 
 use crate::commands::migrate::{Migrate, copy};
-use crate::compact::{self, Error, InPlace, Unfit};
+use crate::compact::{self, Error, InPlace, Saving, Unfit};
 use crate::migrate::Migration;
 use crate::model::IoError;
-use crate::store::{Format, Opened, Product};
+use crate::store::{Format, OpenStore};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::*;
@@ -94,8 +94,8 @@ fn as_migrate(arguments: &Compact, format: Format) -> Migrate {
 }
 
 /// Refuses a log that would not get smaller, or that the new file could not replace.
-fn refuse_unfit(opened: &Opened) -> Result<()> {
-    let Err(unfit) = compact::check(opened) else { return Ok(()) };
+fn refuse_unfit(opened: &OpenStore) -> Result<()> {
+    let Err(unfit) = compact::check_fit(opened.into()) else { return Ok(()) };
     let (format, path) = (opened.store.format(), &opened.description.store);
     let (old, new) = (quoted_path(path), new_path(path, ".new"));
     let refuse = |why: &str| {
@@ -107,11 +107,11 @@ fn refuse_unfit(opened: &Opened) -> Result<()> {
     };
     Err(match unfit {
         Unfit::NotSmaller(why) => {
-            let is_etcd = opened.description.product() == Some(Product::Etcd);
-            let defrag = Step::both("to shrink etcd's database member/snap/db", "etcdctl defrag");
+            let shrink = opened.description.server().and_then(|server| server.shrink);
+
             Failure::new(Kind::Unsupported, format!("{format}: {why}"))
-                .hints(is_etcd.then_some(defrag))
-                .hints(opened.store.space_notes().iter().map(|note| Step::say(note.to_string())))
+                .hints(shrink.map(|(purpose, command)| Step::both(purpose, command)))
+                .hints(opened.store.space_findings().iter().map(|note| Step::say(note.to_string())))
                 .command(format!("raftlog inspect {}", quoted_path(&opened.description.path)))
         }
         Unfit::OtherContents(name) => refuse(&format!(
@@ -131,7 +131,7 @@ fn refuse_unfit(opened: &Opened) -> Result<()> {
 fn replace_in_place(
     session: &Session,
     migrate: &Migrate,
-    opened: &Opened,
+    opened: &OpenStore,
     answer: &mut Answer<Migration>,
 ) -> Result<()> {
     let (fs, source) = (session.fs.as_ref(), &opened.description.path);
@@ -197,11 +197,12 @@ fn not_replaced(session: &Session, error: Error, source: &Path, old: &Path) -> B
 }
 
 /// The `compact` command, if it is worth running.
-pub fn suggestion(fs: &dyn Fs, opened: &Opened) -> Option<String> {
-    let store = &opened.description.store;
-    let new = match compact::saving(fs, opened)?.has_room {
-        true => new_path(store, ".new"),
-        false => "/ANOTHER_DISK/raft.new".to_owned(),
-    };
-    Some(format!("raftlog compact {} --out {new}", quoted_path(store)))
+pub fn suggestion(fs: &dyn Fs, opened: &OpenStore) -> Option<String> {
+    Some(command(&opened.description.store, compact::saving_of(fs, opened.into())?))
+}
+
+pub fn command(store: &Path, saving: Saving) -> String {
+    let new =
+        if saving.has_room { new_path(store, ".new") } else { "/ANOTHER_DISK/raft.new".to_owned() };
+    format!("raftlog compact {} --out {new}", quoted_path(store))
 }

@@ -8,7 +8,7 @@ use clap::Args;
 
 use crate::compare::nodes::{Comparison, Standing};
 use crate::compare::nodes::{Conflict, ConflictKind};
-use crate::compare::recover::is_supported;
+use crate::store::servers::Recovers;
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::*;
@@ -104,23 +104,17 @@ pub fn open_and_compare(
         .map(|(node, (path, reason))| (&**path, node.subject().ok_or(reason.as_str())))
         .collect();
     let (fs, group) = (seeing.fs.as_ref(), arguments.group.chosen());
-    let compared = Comparison::of_subjects(
-        fs,
-        &subjects,
-        group.as_ref(),
-        remedy::wording,
-        &mut session.watch(),
-    );
+    let compared =
+        Comparison::of_nodes(fs, &subjects, group.as_ref(), remedy::wording, &mut session.watch());
     let mut comparison = compared.map_err(|error| {
         let path = paths.first().map_or(Path::new(""), PathBuf::as_path);
         errors::for_compare(error, &session.context(path))
     })?;
     // No step can change a file in an archive.
     for backup in nodes.iter().filter(|node| node.home.is_some()) {
-        comparison
-            .outcome
-            .findings
-            .forget_advice(|advice| advice.subject.starts_with(&backup.name));
+        comparison.outcome.findings.update(|finding| {
+            drop(finding.advice.take_if(|it| it.subject.starts_with(&backup.name)))
+        });
     }
     Ok((comparison, nodes))
 }
@@ -161,7 +155,7 @@ fn next_steps(
     let hints =
         failures.filter(|failure| failure.kind != Kind::Io).flat_map(|failure| &failure.hints);
     next.steps(hints.filter(|hint| hint.say.is_none()).cloned());
-    let unopened = nodes.iter().filter(|node| node.read.is_ok() && node.product().is_none());
+    let unopened = nodes.iter().filter(|node| node.read.is_ok() && node.server().is_none());
     next.steps(unopened.map(|node| node.at_home("verify", &flags)));
     next
 }
@@ -189,10 +183,10 @@ fn verify_steps(mut nodes: Vec<&Given>, flags: &str) -> Vec<Step> {
 /// The command for a cluster that lost its majority for good. `None` if raftlog cannot recover the
 /// cluster.
 fn recover_step(arguments: &Compare, nodes: &[Given], flags: &str) -> Option<Step> {
-    let mut products = nodes.iter().filter_map(|node| node.product()?);
+    let mut servers = nodes.iter().filter_map(|node| node.server()?);
     let paths: Vec<String> = arguments.nodes.iter().map(|path| quoted_path(path)).collect();
     let (paths, group) = (paths.join(" "), group_flag(arguments.group.chosen().as_ref()));
-    products.any(is_supported).then(|| {
+    servers.any(|server| server.recovers == Recovers::BySteps).then(|| {
         Step::both(
             "if the other voters are lost for good",
             format!("raftlog recover {paths}{group}{flags}"),

@@ -6,7 +6,7 @@ use clap::Args;
 
 use crate::compare::{self, Difference, Options};
 use crate::model::{GroupId, Selection};
-use crate::node::advice::advise;
+use crate::node::advise;
 use crate::ui::errors;
 use crate::ui::failure::Result;
 use crate::ui::flags::*;
@@ -54,8 +54,9 @@ fn diff(session: &Session, arguments: &Diff, answer: &mut Answer<Difference>) ->
         ignore: arguments.ignore.clone(),
     };
     let mut outcome =
-        compare::diff(a.store.as_ref(), b.store.as_ref(), &options, &mut session.watch())
-            .map_err(|error| errors::for_compare(error, &session.context(&arguments.a)))?;
+        compare::diff(a.store.as_ref(), b.store.as_ref(), &options, &mut session.watch()).map_err(
+            |error| errors::for_compare(error, &session.context(&arguments.a).of(&a.description)),
+        )?;
     advise((&a).into(), &mut outcome.findings_a);
     advise((&b).into(), &mut outcome.findings_b);
     let difference = outcome.difference;

@@ -11,13 +11,12 @@ use clap::{ArgGroup, Args};
 
 use crate::commands::compact;
 use crate::inspect::{
-    self, EntryOptions, Filter, FollowCallbacks, Overview, PayloadMode, RecordOptions, Streamed,
+    self, EntryQuery, Filter, FollowCallbacks, Overview, PayloadMode, RecordOptions, Streamed,
     UtcTime, require_append_times,
 };
 use crate::model::{EntryKind, Place, Selection};
 use crate::node::Evidence;
-use crate::store::open::open_watched;
-use crate::store::{OpenOptions, Opened};
+use crate::store::{OpenOptions, OpenStore};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{OutputFormat, *};
@@ -167,13 +166,11 @@ fn show_overview(
     }
     let group = arguments.group.chosen();
     let with_stats = view == View::Stats;
-    let inspected = inspect::overview_of_node(
-        (&opened).into(),
-        group.as_ref(),
-        with_stats,
-        &mut session.watch(),
-    );
-    let outcome = inspected.map_err(|error| errors::for_inspect(error, &session.context(path)))?;
+    let inspected =
+        inspect::overview_of((&opened).into(), group.as_ref(), with_stats, &mut session.watch());
+    let outcome = inspected.map_err(|error| {
+        errors::for_inspect(error, &session.context(path).of(&opened.description))
+    })?;
     let layout = source.layout.as_mut().filter(|layout| layout.node.is_none());
     if let (Some(layout), Some(identity)) = (layout, outcome.identity) {
         layout.node = Some(identity.id);
@@ -200,9 +197,9 @@ fn show_overview(
     Ok(())
 }
 
-/// The options that select and format entries. The caller fills in `product`, the program that
+/// The options that select and format entries. The caller fills in `server`, the program that
 /// wrote the log, once the log is open.
-fn entry_options(session: &Session, arguments: &Inspect) -> Result<EntryOptions> {
+fn entry_options(session: &Session, arguments: &Inspect) -> Result<EntryQuery> {
     let now = session.clock.wall();
     type Moment = fn(&When, Duration) -> Option<Timestamp>;
     let resolve = |flag: &str, when: Option<&When>, moment: Moment| -> Result<_> {
@@ -230,22 +227,22 @@ fn entry_options(session: &Session, arguments: &Inspect) -> Result<EntryOptions>
         true => PayloadMode::None,
         false => PayloadMode::Readable,
     };
-    Ok(EntryOptions {
-        group: arguments.group.chosen(),
-        index: arguments.index.unwrap_or(Selection::ALL),
-        term: arguments.term.unwrap_or(Selection::ALL),
-        kinds: arguments.kind.clone(),
-        filter,
-        limit: arguments.limit,
-        payload: arguments.payload.unwrap_or(default_payload),
-        product: None,
-    })
+    let mut query = EntryQuery::default();
+    query.group = arguments.group.chosen();
+    query.index = arguments.index.unwrap_or(Selection::ALL);
+    query.term = arguments.term.unwrap_or(Selection::ALL);
+    query.kinds.clone_from(&arguments.kind);
+    query.filter = filter;
+    query.wording = remedy::wording;
+    query.limit = arguments.limit;
+    query.payload = arguments.payload.unwrap_or(default_payload);
+    Ok(query)
 }
 
 fn stream(
     session: &Session,
     arguments: &Inspect,
-    mut options: EntryOptions,
+    mut options: EntryQuery,
     form: Form,
 ) -> Result<Exit> {
     let path = &arguments.path;
@@ -261,7 +258,8 @@ fn stream(
         }
         Err(failure) => return Err(failure),
     };
-    options.product = opened.description.product();
+    options.server = opened.description.server();
+    let description = opened.description.clone();
     let mut stream = Stream::new(Output::stdout(), form, items, has_group_names, session.out);
     stream.highlight(&options.filter);
     let streamed = match stream.begin(&source) {
@@ -273,7 +271,7 @@ fn stream(
             true => follow(session, arguments, &options, opened, &mut stream),
             false => print_items(session, arguments, &options, &opened, &mut stream),
         }
-        .map_err(|error| errors::for_inspect(error, &session.context(path))),
+        .map_err(|error| errors::for_inspect(error, &session.context(path).of(&description))),
         // `begin` fails only if it cannot start the thread that flushes the output.
         Err(error) => Err(Failure::new(Kind::Io, "cannot start a thread").cause(error)),
     };
@@ -316,9 +314,9 @@ fn stream(
 fn open(
     session: &Session,
     arguments: &Inspect,
-    wanted: &EntryOptions,
+    wanted: &EntryQuery,
     source: &mut Source,
-) -> Result<(Opened, bool)> {
+) -> Result<(OpenStore, bool)> {
     let path = &arguments.path;
     let options = open_options(session, arguments);
     let (session, opened) = match arguments.follow {
@@ -329,7 +327,8 @@ fn open(
             (reached.session, opened)
         }
     };
-    let groups = opened.store.groups().map_err(|error| session.opening_failure(path, error))?;
+    let context = session.context(path).of(&opened.description);
+    let groups = opened.store.groups().map_err(|error| errors::for_store(error, &context))?;
     if !arguments.follow {
         let prints_stream = true;
         session.warn_of_lock(&opened.description, prints_stream);
@@ -343,7 +342,7 @@ fn open(
         _ if wanted.filter.selects_by_time() => require_append_times(opened.store.as_ref(), group),
         _ => Ok(()),
     };
-    refused.map_err(|error| errors::for_inspect(error, &session.context(path)))?;
+    refused.map_err(|error| errors::for_inspect(error, &context))?;
     Ok((opened, has_group_names))
 }
 
@@ -371,8 +370,8 @@ fn search_notes(filter: &Filter, streamed: &Streamed) -> String {
 fn print_items(
     session: &Session,
     arguments: &Inspect,
-    options: &EntryOptions,
-    opened: &Opened,
+    options: &EntryQuery,
+    opened: &OpenStore,
     stream: &mut Stream,
 ) -> Result<Streamed, inspect::Error> {
     // If standard output is a terminal, a progress bar would get mixed up with the printed lines. A
@@ -385,9 +384,15 @@ fn print_items(
     match arguments.records {
         true => {
             let options = RecordOptions { group: options.group.clone(), limit: options.limit };
-            inspect::records(store, &options, &mut |item| stream.record(&item), watch)
+            inspect::show_records(
+                store,
+                &options,
+                remedy::wording,
+                &mut |item| stream.record(&item),
+                watch,
+            )
         }
-        false => inspect::entries(store, options, &mut |item| stream.entry(&item), watch),
+        false => inspect::show_entries(store, options, &mut |item| stream.entry(&item), watch),
     }
 }
 
@@ -395,8 +400,8 @@ fn print_items(
 fn follow(
     session: &Session,
     arguments: &Inspect,
-    entry_options: &EntryOptions,
-    opened: Opened,
+    entry_options: &EntryQuery,
+    opened: OpenStore,
     stream: &mut Stream,
 ) -> Result<Streamed, inspect::Error> {
     // Always reopen this exact log: another log in the same directory may be an old copy.
@@ -410,8 +415,7 @@ fn follow(
                 Some(_) => ControlFlow::Break(()),
                 None => ControlFlow::Continue(()),
             };
-            open_watched(&session.fs, &session.clock, &path, &options, &mut stop)
-                .map(|opened| opened.store)
+            Ok(OpenStore::open(&session.fs, &session.clock, &path, &options, &mut stop)?.store)
         }
     };
     let note = |text: String| {
@@ -445,7 +449,7 @@ fn follow(
         },
     };
     let watch = &mut session.watch_with(progress::Mode::Never);
-    inspect::follow(&mut reopen, &session.clock, entry_options, callbacks, watch)
+    inspect::follow_entries(&mut reopen, &session.clock, entry_options, callbacks, watch)
 }
 
 /// Prints JSON lines for a log that could not be opened: a header line, the findings, and a final
@@ -457,9 +461,8 @@ fn report_unopened(session: &Session, items: Items, source: &Source, failure: &F
         Stream::new(Output::stdout(), Form::Jsonl, items, has_group_names, session.out);
     let found = failure.all_findings();
     if stream.begin(source).is_ok_and(|flow| flow.is_continue()) {
-        for (fault, advice) in found.advised() {
-            let told = advice.map(|advice| remedy::told(advice, &session.flags.redb.as_flags()));
-            let _reported_by_end = stream.finding(fault, told);
+        for finding in found.iter() {
+            let _reported_by_end = stream.finding(finding, &session.flags.redb.as_flags());
         }
     }
     let summary = Summary::of(&found, session.elapsed_ms());

@@ -15,9 +15,10 @@ use crate::migrate::{Migration, Outcome, RealTargets};
 use crate::model::{Durability, GroupId, TimeForm};
 use crate::store::codec::ValueCodec;
 use crate::store::embedded::{KeyRole, NamedKey};
-use crate::store::open::with_newest_commit;
 use crate::store::redb::{Names, name_pattern_of, schemas};
-use crate::store::{Description, Format, OpenOptions, Opened, RedbFormat, RedbSchema, SinkOptions};
+use crate::store::{
+    Format, OpenOptions, OpenStore, Recognised, RedbFormat, RedbSchema, SinkOptions,
+};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::*;
@@ -124,11 +125,10 @@ pub fn run(session: &Session, arguments: &Migrate) -> Result<Exit> {
         let options = session.reading_options(arguments.reading);
         let options = OpenOptions { format: arguments.from, ..options };
         let opened = session.open_source(source, &options, &mut answer.sources)?;
-        let opened = with_newest_commit(&session.fs, &session.clock, opened)
-            .map_err(|error| session.opening_failure(source, error))?;
+        let opened = session.with_newest_commit(opened)?;
         copy(session, arguments, &opened, (source, target), answer)?;
         if !arguments.target_args.dry_run
-            && request(session, arguments).replaces(&opened.description, &answer.findings)
+            && request(session, arguments).is_replacement(&opened.description, &answer.findings)
         {
             answer.next.steps(steps_to_replace(session.fs.as_ref(), &opened, target));
         } else if !arguments.target_args.dry_run {
@@ -143,13 +143,13 @@ pub fn run(session: &Session, arguments: &Migrate) -> Result<Exit> {
 fn steps_to_switch(
     session: &Session,
     arguments: &Migrate,
-    description: &Description,
+    description: &Recognised,
     target: &Path,
 ) -> Vec<Step> {
-    let Description { layout: Some(layout), store, format, .. } = description else {
+    let Recognised { ownership: Some(layout), store, format, .. } = description else {
         return Vec::new();
     };
-    let server = layout.product.server();
+    let server = layout.server;
     let folder = |log: &Path| session.fs.canonicalize(parent_of(log)).ok();
     let can_open_both = [(store.as_path(), *format), (target, arguments.to)]
         .into_iter()
@@ -204,7 +204,7 @@ fn check_flags(arguments: &Migrate) -> Result<()> {
 pub fn copy(
     session: &Session,
     arguments: &Migrate,
-    opened: &Opened,
+    opened: &OpenStore,
     (path, target_path): (&Path, &Path),
     answer: &mut Answer<Migration>,
 ) -> Result<()> {
@@ -212,15 +212,17 @@ pub fn copy(
     let request = request(session, arguments);
     refuse_unreadable_format(&request, opened, target_path)?;
     let target = session.log_target(target_path, arguments.to, arguments.target_args.yes)?;
-    let options = request
-        .options(opened)
-        .map_err(|error| errors::for_store(error, &session.context(path)))?;
+    let options = request.options_for(opened.into()).map_err(|error| {
+        errors::for_store(error, &session.context(path).of(&opened.description))
+    })?;
     let targets = RealTargets { fs: &session.fs, clock: &session.clock };
     let file = other_tables::chosen(session, arguments)?;
-    let migrated = request.run(opened, target, file, &targets, &mut session.watch());
+    let migrated = request.run_on(opened.into(), target, file, &targets, &mut session.watch());
     let outcome = migrated.map_err(|error| {
-        let context =
-            session.context(other_tables::path_of_error(&error, arguments).unwrap_or(path));
+        let context = match other_tables::path_of_error(&error, arguments) {
+            Some(file) => session.context(file),
+            None => session.context(path).of(&opened.description),
+        };
         let (mut failure, outcome) = errors::for_migrate(error, &context);
         if let Some(outcome) = outcome {
             if failure.kind == Kind::Loss {
@@ -258,8 +260,8 @@ pub fn copy(
 }
 
 /// Refuses a format that the server of this data directory would not open.
-fn refuse_unreadable_format(request: &Request, opened: &Opened, target: &Path) -> Result<()> {
-    let Some(message) = request.missing_backend(&opened.description) else {
+fn refuse_unreadable_format(request: &Request, opened: &OpenStore, target: &Path) -> Result<()> {
+    let Some(message) = request.lacking_backend(&opened.description) else {
         return Ok(());
     };
     let (log, target) = (quoted_path(&opened.description.store), quoted_path(target));

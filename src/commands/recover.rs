@@ -1,16 +1,18 @@
 //! `recover`: plans the recovery of a cluster that lost a majority of its voters, and writes the
 //! `peers.json` that gives the surviving server its new membership.
 
+use std::sync::LazyLock;
+
 use clap::Args;
 
 use crate::commands::compare::{self, Compare, node_called};
 use crate::compare::nodes::Comparison;
-use crate::compare::recover::{self, Peers, Recovery, Refusal};
+use crate::compare::recover::{self, Peers, Recovery, Refusal, Survivor};
 use crate::compare::summary::relocated;
-use crate::model::Severity;
 use crate::model::remedy::{Advice, Remedy};
-use crate::node::Node;
-use crate::store::{Level, Product};
+use crate::node::NodeState;
+use crate::store::servers::{Facts, UNKNOWN_PROGRAM, listed};
+use crate::store::{Level, Owner};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::one_of;
@@ -22,8 +24,7 @@ use crate::ui::session::Session;
 use crate::ui::step::Step;
 
 /// The servers whose directories may look like any program's.
-const SERVERS: [Product; 5] =
-    [Product::Dkron, Product::Consul, Product::Nomad, Product::Vault, Product::OpenBao];
+static SERVERS: LazyLock<Vec<Owner>> = LazyLock::new(|| listed(Facts::uses_raft_folder));
 
 #[derive(Debug, Args)]
 pub struct Recover {
@@ -35,8 +36,8 @@ pub struct Recover {
     pub member: Option<String>,
     /// The server that owns the nodes, if nothing in them shows it
     #[arg(long, value_name = "NAME", hide_short_help = true)]
-    #[arg(value_parser = one_of(&SERVERS, Product::as_str))]
-    pub server: Option<Product>,
+    #[arg(value_parser = one_of(&SERVERS, Owner::id))]
+    pub server: Option<Owner>,
     #[command(flatten)]
     pub compare: Compare,
 }
@@ -46,8 +47,8 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
         let (comparison, nodes) =
             compare::open_and_compare(session, &arguments.compare, &mut answer.sources)?;
         let refused = |why: &Refusal| refused(session, why, arguments, &nodes);
-        let mut products = nodes.iter().filter_map(Given::product).peekable();
-        let all_unsupported = products.peek().is_some() && recover::are_hopeless(products);
+        let mut servers = nodes.iter().filter_map(Given::server).peekable();
+        let all_unsupported = servers.peek().is_some() && recover::is_hopeless(servers);
         // Why each node that could not be opened is in the way, and what to do about it.
         let unopened = nodes
             .iter()
@@ -72,14 +73,10 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
         }
         let planned = plan(session, arguments, &comparison, &nodes);
         let mut recovery = planned.inspect_err(|_| {
-            let errors = comparison
-                .outcome
-                .findings
-                .advised()
-                .filter(|(fault, _)| fault.severity == Severity::Error);
+            let errors = comparison.outcome.findings.iter().filter(|finding| finding.is_error());
             let unopened = unopened.iter().map(|(_, advice)| advice.as_ref());
             answer.advice =
-                unopened.chain(errors.map(|(_, advice)| advice)).flatten().next().cloned();
+                unopened.chain(errors.map(|error| error.advice.as_ref())).flatten().next().cloned();
         })?;
         let kept = node_called(&nodes, &recovery.keep);
         let home = kept.and_then(|node| node.home.as_ref());
@@ -87,7 +84,7 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
         let write_there = kept.filter(|_| home.is_some() && recovery.peers.is_some()).map(|node| {
             let member =
                 arguments.member.iter().map(|id| format!(" --member {}", quoted(id.as_ref())));
-            let server = arguments.server.map(|server| format!(" --server {}", server.as_str()));
+            let server = arguments.server.map(|server| format!(" --server {}", server.id()));
             node.at_home(
                 "recover",
                 &member.chain(server).chain([" --write".to_owned()]).collect::<String>(),
@@ -143,13 +140,16 @@ fn plan(
     let kept = node_called(nodes, &best.path).ok_or_else(|| refused(Refusal::NoLog))?;
     let (mut node, description) = match &kept.read {
         Ok(Stored::Opened(opened)) => {
-            let node = Node::read(
+            let node = NodeState::read(
                 opened.as_ref().into(),
-                (Level::Quick, None),
+                Level::Quick,
+                None,
                 None,
                 &mut session.watch(),
             )
-            .map_err(|error| errors::for_store(error, &session.context(&kept.name)))?;
+            .map_err(|error| {
+                errors::for_store(error, &session.context(&kept.name).of(&opened.description))
+            })?;
             let mut description = opened.description.clone();
             if let Some(home) = &kept.home {
                 description.store = relocated(&description.store, &description.path, &home.path);
@@ -157,21 +157,30 @@ fn plan(
             (node, description)
         }
         Ok(Stored::Summary(summary)) => {
-            let (node, description) = summary.node().map_err(|_| refused(Refusal::NoLog))?;
+            let (node, description) = summary.node_state().map_err(|_| refused(Refusal::NoLog))?;
             (node.clone(), description.clone())
         }
         Err(_) => return Err(refused(Refusal::NoLog)),
     };
-    if node.product.is_none_or(|product| product == Product::Hashicorp) {
-        node.product = arguments.server.or(node.product);
+    if node.server.is_none_or(|server| server == UNKNOWN_PROGRAM) {
+        node.server = arguments.server.or(node.server);
     }
     let place =
         |node: &Given| node.home.as_ref().map_or(node.name.display().to_string(), Home::words);
     let is_spread = nodes.iter().any(|node| node.home.is_some());
     let others = nodes.iter().filter(|node| is_spread && node.name != kept.name);
     let others: Vec<String> = others.map(place).collect();
-    recover::plan_across((verdict, best), (&node, &description), member, (&place(kept), &others))
-        .map_err(refused)
+    Survivor {
+        verdict,
+        view: best,
+        node: &node,
+        description: &description,
+        member,
+        place: &place(kept),
+        others: &others,
+    }
+    .plan()
+    .map_err(refused)
 }
 
 fn refused(session: &Session, why: &Refusal, arguments: &Recover, nodes: &[Given]) -> Box<Failure> {

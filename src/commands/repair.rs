@@ -7,18 +7,17 @@ use clap::Args;
 
 use crate::compact::resolve_link;
 use crate::model::remedy::{Advice, Remedy};
-use crate::repair::{Patient, Repaired};
-use crate::repair::{Repair, Wholeness};
-use crate::store::Detected;
-use crate::store::detect::detect;
-use crate::store::open::can_salvage;
-use crate::store::open::reads;
+use crate::node::watching;
+use crate::repair::{Repair, Repaired, Request, Wholeness};
+use crate::store::open::{can_salvage, reads, recognise};
 use crate::store::salvage::Salvage;
-use crate::store::{Damaged, Description, Format, OpenOptions, Snapshots, StoreError};
+use crate::store::{
+    DamagedStore, Format, Found, OpenError, OpenOptions, Recognised, Snapshots, StoreError,
+};
 use crate::ui::errors;
 use crate::ui::failure::{Kind, Result};
 use crate::ui::flags::*;
-use crate::ui::opening::{is_locked, source_of};
+use crate::ui::opening::{source_found, source_of};
 use crate::ui::quote::{new_path, quoted_path, redb_flags};
 use crate::ui::remedy::{self, NO_LOG_LEFT, backup_step};
 use crate::ui::replacement::{is_at_server_log_path, replacement_commands, steps_to_move_back};
@@ -52,22 +51,21 @@ pub fn run(session: &Session, arguments: &Arguments) -> Result<Exit> {
 fn repair(session: &Session, arguments: &Arguments, answer: &mut Answer<Repair>) -> Result<()> {
     let (path, dry_run) = (&arguments.source, arguments.target_args.dry_run);
     let options = OpenOptions { format: arguments.from, ..session.open_options() };
-    let patient = open(session, arguments, &options).inspect_err(|_| {
-        answer.sources = Sources::One(session.describe_unopened_source(path, &options));
-    })?;
-    let Damaged { salvage, description, snapshots } = &patient.damaged;
+    let damaged = open(session, arguments, &options, &mut answer.sources)?;
+    let DamagedStore { salvage, description, snapshots, .. } = &damaged;
+    let mut request = Request::of(&damaged, &options.redb);
+    request.dry_run = dry_run;
     let source = source_of(description);
     session.print_evidence(&source);
     let prints_stream = false;
     session.warn_of_lock(description, prints_stream);
     answer.sources = Sources::One(source);
     let target = session.target(&arguments.out, arguments.target_args.yes)?;
-    let repaired =
-        patient.repair(&session.fs, &session.clock, target, dry_run, &mut session.watch());
-    let Repaired { repair, findings, advice, .. } = repaired.map_err(|error| {
-        let mut failure = errors::for_repair(error, &session.context(path));
+    let repaired = request.run(&session.fs, &session.clock, target, &mut session.watch());
+    let repaired = repaired.map_err(|error| {
+        let mut failure = errors::for_repair(error, &session.context(path).of(description));
         if failure.kind == Kind::Damaged {
-            let advice = patient.without_log(session.fs.as_ref());
+            let advice = request.without_log(session.fs.as_ref());
             if let Some(steps) = steps_without_log(&advice) {
                 failure.hints = steps;
             }
@@ -75,6 +73,8 @@ fn repair(session: &Session, arguments: &Arguments, answer: &mut Answer<Repair>)
         }
         failure
     })?;
+    let usual_steps = next_steps(session, arguments, &damaged, &request, &repaired);
+    let Repaired { repair, findings, advice, .. } = repaired;
     // The report has the sentences.
     let commands =
         |steps: Vec<Step>| steps.into_iter().filter_map(|it| it.command).map(Step::run).collect();
@@ -90,9 +90,7 @@ fn repair(session: &Session, arguments: &Arguments, answer: &mut Answer<Repair>)
         answer.next.extend(repair.is_needed().then(|| session.context(path).without_dry_run()));
     } else {
         answer.next.extend(command_for_lost_entries(session, arguments, &repair));
-        answer
-            .next
-            .steps(restore.unwrap_or_else(|| next_steps(session, arguments, &patient, &repair)));
+        answer.next.steps(restore.unwrap_or(usual_steps));
         answer.chown = session.chown_hint(&description.store, &arguments.out);
     }
     answer.result = Some(repair);
@@ -101,28 +99,38 @@ fn repair(session: &Session, arguments: &Arguments, answer: &mut Answer<Repair>)
 
 /// The steps of a remedy that does without the new log, and has commands of its own.
 fn steps_without_log(advice: &Advice) -> Option<Vec<Step>> {
-    let has_commands =
-        matches!(advice.remedy, Remedy::MemberFromStore { .. } | Remedy::StartOnSnapshot(..));
+    let has_commands = match &advice.remedy {
+        Remedy::Procedure(procedure) => procedure.is_local && procedure.because.is_some(),
+        remedy => matches!(remedy, Remedy::StartOnSnapshot(..)),
+    };
     has_commands.then(|| remedy::hints(advice, ""))
 }
 
-fn open(session: &Session, arguments: &Arguments, options: &OpenOptions) -> Result<Patient> {
+fn open(
+    session: &Session,
+    arguments: &Arguments,
+    options: &OpenOptions,
+    sources: &mut Sources,
+) -> Result<DamagedStore> {
     let path = &arguments.source;
-    let damaged = session.retry_while_locked(is_locked, |lock_timeout| {
+    let damaged = session.retry_while_locked(OpenError::is_locked, |lock_timeout| {
         let options = OpenOptions { lock_timeout, ..options.clone() };
-        session.with_opening_progress(|watch| {
-            Patient::open(&session.fs, &session.clock, path, &options, watch)
+        watching(&mut session.watch(), |watch| {
+            DamagedStore::open(&session.fs, &session.clock, path, &options, watch)
         })
     });
     damaged.map_err(|error| {
-        let is_unknown = matches!(error, StoreError::NotFound { .. }) && options.format.is_none();
+        let is_unknown =
+            matches!(error.other(), Some(StoreError::NotFound { .. })) && options.format.is_none();
+        let found = error.found.clone();
+        *sources = Sources::One(source_found(path, found.as_ref()));
         let mut failure = errors::for_store(error, &session.context(path));
-        match detect(&session.fs, path, options) {
-            Ok(Detected::Archive { .. }) => {
+        match found {
+            Some(Found::Archive(_)) => {
                 failure.hints =
                     vec![Step::say("raftlog restore ARCHIVE DIR, and then repair that directory")];
             }
-            Ok(Detected::Store(found))
+            Some(Found::Store(found))
                 if failure.kind == Kind::Unsupported
                     && reads(found.format)
                     && !can_salvage(found.format) =>
@@ -137,7 +145,7 @@ fn open(session: &Session, arguments: &Arguments, options: &OpenOptions) -> Resu
         }
         let opens = |format: &Format| {
             let options = OpenOptions { format: Some(*format), ..options.clone() };
-            can_salvage(*format) && detect(&session.fs, path, &options).is_ok()
+            can_salvage(*format) && recognise(&session.fs, path, &options).is_ok()
         };
         let formats = Format::ALL.into_iter().filter(opens).map(Format::as_str);
         match formats.collect::<Vec<_>>().as_slice() {
@@ -184,16 +192,16 @@ fn command_for_lost_entries(
 fn next_steps(
     session: &Session,
     arguments: &Arguments,
-    patient: &Patient,
-    repair: &Repair,
+    DamagedStore { description, snapshots, .. }: &DamagedStore,
+    request: &Request<'_>,
+    Repaired { repair, advice, needs_new_log, .. }: &Repaired,
 ) -> Vec<Step> {
-    let Damaged { description, snapshots, .. } = &patient.damaged;
     // `repair.told` describes the tables of the new store. Other commands need it, in the form of
     // `--redb-` flags, to find the log in that store.
     let verify = |path| {
         Step::run(format!("raftlog verify {}{}", quoted_path(path), redb_flags(&repair.told)))
     };
-    if repair.rejoin || matches!(repair.remedy(), Some(Remedy::Rejoin(_))) {
+    if *needs_new_log {
         // The node has to rejoin its cluster with an empty directory, so suggest a backup first.
         return vec![Step { say: None, ..backup_step(&arguments.source) }];
     }
@@ -208,13 +216,15 @@ fn next_steps(
     let logs = (store.as_path(), arguments.out.as_path());
     let replace =
         || Step::run(replacement_commands(fs, logs, parent_of(&arguments.out), ".damaged"));
-    let starts_after_leader =
-        matches!(repair.remedy(), Some(Remedy::StartAfterLeader { has_other_voters: true }));
-    if !(patient.should_be_replaced(repair) || starts_after_leader)
+    let starts_after_leader = matches!(
+        advice.as_ref().map(|it| &it.remedy),
+        Some(Remedy::StartAfterLeader { has_other_voters: true })
+    );
+    if !(request.should_be_replaced(repair) || starts_after_leader)
         || description.store.file_name().is_none()
     {
         let mut next = vec![verify(&arguments.out)];
-        if patient.is_last_resort(repair) {
+        if request.is_last_resort(repair) {
             let what = if repair.misses_entries() { "the missing entries" } else { "the vote" };
             next.push(Step::say(format!("to continue without {what}, stop the server and run:")));
             next.push(replace());
@@ -237,7 +247,7 @@ fn next_steps(
 /// The report line that lists related files that were not copied. `repair` copies only the log.
 fn uncopied_files_line(
     session: &Session,
-    description: &Description,
+    description: &Recognised,
     snapshots: Option<&Snapshots>,
 ) -> String {
     let has_archive = session.fs.metadata(&description.store.join("archive.path")).is_ok();

@@ -7,7 +7,7 @@ use clap::Args;
 
 use crate::backup::{self, RestoreOptions, RestoreResult};
 use crate::commands::backup::failure_of;
-use crate::store::detect::candidates;
+use crate::store::open::recognise;
 use crate::ui::destination::refuse_false_promise_of_log;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{TargetArgs, *};
@@ -92,7 +92,8 @@ fn restore_archive(
 /// The commands that show what was restored to `dest`. There is one command per log.
 fn inspect_commands(session: &Session, dest: &Path) -> Vec<String> {
     const LOGS_MAX: usize = 20;
-    let mut logs = candidates(&session.fs, dest, &session.open_options());
+    let several = recognise(&session.fs, dest, &session.open_options()).err();
+    let mut logs = several.map_or(Vec::new(), |error| error.candidates().to_vec());
     logs.truncate(LOGS_MAX);
     if logs.is_empty() {
         logs.push(dest.to_owned());

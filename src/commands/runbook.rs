@@ -11,6 +11,7 @@ use crate::runbook::strays::{self, Places, Verdict};
 use crate::runbook::{self, Render, RollingError, first_duplicate_name as first_duplicate};
 use crate::store::OpenOptions;
 use crate::store::redb::placeholder;
+use crate::store::servers::{names, services};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{MessageArgs, StoreArgs, *};
@@ -85,10 +86,10 @@ pub fn run(session: &Session, arguments: &Runbook) -> Result<Exit> {
         false => runbook::try_render(*name, nodes, render, &command).map_err(RollingError::from),
     };
     session.print_text(&text.map_err(|error| {
+        let rolling =
+            format!("leave out --rolling, which is for {}", names(&services::rolling(), "and"));
         let (kind, hint) = match error {
-            RollingError::Procedure(_) => {
-                (Kind::Usage, "leave out --rolling, which is for Consul, Nomad and Vault")
-            }
+            RollingError::Procedure(_) => (Kind::Usage, rolling.as_str()),
             RollingError::TooFewNodes(_) => {
                 (Kind::Usage, "name every server with --nodes n1,n2,n3, or leave out --rolling")
             }
@@ -108,7 +109,7 @@ fn list_strays(session: &Session, arguments: &Runbook, places: Places<'_>) -> Re
     });
     let mut open = |path: &Path| session.open(path, &OpenOptions::default());
     let keep = arguments.keep.as_deref();
-    let found = strays::strays(session.fs.as_ref(), arguments.name, places, keep, &mut open);
+    let found = strays::find(session.fs.as_ref(), arguments.name, places, keep, &mut open);
     match found {
         Ok(Verdict::Strays(paths)) => {
             let lines: String = paths.iter().map(|path| format!("{}\n", path.display())).collect();

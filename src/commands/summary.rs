@@ -44,15 +44,19 @@ pub fn run(session: &Session, arguments: &Summary) -> Result<Exit> {
     );
     let (mut summary, trouble) = match reached.open(path, &mut source_at(path), &options) {
         Ok(opened) => {
-            let node = (reached.session.fs.as_ref(), &opened);
-            let made = summary::Summary::of(
-                node,
-                (host, home, now),
+            let made = summary::Summary::of_store(
+                reached.session.fs.as_ref(),
+                (&opened).into(),
+                host,
+                home,
+                now,
                 remedy::wording,
                 &mut session.watch(),
             );
-            let made = made.map_err(|error| errors::for_compare(error, &session.context(path)))?;
-            let findings = made.node().map(|(node, _)| node.findings()).unwrap_or_default();
+            let made = made.map_err(|error| {
+                errors::for_compare(error, &session.context(path).of(&opened.description))
+            })?;
+            let findings = made.node_state().map(|(node, _)| node.findings()).unwrap_or_default();
             (made, counts(&findings).filter(|_| !findings.is_sound()))
         }
         // The comparison must know of a node that is too damaged to open.

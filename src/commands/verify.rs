@@ -10,13 +10,12 @@ use clap::Args;
 use crate::backup::{self, Foreign};
 use crate::commands::compact;
 use crate::model::remedy::{Advice, Remedy};
-use crate::model::{Code, Findings, GroupId};
-use crate::store::detect::detect;
-use crate::store::{Detected, Level, OpenOptions, StoreError, target};
+use crate::model::{Findings, GroupId, Rule};
+use crate::store::{Found, Level, OpenOptions, StoreError};
 use crate::ui::errors;
 use crate::ui::failure::{Context, Failure, Kind, Result};
 use crate::ui::flags::*;
-use crate::ui::opening::{archive_source, is_stream, source_at, source_of};
+use crate::ui::opening::{is_stream, source_found};
 use crate::ui::pipe::is_piped;
 use crate::ui::quote::{group_flag, new_path, quoted_path};
 use crate::ui::remedy;
@@ -26,7 +25,7 @@ use crate::ui::report::start::{self, BackupNote, VerdictWithStart, VerdictsWithS
 use crate::ui::report::{Exit, Source, SourceFile, Sources, StoreVerdict, words};
 use crate::ui::session::{Answer, Session, exit_for_severity};
 use crate::ui::step::Step;
-use crate::verify::{self, Options, Start};
+use crate::verify::{Problem, Report, Request, Start};
 use crate::vfs::Clock;
 
 #[derive(Debug, Args)]
@@ -56,7 +55,10 @@ pub struct Verify {
     pub store: StoreArgs,
 }
 
+/// A [`Report`] as it is printed.
 struct Judged {
+    source: Source,
+    lets_start: bool,
     verdict: StoreVerdict,
     findings: Findings,
     failure: Option<Box<Failure>>,
@@ -80,23 +82,18 @@ pub fn run(session: &Session, arguments: &Verify) -> Result<Exit> {
     session.run("verify", |answer| {
         let mut results = Vec::new();
         for path in &arguments.paths {
-            let unfinished = path.join(target::INSIDE);
-            if arguments.before_start && session.fs.symlink_metadata(&unfinished).is_ok() {
-                let message = format!(
-                    "a restore into {} is unfinished: found {}",
-                    path.display(),
-                    unfinished.display()
-                );
-                return Err(Failure::new(Kind::Refused, message)
-                    .hint("empty the directory, and restore again"));
-            }
-            if arguments.before_start && is_unused(session, path) {
-                continue;
-            }
-            let (began, mut source) = (session.elapsed_ms(), source_at(path));
-            let judged = judge(session, arguments, (path, &mut source))
-                .unwrap_or_else(|failure| not_judged(session, arguments, path, failure));
-            results.push((path, source, judged, session.elapsed_ms().saturating_sub(began)));
+            let began = session.elapsed_ms();
+            let judged = match check(session, arguments, path) {
+                Ok(Report { is_unused: true, .. }) => continue,
+                Ok(Report { problem: Some(problem @ Problem::UnfinishedRestore(_)), .. }) => {
+                    return Err(failure_of(problem, None, &session.context(path)));
+                }
+                Ok(report) => Judged::of(session, arguments, path, report, None),
+                Err(failure) => {
+                    Judged::of(session, arguments, path, unread_archive(), Some(failure))
+                }
+            };
+            results.push((path, judged, session.elapsed_ms().saturating_sub(began)));
             if session.interruption.exit().is_some() {
                 break;
             }
@@ -106,40 +103,55 @@ pub fn run(session: &Session, arguments: &Verify) -> Result<Exit> {
     })
 }
 
-/// Whether `path` is a directory on which no server has run yet.
-fn is_unused(session: &Session, path: &Path) -> bool {
-    let is_data = |path: &PathBuf| {
-        let is_hidden =
-            path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"."));
-        let is_empty = || session.fs.list(path).is_ok_and(|names| names.is_empty());
-        !(is_hidden || path.ends_with("lost+found") || is_empty())
+/// Runs the job. The failure is that of a pipe that cannot be opened.
+fn check(session: &Session, arguments: &Verify, path: &Path) -> Result<Report> {
+    let mut request = Request::default();
+    request.level = arguments.level;
+    request.group = arguments.group.chosen();
+    request.before_start = arguments.before_start;
+    request.live = session.live_options();
+    request.with_sizes = session.flags.output.is_prometheus();
+    if is_stream(path) && stdin().is_terminal() && request.group.is_none() {
+        let failure = Failure::new(Kind::Refused, "an archive cannot be read from a terminal");
+        return Err(failure.command("raftlog verify - < archive.tar.gz"));
+    }
+    if is_piped(path) {
+        return Ok(request.run_on_stream(session.open_pipe(path)?, &mut session.watch()));
+    }
+    let attempt = |lock_timeout| {
+        request.open = OpenOptions { lock_timeout, ..session.reading_options(arguments.reading) };
+        let report = request.run(&session.fs, &session.clock, path, &mut session.watch());
+        match &report.problem {
+            Some(Problem::Store(error)) if error.is_locked() => Err(Box::new(report)),
+            _ => Ok(report),
+        }
     };
-    session.fs.list(path).is_ok_and(|names| !names.iter().any(is_data))
+    Ok(session.retry_while_locked(|_| true, attempt).unwrap_or_else(|locked| *locked))
 }
 
-/// Reports the results for all paths. Each result comes with its source and its duration in
+fn unread_archive() -> Report {
+    let mut report = Report::default();
+    report.found = Some(Found::Archive(Vec::new()));
+    report
+}
+
+/// Reports the results for all paths. Each result comes with its duration in
 /// milliseconds.
 fn report(
     session: &Session,
     arguments: &Verify,
-    results: Vec<(&PathBuf, Source, Judged, u64)>,
+    results: Vec<(&PathBuf, Judged, u64)>,
     answer: &mut Answer<VerdictsWithStart>,
 ) {
     answer.exit =
-        results.iter().map(|(_, _, judged, _)| judged.exit).fold(Exit::Ok, Exit::more_serious);
-    let lets_start = |judged: &Judged| {
-        matches!(judged.exit, Exit::Ok | Exit::Warnings)
-            || judged.start.as_ref().is_some_and(|start| start.answer == verify::Answer::Yes)
-    };
-    let may_start =
-        arguments.before_start && results.iter().all(|(_, _, judged, _)| lets_start(judged));
-    if may_start {
+        results.iter().map(|(_, judged, _)| judged.exit).fold(Exit::Ok, Exit::more_serious);
+    if arguments.before_start && results.iter().all(|(_, judged, _)| judged.lets_start) {
         answer.exit = Exit::Ok;
     }
     let (mut sources, mut verdicts, mut compact) = (Vec::new(), VerdictsWithStart::default(), None);
     let (mut steps, mut samples, now) = (Vec::new(), Vec::new(), session.clock.wall().as_secs());
-    for (path, source, judged, elapsed_ms) in results {
-        session.print_evidence(&source);
+    for (path, judged, elapsed_ms) in results {
+        session.print_evidence(&judged.source);
         // Only suggest `compact` for a sound store.
         compact = compact.or(judged.compact.clone().filter(|_| judged.findings.is_sound()));
         let lines = judged.start.as_ref().map(|it| start::text(it, session.out));
@@ -151,7 +163,7 @@ fn report(
             (judged.exit, now),
         );
         of_path.extend(judged.samples.iter().cloned());
-        samples.push((source.path.clone(), of_path));
+        samples.push((judged.source.path.clone(), of_path));
         if judged.failure.is_none() {
             if !answer.text.is_empty() {
                 answer.text.push('\n');
@@ -175,7 +187,7 @@ fn report(
             None => {}
         }
         answer.findings.merge(judged.findings);
-        sources.push(source);
+        sources.push(judged.source);
         let flags = session.context(path).redb_flags();
         let mut verdict = VerdictWithStart::new(judged.verdict, judged.start, &flags);
         verdict.backup = judged.backup;
@@ -203,13 +215,10 @@ fn report(
 /// The steps of the remedy that gets the server started, unless a finding has told them already.
 fn next_steps(context: &Context, judged: &Judged) -> Vec<Step> {
     let advice = judged.start.as_ref().and_then(|start| start.advice.as_ref());
-    let is_new = |advice: &&Advice| match advice.remedy {
+    let is_new = |advice: &&Advice| match &advice.remedy {
         Remedy::Repair(_) | Remedy::Copy(_) | Remedy::RewriteTimes(..) => false,
-        Remedy::MoveAway(..)
-        | Remedy::Refill { .. }
-        | Remedy::WriteYaml(_)
-        | Remedy::WriteNodeId(..)
-        | Remedy::WriteCurrent(_) => true,
+        Remedy::MoveAway(..) | Remedy::WriteNodeId(..) => true,
+        Remedy::Procedure(procedure) if procedure.is_local => true,
         _ => judged.failure.is_none() && judged.verdict.error.is_none() && !advice.is_untold(),
     };
     let steps =
@@ -239,25 +248,35 @@ fn next_step(context: &Context, judged: &Judged) -> Option<String> {
     if salvage.is_some() || !is_store || judged.exit == Exit::Ok {
         return salvage;
     }
-    let worst = findings.kept().max_by_key(|fault| fault.severity)?;
+    let worst = findings.iter().max_by_key(|fault| fault.severity)?;
     // A copy is no help while the log has errors that it would keep.
     let is_copy = |remedy: &Remedy| matches!(remedy, Remedy::Copy(_) | Remedy::RewriteTimes(..));
-    let mut advised = findings.advised();
-    let is_cured = advised
-        .any(|(fault, advice)| fault == worst && advice.is_some_and(|it| is_copy(&it.remedy)));
+    let is_cured = worst.remedy().is_some_and(is_copy);
     let copy = remedy::command_for(findings, &flags, is_copy);
     if copy.is_some() && (is_cured || findings.errors() == 0) {
         return copy;
     }
     let view_flags = match (worst.code, worst.index) {
         // Faults in the term, the vote, the commit index or other state values.
-        (Code::R105 | Code::R106 | Code::R113 | Code::R118 | Code::R125, _) => "--state".to_owned(),
+        (
+            Rule::COMMIT_BEYOND_LOG
+            | Rule::LOW_TERM
+            | Rule::MISSING_TERM
+            | Rule::STATE_MISMATCH
+            | Rule::IMPOSSIBLE_STATE,
+            _,
+        ) => "--state".to_owned(),
         // Damaged or incomplete parts of files.
-        (Code::R114 | Code::R115 | Code::R116 | Code::R119 | Code::R123, _) => {
-            "--records".to_owned()
-        }
+        (
+            Rule::TORN_WRITE
+            | Rule::DAMAGE
+            | Rule::MISSING_FILES
+            | Rule::DAMAGED_DATABASE
+            | Rule::OLDER_COMMIT,
+            _,
+        ) => "--records".to_owned(),
         // Leftover files (R117) and faults without an index do not appear in any view of `inspect`.
-        (Code::R117, _) | (_, None) => return None,
+        (Rule::STRAY_FILES, _) | (_, None) => return None,
         (_, Some(index)) => {
             let first = index.0.saturating_sub(1);
             format!("--entries --index {first}..{}", index.0.saturating_add(1))
@@ -271,214 +290,153 @@ fn next_step(context: &Context, judged: &Judged) -> Option<String> {
     Some(format!("raftlog inspect {} {view_flags}{group}{flags}", quoted_path(path)))
 }
 
-/// Verifies a store or an archive, and describes it in `source`.
-fn judge(
-    session: &Session,
-    arguments: &Verify,
-    (path, source): (&Path, &mut Source),
-) -> Result<Judged> {
-    let options = session.reading_options(arguments.reading);
-    let mut evidence = Vec::new();
-    if !is_piped(path) {
-        let session = &session.caught(path, &options)?;
-        match detect(&session.fs, path, &options) {
-            Ok(Detected::Archive { evidence: found }) => evidence = found,
-            Ok(Detected::Store(_)) => {
-                return judge_store(session, arguments, &options, (path, source));
-            }
-            Err(error) => {
-                let state = verify::verify_state_file(
-                    &session.fs,
-                    path,
-                    arguments.level,
-                    &mut session.watch(),
-                );
-                return match state
-                    .map_err(|error| errors::for_verify(error, &session.context(path)))?
-                {
-                    Some(outcome) => Ok(Judged::of(outcome, arguments)),
-                    None => Err(errors::for_store(error, &session.context(path))),
-                };
-            }
-        }
-    }
-    *source = archive_source(path, evidence);
-    judge_archive(session, arguments, (path, source))
-}
-
-fn judge_store(
-    session: &Session,
-    arguments: &Verify,
-    options: &OpenOptions,
-    (path, source): (&Path, &mut Source),
-) -> Result<Judged> {
-    let opened = session.open(path, options).map_err(|error| {
-        *source = session.describe_unopened_source(path, options);
-        errors::for_store(error, &session.context(path))
-    })?;
-    *source = source_of(&opened.description);
-    let options = Options { level: arguments.level, group: arguments.group.chosen() };
-    let fs = session.fs.as_ref();
-    let (mut outcome, start, node) =
-        verify::verify_node(fs, (&opened).into(), &options, &mut session.watch())
-            .map_err(|error| errors::for_verify(error, &session.context(path)))?;
-    let unpacked = backup::check_unpacked(session.fs.as_ref(), path, &mut session.watch());
-    let unpacked = unpacked.map_err(|error| errors::for_backup(error, &session.context(path)))?;
-    // Files that differ from their backup may be the ones that the server needs.
-    let start = start.filter(|start| unpacked.is_sound() || start.answer != verify::Answer::Yes);
-    outcome.add(unpacked);
-    Ok(Judged {
-        compact: compact::suggestion(fs, &opened),
-        groups: opened.store.groups().unwrap_or_default(),
-        start,
-        samples: match session.flags.output.is_prometheus() {
-            true => metrics::of_node(fs, &opened, &node, session.clock.wall().as_secs()),
-            false => Vec::new(),
-        },
-        ..Judged::of(outcome, arguments)
-    })
-}
-
 impl Judged {
-    fn of(outcome: verify::Outcome, arguments: &Verify) -> Judged {
+    /// `unread` is why there is nothing in the `report`.
+    fn of(
+        session: &Session,
+        arguments: &Verify,
+        path: &Path,
+        report: Report,
+        unread: Option<Box<Failure>>,
+    ) -> Judged {
+        let lets_start = report.lets_start() && unread.is_none();
+        let Report {
+            found,
+            verdict,
+            archive,
+            mut findings,
+            start,
+            problem,
+            node,
+            groups,
+            saving,
+            sizes,
+            ..
+        } = report;
+        let (now, level) = (session.clock.wall().as_secs(), arguments.level.as_str().to_owned());
+        let foreign = archive.as_ref().and_then(|archive| archive.foreign.as_ref());
+        let failure =
+            unread.or(problem.map(|problem| failure_of(problem, foreign, &session.context(path))));
+        // The archive of a directory, if the store in it was looked at.
+        let entered = foreign.filter(|_| !matches!(found, Some(Found::Archive(_))));
+        let mut source = source_found(path, found.as_ref());
+        let samples = match (&verdict, node.zip(sizes), &archive) {
+            (Some(verdict), Some((node, sizes)), _) => {
+                metrics::of_node(&verdict.format, &node, &sizes, now)
+            }
+            (None, _, Some(archive)) if failure.is_none() => {
+                metrics::of_archive(session.fs.as_ref(), path, archive, now)
+            }
+            _ => Vec::new(),
+        };
+        let name = source.path.clone();
+        let mut verdict = match (&failure, verdict, &archive) {
+            (Some(failure), ..) => StoreVerdict::of_failure(name, level, failure.note()),
+            (None, Some(verdict), _) => StoreVerdict::of_store(verdict),
+            (None, None, Some(archive)) => {
+                StoreVerdict::of_archive(name, level, archive, findings.is_sound())
+            }
+            (None, None, None) => StoreVerdict::default(),
+        };
+        if let Some(archive) = &archive {
+            source.format = Some("archive".to_owned());
+            source.files =
+                vec![SourceFile { path: source.path.clone(), size_bytes: archive.archive_bytes }];
+            verdict.format = verdict.format.and(source.format.clone());
+            verdict.foreign = verdict.foreign.or(entered.map(Foreign::words));
+        }
+        let by_findings = exit_for_severity(findings.worst(), arguments.strict);
+        let exit = failure.as_ref().map_or(by_findings, |failure| failure.kind.exit());
+        let failure = failure.and_then(|mut failure| {
+            // The report has the finding that the failure is about.
+            failure.finding = None;
+            findings.merge(std::mem::take(&mut failure.findings));
+            // The commands in the usual hints do not accept an archive.
+            if let Some(foreign) = entered {
+                failure.hints = errors::foreign_hints(path, foreign);
+            }
+            // Damage is a verdict.
+            (failure.kind != Kind::Damaged || findings.total() == 0).then_some(failure)
+        });
+        let compact = match (saving, &found) {
+            (Some(saving), Some(Found::Store(description))) => {
+                Some(compact::command(&description.store, saving))
+            }
+            _ => None,
+        };
+        let backup =
+            archive.and_then(|it| it.manifest).map(|manifest| BackupNote::of(&manifest, now));
         Judged {
-            exit: exit_for_severity(outcome.findings.worst(), arguments.strict),
-            verdict: StoreVerdict::of_store(outcome.verdict),
-            findings: outcome.findings,
-            failure: None,
-            compact: None,
-            groups: Vec::new(),
-            start: None,
-            backup: None,
-            samples: Vec::new(),
+            source,
+            lets_start,
+            verdict,
+            findings,
+            failure,
+            exit,
+            compact,
+            groups,
+            start,
+            backup,
+            samples,
         }
     }
 }
 
-fn judge_archive(
-    session: &Session,
-    arguments: &Verify,
-    (path, source): (&Path, &mut Source),
-) -> Result<Judged> {
-    if arguments.group.chosen().is_some() {
-        let message = format!(
-            "{}: an archive is verified as a whole; --group and --unnamed are for stores",
-            path.display()
-        );
-        return Err(Failure::new(Kind::Usage, message)
-            .command(session.context(path).on_path("verify"))
-            .hint(format!("raftlog restore {} NEW, then raftlog verify NEW", quoted_path(path))));
-    }
-    if is_stream(path) && stdin().is_terminal() {
-        let message = "an archive cannot be read from a terminal";
-        return Err(
-            Failure::new(Kind::Refused, message).command("raftlog verify - < archive.tar.gz")
-        );
-    }
-    let watch = &mut session.watch();
-    let checked = match is_piped(path) {
-        true => backup::verify_stream(session.open_pipe(path)?, arguments.level, watch),
-        false => backup::verify(&session.fs, path, arguments.level, watch),
-    };
-    let checked = checked.map_err(|error| errors::for_backup(error, &session.context(path)))?;
-    source.files =
-        vec![SourceFile { path: source.path.clone(), size_bytes: checked.archive_bytes }];
-    if let Some(foreign @ Foreign::Tree { .. }) = &checked.foreign {
-        let mut judged = judge_tree(session, arguments, foreign, (path, source))?;
-        judged.findings.merge(checked.findings);
-        return Ok(judged);
-    }
-    let findings = checked.all_findings();
-    let level = arguments.level.as_str().to_owned();
-    let (is_sound, now) = (findings.is_sound(), session.clock.wall().as_secs());
-    Ok(Judged {
-        exit: exit_for_severity(findings.worst(), arguments.strict),
-        verdict: StoreVerdict::of_archive(source.path.clone(), level, &checked, is_sound),
-        findings,
-        failure: None,
-        compact: None,
-        groups: Vec::new(),
-        start: None,
-        backup: checked.manifest.as_ref().map(|manifest| BackupNote::of(manifest, now)),
-        samples: metrics::of_archive(session.fs.as_ref(), path, &checked, now),
-    })
-}
-
-/// Verifies the log in a tar archive of a directory, as if the archive were unpacked. Nothing is
-/// written.
-fn judge_tree(
-    session: &Session,
-    arguments: &Verify,
-    foreign: &Foreign,
-    (path, source): (&Path, &mut Source),
-) -> Result<Judged> {
-    if is_piped(path) {
-        // Unpacking needs a second pass over the archive, but a stream can be read only once.
-        let message = format!(
-            "the pipe holds {}; raftlog can check the log inside only if you save the \
-             archive as a file first",
-            foreign.words()
-        );
-        let hint = "cat > NEW.tar.gz, and then raftlog verify NEW.tar.gz";
-        return Err(Failure::new(Kind::Unsupported, message).hint(hint));
-    }
-    let fs = backup::unpacked_observed(&session.fs, path, &mut session.watch());
-    let fs = fs.map_err(|error| {
-        // `unpacked_observed` returns `Unsupported` if the archive contains too many names.
-        let has_excess_names =
-            matches!(error, backup::Error::Store(StoreError::Unsupported { .. }));
-        // `unpacked_observed` returns `Error::Foreign` only if the contents are too large.
-        let is_large = matches!(error, backup::Error::Foreign { .. });
-        let mut failure = errors::for_backup(error, &session.context(path));
-        if has_excess_names {
-            failure.hints.extend(errors::foreign_hints(path, foreign));
+/// `foreign` is the archive of another program that was being read, if there is one.
+fn failure_of(problem: Problem, foreign: Option<&Foreign>, context: &Context) -> Box<Failure> {
+    let (message, path) = (problem.to_string(), context.path.as_path());
+    match problem {
+        Problem::Store(error) => errors::for_store(error, context),
+        Problem::NoSuchGroup { present, .. } => {
+            errors::for_missing_group(message, present, context)
         }
-        if is_large {
-            failure.message = format!(
-                "{}: the packed files exceed {}, so unpack them before you verify them",
-                path.display(),
-                words::size(backup::UNPACKED_BYTES_MAX)
+        Problem::Live(error) => errors::for_live(error, context),
+        Problem::Archive(error) => errors::for_backup(error, context),
+        Problem::Unpacking(error) => unpacking_failure(error, foreign, context),
+        Problem::GroupOfArchive => {
+            let message =
+                format!("{}: {message}; --group and --unnamed are for stores", path.display());
+            Failure::new(Kind::Usage, message)
+                .command(context.on_path("verify"))
+                .hint(format!("raftlog restore {} NEW, then raftlog verify NEW", quoted_path(path)))
+        }
+        Problem::DirectoryInStream => {
+            let message = format!(
+                "the pipe holds {}; raftlog can check the log inside only if you save the archive as a file first",
+                foreign.map(Foreign::words).unwrap_or_default()
             );
+            Failure::new(Kind::Unsupported, message)
+                .hint("cat > NEW.tar.gz, and then raftlog verify NEW.tar.gz")
         }
-        failure
-    })?;
-    let options = session.reading_options(arguments.reading);
-    let mut inner_source = source_at(path);
-    let inner = session.with_fs(fs);
-    let judged = judge_store(&inner, arguments, &options, (path, &mut inner_source));
-    let mut judged = judged.unwrap_or_else(|failure| not_judged(&inner, arguments, path, failure));
-    // The steps of a remedy cannot work on files inside an archive.
-    judged.start.iter_mut().for_each(|start| start.advice = None);
-    source.evidence = inner_source.evidence;
-    source.layout = inner_source.layout;
-    judged.compact = None;
-    // The commands in the usual hints do not accept an archive.
-    if let Some(failure) = &mut judged.failure {
-        failure.hints = errors::foreign_hints(path, foreign);
+        Problem::UnfinishedRestore(left) => {
+            let message = format!(
+                "a restore into {} is unfinished: found {}",
+                path.display(),
+                left.display()
+            );
+            Failure::new(Kind::Refused, message).hint("empty the directory, and restore again")
+        }
+        _ => Failure::new(Kind::Internal, message),
     }
-    judged.verdict.format = judged.verdict.format.map(|_| "archive".to_owned());
-    judged.verdict.foreign = Some(foreign.words());
-    Ok(judged)
 }
 
-/// The result for a path that could not be verified. If the cause is damage, it is reported as a
-/// verdict rather than a failure.
-fn not_judged(
-    session: &Session,
-    arguments: &Verify,
-    path: &Path,
-    mut failure: Box<Failure>,
-) -> Judged {
-    let cause = (failure.fault.as_ref(), failure.advice.as_ref());
-    let is_in_files = matches!(failure.kind, Kind::Damaged | Kind::NotFound);
-    let start = is_in_files.then(|| Start::of_unopened(&session.fs, path, cause)).flatten();
-    let (path, level) = (path.to_string_lossy().into_owned(), arguments.level.as_str());
-    let verdict = StoreVerdict::of_failure(path, level.to_owned(), failure.note());
-    let exit = failure.kind.exit();
-    let findings = failure.all_findings();
-    (failure.findings, failure.fault) = (Findings::default(), None);
-    let is_verdict = failure.kind == Kind::Damaged && findings.total() > 0;
-    let failure = (!is_verdict).then_some(failure);
-    let (compact, groups, backup, samples) = Default::default();
-    Judged { verdict, findings, failure, exit, compact, groups, start, backup, samples }
+fn unpacking_failure(
+    error: backup::Error,
+    foreign: Option<&Foreign>,
+    context: &Context,
+) -> Box<Failure> {
+    let has_too_many_names = matches!(error, backup::Error::Store(StoreError::Unsupported { .. }));
+    let is_too_large = matches!(error, backup::Error::Foreign { .. });
+    let mut failure = errors::for_backup(error, context);
+    if let Some(foreign) = foreign.filter(|_| has_too_many_names) {
+        failure.hints.extend(errors::foreign_hints(&context.path, foreign));
+    }
+    if is_too_large {
+        failure.message = format!(
+            "{}: the packed files exceed {}, so unpack them before you verify them",
+            context.path.display(),
+            words::size(backup::UNPACKED_BYTES_MAX)
+        );
+    }
+    failure
 }

@@ -7,18 +7,16 @@ use std::error::Error as _;
 use std::ffi::OsStr;
 use std::io::ErrorKind;
 use std::path::Path;
-use std::sync::Arc;
 
 use crate::backup::{self, Foreign};
 use crate::migrate::{self, ACCEPTABLE};
-use crate::model::remedy::{Advice, Remedy};
-use crate::model::{Fault, Findings, GroupId, IoError, Severity};
-use crate::node::advice;
-use crate::store::detect::{Packing, detect};
-use crate::store::etcd_wal::store_without_log;
-use crate::store::servers::member_from_store;
+use crate::model::remedy::Remedy;
+use crate::model::{Code, Finding, Findings, GroupId, IoError};
+use crate::store::detect::Packing;
+use crate::store::open::{Cause, recognise};
+use crate::store::servers;
 use crate::store::target::INSIDE;
-use crate::store::{Choice, Detected, OpenOptions, Product, StoreError, with_suffix};
+use crate::store::{Choice, OpenError, OpenOptions, Recognised, StoreError, with_suffix};
 use crate::ui::failure::{Context, Failure, Kind};
 use crate::ui::flags::time_form_word;
 use crate::ui::quote::{new_path, quoted, quoted_path};
@@ -28,7 +26,7 @@ use crate::ui::session::Session;
 use crate::ui::step::Step;
 use crate::vfs::os::OsFs;
 use crate::vfs::{Fs, Holder, parent_of};
-use crate::{bench, compare, inspect, live, repair, simulate, verify};
+use crate::{bench, compare, inspect, live, repair, simulate};
 
 pub fn for_io(error: &IoError, context: &Context) -> Box<Failure> {
     /// The Linux errno for a failed disk read or write.
@@ -71,23 +69,21 @@ pub fn for_io(error: &IoError, context: &Context) -> Box<Failure> {
 }
 
 /// The failure for damage after which the command cannot continue.
-fn for_fault(mut fault: Fault, mut advice: Option<Advice>, context: &Context) -> Box<Failure> {
-    if let Some(advice) = &mut advice {
-        advice.tell(&mut fault, remedy::wording);
-    }
-    let file = fault.place.as_ref().map_or(context.path.as_path(), |place| &place.file);
-    let mut failure = Failure::new(Kind::Damaged, format!("{}: {}", file.display(), fault.kind));
-    failure.place.clone_from(&fault.place);
-    failure.facts.extend(fault.kind.expected().map(|expected| ("expected", expected)));
-    failure.facts.extend(fault.kind.found().map(|found| ("found", found)));
-    failure.facts.push(("meaning", explain::risk(fault.code).to_owned()));
-    failure.hints = match &advice {
+fn for_finding(mut finding: Finding, context: &Context) -> Box<Failure> {
+    finding.tell(remedy::wording);
+    let (facts, file) = (&finding.facts, finding.file().unwrap_or(&context.path));
+    let mut failure = Failure::new(Kind::Damaged, format!("{}: {facts}", file.display()));
+    failure.place.clone_from(&finding.place);
+    failure.facts.extend(facts.expected().map(|expected| ("expected", expected)));
+    failure.facts.extend(facts.found().map(|found| ("found", found)));
+    failure.facts.push(("meaning", explain::risk_of(finding.code).to_owned()));
+    failure.hints = match &finding.advice {
         Some(advice) => remedy::hints(advice, &context.redb_flags()),
         None => vec![Step::say(NO_LOG_LEFT)],
     };
-    let code = fault.code.as_str();
-    (failure.fault, failure.advice) = (Some(fault), advice);
-    failure.docs(code)
+    let code = finding.code.to_string();
+    (failure.advice, failure.finding) = (finding.advice.take(), Some(finding));
+    failure.docs(&code)
 }
 
 /// Tells the operator to stop the server. If the server still has deleted files under `path` open,
@@ -104,9 +100,9 @@ fn hint_to_stop_server(path: &Path) -> String {
 }
 
 /// The command that works beside the server, if there is one.
-fn hint_for_live(context: &Context) -> Option<Step> {
+fn hint_for_live(found: Option<&Recognised>, context: &Context) -> Option<Step> {
     // A busy log may not be recognised.
-    if matches!(recognise(&context.path), Ok(Detected::Store(it)) if !it.format.can_be_caught()) {
+    if found.is_some_and(|found| !found.format.can_be_caught()) {
         return None;
     }
     let command = context.arguments.iter().find_map(|word| {
@@ -166,24 +162,18 @@ pub fn for_scratch(message: String, context: &Context) -> Box<Failure> {
 }
 
 /// What an operator can do with the log at `path` while the process `holder` uses it.
-fn hints_while_in_use(path: &Path, holder: &Holder) -> Vec<Step> {
-    let found = match recognise(path) {
-        Ok(Detected::Store(found)) => Some(found),
-        _ => None,
-    };
-    let is_named = |product: &Product| {
-        product.rules().process_name().is_some_and(|name| holder.name.as_deref() == Some(name))
-    };
-    let product_of_process = Product::ALL.into_iter().find(is_named);
-    let product = product_of_process.or_else(|| found.as_ref()?.product());
+fn hints_while_in_use(path: &Path, found: Option<&Recognised>, holder: &Holder) -> Vec<Step> {
+    let by_process =
+        servers::all().find(|it| it.process.is_some() && it.process == holder.name.as_deref());
+    let server = by_process.or_else(|| found?.server());
     let mut hints = Vec::new();
-    if let Some(save) = product.and_then(Product::snapshot_command) {
-        // `recognise` does not read the commands in a log, so it reports an OpenBao log as Vault's.
-        // Here, only the process name can distinguish the two programs.
-        let may_be_openbao = product_of_process.is_none() && product == Some(Product::Vault);
-        let alternative = if may_be_openbao { " (or `bao`)" } else { "" };
+    if let Some(save) = server.and_then(|server| server.snapshot_command) {
+        // The log is locked, so only the name of the process can tell a fork from its original.
+        let forks = servers::all().filter(|fork| by_process.is_none() && fork.fork_of == server);
+        let forks: String =
+            forks.filter_map(|fork| Some(format!(" (or `{}`)", fork.process?))).collect();
         hints.push(Step::say(format!(
-            "to back up the running server: {save}{alternative}, then raftlog verify backup.snap"
+            "to back up the running server: {save}{forks}, then raftlog verify backup.snap"
         )));
     }
     if found.is_some_and(|found| found.format.can_be_followed()) {
@@ -194,48 +184,28 @@ fn hints_while_in_use(path: &Path, holder: &Holder) -> Vec<Step> {
     hints
 }
 
-fn recognise(path: &Path) -> Result<Detected, StoreError> {
-    let fs: Arc<dyn Fs> = Arc::new(OsFs);
-    detect(&fs, path, &OpenOptions::default())
-}
-
-/// Hints for an etcd member that lost its log. Empty if `path` is not such a member.
-fn hints_for_etcd_without_log(path: &Path) -> Vec<Step> {
-    let Ok(Some(ahead)) = store_without_log(&OsFs, path) else { return Vec::new() };
-    if let Some(remedy @ Remedy::MemberFromStore { .. }) = member_from_store(&OsFs, path) {
-        return remedy::hints(&Advice::usual(remedy, path.into()), "");
-    }
-    let mut hints = vec![
-        "the log of this etcd member is missing. If the other members have a leader, remove this \
-         member and add it again with an empty directory"
-            .to_owned(),
-    ];
-    hints.extend(ahead.restore.map(|restore| {
-        let database = quoted_path(&ahead.database);
-        format!(
-            "if the other members have no leader, `{restore} {database} --skip-hash-check` makes a \
-             new cluster; use the store of the member that applied the most entries"
-        )
-    }));
-    hints.into_iter().map(Step::say).collect()
-}
-
-pub fn for_store(error: StoreError, context: &Context) -> Box<Failure> {
+pub fn for_store(error: impl Into<OpenError>, context: &Context) -> Box<Failure> {
     let message = |path: &Path, what: &str| format!("{}: {what}", path.display());
-    let options = OpenOptions { redb: context.redb.clone(), ..OpenOptions::default() };
-    let advice = advice::for_error(&context.fs, &context.path, &options, &error);
-    match error {
-        StoreError::Io(error) => for_io(&error, context),
-        StoreError::Fault(fault) => for_fault(*fault, advice, context),
-        StoreError::Hidden { fault, seen } => {
-            let mut failure = for_fault(*fault, advice, context);
+    let whole = error.into().about(context.fs.as_ref(), &context.path, context.found.clone());
+    let found = whole.description().cloned();
+    let search = whole.remains.and_then(|remains| remains.1.remains?.search);
+    let (error, advice) = match *whole.cause {
+        Cause::Damage(finding) => return for_finding(finding, context),
+        Cause::Hidden(finding, seen) => {
+            let mut failure = for_finding(finding, context);
             failure.seen = at_most_twenty(seen);
             let rerun = context.rerun_with("--redb-schema NAME");
             failure
                 .hints
                 .insert(0, Step::say(format!("{rerun}    raftlog formats lists the names")));
-            failure
+            return failure;
         }
+        Cause::Other(error, advice) => (error, advice),
+        other => return Failure::new(Kind::Internal, OpenError::from(other).to_string()),
+    };
+    match error {
+        StoreError::Io(error) => for_io(&error, context),
+        StoreError::Fault(_) | StoreError::Hidden { .. } => for_store(error, context),
         StoreError::Stopped => Failure::cancelled(context.signal_exit),
         StoreError::Locked { ref path, .. }
             if path.extension().is_some_and(|end| end == "partial") =>
@@ -244,19 +214,27 @@ pub fn for_store(error: StoreError, context: &Context) -> Box<Failure> {
                 .hint("wait until that run has ended, or name another target")
         }
         StoreError::Locked { ref holder, .. } => Failure::new(Kind::Locked, error.to_string())
-            .hints(hint_for_live(context))
+            .hints(hint_for_live(found.as_ref(), context))
             .command(context.rerun_with("--lock-timeout 30s"))
             .hint(hint_to_stop_server(&context.path))
-            .hints(hints_while_in_use(&context.path, holder)),
+            .hints(hints_while_in_use(&context.path, found.as_ref(), holder)),
         StoreError::NotFound { path, reason, seen } => {
             let mut failure = Failure::new(Kind::NotFound, message(&path, &reason));
             // Every renamed segment must get its name back, so all are listed.
             let lists_all = advice.as_ref().is_some_and(|it| it.remedy == Remedy::RenameSegments);
             failure.seen = if lists_all { seen } else { at_most_twenty(seen) };
             failure.advice = advice;
-            not_found(failure, &path, context)
+            let Some((elsewhere, steps)) = search else {
+                return not_found(failure, &path, context);
+            };
+            failure.seen.push(elsewhere.to_owned());
+            failure.hints(remedy::steps_of(&steps, &context.path))
         }
         StoreError::Unsupported { path, what, way_out } => {
+            let steps = advice.map(|advice| remedy::told(&advice, "").steps).unwrap_or_default();
+            let command = steps.into_iter().find_map(|step| step.command);
+            let way_out =
+                command.into_iter().fold(way_out, |words, command| format!("{words}: {command}"));
             Failure::new(Kind::Unsupported, message(&path, &what)).hint(way_out)
         }
         StoreError::Ambiguous { path, what, candidates, by } => {
@@ -279,15 +257,6 @@ pub fn for_store(error: StoreError, context: &Context) -> Box<Failure> {
 
 /// Adds the hints to the `failure` for a `path` without a log.
 fn not_found(mut failure: Box<Failure>, path: &Path, context: &Context) -> Box<Failure> {
-    let without_log = hints_for_etcd_without_log(&context.path);
-    if !without_log.is_empty() {
-        failure.seen.push(
-            "the log may be on a disk that is not mounted, or in the directory set by etcd's \
-             --wal-dir: look there before you follow a hint"
-                .to_owned(),
-        );
-        return failure.hints(without_log);
-    }
     let is_repair = context.arguments.iter().any(|argument| argument == "repair");
     failure.advice.take_if(|advice| is_repair && matches!(advice.remedy, Remedy::Repair(_)));
     if let Some(advice) = &failure.advice {
@@ -299,7 +268,7 @@ fn not_found(mut failure: Box<Failure>, path: &Path, context: &Context) -> Box<F
         failure.command(format!("ls -la {}", quoted_path(parent_of(path))))
     } else if without_from == context.command_line() {
         failure.command("raftlog formats")
-    } else if recognise(&context.path).is_ok() {
+    } else if recognise(&context.fs, &context.path, &OpenOptions::default()).is_ok() {
         // `--from` names the wrong format.
         failure.command(without_from)
     } else {
@@ -345,7 +314,11 @@ fn list_groups(groups: impl Iterator<Item = GroupId>) -> Vec<String> {
     at_most_twenty(groups.map(|group| format!("there is {}", words::group(&group))).collect())
 }
 
-fn for_missing_group(message: String, present: Vec<GroupId>, context: &Context) -> Box<Failure> {
+pub fn for_missing_group(
+    message: String,
+    present: Vec<GroupId>,
+    context: &Context,
+) -> Box<Failure> {
     let mut failure = Failure::new(Kind::NoSuchGroup, message);
     failure.seen = list_groups(present.into_iter());
     failure.command(context.on_path("inspect"))
@@ -360,15 +333,6 @@ pub fn for_inspect(error: inspect::Error, context: &Context) -> Box<Failure> {
             "choose entries by index instead of --since and --until: --index ~100 for the last 100",
         ),
         inspect::Error::Cancelled => Failure::cancelled(context.signal_exit),
-    }
-}
-
-pub fn for_verify(error: verify::Error, context: &Context) -> Box<Failure> {
-    let message = error.to_string();
-    match error {
-        verify::Error::Store(error) => for_store(error, context),
-        verify::Error::NoSuchGroup { present, .. } => for_missing_group(message, present, context),
-        verify::Error::Cancelled => Failure::cancelled(context.signal_exit),
     }
 }
 
@@ -481,12 +445,12 @@ fn no_space(message: String, target: &Path) -> Box<Failure> {
 /// no errors, or if any error cannot be overridden.
 fn acceptable_codes(findings: &Findings) -> Option<String> {
     let mut codes: Vec<&str> = Vec::new();
-    for fault in findings.kept().filter(|fault| fault.severity == Severity::Error) {
-        if !ACCEPTABLE.contains(&fault.code) {
+    for code in findings.iter().filter(|it| it.is_error()).map(|it| Code::from(it.code)) {
+        if !ACCEPTABLE.contains(&code) {
             return None;
         }
-        if !codes.contains(&fault.code.as_str()) {
-            codes.push(fault.code.as_str());
+        if !codes.contains(&code.as_str()) {
+            codes.push(code.as_str());
         }
     }
     (!codes.is_empty()).then(|| codes.join(","))
@@ -576,22 +540,24 @@ pub fn foreign_hints(path: &Path, foreign: &Foreign) -> Vec<Step> {
             .map(|then| Step::run(format!("{unpacker} {quoted} | raftlog {then}")))
             .into();
     }
+    let new = new_path(Path::new("restored"), "");
+    let servers = foreign.servers().into_iter();
+    let mut restore = servers.filter_map(|server| Some((server.saved?.restore)(&quoted, &new)));
     match foreign {
-        // Only Vault and OpenBao seal snapshots.
-        Foreign::Snapshot { sealed: true, .. } => {
-            vec![Step::say(format!(
-                "vault operator raft snapshot restore {quoted}    with the cluster's keys"
-            ))]
+        Foreign::Snapshot { sealed: true, .. } => restore
+            .take(1)
+            .map(|command| Step::say(format!("{command}    with the cluster's keys")))
+            .collect(),
+        Foreign::Snapshot { .. } => {
+            let last = restore.next_back().map(Step::run);
+            let others = restore.map(|command| Step::say(format!("{command}, or")));
+            [Step::say("restore it with the program that saved it:")]
+                .into_iter()
+                .chain(others)
+                .chain(last)
+                .collect()
         }
-        Foreign::Snapshot { .. } => vec![
-            Step::say("restore it with the program that saved it:"),
-            Step::say(format!("consul snapshot restore {quoted}, or")),
-            Step::run(format!("nomad operator snapshot restore {quoted}")),
-        ],
-        Foreign::Etcd(_) => vec![Step::say(format!(
-            "etcdutl snapshot restore {quoted} --data-dir {}    (etcd 3.4 and older: etcdctl)",
-            new_path(Path::new("restored"), "")
-        ))],
+        Foreign::Etcd(_) => restore.map(Step::say).collect(),
         Foreign::Tree { .. } => {
             let new = new_path(Path::new("unpacked"), "");
             vec![Step::run(format!(

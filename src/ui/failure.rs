@@ -5,8 +5,8 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use crate::model::remedy::Advice;
-use crate::model::{Fault, Findings, Place};
-use crate::store::RedbSchema;
+use crate::model::{Finding, Findings, Place};
+use crate::store::{Found, Recognised};
 use crate::ui::quote::{REDB_FLAGS, quoted, quoted_path};
 use crate::ui::report::{ErrorNote, Exit, Paint, findings, words};
 use crate::ui::step::Step;
@@ -82,10 +82,10 @@ pub struct Failure {
     /// The topic for `raftlog explain`.
     pub docs: Option<String>,
     pub findings: Findings,
-    /// The fault that `message` is about. JSON output also lists it among the findings; text output
+    /// The finding that `message` is about. JSON output also lists it among the findings; text output
     /// does not repeat it.
-    pub fault: Option<Fault>,
-    /// The remedy of `fault`, or of whatever else `message` is about.
+    pub finding: Option<Finding>,
+    /// The remedy of `finding`, or of whatever else `message` is about.
     pub advice: Option<Advice>,
 }
 
@@ -105,7 +105,7 @@ impl Failure {
             hints: Vec::new(),
             docs: (!explains_itself).then(|| kind.exit().name().to_owned()),
             findings: Findings::default(),
-            fault: None,
+            finding: None,
             advice: None,
         })
     }
@@ -129,11 +129,12 @@ impl Failure {
         self.hints([Step::run(command)])
     }
 
-    /// The findings, including the fault that the message is about.
+    /// The findings, including the one that the message is about.
     pub fn all_findings(&self) -> Findings {
         let mut findings = self.findings.clone();
-        if let Some(fault) = &self.fault {
-            findings.add_advised(fault.clone(), self.advice.clone());
+        if let Some(mut finding) = self.finding.clone() {
+            finding.advice.clone_from(&self.advice);
+            findings.push(finding);
         }
         findings
     }
@@ -208,8 +209,8 @@ impl Failure {
 #[derive(Clone)]
 pub struct Context {
     pub fs: Arc<dyn Fs>,
-    /// Where the command line says that the log is in a redb file.
-    pub redb: RedbSchema,
+    /// What was recognised at `path`.
+    pub found: Option<Found>,
     pub arguments: Vec<OsString>,
     pub path: PathBuf,
     /// The exit code, if a signal was received.
@@ -217,6 +218,11 @@ pub struct Context {
 }
 
 impl Context {
+    /// For an error in reading a store that is open.
+    pub fn of(self, description: &Recognised) -> Context {
+        Context { found: Some(Found::Store(Box::new(description.clone()))), ..self }
+    }
+
     /// The command line with the flags `more` added. `--dry-run` is kept, so that a hint never does
     /// more than the operator asked for.
     pub fn rerun_with(&self, more: &str) -> String {
@@ -328,7 +334,7 @@ mod tests {
             path: path.into(),
             signal_exit: None,
             fs: Arc::new(crate::vfs::os::OsFs),
-            redb: RedbSchema::default(),
+            found: None,
         };
         let dry = context(&["migrate", "a b.redb", "--dry-run", "x"], "a b.redb");
         assert_eq!(dry.rerun_with("--yes"), "raftlog migrate 'a b.redb' --dry-run x --yes");

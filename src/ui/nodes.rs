@@ -8,9 +8,9 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::archive::FileReader;
-use crate::compare::nodes::{Subject, Untold, UntoldKind};
+use crate::compare::nodes::{Compared, Untold, UntoldKind};
 use crate::compare::summary::{BYTES_MAX, NoSummary, Summary};
-use crate::store::{Opened, Product};
+use crate::store::{OpenStore, Owner};
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::opening::{source_at, source_of};
 use crate::ui::pipe::is_piped;
@@ -29,7 +29,7 @@ pub struct Given {
 }
 
 pub enum Stored {
-    Opened(Box<Opened>),
+    Opened(Box<OpenStore>),
     Summary(Summary),
 }
 
@@ -120,18 +120,18 @@ impl Home {
 }
 
 impl Given {
-    pub fn subject(&self) -> Option<Subject<'_>> {
+    pub fn subject(&self) -> Option<Compared<'_>> {
         Some(match self.read.as_ref().ok()? {
-            Stored::Opened(opened) => Subject::Opened(opened),
-            Stored::Summary(summary) => Subject::Summary(summary),
+            Stored::Opened(opened) => Compared::Store(opened.as_ref().into()),
+            Stored::Summary(summary) => Compared::Summary(summary),
         })
     }
 
     /// `None` if the node cannot be read.
-    pub fn product(&self) -> Option<Option<Product>> {
+    pub fn server(&self) -> Option<Option<Owner>> {
         match self.read.as_ref().ok()? {
-            Stored::Opened(opened) => Some(opened.description.product()),
-            Stored::Summary(summary) => Some(summary.node().ok()?.0.product),
+            Stored::Opened(opened) => Some(opened.description.server()),
+            Stored::Summary(summary) => Some(summary.node_state().ok()?.0.server),
         }
     }
 
@@ -165,7 +165,7 @@ impl Session {
             (source_at(name), None, name.to_string_lossy().into_owned());
         let read = self.read_summary(name).and_then(|summary| {
             if let Some(summary) = summary {
-                if let Ok((_, description)) = summary.node() {
+                if let Ok((_, description)) = summary.node_state() {
                     source = Source { path: source.path.clone(), ..source_of(description) };
                 }
                 let (host, path) = (Some(summary.host.clone()), summary.path.clone());

@@ -1,18 +1,15 @@
 //! Opens the stores and targets that a command works on, and describes them.
 
-use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
 
 use crate::backup;
-use crate::event::{Meter, Phase, Stopped};
 use crate::model::IoError;
-use crate::store::detect::detect;
-use crate::store::open::{open_watched, open_with_archive};
+use crate::node::{lock_note, watching};
+use crate::store::open::Opener;
 use crate::store::target::Target;
 use crate::store::{
-    Description, Detected, Format, OpenOptions, Opened, OpeningWatch, Product, StoreError,
-    StoreFile,
+    Format, Found, OpenError, OpenOptions, OpenStore, Recognised, StoreError, StoreFile,
 };
 use crate::ui::destination::refuse_false_promise_of_log;
 use crate::ui::errors;
@@ -26,13 +23,16 @@ use crate::vfs::{Fs, OpenMode};
 
 impl Session {
     /// Opens the store at `path`, and waits for its lock for up to `--lock-timeout`.
-    pub fn open(&self, path: &Path, options: &OpenOptions) -> Result<Opened, StoreError> {
-        let opened = self.retry_while_locked(is_locked, |lock_timeout| {
+    pub fn open(&self, path: &Path, options: &OpenOptions) -> Result<OpenStore, OpenError> {
+        let opened = self.retry_while_locked(OpenError::is_locked, |lock_timeout| {
             let options = OpenOptions { lock_timeout, ..options.clone() };
-            self.with_opening_progress(|watch| match self.with_fastlog_archive {
-                true => open_with_archive(&self.fs, &self.clock, path, &options, watch),
-                false => open_watched(&self.fs, &self.clock, path, &options, watch),
-            })
+            let opener = Opener {
+                fs: &self.fs,
+                clock: &self.clock,
+                options: &options,
+                with_archive: self.with_fastlog_archive,
+            };
+            watching(&mut self.watch(), |watch| opener.open(path, watch))
         })?;
         // A live log is read without a lock.
         if !options.live {
@@ -48,11 +48,11 @@ impl Session {
         path: &Path,
         options: &OpenOptions,
         sources: &mut Sources,
-    ) -> Result<Opened> {
+    ) -> Result<OpenStore> {
         let opened = self.open(path, options);
         *sources = Sources::One(match &opened {
             Ok(opened) => source_of(&opened.description),
-            Err(_) => self.describe_unopened_source(path, options),
+            Err(error) => source_found(path, error.found.as_ref()),
         });
         opened.map_err(|error| self.opening_failure(path, error))
     }
@@ -62,7 +62,7 @@ impl Session {
         &self,
         (path, source): (&Path, &mut Source),
         options: &OpenOptions,
-    ) -> Result<Opened> {
+    ) -> Result<OpenStore> {
         match self.open(path, options) {
             Ok(opened) => {
                 *source = source_of(&opened.description);
@@ -70,28 +70,18 @@ impl Session {
                 Ok(opened)
             }
             Err(error) => {
-                *source = self.describe_unopened_source(path, options);
+                *source = source_found(path, error.found.as_ref());
                 Err(self.opening_failure(path, error))
             }
         }
     }
 
-    /// Opens a store and shows progress, because raftlog may have to read all of it. Stops after a
-    /// signal.
-    pub fn with_opening_progress<T>(&self, open: impl FnOnce(&mut OpeningWatch<'_>) -> T) -> T {
-        let mut watch = self.watch();
-        let mut meter = None;
-        open(&mut |step| {
-            let progress = match &mut meter {
-                None => Meter::start(Phase::Opening, Some(step.total_bytes), None, &mut watch)
-                    .map(|started| meter = Some(started)),
-                Some(meter) => meter.reached(step.done_bytes, &mut watch),
-            };
-            match progress {
-                Ok(()) => ControlFlow::Continue(()),
-                Err(Stopped) => ControlFlow::Break(()),
-            }
-        })
+    /// See [`OpenStore::with_newest_commit`].
+    pub fn with_newest_commit(&self, opened: OpenStore) -> Result<OpenStore> {
+        let context = self.context(&opened.description.path).of(&opened.description);
+        opened
+            .with_newest_commit(&self.fs, &self.clock)
+            .map_err(|error| errors::for_store(error, &context))
     }
 
     /// Checks that a target can be written at `path`. An unfinished target left by an interrupted
@@ -142,11 +132,10 @@ impl Session {
 
     /// Builds the failure for a `path` that could not be opened. If `path` is an archive, the hints
     /// suggest commands that accept archives.
-    pub fn opening_failure(&self, path: &Path, error: StoreError) -> Box<Failure> {
-        let is_unsupported = matches!(error, StoreError::Unsupported { .. });
+    pub fn opening_failure(&self, path: &Path, error: OpenError) -> Box<Failure> {
+        let is_archive = matches!(error.found, Some(Found::Archive(_)));
         let mut failure = errors::for_store(error, &self.context(path));
-        let detected = || detect(&self.fs, path, &OpenOptions::default());
-        if is_unsupported && matches!(detected(), Ok(Detected::Archive { .. })) {
+        if is_archive {
             let quoted = quoted_path(path);
             failure.hints = vec![Step::run(format!("raftlog verify {quoted}"))];
             if backup::begins_as_backup(self.fs.as_ref(), path) {
@@ -155,15 +144,6 @@ impl Session {
             }
         }
         failure
-    }
-
-    /// Describes a path that could not be opened, using format detection alone.
-    pub fn describe_unopened_source(&self, path: &Path, options: &OpenOptions) -> Source {
-        match detect(&self.fs, path, options) {
-            Ok(Detected::Store(description)) => source_of(&description),
-            Ok(Detected::Archive { evidence }) => archive_source(path, evidence),
-            Err(_) => source_at(path),
-        }
     }
 
     /// With `--verbose`, prints how the format of a source was recognised.
@@ -178,35 +158,11 @@ impl Session {
         }
     }
 
-    /// Warns the operator not to start the server while this command holds the log's lock. The
-    /// warning applies only to servers that give up if their files are locked. It is printed only
-    /// if reading may take a while: the log is large, or its entries are streamed to a possibly
-    /// slow reader.
-    pub fn warn_of_lock(&self, description: &Description, prints_stream: bool) {
-        /// Bytes that a slow disk reads in a second.
-        const LARGE_LOG_BYTES: u64 = 64 << 20;
-        let server = description.product().map(Product::server);
-        // Copies and archives are read without a lock.
-        let is_locked = |file: &StoreFile| matches!(self.fs.system_file(&file.path), Ok(Some(_)));
-        let Some(server) = server.filter(|_| description.files.first().is_some_and(is_locked))
-        else {
-            return;
-        };
-        let size_bytes: u64 = description.files.iter().map(|file| file.size_bytes).sum();
-        // This function is called when a log is opened, and again before its entries are printed as
-        // a stream. The note is printed once: by the first call for a large log, and by the second
-        // call for a small one.
-        let is_due = prints_stream != (size_bytes >= LARGE_LOG_BYTES);
-        if let Some(seconds) = server.lock_wait_s.filter(|_| is_due && !self.flags.messages.quiet) {
-            let name = server.name;
-            let wait = match seconds {
-                0 => "at once".to_owned(),
-                _ => format!("after {}", words::count(seconds.into(), "second", "seconds")),
-            };
-            tell(&self.err.folded(&format!(
-                "note: the log is locked while raftlog reads it, and {name} gives up {wait} \
-                 if its files are locked: start {name} when this command has ended\n"
-            )));
+    /// Prints the [`lock_note`], if it is due.
+    pub fn warn_of_lock(&self, description: &Recognised, prints_stream: bool) {
+        let note = lock_note(self.fs.as_ref(), description, prints_stream);
+        if let Some(note) = note.filter(|_| !self.flags.messages.quiet) {
+            tell(&self.err.folded(&format!("note: {note}\n")));
         }
     }
 }
@@ -216,11 +172,7 @@ pub fn is_stream(path: &Path) -> bool {
     path.as_os_str() == "-"
 }
 
-pub fn is_locked(error: &StoreError) -> bool {
-    matches!(error, StoreError::Locked { .. })
-}
-
-pub fn source_of(description: &Description) -> Source {
+pub fn source_of(description: &Recognised) -> Source {
     let text = |path: &Path| path.to_string_lossy().into_owned();
     let file =
         |file: &StoreFile| SourceFile { path: text(&file.path), size_bytes: file.size_bytes };
@@ -228,17 +180,23 @@ pub fn source_of(description: &Description) -> Source {
         path: text(&description.path),
         format: Some(description.format.as_str().to_owned()),
         evidence: description.evidence.clone(),
-        layout: description.layout.as_ref().map(|layout| SourceLayout {
-            product: layout.product.as_str().to_owned(),
-            name: match layout.product {
-                Product::Raftlog => "FastLog",
-                product => product.server().name,
-            },
+        layout: description.ownership.as_ref().map(|layout| SourceLayout {
+            product: layout.server.id().to_owned(),
+            name: layout.server.name(),
             node: layout.node.clone(),
             node_by_name_only: false,
             opened: layout.used_by(&description.store, description.format).map(str::to_owned),
         }),
         files: description.files.iter().map(file).collect(),
+    }
+}
+
+/// Describes `path` by what was `found` there.
+pub fn source_found(path: &Path, found: Option<&Found>) -> Source {
+    match found {
+        Some(Found::Store(description)) => source_of(description),
+        Some(Found::Archive(evidence)) => archive_source(path, evidence.clone()),
+        _ => source_at(path),
     }
 }
 

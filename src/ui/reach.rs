@@ -7,8 +7,9 @@ use std::sync::Arc;
 
 use crate::backup::{self, Origin};
 use crate::live;
-use crate::store::detect::{Packing, detect};
-use crate::store::{Detected, OpenOptions, Opened};
+use crate::store::detect::Packing;
+use crate::store::open::recognise;
+use crate::store::{Found, OpenOptions, OpenStore};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::pipe::is_piped;
@@ -95,7 +96,7 @@ impl Session {
 
     fn reach_file(&self, path: &Path, open: &OpenOptions) -> Result<Reached> {
         let session = self.caught(path, open)?;
-        if !matches!(detect(&session.fs, path, open), Ok(Detected::Archive { .. })) {
+        if !matches!(recognise(&session.fs, path, open), Ok(Found::Archive(_))) {
             return Ok(Reached { session, path: path.to_owned(), backup: None, made_unix_s: None });
         }
         let mounted = backup::mount(&self.fs, path, &self.scratch_dir(), &mut self.watch());
@@ -133,7 +134,12 @@ impl Session {
 
 impl Reached {
     /// Opens the node that the operator has called `name`, and describes it in `source`.
-    pub fn open(&self, name: &Path, source: &mut Source, options: &OpenOptions) -> Result<Opened> {
+    pub fn open(
+        &self,
+        name: &Path,
+        source: &mut Source,
+        options: &OpenOptions,
+    ) -> Result<OpenStore> {
         let opened = self.session.open_and_describe((&self.path, source), options);
         source.path = name.to_string_lossy().into_owned();
         opened.map_err(|mut failure| {

@@ -6,12 +6,11 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::model::remedy::{
-    Advice, Disorder, FileChange, Loss, Lost, LostFile, Obstacle, Rejoin, Remedy, RepairEffect,
-    WithoutBackup,
+    Advice, Disorder, FileChange, Loss, Lost, LostFile, Obstacle, Precaution, Procedure,
+    ProcedureStep, Rejoin, Remedy, RepairEffect, WithoutBackup, Word,
 };
 use crate::model::{FaultKind, Findings, LogIndex};
-use crate::store::servers::Description;
-use crate::store::{quoted, rejoin, shell_command};
+use crate::store::{Recognised, procedure_of, quoted, rejoin, shell_command};
 use crate::ui::flags::time_form_word;
 use crate::ui::quote::{new_path, quoted_path};
 use crate::ui::step::Step;
@@ -23,7 +22,6 @@ pub use crate::store::NO_LOG_LEFT;
 
 const NOT_A_COPY: &str =
     "If it is a copy from an earlier time, do not start a node of a cluster with it";
-const ADD_MEMBER: &str = "remove this member and add it again with an empty directory";
 const PACKS: &str = "`raftlog backup` packs the directory as it is";
 
 /// What to do about a finding.
@@ -66,13 +64,23 @@ impl LostEntries {
 }
 
 /// Puts `advice` into words. `flags` are the `--redb-*` flags that find the log, each with a leading space.
-#[deny(clippy::wildcard_enum_match_arm)]
 pub fn told(advice: &Advice, flags: &str) -> Told {
     let subject = &*advice.subject;
     let path = quoted_path(subject);
     let backup = || backup_step(subject);
     let sentence = |name, text: &str| (name, format!(". {text}"), vec![Step::say(text)]);
-    let (name, ending, steps) = match &advice.remedy {
+    let current = procedure_of(&advice.remedy);
+    let (name, ending, steps) = match current.as_ref().unwrap_or(&advice.remedy) {
+        Remedy::Procedure(procedure) => {
+            let Procedure { name, ending, steps, needs_backup, .. } = &**procedure;
+            let steps = needs_backup.then(backup).into_iter().chain(steps_of(steps, subject));
+            (*name, ending.clone(), steps.collect())
+        }
+        Remedy::Heed(precaution) => ("heed", heeding(precaution), Vec::new()),
+        Remedy::KeepOne => {
+            sentence("keep-one", "Find out which of the two belongs here, and move the other away")
+        }
+        Remedy::BackUpAll => sentence("back-up-all", "Back up the whole data directory"),
         Remedy::Repair(effect) => {
             let command = format!(
                 "raftlog repair {path} --out {}{flags}",
@@ -173,37 +181,6 @@ pub fn told(advice: &Advice, flags: &str) -> Told {
             )
         }
         Remedy::FindLog => sentence("find-log", "Its log may be stored elsewhere: see R117"),
-        Remedy::AddMemberAgain => sentence(
-            "add-member-again",
-            &format!(
-                "if the other members have a leader, {ADD_MEMBER}; a single member needs a backup"
-            ),
-        ),
-        Remedy::NewMember { is_only_member } => {
-            let text = match is_only_member {
-                true => "The store has everything that was applied, and this is the only member: \
-                         create a new member from it"
-                    .to_owned(),
-                false => format!(
-                    "If the other members have a leader, {ADD_MEMBER}. If not, `etcdutl snapshot restore` \
-                     with --skip-hash-check builds a new cluster from the store that applied the most entries"
-                ),
-            };
-            sentence("new-member", &text)
-        }
-        Remedy::NewReplica => sentence(
-            "new-replica",
-            "TiKV may fail to start with a region that lacks entries. Its other replicas have them: \
-             let PD create a new replica elsewhere, and remove this one with `tikv-ctl tombstone`",
-        ),
-        Remedy::RebuildReplica => {
-            sentence("rebuild-replica", "Let this replica be rebuilt from the others")
-        }
-        Remedy::RemoveStore => sentence(
-            "remove-store",
-            "Only if the log is lost for good, remove this store from the cluster, one store at a \
-             time: PD then makes new replicas",
-        ),
         Remedy::RestoreOrContinue => sentence(
             "restore-or-continue",
             "this node is the only voter, so nobody else has the missing entries: restore a backup, \
@@ -243,13 +220,6 @@ pub fn told(advice: &Advice, flags: &str) -> Told {
             let step = Step::both(&text, format!("mv {} {aside}", quoted_path(log)));
             ("start", format!(". {text}"), vec![backup(), step])
         }
-        Remedy::WriteCurrent(manifest) => {
-            let name = quoted(manifest.file_name().unwrap_or_default());
-            let command =
-                format!("echo {name} > {}", quoted_path(&manifest.with_file_name("CURRENT")));
-            let step = Step::both("write the name of the only MANIFEST into CURRENT", command);
-            ("write-current", String::new(), vec![backup(), step])
-        }
         Remedy::WriteNodeId(file, ids) => {
             let step = match ids.as_slice() {
                 [id] => Step::both(
@@ -264,62 +234,7 @@ pub fn told(advice: &Advice, flags: &str) -> Told {
             };
             ("write-node-id", String::new(), vec![step])
         }
-        Remedy::MemberFromStore { command, store, peer, applied } => {
-            let text = format!(
-                "The store has everything that was applied, and this is the only member: create a \
-                 new member from it. That loses the entries after {applied}"
-            );
-            let steps = [Step::say(&text)].into_iter().chain(new_member(command, store, peer));
-            ("new-member", format!(". {text}"), steps.collect())
-        }
-        Remedy::DeleteTextLogs(dir) => {
-            let dir = quoted_path(dir);
-            let step = Step::both(
-                "stop the server, and delete it",
-                format!("rm -f {dir}/LOG {dir}/LOG.old.*"),
-            );
-            ("delete-text-logs", format!(": {step}"), vec![step])
-        }
-        Remedy::WriteYaml(file) => {
-            let what = match file.ends_with("info.yaml") {
-                true => "`ID: NUMBER`, `Address: HOST:PORT` and `Role: 0` of this node",
-                false => "`- ID: NUMBER`, `  Address: HOST:PORT` and `  Role: 0` of each member",
-            };
-            let text = format!(
-                "Write {} anew, with the lines {what}. `raftlog inspect` shows the members",
-                file.display()
-            );
-            ("write-yaml", format!(". {text}"), vec![Step::say(&text)])
-        }
-        Remedy::Refill { dir, metadata } => {
-            let (aside, dir) = (new_path(&subject_name(subject), ".aside"), quoted_path(dir));
-            let old = if metadata.is_some() { " -o -name 'metadata[12]'" } else { "" };
-            let names = format!(
-                r"\( -name '[0-9]*-[0-9]*' -o -name 'open-*' -o -name 'snapshot-*' -o -name 'corrupt-*'{old} \)"
-            );
-            let mut command = format!(
-                "mkdir -p {aside} && find {dir}/ -maxdepth 1 {names} -exec mv -t {aside} {{}} +"
-            );
-            if let Some((term, vote)) = metadata {
-                // The file begins with its version and a counter.
-                let bytes = [1, 1, term.0, *vote].into_iter().flat_map(u64::to_le_bytes);
-                let bytes: String = bytes.map(|byte| format!(r"\{byte:o}")).collect();
-                command += &format!(
-                    " && printf '{bytes}' > {dir}/metadata1 && chown --reference={dir} {dir}/metadata1"
-                );
-            }
-            let text = "If the other nodes have a leader, move the segments and snapshots away, keep term, \
-                        vote and the YAML files, and start the node: it gets everything again. If they have none, \
-                        `raftlog repair` saves what can be proven";
-            ("refill", format!(". {text}"), vec![Step::both(text, command)])
-        }
-        Remedy::RejoinSwarm => sentence(
-            "rejoin-swarm",
-            "If the other managers have a leader, run `docker node demote NODE` and `docker node rm NODE` on one \
-             of them, and here `docker swarm leave --force` and `docker swarm join`. An only manager needs a \
-             backup of its directory, and then `docker swarm init --force-new-cluster`",
-        ),
-        // The lint above keeps every known variant from getting here.
+        // `tests/tidy` keeps every variant of this release from getting here.
         _ => ("unknown", String::new(), Vec::new()),
     };
     let lost = advice.lost.iter().filter_map(LostEntries::of).collect();
@@ -333,21 +248,49 @@ fn starting(last: LogIndex) -> String {
     )
 }
 
-/// The commands that put a new etcd member in the place of the one whose store is `store`.
-fn new_member(restore: &str, store: &Path, peer: &str) -> [Step; 3] {
-    let member = parent_of(parent_of(store));
-    let node = beside(parent_of(member));
-    let (new, old) = (new_path(&node, ".restored"), new_path(&node, ".damaged"));
-    let mut restore =
-        format!("{restore} {} --skip-hash-check --data-dir {new}", quoted_path(store));
-    if !peer.is_empty() {
-        let peer = quoted(peer.as_ref());
-        restore +=
-            &format!(" --initial-cluster default={peer} --initial-advertise-peer-urls {peer}");
-    }
-    let member = quoted_path(member);
-    let swap = format!("mv {member} {old} && mv {new}/member {member}");
-    [restore, format!("raftlog verify {new}"), swap].map(Step::run)
+/// The steps of a procedure for `subject`, with free names for the files that it makes.
+pub fn steps_of(steps: &[ProcedureStep], subject: &Path) -> Vec<Step> {
+    let word = |word: &Word| match word {
+        Word::Shell(text) => text.clone(),
+        Word::Unused(path, suffix) => new_path(&beside(path), suffix),
+        _ => new_path(&subject_name(subject), ".aside"),
+    };
+    let step = |ProcedureStep { say, command, .. }: &ProcedureStep| Step {
+        say: say.clone(),
+        command: (!command.is_empty()).then(|| command.iter().map(word).collect()),
+    };
+    steps.iter().map(step).collect()
+}
+
+/// The words of a precaution, with the punctuation before them.
+fn heeding(precaution: &Precaution) -> String {
+    let words = match precaution {
+        Precaution::Mount(condition) => return format!("{condition}, mount it"),
+        Precaution::StayStopped { server, harm: "" } => return format!(". Do not start {server}"),
+        Precaution::StayStopped { server, harm } => {
+            return format!(". Do not start {server}: {harm}");
+        }
+        Precaution::UnlessRolledBack(other) => {
+            return format!(
+                ". If the whole cluster went back to the older log on purpose, start the server and move {} out \
+                 of the directory. Otherwise the server began a new log, or got an older copy: do not start it",
+                other.display()
+            );
+        }
+        Precaution::LookAt(setting) => return format!(". Also look at {setting}"),
+        Precaution::Refrain(deed) => return format!(". Do not {deed}"),
+        Precaution::NotYet => ". Do not start the server yet: it would begin an empty log. But",
+        Precaution::OldCopy => ": do not start a node of a cluster with it",
+        Precaution::BackUpFirst => {
+            ". Back the directory up first, and delete it only if other members have the whole log"
+        }
+        Precaution::WriteId => ". Write this node's id into it, as plain text",
+        Precaution::VerifyFirst => ": do not start a server on them before you have verified them",
+        Precaution::CopyFirst => ": copy the directory before its server starts",
+        Precaution::KeepRunning => ", so do not end it yet",
+        _ => "",
+    };
+    words.to_owned()
 }
 
 /// The [`Wording`](crate::model::remedy::Wording) of the command line.
@@ -376,8 +319,8 @@ pub fn command_for(
     is_wanted: impl Fn(&Remedy) -> bool,
 ) -> Option<String> {
     let advice = findings
-        .advised()
-        .filter_map(|(_, advice)| advice)
+        .iter()
+        .filter_map(|finding| finding.advice.as_ref())
         .find(|advice| is_wanted(&advice.remedy))?;
     told(advice, flags).steps.into_iter().find_map(|step| step.command)
 }
@@ -414,8 +357,8 @@ pub fn hints(advice: &Advice, flags: &str) -> Vec<Step> {
         Remedy::NameDirectory(_)
         | Remedy::RenameSegments
         | Remedy::FindNames
-        | Remedy::MemberFromStore { .. }
         | Remedy::StartOnSnapshot(..) => steps,
+        Remedy::Procedure(procedure) if procedure.is_local => steps,
         _ => vec![Step::say(NO_LOG_LEFT)],
     }
 }
@@ -457,7 +400,7 @@ fn subject_name(subject: &Path) -> PathBuf {
 
 /// Saves a node before anything in it is changed: all of it, also if only its log was named.
 pub fn backup_step(subject: &Path) -> Step {
-    let node = Description::around(&OsFs, subject).data_dir;
+    let node = Recognised::around(&OsFs, subject).data_dir;
     let node = node.as_deref().unwrap_or(subject);
     let archive = new_path(&subject_name(node), ".tar.gz");
     Step::both("save the node as it is", format!("raftlog backup {} {archive}", quoted_path(node)))
@@ -483,6 +426,16 @@ fn repair_words(effect: RepairEffect) -> (String, &'static str) {
         ),
         RepairEffect::Reaches(last) => {
             (format!(". `raftlog repair` writes a directory with every entry up to {last}"), saves)
+        }
+        RepairEffect::FindsSegments => {
+            (". `raftlog repair` recovers their entries".to_owned(), saves)
+        }
+        RepairEffect::RebuildsList(file) => {
+            let ending = format!(
+                ". A repair recovers them. It recovers term and vote only if {file} still has them; otherwise \
+                 take them from a backup of that file"
+            );
+            (ending, saves)
         }
         RepairEffect::Searches => (String::new(), "if this is a damaged log"),
         _ => (String::new(), saves),
@@ -513,6 +466,7 @@ fn rearranging(disorder: &Disorder, changes: &[FileChange], subject: &Path) -> (
         Disorder::CompressedPart => {
             (step("It may be the cause of other findings, so unpack it first"), String::new())
         }
+        Disorder::CompressedState => (step("Decompress it"), String::new()),
         _ => (step("Put it back"), String::new()),
     };
     let (Disorder::Newer(other), Some(FileChange::Move(log, _))) = (disorder, changes.first())
@@ -550,20 +504,10 @@ fn moving_away(obstacle: Obstacle, paths: &[PathBuf]) -> String {
             names()
         ),
         Obstacle::SnapshotCopy => ": move the copy away".to_owned(),
-        Obstacle::EtcdStore => ". The log holds all entries from 1 on: move this file out of the \
-                                directory, and etcd applies these entries again"
-            .to_owned(),
-        Obstacle::EtcdSnapshots { from, are_newer } => {
-            let store = if first.ends_with("db") { "db and " } else { "" };
-            let snapshots = paths.iter().filter(|path| !path.ends_with("db"));
-            let names: Vec<_> =
-                snapshots.filter_map(|path| Some(path.file_name()?.to_string_lossy())).collect();
-            format!(
-                "; the log holds all entries from {from} on: move {store}the {}.snap files out of the \
-                 directory, and etcd applies these entries again. The .snap files to move are {}",
-                if are_newer { "newer " } else { "" },
-                names.join(", ")
-            )
+        Obstacle::Stray => "; move it away".to_owned(),
+        Obstacle::ForeignSegment => {
+            ": move it away. If the other segments are the wrong ones, move those away instead"
+                .to_owned()
         }
         _ => ": remove it before the next start".to_owned(),
     }

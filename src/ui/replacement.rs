@@ -4,14 +4,14 @@
 use std::path::Path;
 
 use crate::compact::resolve_link;
-use crate::store::{Description, Opened};
+use crate::store::{OpenStore, Recognised, shell_command};
 use crate::ui::quote::{new_path, quoted_path};
 use crate::ui::step::Step;
 use crate::vfs::{FileKind, Fs, parent_of};
 
 /// Instructions for replacing the log with its copy `out`. Empty if `out` is already where the
 /// server looks for its log, if the log is a stale copy, or if its path cannot be resolved.
-pub fn steps_to_replace(fs: &dyn Fs, opened: &Opened, out: &Path) -> Vec<Step> {
+pub fn steps_to_replace(fs: &dyn Fs, opened: &OpenStore, out: &Path) -> Vec<Step> {
     let description = &opened.description;
     if is_at_server_log_path(fs, description, out) || description.is_old_copy() {
         return Vec::new();
@@ -24,16 +24,16 @@ pub fn steps_to_replace(fs: &dyn Fs, opened: &Opened, out: &Path) -> Vec<Step> {
 }
 
 /// Whether `new` was written where the server looks for its log, while the source log is elsewhere.
-pub fn is_at_server_log_path(fs: &dyn Fs, description: &Description, new: &Path) -> bool {
+pub fn is_at_server_log_path(fs: &dyn Fs, description: &Recognised, new: &Path) -> bool {
     let place = description.server_place.as_ref().and_then(|place| fs.canonicalize(place).ok());
     place.is_some() && place == fs.canonicalize(new).ok()
 }
 
 /// The steps that move a misplaced log to the path at which its server expects it.
-pub fn steps_to_move_back(description: &Description) -> Vec<Step> {
-    let Some(command) = &description.move_back else { return Vec::new() };
+pub fn steps_to_move_back(description: &Recognised) -> Vec<Step> {
+    let Some(changes) = &description.move_back else { return Vec::new() };
     let condition = "if the log was only moved, move it back to where the server looks for it:";
-    vec![Step::say(condition), Step::run(command)]
+    vec![Step::say(condition), Step::run(shell_command(changes))]
 }
 
 /// The commands that replace the log `store` (not a symbolic link) with `new`. The old log is kept

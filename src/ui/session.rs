@@ -11,7 +11,7 @@ use serde::Serialize;
 
 use crate::event::{Event, Observer};
 use crate::model::remedy::Advice;
-use crate::model::{Findings, IoError, Severity};
+use crate::model::{Finding, Findings, IoError, Severity};
 use crate::store::target::missing_owner;
 use crate::store::{OpenOptions, StoreError, with_suffix};
 use crate::ui::errors;
@@ -19,8 +19,8 @@ use crate::ui::failure::{Context, Failure, Kind, Result};
 use crate::ui::flags::{LiveArgs, OutputArgs, OutputFormat, ReadingArgs, StoreArgs};
 use crate::ui::interruption::Interruption;
 use crate::ui::quote::quoted_path;
-use crate::ui::report::AdvisedEnvelope;
 use crate::ui::report::output::{Output, Stopped, tell};
+use crate::ui::report::{Advised, AdvisedEnvelope, Shown};
 use crate::ui::report::{
     Color, Envelope, Exit, Paint, Progress, Sources, Stream, document, progress, words,
 };
@@ -129,7 +129,7 @@ impl Session {
     pub fn context(&self, path: &Path) -> Context {
         Context {
             fs: Arc::clone(&self.fs),
-            redb: self.flags.redb.schema(),
+            found: None,
             arguments: self.arguments.clone(),
             path: path.to_owned(),
             signal_exit: self.interruption.exit(),
@@ -288,24 +288,21 @@ impl Session {
         if let Some(failure) = &answer.failure {
             findings.merge(failure.all_findings());
         }
-        let mut envelope = Envelope::new(
-            command,
-            answer.sources.clone(),
-            answer.result.as_ref(),
-            findings.clone(),
-            answer.failure.as_ref().map(|failure| failure.note()),
-            answer.exit,
-            self.elapsed_ms(),
-        );
-        envelope.chown.clone_from(&answer.chown);
-        let advice =
-            answer.advice.as_ref().or(answer.failure.as_ref().and_then(|it| it.advice.as_ref()));
-        document(&AdvisedEnvelope::new(
-            envelope,
-            findings,
-            (advice, answer.next.0.clone()),
-            &self.context(Path::new("")).redb_flags(),
-        ))
+        let flags = &self.context(Path::new("")).redb_flags();
+        let show =
+            |finding: &Finding| Advised::new(Shown::from(finding), finding.advice.as_ref(), flags);
+        let (sources, failure) = (answer.sources.clone(), answer.failure.as_ref());
+        let envelope = Envelope {
+            result: answer.result.as_ref(),
+            error: failure.map(|failure| failure.note()),
+            chown: answer.chown.clone(),
+            ..Envelope::showing(command, sources, findings, show, answer.exit, self.elapsed_ms())
+        };
+        let advice = answer.advice.as_ref().or(failure.and_then(|it| it.advice.as_ref()));
+        document(&AdvisedEnvelope {
+            envelope: Advised::new(envelope, advice, flags),
+            next: answer.next.0.clone(),
+        })
     }
 
     /// The `chown` command that gives `target` the owner of `source`. `None` if `target` already

@@ -47,11 +47,14 @@ fn entries_that_have_shifted_are_noticed_and_only_their_node_is_blamed() {
             names.iter().filter(|name| name.starts_with('0')).max().expect("a segment");
         fs::remove_file(cluster.join(shifted).join(last_closed)).expect("removed");
         let (_, report) = ask(&cluster, &[&["compare"], nodes].concat());
-        let blamed =
-            |node: &str| report.to_string().contains(&format!("the entries of {node} differ"));
-        let why_not = report["result"]["nodes"][0]["why_not"].to_string();
-        assert!(blamed(shifted) || why_not.contains("R116"), "{name}: {report}");
-        assert!(!nodes[1..].iter().any(|node| blamed(node)), "{name}: {report}");
+        let findings = report["findings"].as_array().expect("findings").iter();
+        let mut missing = findings.filter(|finding| finding["code"] == "R116").peekable();
+        assert!(missing.peek().is_some(), "{name}: {report}");
+        for finding in missing {
+            let about = format!("{} {}", finding["message"], finding["place"]["file"]);
+            let named: Vec<_> = nodes.iter().filter(|node| about.contains(**node)).collect();
+            assert_eq!(named, [&shifted], "{name}: {finding}");
+        }
         let verdict = &report["result"]["groups"][0];
         assert!(
             !format!("{}{}", verdict["may_lead"], verdict["most_complete"]).contains(shifted),

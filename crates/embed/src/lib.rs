@@ -4,6 +4,7 @@
 //! A [`Builder`] opens a log, and imports the old one at the first start. [`Groups`] hands out its
 //! Raft groups. A [`Group`] stores entries and records that the [`Adapter`] has encoded.
 
+#![doc(hidden)]
 #![deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing)]
 
 mod builder;

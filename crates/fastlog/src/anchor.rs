@@ -16,7 +16,7 @@ use raftlog_vfs::OpenMode;
 
 /// The code for files that are missing or do not belong together. Without the anchor, it is unknown
 /// which segments belong to the log.
-const ANCHOR_CODE: Code = Code::R116;
+const ANCHOR_CODE: Code = Code::MISSING_FILES;
 
 /// Both slots, as they were read.
 pub(super) struct AnchorSlots {

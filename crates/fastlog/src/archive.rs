@@ -363,7 +363,7 @@ pub(super) fn segments_before(
     };
     let dir = recorded.map_or(restored, |archive| directory_of(&archive, uid));
     let place = Place { file: Arc::from(dir), offset_bytes: 0, len_bytes: 0 };
-    let missing_files = Code::R116;
+    let missing_files = Code::MISSING_FILES;
     let fault = Fault::new(missing_files, FaultKind::Note { found }).at(place);
     (after_hole, Some(fault.as_severity(Severity::Warning)))
 }

@@ -82,25 +82,25 @@ pub(super) fn apply_error(place: &Place, at: usize, error: ApplyError) -> Error 
         }
         ApplyError::Malformed(malformed) => {
             let kind = FaultKind::field(malformed.what, "a valid value", "invalid");
-            return Fault::new(Code::R122, kind).at(from(malformed.at)).into();
+            return Fault::new(Code::UNDECODABLE, kind).at(from(malformed.at)).into();
         }
         ApplyError::UnknownGroup(group) => {
             let (what, expected) = ("group number", "the number of a group in this log");
-            Fault::new(Code::R115, FaultKind::field(what, expected, group.0.to_string()))
+            Fault::new(Code::DAMAGE, FaultKind::field(what, expected, group.0.to_string()))
         }
         ApplyError::Hole { group, expected, found } => {
             let kind = FaultKind::Rule {
                 expected: format!("entry {expected} of group number {}", group.0),
                 found: format!("found entry {found} instead of entry {expected}"),
             };
-            Fault::new(Code::R115, kind).at_index(found)
+            Fault::new(Code::DAMAGE, kind).at_index(found)
         }
         ApplyError::Base { group, bounds, present } => {
             let kind = FaultKind::Rule {
                 expected: format!("entries {bounds} of group number {}", group.0),
                 found: format!("only {present} of the entries {bounds} are present"),
             };
-            Fault::new(Code::R115, kind).at_index(bounds.first())
+            Fault::new(Code::DAMAGE, kind).at_index(bounds.first())
         }
     };
     fault.at(from(0)).into()

@@ -15,68 +15,96 @@ mod sector;
 mod wire;
 
 pub(crate) use decode::{AnyRecord, BasePart};
+#[doc(hidden)]
 pub use decode::{EntriesRecord, Op, Record, Records, SnapshotFields};
+#[doc(hidden)]
 pub use encode::{Chain, Payload, TooLarge};
 pub(crate) use encode::{REUSABLE_BYTES_MAX, keep_for_reuse};
+#[doc(hidden)]
 pub use entry::{EntrySizes, EntryView, EntryWalk};
 pub(crate) use entry::{count_fitting, len_of};
+#[doc(hidden)]
 pub use frame::{Found, Frame, FrameType, seal_frame};
+#[doc(hidden)]
 pub use sector::{Anchor, SectorError, SegmentHeader, Settings, SyncSlot};
+#[doc(hidden)]
 pub use wire::Malformed;
 
 /// The version that every sector names. Format 2 only adds record types, so it has this one too.
+#[doc(hidden)]
 pub const FORMAT_VERSION: u32 = 1;
 
 /// Size of a disk sector. Segment headers, sync slots and anchor slots fill one sector each.
+#[doc(hidden)]
 pub const SECTOR_BYTES: usize = 512;
 /// Size of a page. A power cut may damage a whole page that is being written, so data that must
 /// survive such a write is kept on a different page.
+#[doc(hidden)]
 pub const PAGE_BYTES: u64 = 4096;
 
 /// Name of the anchor file.
+#[doc(hidden)]
 pub const ANCHOR_FILE: &str = "anchor.fastlog";
 /// Name of the file that keeps disk space free for the log. It holds no data.
 #[doc(hidden)]
 pub const RESERVE_FILE: &str = "reserve.fastlog";
 /// Suffix of a segment's file name. The segment number precedes it, padded to at least eight
 /// decimal digits.
+#[doc(hidden)]
 pub const SEGMENT_SUFFIX: &str = ".seg";
 /// Size of the anchor file, in bytes.
+#[doc(hidden)]
 pub const ANCHOR_FILE_BYTES: u64 = 2 * PAGE_BYTES;
 /// First bytes of an anchor slot.
+#[doc(hidden)]
 pub const ANCHOR_MAGIC: [u8; 8] = *b"FLOGANCH";
 
 /// First bytes of a segment.
+#[doc(hidden)]
 pub const SEGMENT_MAGIC: [u8; 8] = *b"FLOGSEGM";
 /// First bytes of a sync slot.
+#[doc(hidden)]
 pub const SYNC_MAGIC: [u8; 8] = *b"FLOGSYNC";
 /// Offset of the first sync slot of a segment. The second one is one sector after it.
+#[doc(hidden)]
 pub const SYNC_PAGE_OFFSET: u64 = PAGE_BYTES;
 /// Offset of the first frame of a segment.
+#[doc(hidden)]
 pub const FRAMES_OFFSET: u64 = 2 * PAGE_BYTES;
 
 /// Size of a frame header.
+#[doc(hidden)]
 pub const FRAME_HEADER_BYTES: usize = 32;
 /// Highest offset in a segment at which a frame begins.
+#[doc(hidden)]
 pub const FRAME_OFFSET_MAX: u64 = u32::MAX as u64;
 /// Largest payload of a filler.
+#[doc(hidden)]
 pub const FILLER_PAYLOAD_MAX: usize = 1 << 20;
 /// Largest payload of one frame.
+#[doc(hidden)]
 pub const FRAME_PAYLOAD_MAX: usize = 1 << 30;
 /// Payload size at which a writer ends a frame and continues the batch in the next one.
+#[doc(hidden)]
 pub const FRAME_PAYLOAD_TARGET: usize = 256 << 10;
 /// Largest combined size of the payload, extensions and note of one entry.
+#[doc(hidden)]
 pub const ENTRY_CONTENT_MAX: usize = (1 << 29) - 1;
 /// Maximum length in bytes of a group name, schema, stable key, snapshot id or vote candidate.
+#[doc(hidden)]
 pub const TEXT_MAX: usize = 1 << 16;
 /// Largest batch with its frame headers.
+#[doc(hidden)]
 pub const BATCH_BYTES_MAX: u64 = 1 << 30;
 /// Largest segment number.
+#[doc(hidden)]
 pub const SEGMENT_NO_MAX: u64 = u32::MAX as u64;
 /// Smallest segment size that can be configured.
+#[doc(hidden)]
 pub const SEGMENT_BYTES_MIN: u64 = 16 << 10;
 /// Largest segment size that can be configured. A segment grows beyond its configured size only if
 /// it holds a single large batch.
+#[doc(hidden)]
 pub const SEGMENT_BYTES_MAX: u64 = 1 << 30;
 
 /// A stored checksum is rotated right by `MASK_ROTATE` bits, and then `MASK_DELTA` is added.
@@ -86,10 +114,12 @@ const MASK_DELTA: u32 = 0xa282_ead8;
 /// A random number that identifies a log. It is part of every checksum, so that blocks of another
 /// log are detected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[doc(hidden)]
 pub struct LogUid(pub [u8; 16]);
 
 /// Number of a segment; the first is 1.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[doc(hidden)]
 pub struct SegmentNo(pub u64);
 
 impl SegmentNo {
@@ -116,6 +146,7 @@ impl SegmentNo {
 
 /// Number of a frame. Frames are counted across segments, from 1. 0 means no frame.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[doc(hidden)]
 pub struct Sequence(pub u64);
 
 impl Sequence {
@@ -133,6 +164,7 @@ pub struct GroupNo(pub u32);
 /// A checksum as it is stored, with a mask. Without the mask, the checksum over data that ends with
 /// its own checksum would always be the same number.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[doc(hidden)]
 pub struct Masked(pub u32);
 
 impl Masked {
@@ -146,6 +178,7 @@ impl Masked {
 /// The start value of all checksums in one segment, or in the anchor file. The anchor file counts
 /// as segment 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub struct Salt(u32);
 
 impl Salt {

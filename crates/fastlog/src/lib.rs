@@ -35,6 +35,7 @@ pub mod format;
 mod group_commit;
 mod group_map;
 mod index;
+#[doc(hidden)]
 pub mod limits;
 mod log;
 mod monotonic_clock;
@@ -65,27 +66,40 @@ mod watchers;
 mod watermarks;
 mod writer;
 
+#[doc(no_inline)]
 pub use raftlog_model as model;
+#[doc(no_inline)]
 pub use raftlog_vfs as vfs;
 
 pub use archive::{Archive, ArchiveDir, ArchiveOptions, PurgedSegment};
 pub use batch::{AppliedAndSynced, Batch};
+#[doc(hidden)]
 pub use bulk::{BulkReport, BulkWriter};
 pub use counters::Counters;
 pub use error::{Error, Refusal};
+#[doc(hidden)]
 pub use follow::{Followed, Follower, Visit};
 pub use log::{FastLog, Purged};
 pub use open::RecoveryReport;
-pub use options::{
-    FILL_AHEAD_BYTES, Fill, Memory, Options, PastCache, QUEUE_BYTES, SEGMENT_BYTES, Stepping,
-};
+#[doc(hidden)]
+pub use options::{FILL_AHEAD_BYTES, QUEUE_BYTES, SEGMENT_BYTES, Stepping};
+pub use options::{Fill, Memory, Options, PastCache};
+#[doc(hidden)]
 pub use read::PlacedEntry;
+#[doc(hidden)]
 pub use records::{RecordView, Standing};
+#[doc(hidden)]
 pub use recovery::TornTail;
-pub use ticket::{Reaching, Ticket};
+#[doc(hidden)]
+pub use ticket::Reaching;
+pub use ticket::Ticket;
+#[doc(hidden)]
 pub use view::{Counts, LogView};
+#[doc(hidden)]
 pub use walk::OpeningWatch;
-pub use watermarks::{OpNo, Watermarks};
+#[doc(hidden)]
+pub use watermarks::OpNo;
+pub use watermarks::Watermarks;
 
 /// Makes `cargo test` compile and run the examples in README.md.
 #[cfg(doctest)]

@@ -252,7 +252,7 @@ impl Opener<'_> {
             // The first segments were purged. A purge first writes a base (a batch with the state
             // of every group), so a log without one is damaged.
             let kind = FaultKind::Missing { what: "record", name: "base".to_owned() };
-            return Err(Fault::new(Code::R115, kind).into());
+            return Err(Fault::new(Code::DAMAGE, kind).into());
         }
         let judged = self.clock.monotonic();
         let mut report = RecoveryReport {

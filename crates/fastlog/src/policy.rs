@@ -12,16 +12,21 @@ pub use raftlog_model::Durability;
 
 /// Time between the starts of two syncs at level 0, while there is unsynced data. The actual
 /// interval is longer only if a sync itself takes longer.
+#[doc(hidden)]
 pub const SYNC_INTERVAL: Duration = Duration::from_millis(1000);
 /// Default limit for the number of entries that wait for a flush.
+#[doc(hidden)]
 pub const QUEUE_ENTRIES: u32 = 1024;
 /// Default threshold of [`Flush::Batch`], in entries.
+#[doc(hidden)]
 pub const BATCH_ENTRIES: u32 = 1000;
 /// Default interval of [`Flush::Batch`].
+#[doc(hidden)]
 pub const BATCH_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Whether an operation is written to disk before or after it becomes visible.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[doc(hidden)]
 pub enum Strategy {
     /// An operation is written before it is acknowledged or seen by readers.
     #[default]
@@ -66,6 +71,7 @@ impl Flush {
 
 /// What an acknowledgement waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[doc(hidden)]
 pub enum Ack {
     /// The operation's position in the log is assigned.
     Accepted,
@@ -81,6 +87,7 @@ pub enum Ack {
 /// sync, and W = max([`SYNC_INTERVAL`], S) + S. Then the age is `fixed` + `flushes` * F, plus W if
 /// `sync_window` is set.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[doc(hidden)]
 pub struct Age {
     /// The part that does not depend on the disk.
     pub fixed: Duration,
@@ -100,6 +107,7 @@ impl Age {
 
 /// Which acknowledged entries a failure may lose.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub enum Loss {
     /// Nothing.
     Nothing,
@@ -124,6 +132,7 @@ pub enum Loss {
 /// A batch that only moves commit indexes is acknowledged only to a caller that waits for it. Until
 /// somebody does, no [`Loss`] limits its age: see [`FastLog::submit`](crate::FastLog::submit).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub struct Promise {
     /// What an acknowledgement waits for.
     pub ack: Ack,

@@ -128,7 +128,7 @@ impl RangeReader {
         let missing_last = self.next.and_then(LogIndex::previous).unwrap_or(self.last);
         let name = format!("{wanted} to {missing_last}");
         let kind = FaultKind::Missing { what: "the range of entries", name };
-        Err(Fault::new(Code::R115, kind).at_index(wanted).into())
+        Err(Fault::new(Code::DAMAGE, kind).at_index(wanted).into())
     }
 
     /// Looks up the entry `wanted` in the index. Returns `None` if it does not exist.
@@ -213,7 +213,7 @@ impl RangeReader {
         let Ok(view) = EntryView::decode_after(records, at, skip, index, term) else {
             let kind = FaultKind::field("entry", "a valid value", "invalid");
             let place = self.place_of(&span, at, 0);
-            return Err(Fault::new(Code::R122, kind).at(place).at_index(index).into());
+            return Err(Fault::new(Code::UNDECODABLE, kind).at(place).at_index(index).into());
         };
         let is_last = index == span.range.last();
         self.cursor = (index.next().unwrap_or(index), if is_last { 0 } else { view.span.end });
@@ -278,7 +278,7 @@ impl RangeReader {
                     // The index stores neither sequence nor checksum, so zeros stand in for them.
                     let kind = frame_fault(&other, Sequence(0), Masked(0));
                     let place = self.place_of(span, at, len);
-                    return Err(Fault::new(Code::R115, kind).at(place).at_index(index).into());
+                    return Err(Fault::new(Code::DAMAGE, kind).at(place).at_index(index).into());
                 }
                 Err(error) if self.source.live && error.source.kind() == ErrorKind::NotFound => {
                     return Err(Error::Gone { index });

@@ -210,14 +210,18 @@ impl Verdict {
                 // If `lost_header` is `None`, reading stopped at the first segment's header.
                 let first = || (SegmentNo(1), self.stop.reason.clone());
                 let (number, reason) = self.lost_header.clone().unwrap_or_else(first);
-                Fault::new(Code::R116, reason).at(files.place(number, 0, SECTOR_BYTES as u64))
+                Fault::new(Code::MISSING_FILES, reason).at(files.place(
+                    number,
+                    0,
+                    SECTOR_BYTES as u64,
+                ))
             }
             Case::Missing => {
                 let name = format!("{} to {}", self.expected.0, self.sync_point.0);
                 let kind = FaultKind::Missing { what: "the range of frames", name };
-                Fault::new(Code::R115, kind).at(here(0))
+                Fault::new(Code::DAMAGE, kind).at(here(0))
             }
-            _ => Fault::new(Code::R115, self.stop.reason.clone()).at(here(self.bytes)),
+            _ => Fault::new(Code::DAMAGE, self.stop.reason.clone()).at(here(self.bytes)),
         }
     }
 }

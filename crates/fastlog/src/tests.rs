@@ -515,7 +515,7 @@ fn a_view_continues_after_damage_and_reports_what_is_missing() {
     assert!(matches!(sim_log(&damaged, &options()), Err(Error::Fault(_))));
     let view = LogView::open(Arc::new(damaged), Path::new("/log")).expect("opens");
     let [fault] = view.faults() else { panic!("{:?}", view.faults()) };
-    assert_eq!(fault.code, Code::R115);
+    assert_eq!(fault.code, Code::DAMAGE);
     assert_eq!(fault.place.as_ref().map(|place| place.file.as_ref()), Some(path));
     let heads: Vec<_> = view.heads(&GroupId::Unnamed, IndexRange::ALL).collect();
     assert_eq!(heads.iter().filter(|head| head.is_err()).count(), 1);
@@ -586,13 +586,13 @@ fn each_damaged_region_is_reported_as_one_fault() {
     // The file, the damage, the damaged bytes, and the expected code: R115 for damaged frames, R116
     // for a damaged header or a missing segment.
     let damages = [
-        ("00000002.seg", flip(9000), Code::R115),
-        ("00000002.seg", flip(12_000), Code::R115),
-        ("00000004.seg", flip(FRAMES_OFFSET + 20), Code::R115),
-        ("00000006.seg", flip(40), Code::R116),
-        ("00000008.seg", (Damage::Missing, 0..u64::MAX), Code::R116),
-        ("00000010.seg", (Damage::ZeroedPage { page: 3 }, 12_288..16_384), Code::R115),
-        ("00000011.seg", (Damage::ZeroedSector { sector: 20 }, 10_240..10_752), Code::R115),
+        ("00000002.seg", flip(9000), Code::DAMAGE),
+        ("00000002.seg", flip(12_000), Code::DAMAGE),
+        ("00000004.seg", flip(FRAMES_OFFSET + 20), Code::DAMAGE),
+        ("00000006.seg", flip(40), Code::MISSING_FILES),
+        ("00000008.seg", (Damage::Missing, 0..u64::MAX), Code::MISSING_FILES),
+        ("00000010.seg", (Damage::ZeroedPage { page: 3 }, 12_288..16_384), Code::DAMAGE),
+        ("00000011.seg", (Damage::ZeroedSector { sector: 20 }, 10_240..10_752), Code::DAMAGE),
     ];
     let mut disk = fs.disk();
     for (name, (damage, _), _) in &damages {
@@ -670,5 +670,8 @@ fn records_show_whether_they_are_still_in_use() {
     let torn = view.torn().expect("torn");
     assert_eq!((torn.frames_behind, torn.segments_behind), (0, 0));
     // R114 is a torn tail.
-    assert_eq!(view.faults().iter().map(|fault| fault.code).collect::<Vec<_>>(), [Code::R114]);
+    assert_eq!(
+        view.faults().iter().map(|fault| fault.code).collect::<Vec<_>>(),
+        [Code::TORN_WRITE]
+    );
 }

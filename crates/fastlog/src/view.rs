@@ -137,7 +137,7 @@ impl LogView {
         drop(combined);
         let mut log = LogView::read(&vfs, dir, (live, false), watch)?;
         let found = "the archive is damaged, so only the log itself is read".to_owned();
-        let fault = Fault::new(Code::R116, FaultKind::Note { found });
+        let fault = Fault::new(Code::MISSING_FILES, FaultKind::Note { found });
         log.faults.push(fault.as_severity(Severity::Warning));
         log.faults.append(&mut damage);
         Ok(log)
@@ -212,7 +212,7 @@ impl LogView {
         for number in segments.iter().filter(|number| **number < oldest) {
             let found = "a segment that is no longer needed; the next start removes it";
             let kind = FaultKind::Note { found: found.to_owned() };
-            faults.push(Fault::new(Code::R117, kind).at(files.place(*number, 0, 0)));
+            faults.push(Fault::new(Code::STRAY_FILES, kind).at(files.place(*number, 0, 0)));
         }
         faults.extend(walk.tables.groups.values().filter_map(skipped_history_fault));
         let counts = Counts {
@@ -281,7 +281,7 @@ impl LogView {
     /// Whether the store is damaged. A torn tail does not count, as it may never have been synced.
     pub(super) fn is_damaged(&self) -> bool {
         // Damage that a crash cannot explain, or missing files.
-        let is_damage = |fault: &Fault| matches!(fault.code, Code::R115 | Code::R116);
+        let is_damage = |fault: &Fault| matches!(fault.code, Code::DAMAGE | Code::MISSING_FILES);
         self.faults.iter().any(|f| is_damage(f) && f.severity == Severity::Error)
     }
 
@@ -446,7 +446,7 @@ fn read_past_damage(
     }
     if !walk.tables.is_complete && !damaged && !walk.walked.is_empty() {
         let kind = FaultKind::Missing { what: "the list of", name: "all groups".to_owned() };
-        faults.push(Fault::new(Code::R115, kind));
+        faults.push(Fault::new(Code::DAMAGE, kind));
     }
     Ok(torn)
 }
@@ -458,7 +458,7 @@ fn tail_fault(tail: &TornTail, case: Case, walk: &Walk<'_>) -> Fault {
              interrupted write; {} sound frames follow",
             tail.reason, tail.last.0, tail.frames_behind
         );
-        return Fault::new(Code::R114, FaultKind::Note { found }).at(tail.place.clone());
+        return Fault::new(Code::TORN_WRITE, FaultKind::Note { found }).at(tail.place.clone());
     }
     let found = match tail.segments_behind {
         1 => "an unfinished segment; the next start removes it".to_owned(),
@@ -466,7 +466,7 @@ fn tail_fault(tail: &TornTail, case: Case, walk: &Walk<'_>) -> Fault {
     };
     let begin = walk.unread.first().map(|segment| walk.files.place(*segment, 0, 0));
     let place = begin.unwrap_or_else(|| tail.place.clone());
-    Fault::new(Code::R117, FaultKind::Note { found }).at(place)
+    Fault::new(Code::STRAY_FILES, FaultKind::Note { found }).at(place)
 }
 
 /// Reports archived entries that a gap separates from the log, because the log continued after a
@@ -477,7 +477,7 @@ fn skipped_history_fault(group: &Group) -> Option<Fault> {
         group.skipped_history?.words(),
         group.compacted?.index
     );
-    let fault = Fault::new(Code::R101, FaultKind::Note { found }).in_group(&group.id);
+    let fault = Fault::new(Code::HOLE, FaultKind::Note { found }).in_group(&group.id);
     Some(fault.as_severity(Severity::Info))
 }
 

@@ -211,7 +211,8 @@ impl<'f> Walk<'f> {
                     sector_fault("a sync slot", &error)
                 }
             };
-            let fault = Fault::new(Code::R116, kind).at(file.place(offset, SECTOR_BYTES as u64));
+            let fault =
+                Fault::new(Code::MISSING_FILES, kind).at(file.place(offset, SECTOR_BYTES as u64));
             // This is only a warning, because the other slot and the frames also have sync points.
             let fault = fault.as_severity(Severity::Warning);
             // The slots of a segment that follows damage are read twice, so make sure that each

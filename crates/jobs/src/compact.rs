@@ -4,11 +4,14 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::model::{IoError, Severity};
+use crate::model::{Finding, IoError};
 use crate::store::StoreFile;
 use crate::store::target::remove_tree;
-use crate::store::{Opened, with_suffix};
+use crate::store::{Input, with_suffix};
 use crate::vfs::{FileKind, Fs, Holder, OpenMode, Writers, parent_of};
+
+#[doc(hidden)]
+pub use crate::compat::compact::*;
 
 /// Why a log must not be compacted.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,7 +29,7 @@ pub enum Unfit {
 ///
 /// # Errors
 /// See [`Unfit`].
-pub fn check(opened: &Opened) -> Result<(), Unfit> {
+pub fn check_fit(opened: Input<'_>) -> Result<(), Unfit> {
     if let Some(why) = opened.store.format().why_not_smaller() {
         return Err(Unfit::NotSmaller(why));
     }
@@ -47,18 +50,17 @@ pub struct Saving {
 
 /// `Some` if more than half of the file is free space, and enough to justify stopping a server. A
 /// log with which its server cannot start has to be put right first.
-pub fn saving(fs: &dyn Fs, opened: &Opened) -> Option<Saving> {
+pub fn saving_of(fs: &dyn Fs, opened: Input<'_>) -> Option<Saving> {
     /// redb reserves this much in every new file.
     const FREE_BYTES_MIN: u64 = 4 << 20;
-    let is_unusable =
-        opened.description.faults.iter().any(|fault| fault.severity == Severity::Error);
-    if is_unusable || check(opened).is_err() {
+    let is_unusable = opened.description.findings.iter().any(Finding::is_error);
+    if is_unusable || check_fit(opened).is_err() {
         return None;
     }
     let space = opened.store.space().ok()?;
     let stored = opened.store.files().iter().map(|file| stored_bytes(fs, file)).sum::<u64>();
     // A server would reserve this much again at its next write.
-    let reserved = opened.description.product().map_or(0, |it| it.rules().reserved_bytes());
+    let reserved = opened.description.server().map_or(0, |it| it.reserved_bytes);
     let file_bytes = space.file_bytes.saturating_sub(reserved).min(stored);
     let free_bytes = file_bytes.saturating_sub(space.live_bytes);
     (free_bytes > file_bytes / 2 && free_bytes > FREE_BYTES_MIN).then(|| {

@@ -1,46 +1,46 @@
-//! Names of earlier releases, kept so that programs written for them still compile. Each module here
-//! is re-exported where its names were.
+//! What earlier releases offered: old names, and closed types as views of the open ones. Each module
+//! here is re-exported where its names were.
 
-use std::collections::BTreeSet;
+pub(crate) mod backup;
+pub(crate) mod compare_nodes;
+pub(crate) mod decode;
+pub(crate) mod inspect;
+pub(crate) mod losses;
+pub(crate) mod migrate;
+pub(crate) mod node;
+pub(crate) mod recover;
+pub(crate) mod repair;
+pub(crate) mod verify;
 
 use crate::archive::ContentDigester;
 use crate::inspect::{Filter, GroupView, Overview};
 use crate::migrate::LossName;
 use crate::model::LogIndex;
-use crate::node::{Cluster, Log, Membership};
+use crate::node::Cluster;
+use crate::store::{Input, Opened};
+
+/// Lends the jobs what `opened` is a view of.
+fn lend<T>(opened: &Opened, job: impl FnOnce(Input<'_>) -> T) -> T {
+    node::Source::from(opened).lend(job)
+}
 
 pub(crate) mod archive {
+    #[doc(hidden)]
     pub use crate::archive::fits_sparse_header as takes_holes;
 }
 
-pub(crate) mod compare_nodes {
-    pub use crate::compare::nodes::{IncompatiblePair as Unfit, find_incompatible_pair as unfit};
-}
+pub(crate) mod compact {
+    use crate::compact::{Saving, Unfit, check_fit, saving_of};
+    use crate::store::Opened;
+    use crate::vfs::Fs;
 
-pub(crate) mod decode {
-    pub use crate::decode::{
-        MembershipPayload as Carries, apply_membership_change as take_change,
-        apply_membership_change_in_dialect as take_change_of,
-        decodes_as_membership as tells_membership, membership_bytes as members_in,
-        writes_key as writes,
-    };
-}
+    pub fn check(opened: &Opened) -> Result<(), Unfit> {
+        super::lend(opened, check_fit)
+    }
 
-pub(crate) mod inspect {
-    pub use crate::inspect::{
-        FollowCallbacks as Audience, json_escaped as in_json, overview_of_node as look,
-        require_append_times as refuse_without_times,
-    };
-}
-
-pub(crate) mod migrate {
-    pub use crate::migrate::{
-        RealTargets as Doors, TargetMaker as Ends, unmigrated_snapshots_note as snapshots_kept,
-    };
-}
-
-pub(crate) mod node {
-    pub use crate::node::{HeadVisitor as EachHead, StoreCheckStats as Container};
+    pub fn saving(fs: &dyn Fs, opened: &Opened) -> Option<Saving> {
+        super::lend(opened, |source| saving_of(fs, source))
+    }
 }
 
 pub(crate) mod runbook {
@@ -51,11 +51,38 @@ pub(crate) mod runbook {
         try_render(name, nodes, form, command).unwrap_or_else(|error| format!("# {error}\n"))
     }
 
+    #[doc(hidden)]
     pub use crate::runbook::first_duplicate_name as twice;
 }
 
 pub(crate) mod strays {
+    use std::path::Path;
+
+    use crate::runbook::Name;
+    use crate::runbook::strays::{Places, Verdict, find};
+    use crate::store::{Description, Opened, StoreError};
+    use crate::vfs::Fs;
+
+    #[doc(hidden)]
     pub use crate::runbook::strays::process_using_log as user;
+
+    pub fn strays(
+        fs: &dyn Fs,
+        procedure: Name,
+        places: Places<'_>,
+        keep: Option<&str>,
+        open: &mut dyn FnMut(&Path) -> Result<Opened, StoreError>,
+    ) -> Result<Verdict, StoreError> {
+        find(fs, procedure, places, keep, &mut |path| Ok(open(path)?.into())).map_err(|error| {
+            let description = error.advice().and(error.description()).map(Description::from);
+            match (description.and_then(|it| it.conversion_for_server()), error.into()) {
+                (Some(command), StoreError::Unsupported { path, what, way_out }) => {
+                    StoreError::Unsupported { path, what, way_out: format!("{way_out}: {command}") }
+                }
+                (_, error) => error,
+            }
+        })
+    }
 }
 
 impl Cluster {
@@ -144,27 +171,11 @@ impl GroupView {
     }
 }
 
-impl Log {
-    #[doc(hidden)]
-    #[deprecated(note = "it is now called `committed_index`")]
-    pub fn committed(&self) -> Option<LogIndex> {
-        self.committed_index()
-    }
-}
-
 impl LossName {
     #[doc(hidden)]
     #[deprecated(note = "it is now called `is_only_reported`")]
     pub fn needs_no_acceptance(self) -> bool {
         self.is_only_reported()
-    }
-}
-
-impl Membership {
-    #[doc(hidden)]
-    #[deprecated(note = "it is now called `voter_sets`")]
-    pub fn voters(&self) -> Vec<BTreeSet<&str>> {
-        self.voter_sets()
     }
 }
 

@@ -1,25 +1,38 @@
 //! The work behind the commands of `raftlog`, without its command line. A caller gets the same
 //! decisions as an operator; results are values, and remedies are [`model::Remedy`]s.
 
+#[doc(hidden)]
 pub mod archive;
 pub mod backup;
+#[doc(hidden)]
 pub mod compact;
 pub mod compare;
+#[allow(missing_docs)]
 mod compat;
 mod copy;
+#[doc(hidden)]
 pub mod decode;
+#[doc(hidden)]
 pub mod dual;
 #[doc(hidden)]
 pub mod histogram;
 pub mod inspect;
 pub mod live;
 pub mod migrate;
+#[doc(hidden)]
 pub mod node;
 pub mod repair;
+#[doc(hidden)]
 pub mod runbook;
 pub mod verify;
 
+#[doc(no_inline)]
 pub use raftlog_fastlog as fastlog;
-pub use raftlog_model::{self as model, bytes, event, rules};
+#[doc(no_inline)]
+pub use raftlog_model::{self as model, event};
+#[doc(hidden)]
+pub use raftlog_model::{bytes, rules};
+#[doc(no_inline)]
 pub use raftlog_store as store;
+#[doc(no_inline)]
 pub use raftlog_vfs as vfs;

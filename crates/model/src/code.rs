@@ -24,70 +24,95 @@ impl Severity {
     }
 }
 
-macro_rules! codes {
-    ($($name:ident $severity:ident $title:literal)*) => {
-        /// A rule of `raftlog verify`. A code never changes its meaning.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-        #[allow(missing_docs)]
-        pub enum Code { $(#[doc = $title] $name,)* }
+/// The code of a finding: the rule of `raftlog verify` that is broken. A code never changes its
+/// meaning, and later releases add more.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Rule(u16);
 
-        impl Code {
-            /// Every code, ascending.
-            pub const ALL: &'static [Code] = &[$(Code::$name,)*];
+/// A rule that the released `Code` lacks names the nearest one that it has, after `like`.
+macro_rules! rules {
+    ($($name:ident $number:literal $(like $near:ident)?, $severity:ident, $title:literal;)*) => {
+        impl Rule {
+            $(#[doc = concat!("R", $number, ": ", $title, ".")] pub const $name: Rule = Rule($number);)*
 
-            /// The code as printed.
-            pub fn as_str(self) -> &'static str {
-                match self { $(Code::$name => stringify!($name),)* }
-            }
+            /// Every rule of this release, ascending.
+            pub const ALL: &'static [Rule] = &[$(Rule::$name,)*];
 
             /// The rule in one line.
             pub fn title(self) -> &'static str {
-                match self { $(Code::$name => $title,)* }
+                match self {
+                    $(Rule::$name => $title,)*
+                    _ => "a rule of a later release of raftlog",
+                }
             }
 
             /// The default severity. A finding can override it.
             pub fn severity(self) -> Severity {
-                match self { $(Code::$name => Severity::$severity,)* }
+                match self {
+                    $(Rule::$name => Severity::$severity,)*
+                    _ => Severity::Error,
+                }
+            }
+
+            pub(crate) fn nearest_released(self) -> Rule {
+                match self {
+                    $($(Rule::$name => Rule::$near,)?)*
+                    _ => self,
+                }
             }
         }
     };
 }
 
-codes! {
-    R101 Error "hole in the index sequence"
-    R102 Error "term goes down as index goes up"
-    R103 Error "two entries with the same index and different contents"
-    R104 Error "ghost: a deleted entry that comes back when the server loads the log"
-    R105 Error "commit index above the last index"
-    R106 Error "current term below the last entry's term, or vote term above the current term"
-    R107 Error "a gap between the snapshot and the first entry"
-    R108 Error "term of a snapshot, purge or commit differs from the entry at the same index"
-    R109 Error "snapshot checksum wrong or missing"
-    R110 Warning "the members of the cluster are unknown or in doubt"
-    R111 Warning "entry above the server's size limit"
-    R112 Warning "unknown entry type, or a large value without its last chunk"
-    R113 Error "the current term is missing"
-    R114 Warning "incomplete write or zeros at the end of the log"
-    R115 Error "damage that a crash cannot explain"
-    R116 Error "files of the log are missing, or do not belong together"
-    R117 Warning "files that no server opens"
-    R118 Error "the state machine applied more than the log holds, or less than its snapshot"
-    R119 Error "damaged database file"
-    R120 Error "entry stored under a wrong index"
-    R121 Warning "sound data that the server refuses or misreads"
-    R122 Error "entry that cannot be decoded"
-    R123 Warning "the newest commit is damaged, so an older one was used"
-    R124 Warning "bytes after the end of an encoded entry"
-    R125 Error "impossible term, vote or other state value"
-    R126 Info "the log begins above 1, and raftlog has read no snapshot of the earlier entries"
-    R127 Error "index that the format cannot hold"
-    R128 Info "data that cannot be checked, because the format has no checksum or no lock"
-    R129 Info "files that take space, and why"
-    R130 Warning "the next start does harm"
+rules! {
+    HOLE 101, Error, "hole in the index sequence";
+    FALLING_TERM 102, Error, "term goes down as index goes up";
+    CONFLICTING_ENTRIES 103, Error, "two entries with the same index and different contents";
+    GHOST 104, Error, "ghost: a deleted entry that comes back when the server loads the log";
+    COMMIT_BEYOND_LOG 105, Error, "commit index above the last index";
+    LOW_TERM 106, Error, "current term below the last entry's term, or vote term above the current term";
+    GAP_AFTER_SNAPSHOT 107, Error, "a gap between the snapshot and the first entry";
+    TERM_MISMATCH 108, Error, "term of a snapshot, purge or commit differs from the entry at the same index";
+    BROKEN_SNAPSHOT 109, Error, "snapshot checksum wrong or missing";
+    DOUBTFUL_MEMBERS 110, Warning, "the members of the cluster are unknown or in doubt";
+    OVERSIZED_ENTRY 111, Warning, "entry above the server's size limit";
+    UNKNOWN_ENTRY 112, Warning, "unknown entry type, or a large value without its last chunk";
+    MISSING_TERM 113, Error, "the current term is missing";
+    TORN_WRITE 114, Warning, "incomplete write or zeros at the end of the log";
+    DAMAGE 115, Error, "damage that a crash cannot explain";
+    MISSING_FILES 116, Error, "files of the log are missing, or do not belong together";
+    STRAY_FILES 117, Warning, "files that no server opens";
+    STATE_MISMATCH 118, Error, "the state machine applied more than the log holds, or less than its snapshot";
+    DAMAGED_DATABASE 119, Error, "damaged database file";
+    WRONG_INDEX 120, Error, "entry stored under a wrong index";
+    REFUSED_DATA 121, Warning, "sound data that the server refuses or misreads";
+    UNDECODABLE 122, Error, "entry that cannot be decoded";
+    OLDER_COMMIT 123, Warning, "the newest commit is damaged, so an older one was used";
+    TRAILING_BYTES 124, Warning, "bytes after the end of an encoded entry";
+    IMPOSSIBLE_STATE 125, Error, "impossible term, vote or other state value";
+    UNSEEN_SNAPSHOT 126, Info, "the log begins above 1, and raftlog has read no snapshot of the earlier entries";
+    UNFIT_INDEX 127, Error, "index that the format cannot hold";
+    UNCHECKED 128, Info, "data that cannot be checked, because the format has no checksum or no lock";
+    WASTED_SPACE 129, Info, "files that take space, and why";
+    HARMFUL_START 130, Warning, "the next start does harm";
 }
 
-impl fmt::Display for Code {
+impl Rule {
+    /// Reads a code as it is printed. A file of a later release may have one that this release lacks.
+    pub fn parse(code: &str) -> Option<Rule> {
+        let rule = Rule(code.strip_prefix('R')?.parse().ok()?);
+        (rule.to_string() == code).then_some(rule)
+    }
+}
+
+impl fmt::Display for Rule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.as_str())
+        write!(f, "R{}", self.0)
+    }
+}
+
+impl fmt::Debug for Rule {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
     }
 }

@@ -1,8 +1,13 @@
-//! Deprecated aliases that keep code written for earlier releases compiling.
+//! What earlier releases offered: old names, and closed types as views of the open ones.
+
+mod findings;
 
 use crate::event::{Meter, Observer, Stopped};
 use crate::rules::Checker;
 use crate::{EntryHead, Fault, Findings, HeadRun};
+
+pub(crate) use findings::FaultViews;
+pub use findings::{Code, Remedies};
 
 impl Checker<'_> {
     #[doc(hidden)]

@@ -5,6 +5,7 @@ use std::ops::ControlFlow;
 
 /// What a job is doing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[doc(hidden)]
 pub enum Phase {
     /// Opening a store. For some formats this reads the whole store.
     Opening,
@@ -125,6 +126,7 @@ impl Observer for Unobserved {
 
 /// Counts the work of a phase, and reports it to an observer from time to time.
 #[derive(Debug)]
+#[doc(hidden)]
 pub struct Meter {
     phase: Phase,
     bytes: u64,
@@ -245,10 +247,12 @@ impl Meter {
 
 /// A number of entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub struct EntryCount(pub u64);
 
 /// The observer wants the job to stop.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub struct Stopped;
 
 fn send(observer: &mut dyn Observer, event: &Event) -> Result<(), Stopped> {

@@ -1,5 +1,6 @@
 //! Faults, which describe wrong data by rule and location, and I/O errors.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -119,6 +120,16 @@ impl FaultKind {
         FaultKind::Field { what, expected: expected.into(), found: found.into() }
     }
 
+    /// The message, if it is free text.
+    #[doc(hidden)]
+    pub fn text_mut(&mut self) -> Option<&mut String> {
+        match self {
+            FaultKind::Note { found } | FaultKind::Rule { found, .. } => Some(found),
+            FaultKind::Broken { message, .. } => Some(message),
+            _ => None,
+        }
+    }
+
     /// The expected value, or `None` if the fault has none.
     pub fn expected(&self) -> Option<String> {
         match self {
@@ -176,7 +187,7 @@ impl fmt::Display for FaultKind {
     }
 }
 
-/// A fault in data: the broken rule, the location and the details.
+/// Wrong bytes, as the code that reads them raises it: a [`Finding`](crate::Finding) without a remedy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fault {
     /// The rule.
@@ -255,6 +266,24 @@ impl Fault {
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.code, self.kind)
+    }
+}
+
+/// The codes and locations of faults that were already reported, to detect duplicates.
+#[derive(Clone, Debug, Default)]
+pub struct KnownFaults(BTreeSet<(Code, Place)>);
+
+impl KnownFaults {
+    /// Remembers these faults.
+    pub fn of(faults: &[Fault]) -> KnownFaults {
+        let place = |fault: &Fault| Some((fault.code, fault.place.clone()?));
+        KnownFaults(faults.iter().filter_map(place).collect())
+    }
+
+    /// Whether a fault with the same code and location is known.
+    pub fn has(&self, fault: &Fault) -> bool {
+        let place = fault.place.clone().map(|place| (fault.code, place));
+        place.is_some_and(|place| self.0.contains(&place))
     }
 }
 

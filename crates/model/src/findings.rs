@@ -1,152 +1,143 @@
-//! Collects the faults that a job finds.
+//! Collects the findings of a job.
 
 use std::cmp::Ordering;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use crate::remedy::{Advice, Wording};
-use crate::{Code, Fault, Place, Severity};
+use crate::compat::FaultViews;
+use crate::remedy::Wording;
+use crate::{Finding, Rule, Severity};
 
-/// The faults that a job found. All are counted, but at most [`Findings::KEPT_PER_CODE`] of each
-/// code are kept, to limit memory use on a badly damaged store.
+/// The findings of a job. All are counted, but at most [`Findings::KEPT_PER_CODE`] of each code are
+/// kept, to limit memory use on a badly damaged store.
 #[derive(Clone, Debug, Default)]
 pub struct Findings {
-    by_code: BTreeMap<Code, FaultsOfCode>,
+    by_code: BTreeMap<Rule, OfCode>,
+    pub(crate) views: FaultViews,
 }
 
-/// The faults with the same code.
+/// The findings with the same code.
 #[derive(Clone, Debug, Default)]
-struct FaultsOfCode {
-    kept: Vec<(Fault, Option<Advice>)>,
-    /// How many faults there are of each [`Severity`], including those that are not kept.
+struct OfCode {
+    kept: Vec<Finding>,
+    /// How many there are of each [`Severity`], including those that are not kept.
     counts: [u64; 3],
 }
 
-impl FaultsOfCode {
+impl OfCode {
     fn count(&self) -> u64 {
         self.counts.iter().sum()
     }
 
-    fn errors(&self) -> u64 {
-        self.counts[Severity::Error as usize]
-    }
-
-    /// Keeps `fault` if there is room. If there is none, `fault` takes the place of the newest kept
-    /// fault of a lower severity, so that harmless faults cannot hide an error. If no kept fault
-    /// has a lower severity, `fault` is dropped.
-    fn keep(&mut self, (fault, advice): (Fault, Option<Advice>)) {
+    /// Keeps `finding` if there is room. If there is none, it takes the place of the newest one of a
+    /// lower severity, so that harmless findings cannot hide an error. If there is no such one, it is
+    /// dropped.
+    fn keep(&mut self, finding: Finding) {
         if self.kept.len() == Findings::KEPT_PER_CODE {
-            // Usually all faults of a code have the same severity, and no search is needed.
-            if self.counts.iter().take(fault.severity as usize).all(|count| *count == 0) {
+            // Usually all findings of a code have the same severity, and no search is needed.
+            if self.counts.iter().take(finding.severity as usize).all(|count| *count == 0) {
                 return;
             }
-            let lesser = self.kept.iter().rposition(|(kept, _)| kept.severity < fault.severity);
+            let lesser = self.kept.iter().rposition(|kept| kept.severity < finding.severity);
             let Some(lesser) = lesser else { return };
             self.kept.remove(lesser);
         }
-        self.kept.push((fault, advice));
+        self.kept.push(finding);
     }
 }
 
 impl Findings {
-    /// How many faults of one code are kept.
+    /// How many findings of one code are kept.
     pub const KEPT_PER_CODE: usize = 1_000;
 
-    /// Adds a fault.
-    pub fn add(&mut self, fault: Fault) {
-        self.add_advised(fault, None);
+    fn by_code_mut(&mut self) -> &mut BTreeMap<Rule, OfCode> {
+        self.views.take();
+        &mut self.by_code
     }
 
-    /// Adds a fault with its remedy.
-    pub fn add_advised(&mut self, fault: Fault, advice: Option<Advice>) {
-        let faults = self.by_code.entry(fault.code).or_default();
-        faults.counts[fault.severity as usize] += 1;
-        faults.keep((fault, advice));
+    /// Adds a finding.
+    pub fn push(&mut self, finding: impl Into<Finding>) {
+        let finding = finding.into();
+        let of_code = self.by_code_mut().entry(finding.code).or_default();
+        of_code.counts[finding.severity as usize] += 1;
+        of_code.keep(finding);
     }
 
-    /// Asks for the remedy of every kept fault that has none yet.
-    pub fn advise(&mut self, advice_for: impl Fn(&Fault) -> Option<Advice>) {
-        for (fault, advice) in self.by_code.values_mut().flat_map(|faults| &mut faults.kept) {
-            *advice = advice.take().or_else(|| advice_for(fault));
-        }
+    /// The kept findings, by code and then in the order in which they were added.
+    pub fn iter(&self) -> impl Iterator<Item = &Finding> + Clone {
+        self.by_code.values().flat_map(|of_code| &of_code.kept)
     }
 
-    /// Drops the remedies that `is_void` selects.
-    pub fn forget_advice(&mut self, is_void: impl Fn(&Advice) -> bool) {
-        for (_, advice) in self.by_code.values_mut().flat_map(|faults| &mut faults.kept) {
-            advice.take_if(|advice| is_void(advice));
-        }
+    /// The kept findings, sorted by file, offset and index. Those without a location come last.
+    pub fn by_place(&self) -> Vec<&Finding> {
+        let mut kept: Vec<_> = self.iter().collect();
+        kept.sort_by(|a, b| compare_places(a, b));
+        kept
     }
 
-    /// Like [`Findings::kept`], with the remedies.
-    pub fn advised(&self) -> impl Iterator<Item = (&Fault, Option<&Advice>)> {
-        let kept = self.by_code.values().flat_map(|faults| &faults.kept);
-        kept.map(|(fault, advice)| (fault, advice.as_ref()))
+    /// Lets `change` complete the kept findings. It must leave their codes and severities alone,
+    /// because they are counted already.
+    #[doc(hidden)]
+    pub fn update(&mut self, change: impl FnMut(&mut Finding)) {
+        self.by_code_mut().values_mut().flat_map(|of_code| &mut of_code.kept).for_each(change);
     }
 
     /// Adds the specific remedies to the messages. A second call changes nothing.
+    #[doc(hidden)]
     pub fn worded(mut self, wording: Wording) -> Findings {
-        for (fault, advice) in self.by_code.values_mut().flat_map(|faults| &mut faults.kept) {
-            if let Some(advice) = advice {
-                advice.tell(fault, wording);
-            }
-        }
+        self.update(|finding| finding.tell(wording));
         self
     }
 
-    /// Finds the kept faults that have the same code and location as `fault`. If they lack a group,
-    /// an index or a term, it is copied from `fault`. This is for damage that was found before its
-    /// entry could be identified.
-    pub fn fill_in_entry_details(&mut self, fault: &Fault) {
-        let faults = self.by_code.get_mut(&fault.code);
-        let kept = faults.map(|faults| faults.kept.iter_mut()).into_iter().flatten();
-        let kept = kept.map(|(known, _)| known);
-        for known in kept.filter(|known| known.place.is_some() && known.place == fault.place) {
-            known.index = known.index.or(fault.index);
-            known.term = known.term.or(fault.term);
-            known.group = known.group.take().or_else(|| fault.group.clone());
+    /// Finds the kept findings that have the same code and location as `finding`. If they lack a
+    /// group, an index or a term, it is copied from `finding`. This is for damage that was found before
+    /// its entry could be identified.
+    #[doc(hidden)]
+    pub fn add_details_of(&mut self, finding: &Finding) {
+        let kept =
+            self.by_code_mut().get_mut(&finding.code).into_iter().flat_map(|it| &mut it.kept);
+        for known in kept.filter(|known| known.place.is_some() && known.place == finding.place) {
+            known.index = known.index.or(finding.index);
+            known.term = known.term.or(finding.term);
+            known.group = known.group.take().or_else(|| finding.group.clone());
         }
     }
 
+    /// Each code with the number of its findings and of its errors, ascending.
+    pub fn counts(&self) -> impl Iterator<Item = (Rule, u64, u64)> {
+        let errors = |of_code: &OfCode| of_code.counts[Severity::Error as usize];
+        self.by_code.iter().map(move |(code, of_code)| (*code, of_code.count(), errors(of_code)))
+    }
+
+    /// Number of findings of one code.
+    pub fn with_code(&self, code: Rule) -> u64 {
+        self.by_code.get(&code).map_or(0, OfCode::count)
+    }
+
     fn count_of(&self, severity: Severity) -> u64 {
-        self.by_code.values().map(|faults| faults.counts[severity as usize]).sum()
+        self.by_code.values().map(|of_code| of_code.counts[severity as usize]).sum()
     }
 
-    /// Number of all faults.
+    /// Number of all findings.
     pub fn total(&self) -> u64 {
-        self.by_code.values().map(FaultsOfCode::count).sum()
+        self.by_code.values().map(OfCode::count).sum()
     }
 
-    /// Number of faults that are errors.
+    /// Number of errors.
     pub fn errors(&self) -> u64 {
         self.count_of(Severity::Error)
     }
 
-    /// Number of faults that are warnings.
+    /// Number of warnings.
     pub fn warnings(&self) -> u64 {
         self.count_of(Severity::Warning)
     }
 
-    /// Number of informational faults.
+    /// Number of findings that are only information.
     pub fn infos(&self) -> u64 {
         self.count_of(Severity::Info)
     }
 
-    /// Number of faults of one code.
-    pub fn count(&self, code: Code) -> u64 {
-        self.by_code.get(&code).map_or(0, FaultsOfCode::count)
-    }
-
-    /// Number of faults of one code that are errors.
-    pub fn errors_of(&self, code: Code) -> u64 {
-        self.by_code.get(&code).map_or(0, FaultsOfCode::errors)
-    }
-
-    /// The codes with at least one error, ascending.
-    pub fn codes_in_error(&self) -> impl Iterator<Item = Code> {
-        self.by_code.iter().filter(|(_, faults)| faults.errors() > 0).map(|(code, _)| *code)
-    }
-
-    /// The highest severity, or `None` if there are no faults.
+    /// The highest severity, or `None` if there are no findings.
     pub fn worst(&self) -> Option<Severity> {
         let all = [Severity::Error, Severity::Warning, Severity::Info];
         all.into_iter().find(|severity| self.count_of(*severity) > 0)
@@ -157,70 +148,41 @@ impl Findings {
         self.worst() <= Some(Severity::Info)
     }
 
-    /// The kept faults, by code and then in the order in which they were added.
-    pub fn kept(&self) -> impl Iterator<Item = &Fault> {
-        self.advised().map(|(fault, _)| fault)
-    }
-
     /// Adds the findings of another job.
     pub fn merge(&mut self, other: Findings) {
         for (code, theirs) in other.by_code {
-            let ours = self.by_code.entry(code).or_default();
+            let ours = self.by_code_mut().entry(code).or_default();
             ours.counts.iter_mut().zip(theirs.counts).for_each(|(ours, more)| *ours += more);
-            theirs.kept.into_iter().for_each(|fault| ours.keep(fault));
+            theirs.kept.into_iter().for_each(|finding| ours.keep(finding));
         }
     }
 
-    /// Drops the informational findings.
+    /// Drops the findings that are only information.
     pub fn without_infos(mut self) -> Findings {
-        self.by_code.retain(|_, faults| {
-            faults.counts[Severity::Info as usize] = 0;
-            faults.kept.retain(|(fault, _)| fault.severity > Severity::Info);
-            faults.count() > 0
+        self.by_code_mut().retain(|_, of_code| {
+            of_code.counts[Severity::Info as usize] = 0;
+            of_code.kept.retain(|finding| finding.severity > Severity::Info);
+            of_code.count() > 0
         });
         self
     }
+}
 
-    /// The kept faults, sorted by file, offset and index. Those without a location come last.
-    pub fn into_sorted(self) -> Vec<Fault> {
-        self.into_sorted_advised().into_iter().map(|(fault, _)| fault).collect()
-    }
-
-    /// Like [`Findings::into_sorted`], with the remedies.
-    pub fn into_sorted_advised(self) -> Vec<(Fault, Option<Advice>)> {
-        let mut kept: Vec<_> = self.by_code.into_values().flat_map(|faults| faults.kept).collect();
-        kept.sort_by(|(a, _), (b, _)| compare_places(a, b));
-        kept
+impl Extend<Finding> for Findings {
+    fn extend<T: IntoIterator<Item = Finding>>(&mut self, findings: T) {
+        findings.into_iter().for_each(|finding| self.push(finding));
     }
 }
 
-/// The codes and locations of faults that were already reported, to detect duplicates.
-#[derive(Clone, Debug, Default)]
-pub struct KnownFaults(BTreeSet<(Code, Place)>);
-
-impl KnownFaults {
-    /// Remembers these faults.
-    pub fn of(faults: &[Fault]) -> KnownFaults {
-        let place = |fault: &Fault| Some((fault.code, fault.place.clone()?));
-        KnownFaults(faults.iter().filter_map(place).collect())
-    }
-
-    /// Whether a fault with the same code and location is known.
-    pub fn has(&self, fault: &Fault) -> bool {
-        let place = fault.place.clone().map(|place| (fault.code, place));
-        place.is_some_and(|place| self.0.contains(&place))
+impl FromIterator<Finding> for Findings {
+    fn from_iter<T: IntoIterator<Item = Finding>>(findings: T) -> Findings {
+        let mut all = Findings::default();
+        all.extend(findings);
+        all
     }
 }
 
-impl Extend<Fault> for Findings {
-    fn extend<T: IntoIterator<Item = Fault>>(&mut self, faults: T) {
-        for fault in faults {
-            self.add(fault);
-        }
-    }
-}
-
-fn compare_places(a: &Fault, b: &Fault) -> Ordering {
+fn compare_places(a: &Finding, b: &Finding) -> Ordering {
     let places = match (&a.place, &b.place) {
         (Some(a), Some(b)) => a.file.cmp(&b.file).then(a.offset_bytes.cmp(&b.offset_bytes)),
         (Some(_), None) => Ordering::Less,
@@ -236,7 +198,7 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::{FaultKind, LogIndex, Place};
+    use crate::{Code, Fault, FaultKind, LogIndex, Place};
 
     /// A fault with the default severity of `code`: R114 is a warning, R126 is information, and the
     /// other codes in these tests are errors.
@@ -248,25 +210,25 @@ mod tests {
     fn every_fault_is_counted_but_only_a_thousand_of_a_code_are_kept() {
         let mut findings = Findings::default();
         for _ in 0..1_500 {
-            findings.add(fault(Code::R122));
+            findings.add(fault(Code::UNDECODABLE));
         }
-        findings.add(fault(Code::R114));
+        findings.add(fault(Code::TORN_WRITE));
         assert_eq!(findings.total(), 1_501);
         assert_eq!((findings.errors(), findings.warnings(), findings.infos()), (1_500, 1, 0));
-        assert_eq!(findings.count(Code::R122), 1_500);
+        assert_eq!(findings.count(Code::UNDECODABLE), 1_500);
         assert_eq!(findings.worst(), Some(Severity::Error));
         assert_eq!(findings.into_sorted().len(), 1_001);
     }
 
     #[test]
     fn an_error_is_kept_even_after_a_thousand_infos_of_its_code() {
-        let info = || fault(Code::R101).as_severity(Severity::Info);
+        let info = || fault(Code::HOLE).as_severity(Severity::Info);
         let mut added = Findings::default();
         added.extend((0..1_500).map(|_| info()));
         let mut merged = added.clone();
-        added.extend([fault(Code::R101), info()]);
+        added.extend([fault(Code::HOLE), info()]);
         let mut other = Findings::default();
-        other.add(fault(Code::R101));
+        other.add(fault(Code::HOLE));
         merged.merge(other);
         for findings in [added, merged] {
             assert_eq!(findings.kept().count(), Findings::KEPT_PER_CODE);
@@ -280,11 +242,11 @@ mod tests {
         for _ in 0..3 {
             let mut one = Findings::default();
             for _ in 0..600 {
-                one.add(fault(Code::R122));
+                one.add(fault(Code::UNDECODABLE));
             }
             all.merge(one);
         }
-        assert_eq!(all.count(Code::R122), 1_800);
+        assert_eq!(all.count(Code::UNDECODABLE), 1_800);
         assert_eq!(all.kept().count(), Findings::KEPT_PER_CODE);
     }
 
@@ -292,13 +254,13 @@ mod tests {
     fn errors_are_counted_by_code_even_after_many_infos() {
         let mut findings = Findings::default();
         for _ in 0..2_000 {
-            findings.add(fault(Code::R101).as_severity(Severity::Info));
+            findings.add(fault(Code::HOLE).as_severity(Severity::Info));
         }
         assert_eq!(findings.codes_in_error().next(), None);
-        findings.add(fault(Code::R101));
-        findings.add(fault(Code::R114));
-        assert_eq!(findings.errors_of(Code::R101), 1);
-        assert_eq!(findings.codes_in_error().collect::<Vec<_>>(), [Code::R101]);
+        findings.add(fault(Code::HOLE));
+        findings.add(fault(Code::TORN_WRITE));
+        assert_eq!(findings.errors_of(Code::HOLE), 1);
+        assert_eq!(findings.codes_in_error().collect::<Vec<_>>(), [Code::HOLE]);
     }
 
     #[test]
@@ -309,11 +271,11 @@ mod tests {
             len_bytes: 1,
         };
         let mut findings = Findings::default();
-        findings.add(fault(Code::R101).at_index(LogIndex(1)));
-        findings.add(fault(Code::R119).at(at("b", 1)));
-        findings.add(fault(Code::R122).at(at("a", 9)));
-        findings.add(fault(Code::R122).at(at("a", 4)).at_index(LogIndex(8)));
-        findings.add(fault(Code::R120).at(at("a", 4)).at_index(LogIndex(7)));
+        findings.add(fault(Code::HOLE).at_index(LogIndex(1)));
+        findings.add(fault(Code::DAMAGED_DATABASE).at(at("b", 1)));
+        findings.add(fault(Code::UNDECODABLE).at(at("a", 9)));
+        findings.add(fault(Code::UNDECODABLE).at(at("a", 4)).at_index(LogIndex(8)));
+        findings.add(fault(Code::WRONG_INDEX).at(at("a", 4)).at_index(LogIndex(7)));
         let order: Vec<(Code, Option<u64>)> = findings
             .into_sorted()
             .into_iter()
@@ -322,11 +284,11 @@ mod tests {
         assert_eq!(
             order,
             [
-                (Code::R120, Some(4)),
-                (Code::R122, Some(4)),
-                (Code::R122, Some(9)),
-                (Code::R119, Some(1)),
-                (Code::R101, None),
+                (Code::WRONG_INDEX, Some(4)),
+                (Code::UNDECODABLE, Some(4)),
+                (Code::UNDECODABLE, Some(9)),
+                (Code::DAMAGED_DATABASE, Some(1)),
+                (Code::HOLE, None),
             ]
         );
     }
@@ -335,13 +297,16 @@ mod tests {
     fn infos_leave_a_store_sound_and_warnings_do_not() {
         let mut findings = Findings::default();
         assert_eq!(findings.worst(), None);
-        findings.add(fault(Code::R126));
+        findings.add(fault(Code::UNSEEN_SNAPSHOT));
         assert!(findings.is_sound());
-        findings.add(fault(Code::R114));
-        findings.add(fault(Code::R114).as_severity(Severity::Info));
+        findings.add(fault(Code::TORN_WRITE));
+        findings.add(fault(Code::TORN_WRITE).as_severity(Severity::Info));
         assert!(!findings.is_sound());
         let rest = findings.clone().without_infos();
-        assert_eq!((rest.total(), rest.count(Code::R114), rest.count(Code::R126)), (1, 1, 0));
+        assert_eq!(
+            (rest.total(), rest.count(Code::TORN_WRITE), rest.count(Code::UNSEEN_SNAPSHOT)),
+            (1, 1, 0)
+        );
         assert_eq!(findings.worst(), Some(Severity::Warning));
     }
 }

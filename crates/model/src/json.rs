@@ -8,7 +8,8 @@ use serde::ser::SerializeStruct;
 use serde::{Serialize, Serializer};
 
 use crate::{
-    Candidate, Code, EntryKind, GroupId, HardState, LogIndex, Place, Severity, SnapshotNote, Term,
+    Candidate, Code, EntryKind, GroupId, HardState, LogIndex, Place, Rule, Severity, SnapshotNote,
+    Term,
 };
 
 impl Serialize for GroupId {
@@ -90,6 +91,27 @@ enums_as_words! {
     Code in Code::ALL,
     EntryKind in EntryKind::ALL,
     Severity in [Severity::Error, Severity::Warning, Severity::Info]
+}
+
+impl Serialize for Rule {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}
+
+impl JsonSchema for Rule {
+    fn inline_schema() -> bool {
+        true
+    }
+
+    fn schema_name() -> Cow<'static, str> {
+        "Code".into()
+    }
+
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        let words: Vec<String> = Rule::ALL.iter().map(Rule::to_string).collect();
+        json_schema!({ "type": "string", "enum": words })
+    }
 }
 
 /// A [`HardState`] as JSON.

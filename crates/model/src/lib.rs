@@ -2,6 +2,7 @@
 //!
 //! Nothing here opens a file, prints, or depends on the layout of a format.
 
+#[doc(hidden)]
 pub mod bytes;
 mod code;
 mod compat;
@@ -10,32 +11,47 @@ mod durability;
 mod entry;
 pub mod event;
 mod fault;
+mod finding;
 mod findings;
 mod ids;
 #[cfg(feature = "json")]
 mod json;
 mod membership;
+mod procedure;
 pub mod remedy;
+#[doc(hidden)]
 pub mod rules;
 mod selection;
 mod shared;
 mod state;
 
-pub use code::{Code, Severity};
+pub use code::{Rule, Severity};
+#[doc(hidden)]
+pub use compat::Code;
+#[doc(hidden)]
 pub use difference::{EntryFields, Field, StateDifference, StateFields};
 pub use durability::Durability;
-pub use entry::{
-    AppendInstant, AppendTime, Entry, EntryExtra, EntryHead, EntryKind, HeadRun, TimeForm, Zone,
-};
+#[doc(hidden)]
+pub use entry::{AppendInstant, AppendTime, EntryExtra, EntryHead, HeadRun, TimeForm, Zone};
+pub use entry::{Entry, EntryKind};
+#[doc(hidden)]
+pub use fault::KnownFaults;
 pub use fault::{Fault, FaultKind, IoError, Place};
-pub use findings::{Findings, KnownFaults};
+pub use finding::Finding;
+#[doc(hidden)]
+pub use finding::StoredFinding;
+pub use findings::Findings;
 pub use ids::{GroupId, IndexRange, LogId, LogIndex, Term};
 #[cfg(feature = "json")]
+#[doc(hidden)]
 pub use json::{HardStateView, SnapshotView, VoteView};
+#[doc(hidden)]
 pub use membership::{Dialect, Memberships, NodeIds, Server, Suffrage};
 pub use remedy::Remedy;
-pub use selection::{Selection, SelectionError};
+pub use selection::Selection;
+#[doc(hidden)]
+pub use selection::SelectionError;
 pub use shared::SharedBytes;
-pub use state::{
-    ByteOrder, Candidate, HardState, LogState, SnapshotNote, StableMap, StableValue, Vote,
-};
+#[doc(hidden)]
+pub use state::{ByteOrder, SnapshotNote, StableMap};
+pub use state::{Candidate, HardState, LogState, StableValue, Vote};

@@ -83,6 +83,19 @@ pub enum Dialect {
     Dqlite,
 }
 
+#[doc(hidden)]
+impl Dialect {
+    /// Whether a forced recovery appends a configuration of term 1, whatever came before.
+    pub fn forces_configurations(self) -> bool {
+        self == Dialect::Dqlite
+    }
+
+    /// Whether the library encodes the commands too, and not the program.
+    pub fn encodes_commands(self) -> bool {
+        matches!(self, Dialect::DEngine | Dialect::Dqlite)
+    }
+}
+
 /// The type of node ids. postcard and bincode do not store types, so a reader must be told which
 /// type the ids have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,9 +1,15 @@
 //! What to do about a fault, as a value. Only a user interface turns it into sentences and commands.
 
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
-use crate::{Fault, FaultKind, IndexRange, LogIndex, TimeForm};
+use crate::{FaultKind, IndexRange, LogIndex, TimeForm};
+
+#[doc(hidden)]
+pub use crate::compat::Remedies;
+#[doc(hidden)]
+pub use crate::procedure::Word;
+pub use crate::procedure::{Procedure, ProcedureStep};
 
 /// What to do about a fault.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,19 +64,6 @@ pub enum Remedy {
     KeepImport(PathBuf),
     /// Find the log first: another finding says where it may be.
     FindLog,
-    /// etcd: remove the member, and add it again with an empty directory.
-    AddMemberAgain,
-    /// etcd: make a new cluster from the key-value store that has applied the most.
-    NewMember {
-        /// Whether there is no other member that could take over.
-        is_only_member: bool,
-    },
-    /// TiKV: let PD create the region's replica elsewhere.
-    NewReplica,
-    /// Dgraph: let the replica be rebuilt from the others.
-    RebuildReplica,
-    /// TiKV: remove the store from its cluster.
-    RemoveStore,
     /// Restore a backup, or go on without the missing entries.
     RestoreOrContinue,
     /// Start the node only when the others have a leader.
@@ -90,39 +83,82 @@ pub enum Remedy {
     Start(LogIndex),
     /// As `Start`, after this log was moved away: the snapshot reaches this entry.
     StartOnSnapshot(PathBuf, LogIndex),
-    /// RocksDB: write the name of this MANIFEST into the file `CURRENT` beside it.
-    WriteCurrent(PathBuf),
     /// Write the node's id into this file. It is one of these.
     WriteNodeId(PathBuf, Vec<String>),
-    /// etcd: make the only member anew from its key-value store.
-    MemberFromStore {
-        /// The beginning of etcd's command for this.
-        command: &'static str,
-        /// The store.
-        store: PathBuf,
-        /// The member's peer URL.
-        peer: String,
-        /// The last entry that the store has applied.
-        applied: LogIndex,
-    },
-    /// Delete these text logs, which no server reads.
+    /// Of two things that do not belong together, find out which belongs here, and move the other away.
+    KeepOne,
+    /// Back up the whole data directory, and not only its log.
+    BackUpAll,
+    /// Asks a [`Wording`] for the words of a precaution. No finding has it as its remedy.
+    #[doc(hidden)]
+    Heed(Precaution),
+    /// What only one server or library needs.
+    Procedure(Box<Procedure>),
+    // Only the calls of earlier releases return these, in the place of a procedure.
+    #[doc(hidden)]
+    AddMemberAgain,
+    #[doc(hidden)]
+    NewMember { is_only_member: bool },
+    #[doc(hidden)]
+    NewReplica,
+    #[doc(hidden)]
+    RebuildReplica,
+    #[doc(hidden)]
+    RemoveStore,
+    #[doc(hidden)]
+    WriteCurrent(PathBuf),
+    #[doc(hidden)]
+    MemberFromStore { command: &'static str, store: PathBuf, peer: String, applied: LogIndex },
+    #[doc(hidden)]
     DeleteTextLogs(PathBuf),
-    /// dqlite: move the segments and snapshots away. The leader then fills the node again.
-    Refill {
-        /// The node's directory.
-        dir: PathBuf,
-        /// Term and vote, if it needs a new metadata file. Without one, the first node founds a new cluster.
-        metadata: Option<(crate::Term, u64)>,
-    },
-    /// dqlite: write this `info.yaml` or `cluster.yaml` anew.
+    #[doc(hidden)]
+    Refill { dir: PathBuf, metadata: Option<(crate::Term, u64)> },
+    #[doc(hidden)]
     WriteYaml(PathBuf),
-    /// Docker Swarm: let the manager leave, and join again.
+    #[doc(hidden)]
     RejoinSwarm,
+}
+
+/// What to mind before any remedy, or whatever the remedy is.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+#[doc(hidden)]
+pub enum Precaution {
+    /// Mount a disk. The text is the condition, with the punctuation before it.
+    Mount(&'static str),
+    /// Leave the server stopped.
+    StayStopped {
+        /// What the sentence calls it.
+        server: &'static str,
+        /// What a start would do; may be empty.
+        harm: &'static str,
+    },
+    /// Leave it stopped until the backups are looked at, although it could start.
+    NotYet,
+    /// Start no node of a cluster with this old copy.
+    OldCopy,
+    /// Leave it stopped, unless the whole cluster went back from this newer log.
+    UnlessRolledBack(PathBuf),
+    /// Back the directory up before it is deleted.
+    BackUpFirst,
+    /// Copy the directory before its server starts.
+    CopyFirst,
+    /// Verify these files before a server starts on them.
+    VerifyFirst,
+    /// Give the file the node's id.
+    WriteId,
+    /// The log may be where this setting says.
+    LookAt(&'static str),
+    /// Let the process live that still has the log open.
+    KeepRunning,
+    /// Refrain from this.
+    Refrain(&'static str),
 }
 
 /// What a repair does about one fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
+#[doc(hidden)]
 pub enum RepairEffect {
     /// It saves what can be proven.
     Saves,
@@ -138,11 +174,16 @@ pub enum RepairEffect {
     Completes,
     /// It writes a directory that has every entry up to this one.
     Reaches(LogIndex),
+    /// It finds the segments that no list names.
+    FindsSegments,
+    /// It makes a new list of segments. Term and vote are in this file, or lost.
+    RebuildsList(&'static str),
 }
 
 /// Why files must be rearranged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
+#[doc(hidden)]
 pub enum Disorder {
     /// A directory of snapshots was renamed.
     Renamed,
@@ -156,11 +197,14 @@ pub enum Disorder {
     Compressed,
     /// A file of the log is compressed.
     CompressedPart,
+    /// The state of a snapshot is compressed.
+    CompressedState,
 }
 
 /// A file that keeps its server from starting well, and that the server does not need.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
+#[doc(hidden)]
 pub enum Obstacle {
     /// Broken snapshots beside a complete log.
     BrokenSnapshots,
@@ -170,11 +214,11 @@ pub enum Obstacle {
     SnapshotCopy,
     /// An empty file that would be opened instead of the log.
     EmptyLog,
-    /// etcd's key-value store, which it rebuilds from a complete log.
+    /// A key-value store, which its server rebuilds from a complete log.
     EtcdStore,
-    /// etcd's newer snapshots, and its store if that is listed. The log reaches from this index.
+    /// Newer snapshots, and the key-value store if that is listed. The log reaches from this index.
     EtcdSnapshots {
-        /// The first entry that etcd applies again.
+        /// The first entry that the server applies again.
         from: u64,
         /// Whether older snapshots stay.
         are_newer: bool,
@@ -183,11 +227,16 @@ pub enum Obstacle {
     Unneeded,
     /// One of two files with term and vote. It may have been the newer one.
     OneOfTwoVotes,
+    /// A file that is named like one of the log.
+    Stray,
+    /// A segment of another log, unless the others are.
+    ForeignSegment,
 }
 
-/// A file of etcd that is missing or unusable.
+/// A file that is missing or unusable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
+#[doc(hidden)]
 pub enum LostFile {
     /// The key-value store.
     Store,
@@ -198,10 +247,11 @@ pub enum LostFile {
 /// What to do if no backup has a lost file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
+#[doc(hidden)]
 pub enum WithoutBackup {
     /// Let the member join again.
     Rejoin,
-    /// Make a new member from the store, with this command of etcd. The store reaches this index.
+    /// Make a new member from the store, with this command of its server. The store reaches this index.
     NewMember(&'static str, u64),
     /// Move the file that is there away.
     MoveAway,
@@ -212,6 +262,7 @@ pub enum WithoutBackup {
 /// What decides how a node gets a new log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
+#[doc(hidden)]
 pub struct Rejoin {
     /// `None` if that is not known.
     pub is_only_voter: Option<bool>,
@@ -231,6 +282,7 @@ impl Rejoin {
 /// One change to files.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
+#[doc(hidden)]
 pub enum FileChange {
     /// Rename the first path to the second.
     Move(PathBuf, PathBuf),
@@ -276,6 +328,7 @@ impl Remedy {
     pub fn loses(&self) -> Loss {
         use Remedy as R;
         match self {
+            R::Procedure(procedure) => procedure.loses,
             R::Repair(RepairEffect::DropsRecord) | R::CutTail(..) => Loss::TornWrite,
             R::Repair(RepairEffect::Completes) => Loss::Nothing,
             R::Repair(_) => Loss::UnprovenEntries,
@@ -290,6 +343,9 @@ impl Remedy {
             | R::SaveOpenFiles { .. }
             | R::KeepImport(_)
             | R::FindLog
+            | R::KeepOne
+            | R::BackUpAll
+            | R::Heed(_)
             | R::StartAfterLeader { has_other_voters: true }
             | R::NameDirectory(_)
             | R::NameOne(_)
@@ -326,6 +382,7 @@ impl Remedy {
 /// Entries that are gone after a remedy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
+#[doc(hidden)]
 pub enum Lost {
     /// These.
     Range(IndexRange),
@@ -345,6 +402,8 @@ pub struct Advice {
     pub lost: Vec<Lost>,
     /// Whether the finding's message should still get the remedy added.
     is_untold: bool,
+    /// In a released view: the procedure for which `remedy` stands.
+    pub(crate) procedure: Option<Box<Procedure>>,
 }
 
 impl Advice {
@@ -356,6 +415,7 @@ impl Advice {
     /// The usual remedy for a code.
     pub fn usual(remedy: Remedy, subject: Arc<Path>) -> Advice {
         let lost = match remedy {
+            Remedy::Procedure(ref procedure) => procedure.lost.clone(),
             Remedy::Start(last)
             | Remedy::Repair(RepairEffect::Reaches(last))
             | Remedy::StartOnSnapshot(_, last)
@@ -364,50 +424,28 @@ impl Advice {
             }
             _ => Vec::new(),
         };
-        Advice { remedy, subject, lost, is_untold: false }
+        Advice { remedy, subject, lost, is_untold: false, procedure: None }
     }
 
-    /// Whether [`Advice::tell`] would add it to a message.
+    /// Whether its finding's message is still to get it added.
     pub fn is_untold(&self) -> bool {
         self.is_untold
     }
 
-    /// Adds a specific remedy to the message of its `fault`, but only once.
-    pub fn tell(&mut self, fault: &mut Fault, wording: Wording) {
+    /// Adds a specific remedy to the `facts` of its finding, but only once.
+    pub(crate) fn add_to(&mut self, facts: &mut FaultKind, wording: Wording) {
         if std::mem::take(&mut self.is_untold) {
-            fault.kind = wording(&fault.kind, self);
+            *facts = wording(facts, self);
         }
     }
 }
 
 /// How a user interface adds a remedy to a message. Jobs take it if their result quotes a finding.
+#[doc(hidden)]
 pub type Wording = fn(&FaultKind, &Advice) -> FaultKind;
 
 /// The [`Wording`] that adds nothing.
+#[doc(hidden)]
 pub fn facts_only(kind: &FaultKind, _: &Advice) -> FaultKind {
     kind.clone()
-}
-
-/// Remedies beside their faults, because a released [`Fault`] cannot gain a field. Clones share one
-/// list.
-#[derive(Clone, Debug, Default)]
-pub struct Remedies(Arc<Mutex<Vec<(Fault, Remedy)>>>);
-
-impl Remedies {
-    /// Notes the remedy of `fault`, and returns the fault.
-    pub fn note(&self, fault: Fault, remedy: Remedy) -> Fault {
-        if self.of(&fault).is_none() {
-            self.0.lock().unwrap_or_else(PoisonError::into_inner).push((fault.clone(), remedy));
-        }
-        fault
-    }
-
-    /// The remedy that was noted for `fault`. Its severity, group and index may have changed since.
-    pub fn of(&self, fault: &Fault) -> Option<Remedy> {
-        let noted = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_same = |known: &Fault| {
-            (known.code, &known.place, &known.kind) == (fault.code, &fault.place, &fault.kind)
-        };
-        noted.iter().find(|(known, _)| is_same(known)).map(|(_, remedy)| remedy.clone())
-    }
 }

@@ -122,7 +122,7 @@ impl<'s> Checker<'s> {
 
     /// Allows what the library of this dialect writes although it breaks a rule.
     pub fn for_dialect(self, dialect: Dialect) -> Checker<'s> {
-        Checker { allows_forced_configuration: dialect == Dialect::Dqlite, ..self }
+        Checker { allows_forced_configuration: dialect.forces_configurations(), ..self }
     }
 
     /// Names the keys and tables that were not understood and may hold the vote. If there are any,
@@ -195,7 +195,7 @@ impl<'s> Checker<'s> {
         }
         let message = format!("the membership in entry {} cannot be decoded", head.index);
         let expected = format!("a {} that can be decoded", head.kind.as_str());
-        findings.add(self.fault(Code::R110, message, (expected, None), Some(head)));
+        findings.push(self.fault(Code::DOUBTFUL_MEMBERS, message, (expected, None), Some(head)));
     }
 
     /// Checks the rules that need the whole log and the state.
@@ -225,7 +225,7 @@ impl<'s> Checker<'s> {
                 "entries up to {applied} were applied, but only those up to {commit} are committed"
             );
             let values = (format!("at most {commit}"), Some(applied.to_string()));
-            findings.add(self.fault(Code::R118, message, values, None));
+            findings.push(self.fault(Code::STATE_MISMATCH, message, values, None));
         }
     }
 
@@ -250,7 +250,12 @@ impl<'s> Checker<'s> {
             );
             let expected =
                 format!("a record that entries up to {} were purged", before.unwrap_or_default());
-            findings.add(self.fault(Code::R107, message, (expected, None), Some(head)));
+            findings.push(self.fault(
+                Code::GAP_AFTER_SNAPSHOT,
+                message,
+                (expected, None),
+                Some(head),
+            ));
             return;
         }
         let expected = format!("a snapshot up to {} or later", before.unwrap_or_default());
@@ -263,15 +268,17 @@ impl<'s> Checker<'s> {
                 );
                 let found = format!("a snapshot up to {}", snapshot.index);
                 let values = (expected, Some(found));
-                findings.add(self.fault(Code::R107, message, values, Some(head)));
+                findings.push(self.fault(Code::GAP_AFTER_SNAPSHOT, message, values, Some(head)));
             }
         } else if begins_late && purge_mark != PurgeMark::Elsewhere {
             let (code, reason) = match self.surroundings.snapshots_in_view && !is_explained {
-                true => (Code::R107, "no snapshot covers the earlier entries"),
-                false => (Code::R126, "raftlog has read no snapshot of the earlier entries"),
+                true => (Code::GAP_AFTER_SNAPSHOT, "no snapshot covers the earlier entries"),
+                false => {
+                    (Code::UNSEEN_SNAPSHOT, "raftlog has read no snapshot of the earlier entries")
+                }
             };
             let message = format!("the log begins at {}, and {reason}", head.index);
-            findings.add(self.fault(code, message, (expected, None), Some(head)));
+            findings.push(self.fault(code, message, (expected, None), Some(head)));
         }
     }
 
@@ -289,7 +296,12 @@ impl<'s> Checker<'s> {
             );
             let expected = format!("a snapshot up to {} or later", purged.index);
             let found = format!("a snapshot up to {}", snapshot.index);
-            findings.add(self.fault(Code::R107, message, (expected, Some(found)), None));
+            findings.push(self.fault(
+                Code::GAP_AFTER_SNAPSHOT,
+                message,
+                (expected, Some(found)),
+                None,
+            ));
         }
     }
 
@@ -305,8 +317,8 @@ impl<'s> Checker<'s> {
             let before = head.index.previous().unwrap_or_default();
             let found = format!("purged up to {}", purged.index);
             let values = (format!("purged up to {before}"), Some(found));
-            let fault = self.fault(Code::R107, message, values, Some(head));
-            findings.add(fault.as_severity(Severity::Warning));
+            let fault = self.fault(Code::GAP_AFTER_SNAPSHOT, message, values, Some(head));
+            findings.push(fault.as_severity(Severity::Warning));
             return;
         }
         if purged.index.next() != Some(head.index) {
@@ -339,7 +351,7 @@ impl<'s> Checker<'s> {
             };
             let values =
                 (format!("an index above {}", previous.index), Some(head.index.to_string()));
-            findings.add(self.fault(Code::R103, message, values, Some(head)));
+            findings.push(self.fault(Code::CONFLICTING_ENTRIES, message, values, Some(head)));
         } else if previous.index.next() != Some(head.index) && !self.after_unreadable {
             self.report_missing(previous.index, head, findings);
         }
@@ -364,7 +376,7 @@ impl<'s> Checker<'s> {
                 head.index, head.term, id.term
             );
             let values = (format!("term {}", id.term), Some(format!("term {}", head.term)));
-            findings.add(self.fault(Code::R108, message, values, Some(head)));
+            findings.push(self.fault(Code::TERM_MISMATCH, message, values, Some(head)));
         }
         if let Some(snapshot) = &self.state.snapshot
             && snapshot.index == head.index
@@ -375,7 +387,7 @@ impl<'s> Checker<'s> {
                 head.index, head.term, snapshot.term
             );
             let values = (format!("term {}", snapshot.term), Some(format!("term {}", head.term)));
-            findings.add(self.fault(Code::R108, message, values, Some(head)));
+            findings.push(self.fault(Code::TERM_MISMATCH, message, values, Some(head)));
         }
         if head.payload_len_bytes > self.surroundings.payload_bytes_max {
             let kind = FaultKind::Bounds {
@@ -383,7 +395,7 @@ impl<'s> Checker<'s> {
                 value: head.payload_len_bytes,
                 limit: self.surroundings.payload_bytes_max,
             };
-            findings.add(self.with_entry(Fault::new(Code::R111, kind), head));
+            findings.push(self.with_entry(Fault::new(Code::OVERSIZED_ENTRY, kind), head));
         }
         if head.kind == EntryKind::Unknown {
             let message = match head.kind_code {
@@ -392,13 +404,13 @@ impl<'s> Checker<'s> {
             };
             let expected = "a type that the library defines".to_owned();
             let found = head.kind_code.map(|code| format!("type {code}"));
-            findings.add(self.fault(Code::R112, message, (expected, found), Some(head)));
+            findings.push(self.fault(Code::UNKNOWN_ENTRY, message, (expected, found), Some(head)));
         }
         if head.index < self.surroundings.index_usual_min {
             let message = format!("index {} is too low for this format's log library", head.index);
             let expected = format!("at least {}", self.surroundings.index_usual_min);
             let values = (expected, Some(head.index.to_string()));
-            findings.add(self.fault(Code::R127, message, values, Some(head)));
+            findings.push(self.fault(Code::UNFIT_INDEX, message, values, Some(head)));
         }
     }
 
@@ -421,8 +433,8 @@ impl<'s> Checker<'s> {
             (None, None) => missing,
         };
         let values = (format!("index {first}"), Some(format!("index {}", head.index)));
-        let fault = self.fault(Code::R101, message, values, Some(head));
-        findings.add(match covering {
+        let fault = self.fault(Code::HOLE, message, values, Some(head));
+        findings.push(match covering {
             Some(_) => fault.as_severity(Severity::Info),
             None => fault,
         });
@@ -440,8 +452,8 @@ impl<'s> Checker<'s> {
         );
         let values =
             (format!("term {} or above", before.term), Some(format!("term {}", head.term)));
-        let fault = self.fault(Code::R102, message, values, Some(head));
-        findings.add(match self.surroundings.terms_may_fall {
+        let fault = self.fault(Code::FALLING_TERM, message, values, Some(head));
+        findings.push(match self.surroundings.terms_may_fall {
             true => fault.as_severity(Severity::Warning),
             false => fault,
         });
@@ -464,8 +476,8 @@ impl<'s> Checker<'s> {
             format!("entries up to {} or later, or no entry", snapshot.index),
             Some(format!("entries up to {}", last.index)),
         );
-        let fault = self.fault(Code::R107, message, values, None);
-        findings.add(self.with_log_end(fault, last, place_of));
+        let fault = self.fault(Code::GAP_AFTER_SNAPSHOT, message, values, None);
+        findings.push(self.with_log_end(fault, last, place_of));
     }
 
     /// Checks that no committed entry is missing. `end` is where the log ends.
@@ -487,7 +499,7 @@ impl<'s> Checker<'s> {
             let message =
                 format!("entries up to {commit} are committed, but the log {log_end}{lost}");
             let values = (format!("at most {last}"), Some(commit.to_string()));
-            findings.add(self.fault(Code::R105, message, values, None));
+            findings.push(self.fault(Code::COMMIT_BEYOND_LOG, message, values, None));
         }
     }
 
@@ -502,7 +514,7 @@ impl<'s> Checker<'s> {
                 snapshot.term, snapshot.index
             );
             let values = (format!("at least {}", snapshot.term), Some(current.to_string()));
-            findings.add(self.fault(Code::R106, message, values, None).at_term(snapshot.term));
+            findings.push(self.fault(Code::LOW_TERM, message, values, None).at_term(snapshot.term));
         } else if let Some(last) = end.filter(|end| current < end.term)
             && !self.is_unfinished_write(last.index)
         {
@@ -511,11 +523,11 @@ impl<'s> Checker<'s> {
                 last.term, last.index
             );
             let values = (format!("at least {}", last.term), Some(current.to_string()));
-            let fault = self.fault(Code::R106, message, values, None);
+            let fault = self.fault(Code::LOW_TERM, message, values, None);
             let fault = self.with_log_end(fault, last, place_of);
             let marks = [self.state.snapshot_id(), self.state.compacted];
             let is_just_received = self.previous.is_none() && marks == [Some(last); 2];
-            findings.add(match self.snapshot_before_term && is_just_received {
+            findings.push(match self.snapshot_before_term && is_just_received {
                 true => fault.as_severity(Severity::Warning),
                 false => fault,
             });
@@ -532,14 +544,14 @@ impl<'s> Checker<'s> {
                 id.term, id.index
             );
             let values = (format!("at least {}", id.term), Some(current.to_string()));
-            findings.add(self.fault(Code::R106, message, values, None).at_term(id.term));
+            findings.push(self.fault(Code::LOW_TERM, message, values, None).at_term(id.term));
         }
         let voted = hard.vote.as_ref().and_then(|vote| vote.term);
         if let Some(voted) = voted.filter(|voted| *voted > current) {
             let message =
                 format!("the node voted in term {voted}, above the current term {current}");
             let values = (format!("at most {current}"), Some(voted.to_string()));
-            findings.add(self.fault(Code::R106, message, values, None).at_term(voted));
+            findings.push(self.fault(Code::LOW_TERM, message, values, None).at_term(voted));
         }
     }
 
@@ -561,7 +573,7 @@ impl<'s> Checker<'s> {
                  starts without the value and may vote twice in one term"
             );
             let values = (format!("the key {key}"), Some(damaged));
-            findings.add(self.fault(Code::R125, message, values, None));
+            findings.push(self.fault(Code::IMPOSSIBLE_STATE, message, values, None));
         }
     }
 
@@ -577,21 +589,21 @@ impl<'s> Checker<'s> {
         }
         let values = (format!("at least {}", last.term), None);
         if !self.places_of_vote.is_empty() && last.term > Term(0) {
-            let fault = self.fault(Code::R113, self.unknown_vote(), values, None);
-            return findings.add(fault.as_severity(Severity::Warning));
+            let fault = self.fault(Code::MISSING_TERM, self.unknown_vote(), values, None);
+            return findings.push(fault.as_severity(Severity::Warning));
         }
         let message = format!(
             "no current term is recorded, but the log ends in term {}: the server would start in \
              term 0",
             last.term
         );
-        let fault = self.fault(Code::R113, message, values, None);
+        let fault = self.fault(Code::MISSING_TERM, message, values, None);
         let fault = self.with_log_end(fault, last, place_of);
         // A group without any state never voted, so it cannot vote twice. If it has other state
         // but no term, the term was lost. Before the first election, in term 0, there was no term
         // to record.
         let never_voted = self.state.hard == HardState::default() && self.state.stable.is_empty();
-        findings.add(match never_voted || last.term == Term(0) {
+        findings.push(match never_voted || last.term == Term(0) {
             true => fault.as_severity(Severity::Info),
             false => fault,
         });
@@ -622,8 +634,13 @@ impl<'s> Checker<'s> {
                       snapshot that could record it"
                 .to_owned(),
         };
-        let fault = self.fault(Code::R110, message, ("a list of members".to_owned(), None), None);
-        findings.add(match self.surroundings.snapshots_in_view {
+        let fault = self.fault(
+            Code::DOUBTFUL_MEMBERS,
+            message,
+            ("a list of members".to_owned(), None),
+            None,
+        );
+        findings.push(match self.surroundings.snapshots_in_view {
             true => fault,
             false => fault.as_severity(Severity::Info),
         });

@@ -19,7 +19,9 @@ pub mod v0_9;
 
 pub use codec::*;
 pub use raftlog_embed::{Builder, Error, Groups};
+#[doc(no_inline)]
 pub use raftlog_fastlog::policy::{Durability, Flush};
+#[doc(no_inline)]
 pub use raftlog_fastlog::{Counters, Fill, Memory, Options, PastCache};
 pub use raftlog_store_core::formats::embedded::Record;
 #[cfg(feature = "v0_9")]

@@ -13,7 +13,9 @@ use raft::eraftpb::{Entry, HardState};
 
 use raftlog_embed::{Adapter, Group, Program};
 pub use raftlog_embed::{Builder, Error, Groups};
+#[doc(no_inline)]
 pub use raftlog_fastlog::policy::{Durability, Flush};
+#[doc(no_inline)]
 pub use raftlog_fastlog::{Counters, Fill, Memory, Options, PastCache};
 use raftlog_model::bytes::fields;
 use raftlog_model::{LogId, LogIndex, Term};

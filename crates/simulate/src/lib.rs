@@ -10,6 +10,7 @@
 //! The same seed gives the same result on every machine: work is limited by counts, never by time,
 //! and all random numbers derive from the seed.
 
+#![doc(hidden)]
 mod case;
 mod check;
 mod cluster;

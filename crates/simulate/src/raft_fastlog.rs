@@ -305,14 +305,15 @@ pub fn read(disk: Disk) -> Result<Content, FailedCheck> {
         |error: StoreError| FailedCheck::new(Check::S01, format!("does not open: {error}"));
     let store = open(Reading::Meant).map_err(failed)?;
     // R114: incomplete write. R115: damage. R116: missing files.
-    let refuses = |code: Code| matches!(code, Code::R114 | Code::R115 | Code::R116);
+    let refuses =
+        |code: Code| matches!(code, Code::TORN_WRITE | Code::DAMAGE | Code::MISSING_FILES);
     if let Some(fault) = store.opening_faults().iter().find(|fault| refuses(fault.code)) {
         let place = fault.place.as_ref().map(|place| format!(", {place}")).unwrap_or_default();
         let message = format!("does not load: {fault}{place}");
         return Err(FailedCheck::new(Check::S01, message));
     }
     // R104 reports ghosts. `Reading::Loader` includes them, and `Reading::Meant` does not.
-    let has_ghosts = store.opening_faults().iter().any(|fault| fault.code == Code::R104);
+    let has_ghosts = store.opening_faults().iter().any(|fault| fault.code == Code::GHOST);
     let log = contents_of(&store).map_err(failed)?;
     let mut ghosts = Vec::new();
     if has_ghosts {

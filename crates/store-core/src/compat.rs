@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use crate::api::{Format, StoreError};
+use crate::api::{Checked, Examined, Format, StoreError};
 use crate::codec::ValueCodec;
 use crate::formats::redb::schemas::Schema;
 use crate::formats::redb::{FileLayout, RedbSalvage, RedbStore};
@@ -35,7 +35,15 @@ pub(crate) mod salvage {
 }
 
 pub(crate) mod target {
+    #[doc(hidden)]
     pub use crate::target::missing_owner as left_to_give;
+}
+
+impl From<Examined> for Checked {
+    fn from(Examined { findings, checked_bytes, torn_bytes, counts }: Examined) -> Checked {
+        let faults = findings.iter().map(Fault::from).collect();
+        Checked { faults, checked_bytes, torn_bytes, counts }
+    }
 }
 
 impl Format {

@@ -1,5 +1,12 @@
-//! Names of earlier releases, kept so that programs written for them still compile. Each module here
-//! is re-exported where its names were.
+//! What earlier releases offered: old names, and closed types as views of the open ones. Each module
+//! here is re-exported where its names were.
+
+mod description;
+pub(crate) mod open;
+pub(crate) mod releases;
+pub(crate) mod servers;
+pub(crate) mod snapshots;
+mod store_view;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -7,38 +14,99 @@ use std::sync::Arc;
 use crate::api::{Format, OpeningWatch, StoreError};
 use crate::formats::raft_engine::RaftEngineStore;
 use crate::formats::raft_wal::RaftWalSalvage;
-use crate::io::shell::quoted_path;
-use crate::servers::releases::{Refusal, Release, Server, Trouble};
-use crate::servers::snapshots::{Checked, Snapshots};
-use crate::servers::{Description, Layout, Product};
-use raftlog_model::{LogIndex, LogState, Remedy};
-use raftlog_vfs::os::OsFs;
+use crate::formats::rocksdb::{Around, RocksDbStore};
+use crate::servers::{Log, Membership, Owner, UNKNOWN_PROGRAM, has_usual_name};
+use raftlog_model::{LogIndex, Remedy};
 use raftlog_vfs::{Fs, Held};
 
+macro_rules! products {
+    ($($name:ident $id:literal)+) => {
+        /// The server of a [`Description`](description::Description). This list is closed; [`Owner`]
+        /// is the one that grows.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+        pub enum Product {
+            $($name,)+
+        }
+
+        impl Product {
+            pub const ALL: [Product; 21] = [$(Product::$name),+];
+
+            pub fn as_str(self) -> &'static str {
+                match self {
+                    $(Product::$name => $id,)+
+                }
+            }
+        }
+    };
+}
+
+products! {
+    Dkron "dkron" Nomad "nomad" Consul "consul" Vault "vault" OpenBao "openbao" Etcd "etcd" Tikv "tikv"
+    Nacos "nacos" DgraphAlpha "dgraph-alpha" DgraphZero "dgraph-zero" Raftlog "raftlog"
+    Hashicorp "hashicorp" Rqlite "rqlite" Weaviate "weaviate" SeaweedFs "seaweedfs" Seata "seata"
+    Lxd "lxd" Incus "incus" MicroK8s "microk8s" Dqlite "dqlite" Swarm "swarm"
+}
+
+impl Product {
+    /// A later server counts as its original, or as any program on its library, if there is such a one.
+    pub fn of(server: Owner) -> Option<Product> {
+        let same = Product::ALL.into_iter().find(|product| product.as_str() == server.id);
+        let on_library =
+            || UNKNOWN_PROGRAM.store(server.stores.first()?.format).and(Some(Product::Hashicorp));
+        same.or_else(|| server.fork_of.and_then(Product::of)).or_else(on_library)
+    }
+}
+
+impl From<Product> for Owner {
+    fn from(product: Product) -> Owner {
+        Owner::with_id(product.as_str()).unwrap_or(UNKNOWN_PROGRAM)
+    }
+}
+
+pub(crate) mod detect {
+    #[doc(hidden)]
+    pub use super::Product;
+    #[doc(hidden)]
+    pub use super::description::{Description, Layout};
+    #[doc(hidden)]
+    pub use super::open::finding::{Detected, candidates, detect, remedy_for};
+    #[doc(hidden)]
+    pub use super::servers::{product_of, product_of_commands, product_of_requests};
+}
+
 pub(crate) mod etcd_snap {
+    #[doc(hidden)]
     pub use crate::containers::etcd_snap::{
         read_without_checksum as head, verify_snap_file as prove,
     };
 }
 
 pub(crate) mod etcd_wal {
+    #[doc(hidden)]
     pub use crate::formats::etcd_wal::{EtcdctlBackup as Saved, read_etcdctl_backup as saved};
-}
-
-pub(crate) mod open {
-    pub use crate::open::{
-        can_salvage as salvages, records_initial_members as names_first_members,
-    };
 }
 
 pub(crate) mod root {
     /// Reads a log while its server appends to it.
+    #[doc(hidden)]
     pub mod follow {
+        #[doc(hidden)]
         pub use crate::api::follow::{PollOutcome as Looked, *};
+        #[doc(hidden)]
         pub use crate::open::not_followable;
     }
 
-    pub use super::{NO_LOG_LEFT, rejoin};
+    #[doc(hidden)]
+    pub use super::description::{Description, Layout};
+    #[doc(hidden)]
+    pub use super::open::finding::Detected;
+    #[doc(hidden)]
+    pub use super::open::{Damaged, Opened};
+    #[doc(hidden)]
+    pub use super::{NO_LOG_LEFT, Product, procedure_of, rejoin};
+    #[doc(hidden)]
+    pub use crate::formats::dqlite;
+    #[doc(hidden)]
     pub use crate::{
         MemberAndCluster as Whose, RecordRaftState as RecordSays, SpaceEstimator as Room,
     };
@@ -55,57 +123,32 @@ pub(crate) mod dgraph {
     }
 }
 
-impl Product {
+impl RocksDbStore {
     #[doc(hidden)]
-    #[deprecated(note = "it is now called `first_release_knowing`")]
-    pub fn knows_request_from(self, number: u64) -> Option<Release> {
-        self.first_release_knowing(number)
+    pub fn open(
+        fs: &Arc<dyn Fs>,
+        dir: &Path,
+        (alone, db): (bool, Option<&Path>),
+        lock: Option<Box<dyn Held>>,
+    ) -> Result<RocksDbStore, StoreError> {
+        let is_expected = dir.ends_with("log") && has_usual_name(Format::RocksDb, dir);
+        RocksDbStore::open_in(fs, dir, Around { alone, is_expected, db }, lock)
     }
 }
 
-impl Server {
+impl Log {
     #[doc(hidden)]
-    #[deprecated(note = "it is now called `missing_backend`")]
-    pub fn lacks(&self, format: Format) -> Option<String> {
-        self.missing_backend(format)
-    }
-
-    #[doc(hidden)]
-    #[deprecated(note = "it is now called `refusal`")]
-    pub fn refuses(&self, trouble: Trouble) -> Option<&'static Refusal> {
-        self.refusal(trouble)
+    #[deprecated(note = "it is now called `committed_index`")]
+    pub fn committed(&self) -> Option<LogIndex> {
+        self.committed_index()
     }
 }
 
-impl Checked {
+impl Membership {
     #[doc(hidden)]
-    #[deprecated(note = "it is now called `record_newest_in`")]
-    pub fn complete(&self, state: &mut LogState) {
-        self.record_newest_in(state)
-    }
-}
-
-impl Layout {
-    #[doc(hidden)]
-    #[deprecated(note = "it is now called `used_by`")]
-    pub fn opened(&self, store: &Path, format: Format) -> Option<&'static str> {
-        self.used_by(store, format)
-    }
-}
-
-impl Snapshots {
-    #[doc(hidden)]
-    #[deprecated(note = "it is now called `is_location_known`")]
-    pub fn in_view(&self) -> bool {
-        self.is_location_known()
-    }
-}
-
-impl Description {
-    #[doc(hidden)]
-    #[deprecated(note = "it is now called `why_same_node_as`")]
-    pub fn is_doubled_by(&self, other: &Description) -> Option<&'static str> {
-        self.why_same_node_as(other)
+    #[deprecated(note = "it is now called `voter_sets`")]
+    pub fn voters(&self) -> Vec<std::collections::BTreeSet<&str>> {
+        self.voter_sets()
     }
 }
 
@@ -138,6 +181,7 @@ impl RaftWalSalvage {
 
 /// What to do if no part of a log is usable. Restoring a backup is safe only for a sole voter. In a
 /// cluster, a restored node would have forgotten newer entries and votes.
+#[doc(hidden)]
 pub const NO_LOG_LEFT: &str = "restore a backup if this is the only voter, or let the node join \
                                again when the others have a leader";
 
@@ -145,6 +189,7 @@ pub const NO_LOG_LEFT: &str = "restore a backup if this is the only voter, or le
 /// anything, nor to move the data directory before the other nodes have a leader that can send a
 /// new log. `is_only_voter` is `None` if unknown. `other_logs` are the other logs in the same data
 /// directory.
+#[doc(hidden)]
 pub fn rejoin(is_only_voter: Option<bool>, other_logs: &[PathBuf]) -> String {
     if let Some(other) = other_logs.first() {
         return format!(
@@ -170,14 +215,26 @@ pub fn rejoin(is_only_voter: Option<bool>, other_logs: &[PathBuf]) -> String {
     advice.to_owned()
 }
 
-impl Description {
-    /// The shell commands that give a log the path and the format that its server expects.
-    #[doc(hidden)]
-    pub fn conversion_for_server(&self) -> Option<String> {
-        let Remedy::Convert { log, aside, new, format } = self.conversion(&OsFs)? else {
-            return None;
-        };
-        let [log, aside, new] = [log, aside, new].map(|path| quoted_path(&path));
-        Some(format!("mv {log} {aside} && raftlog migrate {aside} {new} --to {format}"))
-    }
+/// The procedure for which a variant of an earlier release stands. `None` for any other remedy.
+#[doc(hidden)]
+pub fn procedure_of(remedy: &Remedy) -> Option<Remedy> {
+    use crate::formats::{dgraph, dqlite, rocksdb};
+    use crate::servers::{etcd::procedures as etcd, swarm, tikv};
+    Some(match remedy {
+        Remedy::AddMemberAgain => etcd::add_member_again(),
+        Remedy::NewMember { is_only_member } => etcd::new_member(*is_only_member),
+        Remedy::MemberFromStore { command, store, peer, applied } => {
+            etcd::only_member(command, store, peer, *applied)
+        }
+        Remedy::MoveAway(obstacle, paths) => etcd::moving_away(*obstacle, paths)?,
+        Remedy::NewReplica => tikv::new_replica(),
+        Remedy::RemoveStore => tikv::remove_store(),
+        Remedy::RebuildReplica => dgraph::procedures::rebuild_replica(),
+        Remedy::WriteCurrent(manifest) => rocksdb::procedures::write_current(manifest),
+        Remedy::DeleteTextLogs(dir) => rocksdb::procedures::delete_text_logs(dir),
+        Remedy::Refill { dir, metadata } => dqlite::procedures::refill(dir, *metadata),
+        Remedy::WriteYaml(file) => dqlite::procedures::write_yaml(file),
+        Remedy::RejoinSwarm => swarm::rejoin(),
+        _ => return None,
+    })
 }

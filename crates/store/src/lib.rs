@@ -21,35 +21,51 @@
     )
 )]
 
+#[allow(missing_docs)]
 mod compat;
 mod containers;
 mod formats;
 pub mod open;
 pub mod servers;
 
+pub use raftlog_store_core::target;
 use raftlog_store_core::{api, io};
-pub use raftlog_store_core::{codec, salvage, target};
+#[doc(hidden)]
+pub use raftlog_store_core::{codec, salvage};
 
+#[doc(hidden)]
 pub use api::{
-    Checked, Choice, ENCRYPTED_PAYLOADS, Entries, Format, GroupSnapshot, HASHICORP_MEMBERSHIPS,
-    HeadPiece, HeadRuns, Heads, Holds, Level, Located, LocatedHead, LogSource, OpenOptions,
-    OpeningStep, OpeningWatch, Profile, Reading, Record, RecordChecksum, RecordRaftState,
-    RecordScan, RecordStatus, RedbFormat, RedbOrigin, RedbSchema, SUPERSEDED_RECORDS, SinkOptions,
-    Space, Store, StoreError, StoreFile, VoteForm, unwatched,
+    Checked, Choice, ENCRYPTED_PAYLOADS, Entries, Examined, GroupSnapshot, HASHICORP_MEMBERSHIPS,
+    HeadPiece, HeadRuns, Heads, Holds, LocatedHead, OpeningStep, OpeningWatch, Profile, Reading,
+    Record, RecordChecksum, RecordRaftState, RecordScan, RecordStatus, RedbFormat, RedbOrigin,
+    SUPERSEDED_RECORDS, SinkOptions, Space, StoreFile, VoteForm,
+};
+pub use api::{
+    Format, Level, Located, LogSource, OpenOptions, RedbSchema, Store, StoreError, unwatched,
 };
 #[cfg(any(feature = "memory", test))]
+#[doc(hidden)]
 pub use formats::memory;
+#[doc(hidden)]
 pub use formats::{
-    GroupedStore, boltdb, d_engine, dgraph, dqlite, embedded, etcd_wal, fastlog, raft_engine,
-    raft_fastlog, raft_wal, redb, rocksdb,
+    GroupedStore, boltdb, d_engine, dgraph, embedded, etcd_wal, fastlog, raft_engine, raft_fastlog,
+    raft_wal, redb, rocksdb,
 };
+#[doc(hidden)]
 pub use io::prefetch as ahead;
 #[doc(hidden)]
 pub use io::shell::{quoted, quoted_path, shell_command, unused_name, with_suffix};
-pub use open::detect::{self, Detected};
-pub use open::{Damaged, Opened};
+#[doc(hidden)]
+pub use open::detect;
+#[doc(no_inline)]
+pub use open::{DamagedStore, Found, Input, OpenError, OpenStore};
+#[doc(hidden)]
 pub use servers::snapshots::{self, Snapshot, Snapshots};
-pub use servers::{Description, Layout, MemberAndCluster, Product, releases};
+#[doc(hidden)]
+pub use servers::{MemberAndCluster, releases};
+#[doc(no_inline)]
+pub use servers::{Owner, Recognised};
+#[doc(hidden)]
 pub use target::{LogSink, SpaceEstimator};
 
 #[doc(hidden)]

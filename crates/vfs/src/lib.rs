@@ -16,13 +16,17 @@ compile_error!(
 #[cfg(all(unix, any(feature = "sim", test)))]
 #[doc(hidden)]
 mod compat;
+#[doc(hidden)]
 pub mod full;
 mod locks;
 #[cfg(unix)]
 pub mod os;
+#[doc(hidden)]
 pub mod overlay;
 #[cfg(all(unix, any(feature = "sim", test)))]
+#[doc(hidden)]
 pub mod sim;
+#[doc(hidden)]
 pub mod view;
 
 /// Finds out whether a large buffer of `bytes` can be allocated now. A failed allocation would end
@@ -30,6 +34,7 @@ pub mod view;
 ///
 /// # Errors
 /// `OutOfMemory`.
+#[doc(hidden)]
 pub fn check_memory(bytes: usize) -> io::Result<()> {
     const LARGE_BYTES: usize = 8 << 20;
     let mut probe = Vec::<u8>::new();
@@ -54,6 +59,7 @@ use std::time::Duration;
 
 /// How a file is opened. No mode truncates the file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub enum OpenMode {
     /// An existing file, for reading only.
     Read,
@@ -65,6 +71,7 @@ pub enum OpenMode {
 
 /// Whether a lock is shared or exclusive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub enum LockMode {
     /// Other readers are allowed, writers are not.
     Shared,
@@ -74,6 +81,7 @@ pub enum LockMode {
 
 /// Who holds a lock, as far as the system reports it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[doc(hidden)]
 pub struct Holder {
     /// Process id.
     pub pid: Option<u32>,
@@ -82,10 +90,12 @@ pub struct Holder {
 }
 
 /// A lock guard. Dropping it releases the lock.
+#[doc(hidden)]
 pub trait Held: Send + Sync {}
 
 /// Why a lock was not obtained.
 #[derive(Debug)]
+#[doc(hidden)]
 pub enum LockError {
     /// The file is already locked, by another process or by this one.
     Held(Holder),
@@ -94,8 +104,10 @@ pub enum LockError {
 }
 
 /// Permission bits of a new file.
+#[doc(hidden)]
 pub const PRIVATE_FILE_MODE: u32 = 0o600;
 /// Permission bits of a new directory.
+#[doc(hidden)]
 pub const PRIVATE_DIR_MODE: u32 = 0o700;
 
 /// The basic file system calls. "Durable" means certain to survive a power cut. A name is durable
@@ -142,6 +154,7 @@ pub trait OpenDir: Send + Sync {
 }
 
 /// An open file. There is no cursor: reads and writes take an explicit offset.
+#[doc(hidden)]
 pub trait VfsFile: Send + Sync {
     /// Reads into `buf` at `offset`, and returns the number of bytes read. A read is short only at
     /// the end of the file.
@@ -206,6 +219,7 @@ pub trait VfsFile: Send + Sync {
 ///
 /// # Errors
 /// `UnexpectedEof` if the file ends too early, or the error of the read.
+#[doc(hidden)]
 pub fn read_exact_at(file: &dyn VfsFile, offset: u64, buf: &mut [u8]) -> io::Result<()> {
     let read = file.read_at(offset, buf)?;
     if read == buf.len() { Ok(()) } else { Err(io::ErrorKind::UnexpectedEof.into()) }
@@ -215,6 +229,7 @@ pub fn read_exact_at(file: &dyn VfsFile, offset: u64, buf: &mut [u8]) -> io::Res
 ///
 /// # Errors
 /// When a file cannot be read.
+#[doc(hidden)]
 pub fn have_same_bytes(one: &dyn VfsFile, other: &dyn VfsFile) -> io::Result<bool> {
     const BLOCK_BYTES: usize = 256 << 10;
     let (mut bytes, mut other_bytes, mut at) = (vec![0; BLOCK_BYTES], vec![0; BLOCK_BYTES], 0);
@@ -233,6 +248,7 @@ pub fn have_same_bytes(one: &dyn VfsFile, other: &dyn VfsFile) -> io::Result<boo
 
 /// The type of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub enum FileKind {
     /// A regular file.
     File,
@@ -246,6 +262,7 @@ pub enum FileKind {
 
 /// The numeric ids of a file's owner.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[doc(hidden)]
 pub struct Owner {
     /// The user.
     pub uid: u32,
@@ -262,6 +279,7 @@ impl fmt::Display for Owner {
 
 /// The metadata of a file or directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub struct Metadata {
     /// The type of the file.
     pub kind: FileKind,
@@ -279,6 +297,7 @@ pub struct Metadata {
 
 /// Whether a running process has locked a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub enum LockState {
     /// Nobody holds a lock that excludes readers.
     Free,
@@ -288,6 +307,7 @@ pub enum LockState {
 
 /// Which processes have a file open for writing, as far as the system reports it.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub enum Writers {
     /// The process named here, and perhaps others.
     Seen(Holder),
@@ -424,6 +444,7 @@ pub trait Fs: Vfs {
 }
 
 /// The parent directory of `path`; `.` for a bare file name.
+#[doc(hidden)]
 pub fn parent_of(path: &Path) -> &Path {
     path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }

@@ -43,12 +43,16 @@ use crate::{
 };
 use walkdir::WalkDir;
 
+#[doc(hidden)]
 pub use file::open_direct;
+#[doc(hidden)]
 pub use machine::{
     host_name, ignores_signal, memory_bytes, peak_memory_bytes, processor, processors,
     reader_has_left,
 };
+#[doc(hidden)]
 pub use pause::Pause;
+#[doc(hidden)]
 pub use pipe::Pipe;
 
 const NS_PER_SECOND: i128 = 1_000_000_000;

@@ -10,9 +10,8 @@ use crate::commands::compare::first_duplicate;
 use crate::commands::migrate::{Migrate, report, request};
 use crate::migrate::Joined;
 use crate::migrate::{self, Migration, RealTargets};
-use crate::model::{GroupId, Severity};
+use crate::model::GroupId;
 use crate::store::StoreError;
-use crate::store::open::with_newest_commit;
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::opening::source_at;
@@ -40,7 +39,11 @@ pub(super) fn migrate(
     let outcome = migrated.map_err(|error| {
         let position = group_of_error(&error).and_then(|group| joined.position_of(group));
         let path = inputs.get(position.unwrap_or(0)).map_or(first, |(_, path)| path);
-        let (failure, outcome) = errors::for_migrate(error, &session.context(path));
+        let mut context = session.context(path);
+        if let Some(description) = joined.description(position.unwrap_or(0)) {
+            context = context.of(description);
+        }
+        let (failure, outcome) = errors::for_migrate(error, &context);
         if let Some(outcome) = outcome {
             report(session, arguments, *outcome, Some(&failure), answer);
         }
@@ -106,8 +109,7 @@ fn open(
     let mut stores = Vec::new();
     for ((group, path), source) in inputs.iter().zip(sources) {
         let opened = session.open_and_describe((path, source), &options)?;
-        let opened = with_newest_commit(&session.fs, &session.clock, opened)
-            .map_err(|error| session.opening_failure(path, error))?;
+        let opened = session.with_newest_commit(opened)?;
         stores.push((group.clone(), opened));
     }
     let named = stores.iter().map(|(group, opened)| (group, opened.description.store.as_path()));
@@ -115,7 +117,7 @@ fn open(
         let message = format!("groups {} and {} are the same log", escaped(one), escaped(other));
         return Err(Failure::new(Kind::Usage, message).hint("give each group its own log"));
     }
-    Joined::new(stores).map_err(|error| {
+    Joined::of(stores).map_err(|error| {
         let path = inputs.first().map_or(Path::new(""), |(_, path)| path);
         errors::for_store(error, &session.context(path))
     })
@@ -125,7 +127,7 @@ fn open(
 fn group_of_error(error: &migrate::Error) -> Option<&GroupId> {
     match error {
         migrate::Error::Findings { outcome } => {
-            outcome.findings.kept().find(|fault| fault.severity == Severity::Error)?.group.as_ref()
+            outcome.findings.iter().find(|finding| finding.is_error())?.group.as_ref()
         }
         migrate::Error::Store(StoreError::Fault(fault)) => fault.group.as_ref(),
         _ => None,

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use crate::commands::migrate::Migrate;
 use crate::migrate::{Error, LossName, OtherTables, Plan};
-use crate::store::{Format, Opened, StoreError};
+use crate::store::{Format, OpenStore, StoreError};
 use crate::ui::failure::{Context, Result};
 use crate::ui::quote::{new_path, quoted_path};
 use crate::ui::session::Session;
@@ -39,7 +39,7 @@ pub(super) fn path_of_error<'a>(error: &Error, arguments: &'a Migrate) -> Option
 /// The hints that avoid a loss of this plan. They come before the hint that accepts it.
 pub(super) fn hints(
     context: &Context,
-    (opened, arguments): (&Opened, &Migrate),
+    (opened, arguments): (&OpenStore, &Migrate),
     plan: &Plan,
 ) -> Vec<Step> {
     let is_refused = |name| plan.losses.iter().any(|loss| loss.name == name && !loss.accepted);

@@ -3,21 +3,19 @@
 //! before each call that changes the disk.
 
 use std::fmt::Display;
-use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::backup::{self, BackupOptions, Compression, Destination, RestoreOptions, Verdict};
-use crate::event::{Observer, Unobserved};
+use crate::backup::{self, BackupOptions, Compression, Destination, RestoreOptions};
+use crate::event::Unobserved;
 use crate::fastlog::format::GroupNo;
 use crate::fastlog::{self, AppliedAndSynced, ArchiveDir, Batch, FastLog, Stepping};
 use crate::migrate::{self, ACCEPTABLE, LossName, RealTargets};
-use crate::model::{Entry, Findings, LogId};
+use crate::model::{Entry, LogId};
 use crate::repair;
 use crate::simulate::{TargetJob, save_image};
-use crate::store::open::{open, open_damaged};
 use crate::store::target::Target;
-use crate::store::{Damaged, Format, Level, OpenOptions, Opened, RedbSchema, unwatched};
+use crate::store::{DamagedStore, Format, OpenOptions, OpenStore, RedbSchema, unwatched};
 use crate::vfs::sim::{SimClock, SimFs};
 use crate::vfs::{Fs, OpenMode, Vfs, read_exact_at};
 
@@ -102,7 +100,8 @@ fn shared(fs: &SimFs) -> Arc<dyn Fs> {
 
 fn migrate(fs: &SimFs, source: &str, to: Format, target: &str) -> Result<(), String> {
     let (fs, clock, path) = (shared(fs), SimClock::new(), Path::new(source));
-    let opened = open(&fs, &clock, path, &OpenOptions::default()).map_err(error_text)?;
+    let opened = OpenStore::open(&fs, &clock, path, &OpenOptions::default(), &mut unwatched)
+        .map_err(error_text)?;
     let target =
         Target::check(Arc::clone(&fs), Path::new(target), REPLACE_PARTIAL).map_err(error_text)?;
     let options = migrate::Options {
@@ -123,15 +122,9 @@ fn back_up(fs: &SimFs, archive: &str) -> Result<(), String> {
         created_unix_s: 1,
         replace_partial: REPLACE_PARTIAL,
     };
-    // `backup` asks for a verdict on the log. Skip the checks: they write nothing, so they do not
-    // matter for power cuts.
-    let mut judge = |_: &Opened, _: &mut dyn Observer| {
-        ControlFlow::Continue(Verdict::of(Level::Full, &Findings::default()))
-    };
     let destination = Destination::File(archive.into());
     let (fs, clock, path) = (shared(fs), SimClock::new(), Path::new(LOG));
-    let done =
-        backup::backup(&fs, &clock, path, destination, &options, &mut judge, &mut Unobserved);
+    let done = backup::Request::new(options).run(&fs, &clock, path, destination, &mut Unobserved);
     done.map(drop).map_err(error_text)
 }
 
@@ -185,8 +178,8 @@ fn open_purged(fs: &SimFs) -> Result<FastLog, String> {
 fn repair(fs: &SimFs) -> Result<(), String> {
     let (fs, clock, redb) = (shared(fs), SimClock::new(), RedbSchema::default());
     let source = Path::new(REDB);
-    let Damaged { salvage, snapshots, .. } =
-        open_damaged(&fs, &clock, source, &OpenOptions::default(), &mut unwatched)
+    let DamagedStore { salvage, snapshots, .. } =
+        DamagedStore::open(&fs, &clock, source, &OpenOptions::default(), &mut unwatched)
             .map_err(error_text)?;
     let target =
         Target::check(Arc::clone(&fs), Path::new(TARGET), REPLACE_PARTIAL).map_err(error_text)?;

@@ -1,12 +1,15 @@
 //! Shows the results of `backup` and `restore` as text.
 
-use crate::backup::{Backup, BackupPlan, GroupNote, Restored};
+use crate::backup::{GroupNote, Packed, Planned, Restored};
 use crate::model::{Findings, GroupId};
 use crate::ui::report::verdict::recorded_verdict_text;
 use crate::ui::report::{Paint, findings, words};
 
+#[doc(hidden)]
+pub use crate::compat::archive::*;
+
 /// A finished backup as text.
-pub fn backup_text(source: &str, backup: &Backup, found: &Findings, paint: Paint) -> String {
+pub(crate) fn packed_text(source: &str, backup: &Packed, found: &Findings, paint: Paint) -> String {
     let result = &backup.result;
     // An archive that goes to standard output cannot be read back.
     let checked = if result.archive == "-" { "streamed" } else { "read back and compared" };
@@ -26,7 +29,7 @@ pub fn backup_text(source: &str, backup: &Backup, found: &Findings, paint: Paint
 }
 
 /// The plan of a backup as text.
-pub fn plan_text(source: &str, plan: &BackupPlan, paint: Paint) -> String {
+pub(crate) fn planned_text(source: &str, plan: &Planned, paint: Paint) -> String {
     let result = &plan.result;
     let mut text = format!(
         "{}  {} -> {}   would pack {}\n",
@@ -36,9 +39,9 @@ pub fn plan_text(source: &str, plan: &BackupPlan, paint: Paint) -> String {
         files_text(result.files, result.bytes)
     );
     let description = &plan.description;
-    let layout = description.layout.as_ref().map_or(String::new(), |layout| {
+    let layout = description.ownership.as_ref().map_or(String::new(), |layout| {
         let node = layout.node.as_deref().map_or(String::new(), |node| format!(" node {node}"));
-        format!(" in a data directory of {}{}", layout.product.server().name, words::escaped(&node))
+        format!(" in a data directory of {}{}", layout.server.name(), words::escaped(&node))
     });
     text.push_str(&format!("      store   {}{layout}\n", description.format.as_str()));
     if let Some(reason) = &plan.not_judged {

@@ -5,9 +5,9 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::model::remedy::Advice;
-use crate::model::{Fault, Findings, GroupId, LogIndex, Place, Severity, Term};
+use crate::model::{self, Findings, GroupId, LogIndex, Place, Rule, Severity, Term};
 use crate::ui::remedy::{self, Told};
-use crate::ui::report::{Exit, ExitNote};
+use crate::ui::report::{Exit, ExitNote, Finding};
 use crate::ui::step::Step;
 
 /// The name and version of this program.
@@ -78,9 +78,10 @@ pub struct SourceFile {
 
 /// An error, warning or note about a source.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
-pub struct Finding {
+#[schemars(rename = "Finding")]
+pub(crate) struct Shown {
     /// The rule, for `raftlog explain`.
-    pub code: crate::model::Code,
+    pub code: Rule,
     /// The severity of this occurrence.
     pub severity: Severity,
     /// What is wrong, in one line.
@@ -101,19 +102,19 @@ pub struct Finding {
     pub hint: Option<String>,
 }
 
-impl From<&Fault> for Finding {
-    fn from(fault: &Fault) -> Finding {
-        Finding {
-            code: fault.code,
-            severity: fault.severity,
-            message: fault.kind.to_string(),
-            group: fault.group.clone(),
-            index: fault.index,
-            term: fault.term,
-            place: fault.place.clone(),
-            expected: fault.kind.expected(),
-            found: fault.kind.found(),
-            hint: Some(format!("raftlog explain {}", fault.code)),
+impl From<&model::Finding> for Shown {
+    fn from(finding: &model::Finding) -> Shown {
+        Shown {
+            code: finding.code,
+            severity: finding.severity,
+            message: finding.facts.to_string(),
+            group: finding.group.clone(),
+            index: finding.index,
+            term: finding.term,
+            place: finding.place.clone(),
+            expected: finding.facts.expected(),
+            found: finding.facts.found(),
+            hint: Some(format!("raftlog explain {}", finding.code)),
         }
     }
 }
@@ -230,27 +231,28 @@ impl<R, S, F> Envelope<R, S, F> {
     }
 }
 
-impl<R> Envelope<R> {
-    /// The envelope of `command`.
-    pub fn new(
+impl<R, F> Envelope<R, Summary, F> {
+    /// The envelope of `command`, with each of the `findings` as `show` makes it.
+    pub(crate) fn showing(
         command: &'static str,
         sources: Sources,
-        result: Option<R>,
         findings: Findings,
-        error: Option<ErrorNote>,
+        show: impl Fn(&model::Finding) -> F,
         exit: Exit,
         elapsed_ms: u64,
-    ) -> Envelope<R> {
-        let summary = Summary::of(&findings, elapsed_ms);
+    ) -> Self {
         let (source, sources) = match sources {
             Sources::None => (None, None),
             Sources::One(source) => (Some(source), None),
             Sources::Many(sources) => (None, Some(sources)),
         };
-        let findings =
-            findings.worded(remedy::wording).into_sorted().iter().map(Finding::from).collect();
-        let empty = Envelope::empty(command, summary, findings, exit);
-        Envelope { source, sources, result, error, ..empty }
+        let findings = findings.worded(remedy::wording);
+        let shown = findings.by_place().into_iter().map(show).collect();
+        Envelope {
+            source,
+            sources,
+            ..Envelope::empty(command, Summary::of(&findings, elapsed_ms), shown, exit)
+        }
     }
 }
 
@@ -270,54 +272,16 @@ pub(crate) struct Advised<T> {
 #[schemars(rename = "AdvisedEnvelope")]
 pub(crate) struct AdvisedEnvelope<R> {
     #[serde(flatten)]
-    envelope: Advised<Envelope<R, Summary, Advised<Finding>>>,
+    pub envelope: Advised<Envelope<R, Summary, Advised<Shown>>>,
     /// What is worth doing next, in order; absent if nothing is.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    next: Vec<Step>,
+    pub next: Vec<Step>,
 }
 
-impl<R> AdvisedEnvelope<R> {
-    /// Replaces the findings of `envelope`. `flags` are the `--redb-*` flags for suggested commands.
-    pub(crate) fn new(
-        envelope: Envelope<R>,
-        findings: Findings,
-        (advice, next): (Option<&Advice>, Vec<Step>),
-        flags: &str,
-    ) -> Self {
-        let told = |advice: Option<&Advice>| advice.map(|advice| remedy::told(advice, flags));
-        let findings = findings.worded(remedy::wording).into_sorted_advised().into_iter();
-        let findings = findings.map(|(fault, advice)| Advised {
-            value: Finding::from(&fault),
-            remedy: told(advice.as_ref()),
-        });
-        let Envelope {
-            schema,
-            tool,
-            command,
-            source,
-            sources,
-            result,
-            summary,
-            chown,
-            error,
-            exit,
-            ..
-        } = envelope;
-        let findings = findings.collect();
-        let value = Envelope {
-            schema,
-            tool,
-            command,
-            source,
-            sources,
-            result,
-            summary,
-            findings,
-            chown,
-            error,
-            exit,
-        };
-        AdvisedEnvelope { envelope: Advised { value, remedy: told(advice) }, next }
+impl<T> Advised<T> {
+    /// `flags` are the `--redb-*` flags for suggested commands.
+    pub(crate) fn new(value: T, advice: Option<&Advice>, flags: &str) -> Advised<T> {
+        Advised { value, remedy: advice.map(|advice| remedy::told(advice, flags)) }
     }
 }
 
@@ -333,10 +297,10 @@ pub struct SourceLine {
 /// A finding as a line of a stream. It comes before the items that follow the damage.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 #[serde(tag = "type", rename = "finding")]
-pub struct FindingLine {
+pub(crate) struct ShownLine {
     /// The finding.
     #[serde(flatten)]
-    pub finding: Finding,
+    pub finding: Shown,
 }
 
 /// The last line of a stream.

@@ -1,7 +1,7 @@
 //! The explanations that `raftlog explain` prints for finding codes, exit codes, migration losses
 //! and simulation checks. The texts are in `docs/codes.md`.
 
-use crate::model::Code;
+use crate::model::{Code, Rule};
 use crate::simulate::Check;
 use crate::ui::report::table::labelled;
 use crate::ui::report::words::wrap;
@@ -77,10 +77,41 @@ impl Topic {
 
     /// The topic's texts in [`PAGE`]. A test makes sure that every topic has all three.
     fn explanation(self) -> Explanation {
-        let start = self.heading_start();
+        Explanation::under(&self.heading_start())
+    }
+
+    /// The explanation as text.
+    pub fn text(self, paint: Paint) -> String {
+        let about = match self {
+            Topic::Rule(code) => return rule_text(code.into(), paint),
+            Topic::Exit(exit) => format!("exit code {}", exit.code()),
+            Topic::Loss(_) => "data that migrate may lose".to_owned(),
+            Topic::Check(check) => format!("{}: {}   (simulate)", check.word(), check.title()),
+        };
+        self.explanation().text(self.name(), &about, paint)
+    }
+}
+
+fn rule_text(rule: Rule, paint: Paint) -> String {
+    let (name, about) =
+        (rule.to_string(), format!("{}   (usually {})", rule.title(), rule.severity().as_str()));
+    Explanation::under(&name).text(&name, &about, paint)
+}
+
+/// The texts of all that `word` names. See [`Topic::named`], which has only the released codes.
+pub(crate) fn texts(word: &str, paint: Paint) -> Vec<String> {
+    match Rule::ALL.iter().find(|rule| rule.to_string().eq_ignore_ascii_case(word)) {
+        Some(rule) => vec![rule_text(*rule, paint)],
+        None => Topic::named(word).iter().map(|topic| topic.text(paint)).collect(),
+    }
+}
+
+impl Explanation {
+    /// The texts below the heading that begins with `start`.
+    fn under(start: &str) -> Explanation {
         let is_own = |section: &&str| {
             let heading = section.lines().next().unwrap_or_default();
-            heading.split(':').next() == Some(start.as_str())
+            heading.split(':').next() == Some(start)
         };
         let section = PAGE.split("\n### ").find(is_own).unwrap_or_default();
         let part = |label: &str| {
@@ -94,22 +125,13 @@ impl Topic {
         }
     }
 
-    /// The explanation as text.
-    pub fn text(self, paint: Paint) -> String {
+    fn text(self, name: &str, about: &str, paint: Paint) -> String {
         /// Maximum line width, with or without a terminal. Longer lines are hard to read.
         const COLUMNS: usize = 96;
-        let about = match self {
-            Topic::Rule(code) => {
-                format!("{}   (usually {})", code.title(), code.severity().as_str())
-            }
-            Topic::Exit(exit) => format!("exit code {}", exit.code()),
-            Topic::Loss(_) => "data that migrate may lose".to_owned(),
-            Topic::Check(check) => format!("{}: {}   (simulate)", check.word(), check.title()),
-        };
-        let mut text = format!("{}  {about}\n", paint.strong(self.name()));
+        let mut text = format!("{}  {about}\n", paint.strong(name));
         let width = paint.width.unwrap_or(COLUMNS).min(COLUMNS);
         let text_width = width.saturating_sub("  remedy  ".len()).max(20);
-        let Explanation { cause, risk, remedy } = self.explanation();
+        let Explanation { cause, risk, remedy } = self;
         for (label, words) in [("  cause", cause), ("  risk", risk), ("  remedy", remedy)] {
             let wrapped = wrap_with_list(words, text_width);
             text.push_str(&labelled(Paint::PLAIN, label, "  remedy".len(), &wrapped));
@@ -129,13 +151,17 @@ fn wrap_with_list(words: &str, width: usize) -> String {
 
 /// The risk that a finding of rule `code` poses, as one paragraph.
 pub fn risk(code: Code) -> &'static str {
-    Topic::Rule(code).explanation().risk
+    risk_of(code.into())
+}
+
+pub(crate) fn risk_of(rule: Rule) -> &'static str {
+    Explanation::under(&rule.to_string()).risk
 }
 
 /// The list of everything that can be explained.
 pub fn list() -> String {
     let mut text = String::from("rules\n");
-    for code in Code::ALL {
+    for code in Rule::ALL {
         text.push_str(&format!("  {code}  {}\n", code.title()));
     }
     text.push_str("exit names (or their numbers)\n ");
@@ -188,13 +214,13 @@ mod tests {
     fn a_list_is_printed_item_by_item_with_a_hanging_indent() {
         let wrapped = wrap_with_list("Two cases:\n  - one two three\n  - four", 10);
         assert_eq!(wrapped, "Two cases:\n- one two\n  three\n- four");
-        let text = Topic::Rule(Code::R110).text(Paint::PLAIN);
+        let text = Topic::Rule(Code::DOUBTFUL_MEMBERS).text(Paint::PLAIN);
         assert_eq!(text.matches("\n          - ").count(), 5, "{text}");
     }
 
     #[test]
     fn topics_are_found_by_name_number_and_code_in_either_case() {
-        assert_eq!(Topic::named("r114"), [Topic::Rule(Code::R114)]);
+        assert_eq!(Topic::named("r114"), [Topic::Rule(Code::TORN_WRITE)]);
         assert_eq!(Topic::named("11"), [Topic::Exit(Exit::Locked)]);
         let cancelled = [Topic::Exit(Exit::Interrupted), Topic::Exit(Exit::Terminated)];
         assert_eq!(Topic::named("cancelled"), cancelled);

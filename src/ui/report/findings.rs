@@ -1,10 +1,10 @@
-//! Shows findings as text. A finding is a [`Fault`]: a code that names the broken rule, what is
+//! Shows findings as text. Each has a code that names the broken rule, what is
 //! wrong, and where.
 
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 
-use crate::model::{Code, Fault, FaultKind, Findings, Severity};
+use crate::model::{Fault, FaultKind, Finding, Findings, Rule, Severity};
 use crate::ui::remedy;
 use crate::ui::report::words::wrap;
 use crate::ui::report::{Paint, words};
@@ -22,19 +22,20 @@ const LINE_COLUMNS: usize = 120;
 /// The findings as text, sorted by severity (highest first), file, offset and index. After the
 /// first 10 of each code, the rest are only counted.
 pub fn text(findings: &Findings, paint: Paint) -> String {
-    let mut faults = findings.clone().worded(remedy::wording).into_sorted();
+    let worded = findings.clone().worded(remedy::wording);
+    let mut faults = worded.by_place();
     faults.sort_by_key(|fault| std::cmp::Reverse(fault.severity));
-    let mut listed: BTreeMap<Code, u64> = BTreeMap::new();
+    let mut listed: BTreeMap<Rule, u64> = BTreeMap::new();
     let mut text = String::new();
     for fault in &faults {
         let listed = listed.entry(fault.code).or_default();
         *listed += 1;
         if *listed <= LISTED_PER_CODE {
-            text.push_str(&lines(fault, paint));
+            text.push_str(&lines_of(fault, paint));
         }
     }
     for code in listed.keys() {
-        let hidden = findings.count(*code).saturating_sub(LISTED_PER_CODE);
+        let hidden = findings.with_code(*code).saturating_sub(LISTED_PER_CODE);
         if hidden > 0 {
             text.push_str(&format!("{:<7} {code}  … and {} more\n", "", words::grouped(hidden)));
         }
@@ -44,7 +45,9 @@ pub fn text(findings: &Findings, paint: Paint) -> String {
 
 /// Whether [`text`] shows `fault`.
 pub(crate) fn is_listed(findings: &Findings, fault: &Fault) -> bool {
-    findings.count(fault.code) <= LISTED_PER_CODE && findings.kept().any(|kept| kept == fault)
+    findings
+        .iter()
+        .any(|it| Fault::from(it) == *fault && findings.with_code(it.code) <= LISTED_PER_CODE)
 }
 
 #[doc(hidden)]
@@ -53,8 +56,8 @@ pub use crate::compat::findings::*;
 /// Like [`text`], but info-level findings are only counted, in one line with their codes.
 pub fn brief(findings: &Findings, paint: Paint) -> String {
     let mut text = text(&findings.clone().without_infos(), paint);
-    let infos = findings.kept().filter(|fault| fault.severity == Severity::Info);
-    let mut codes: Vec<&str> = infos.map(|fault| fault.code.as_str()).collect();
+    let infos = findings.iter().filter(|fault| fault.severity == Severity::Info);
+    let mut codes: Vec<String> = infos.map(|fault| fault.code.to_string()).collect();
     codes.dedup();
     if !codes.is_empty() {
         let number = words::count(findings.infos(), "info", "infos");
@@ -64,15 +67,18 @@ pub fn brief(findings: &Findings, paint: Paint) -> String {
 }
 
 /// One finding: severity, code, what is wrong and where, and below it what was expected.
-pub fn lines(fault: &Fault, paint: Paint) -> String {
+pub(crate) fn lines_of(fault: &Finding, paint: Paint) -> String {
     let word = format!("{:<7}", fault.severity.as_str());
     let severity = match fault.severity {
         Severity::Error => paint.bad(word),
         Severity::Warning => paint.warning(word),
         Severity::Info => word,
     };
-    let message =
-        format!("{}{}", subject(fault), words::escaped_except_backslashes(&fault.kind.to_string()));
+    let message = format!(
+        "{}{}",
+        subject(fault),
+        words::escaped_except_backslashes(&fault.facts.to_string())
+    );
     let place = fault.place.as_ref().map(words::place);
     let fits_on_line = place.as_ref().is_none_or(|place| {
         INDENT + message.chars().count() + place.chars().count() + 3
@@ -81,7 +87,7 @@ pub fn lines(fault: &Fault, paint: Paint) -> String {
     let width = paint.width.map(|width| width.saturating_sub(INDENT).max(20));
     let message = wrap(&message, width).join(&format!("\n{:INDENT$}", ""));
     let mut text = format!("{severity} {}  {message}", fault.code);
-    let mut details = details(&fault.kind);
+    let mut details = details(&fault.facts);
     match place {
         Some(place) if fits_on_line => text.push_str(&format!("   {}", paint.faint(place))),
         Some(place) => details.insert(0, ("place", place)),
@@ -97,7 +103,7 @@ pub fn lines(fault: &Fault, paint: Paint) -> String {
     text
 }
 
-fn subject(fault: &Fault) -> String {
+fn subject(fault: &Finding) -> String {
     let group = fault.group.as_ref().filter(|group| group.name().is_some());
     let parts = [
         group.map(|group| format!("group {}", words::group(group))),
@@ -147,8 +153,8 @@ pub(super) fn counts_of(errors: u64, warnings: u64, infos: u64) -> Option<String
 
 /// The commands that explain the three most severe codes.
 pub fn explain_commands(findings: &Findings) -> Vec<String> {
-    let mut codes: Vec<(Severity, Code)> =
-        findings.kept().map(|fault| (fault.severity, fault.code)).collect();
+    let mut codes: Vec<(Severity, Rule)> =
+        findings.iter().map(|fault| (fault.severity, fault.code)).collect();
     codes.sort_by(|a, b| b.0.cmp(&a.0).then(a.1.cmp(&b.1)));
     let mut seen = BTreeSet::new();
     codes.retain(|(_, code)| seen.insert(*code));
@@ -157,6 +163,7 @@ pub fn explain_commands(findings: &Findings) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    use crate::model::Code;
     use std::path::Path;
     use std::sync::Arc;
 
@@ -170,7 +177,7 @@ mod tests {
             len_bytes: 4096,
         };
         Fault::new(
-            Code::R119,
+            Code::DAMAGED_DATABASE,
             FaultKind::Checksum {
                 what: "a leaf page",
                 expected: "aa".to_owned(),
@@ -209,7 +216,10 @@ mod tests {
     #[test]
     fn errors_come_first_and_unlisted_findings_are_counted() {
         let mut findings = Findings::default();
-        findings.add(Fault::new(Code::R126, FaultKind::Note { found: "begins at 7".to_owned() }));
+        findings.add(Fault::new(
+            Code::UNSEEN_SNAPSHOT,
+            FaultKind::Note { found: "begins at 7".to_owned() },
+        ));
         // Only 1,000 findings of one code are kept, but all are counted.
         for _ in 0..1_200 {
             findings.add(checksum());
@@ -230,7 +240,7 @@ mod tests {
     fn a_code_with_several_severities_is_explained_once() {
         let mut findings = Findings::default();
         findings.add(checksum());
-        findings.add(Fault { code: Code::R122, severity: Severity::Error, ..checksum() });
+        findings.add(Fault { code: Code::UNDECODABLE, severity: Severity::Error, ..checksum() });
         findings.add(Fault { severity: Severity::Warning, ..checksum() });
         assert_eq!(explain_commands(&findings), ["raftlog explain R119", "raftlog explain R122"]);
     }

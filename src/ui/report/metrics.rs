@@ -1,16 +1,15 @@
 //! The verdicts of `verify` in Prometheus's text format.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::path::Path;
 
 use crate::backup::{Checked, GroupNote};
 use crate::model::Findings;
-use crate::node::{Log, Node};
-use crate::store::Opened;
+use crate::node::{Log, NodeState};
 use crate::ui::report::{Exit, StoreVerdict};
-use crate::verify::{Answer, Start};
-use crate::vfs::{Fs, parent_of};
+use crate::verify::{Answer, Sizes, Start};
+use crate::vfs::Fs;
 
 /// Every metric is a gauge, and has the prefix `raftlog_`.
 const HELP: &[(&str, &str)] = &[
@@ -76,28 +75,16 @@ fn of_group(note: &GroupNote) -> Vec<Sample> {
 }
 
 /// The samples of a store, at the time `now` in seconds since 1970.
-pub(crate) fn of_node(fs: &dyn Fs, opened: &Opened, node: &Node, now: u64) -> Vec<Sample> {
-    let (description, space) = (&opened.description, opened.store.space().ok());
-    let age = |log: &Log| {
-        let id = log.state.snapshot.as_ref()?.id.as_ref()?;
-        let (store, group) = (&description.store, log.group.name().unwrap_or_default());
-        // SOFAJRaft keeps a folder `snapshot` for each group.
-        let of_group =
-            [store.join(group), parent_of(store).to_owned()].map(|dir| dir.join("snapshot"));
-        let mut dirs = opened.snapshots.iter().map(|all| all.dir().to_owned()).chain(of_group);
-        let found = dirs.find_map(|dir| fs.metadata(&dir.join(id)).ok())?;
-        let written = u64::try_from(found.modified_unix_ns / 1_000_000_000).ok();
-        Some(now.saturating_sub(written.filter(|written| *written > 0)?))
-    };
+pub(crate) fn of_node(format: &str, node: &NodeState, sizes: &Sizes, now: u64) -> Vec<Sample> {
+    let age = |log: &Log| Some(now.saturating_sub(*sizes.snapshot_unix_s.get(&log.group)?));
     let member = node.identity.as_ref().map(|identity| identity.id.as_str());
-    let mut all =
-        vec![info(description.format.as_str(), node.product.map(|it| it.as_str()), member)];
+    let mut all = vec![info(format, node.server.map(|server| server.id()), member)];
     all.extend(samples(
         "",
         [
-            ("log_size_bytes", space.map(|space| space.file_bytes)),
-            ("log_free_bytes", space.and_then(|space| space.free_bytes)),
-            ("disk_free_bytes", fs.free_bytes(&description.store).ok().flatten()),
+            ("log_size_bytes", sizes.log.map(|space| space.file_bytes)),
+            ("log_free_bytes", sizes.log.and_then(|space| space.free_bytes)),
+            ("disk_free_bytes", sizes.disk_free_bytes),
         ],
     ));
     for log in &node.logs {
@@ -163,11 +150,8 @@ pub(crate) fn of_verdict(
         ("info", findings.infos()),
     ];
     all.extend(counts.map(|(severity, count)| ("findings", label("severity", severity), count)));
-    let codes: BTreeSet<_> = findings.kept().map(|fault| fault.code).collect();
     all.extend(
-        codes
-            .into_iter()
-            .map(|code| ("findings_by_code", label("code", code), findings.count(code))),
+        findings.counts().map(|(code, count, _)| ("findings_by_code", label("code", code), count)),
     );
     for (answer, name) in [(Answer::Yes, "yes"), (Answer::No, "no"), (Answer::Unknown, "unknown")] {
         all.extend(

@@ -26,10 +26,11 @@ mod table;
 mod verdict;
 pub mod words;
 
-pub(crate) use envelope::{Advised, AdvisedEnvelope};
+pub use crate::compat::report::*;
+pub(crate) use envelope::{Advised, AdvisedEnvelope, Shown, ShownLine};
 pub use envelope::{
-    Envelope, ErrorNote, Finding, FindingLine, Source, SourceFile, SourceLayout, SourceLine,
-    Sources, Summary, SummaryLine, Tool, document, line,
+    Envelope, ErrorNote, Source, SourceFile, SourceLayout, SourceLine, Sources, Summary,
+    SummaryLine, Tool, document, line,
 };
 pub use exit::{Exit, ExitNote};
 pub use formats::{FormatLimits, FormatLine, Formats, Groups, SchemaLine};

@@ -3,11 +3,12 @@
 use crate::model::remedy::{Advice, Remedy};
 use crate::model::{Findings, GroupId};
 use crate::repair::{GroupRepair, Repair, Wholeness};
-use crate::store::Format;
 use crate::ui::remedy::last_sentence;
 use crate::ui::report::table::detail;
 use crate::ui::report::{Paint, findings, words};
-use std::path::Path;
+
+#[doc(hidden)]
+pub use crate::compat::repaired::*;
 
 /// Maximum number of groups that are described; the others are only counted.
 const GROUPS_SHOWN: usize = 10;
@@ -22,13 +23,7 @@ fn unproven_words(repair: &Repair) -> &'static str {
     }
 }
 
-/// Renders the result of repairing `source` into `out`.
-pub fn text(source: &str, out: &str, repair: &Repair, found: &Findings, paint: Paint) -> String {
-    let advice = repair.remedy().map(|remedy| Advice::usual(remedy, Path::new("").into()));
-    text_with_advice(source, out, (repair, advice.as_ref()), found, paint)
-}
-
-/// Like [`text`], with the advice that the data directory allows.
+/// Renders the result of repairing `source` into `out`, with the advice that the data directory allows.
 pub(crate) fn text_with_advice(
     source: &str,
     out: &str,
@@ -44,7 +39,9 @@ pub(crate) fn text_with_advice(
     let run = words::index_span(repair.first_index, repair.last_index);
     let saved = words::entries_with_payload(repair.entries, repair.payload_bytes);
     line("entries", &format!("{run}   {saved}"));
-    let orphans = match repair.format.as_str() == Format::Dqlite.as_str() {
+    let format =
+        crate::store::Format::ALL.into_iter().find(|format| format.as_str() == repair.format);
+    let orphans = match format.is_some_and(|format| format.puts_files_aside()) {
         true => "recovered from files that the server had put aside",
         false => "recovered from orphaned pages",
     };
@@ -192,10 +189,9 @@ fn next_step(repair: &Repair, advice: &Advice) -> String {
             "no server can use this log: hashicorp/raft fails with \"log not found\". {advice}. Use the \
              new log only to read entries from it"
         ),
-        Remedy::NewMember { .. } | Remedy::MemberFromStore { .. } => format!(
-            "no server can use this log: etcd's key-value store has applied more entries, and etcd \
-             would drop new writes until the log catches up. {advice}"
-        ),
+        Remedy::Procedure(procedure) if let Some(why) = procedure.because => {
+            format!("no server can use this log: {why}. {advice}")
+        }
         Remedy::RestoreOrContinue if repair.holes_covered_to.is_some() => {
             "the snapshot has the entries in the holes. This node is the only voter, so nobody \
              else has any missing entries after the snapshot: restore a backup, or continue \

@@ -6,7 +6,7 @@ use serde::Serialize;
 use crate::ui::nodes::Located;
 use crate::ui::report::start::VerdictsWithStart;
 use crate::ui::report::{
-    Advised, AdvisedEnvelope, Envelope, FindingLine, Formats, SourceLine, SummaryLine,
+    Advised, AdvisedEnvelope, Envelope, Formats, ShownLine, SourceLine, SummaryLine,
 };
 use crate::{backup, bench, compare, inspect, migrate, repair, simulate};
 
@@ -25,7 +25,7 @@ enum Inspect {
     Source(SourceLine),
     Entry(Box<inspect::EntryLine>),
     Record(Box<inspect::RecordLine>),
-    Finding(Box<Advised<FindingLine>>),
+    Finding(Box<Advised<ShownLine>>),
     Summary(SummaryLine),
 }
 

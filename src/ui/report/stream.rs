@@ -12,14 +12,13 @@ use crate::inspect::{
     Base64, Checksum, Data, EntryItem, EntryLine, Filter, Hex, PayloadMode, PayloadView,
     RecordItem, RecordLine, Status, json_escaped,
 };
-use crate::model::{EntryKind, Fault, Findings, Place};
-use crate::ui::remedy::Told;
+use crate::model::{EntryKind, Finding, Findings, Place};
 use crate::ui::report::Advised;
 use crate::ui::report::output::{Output, Pipe, Stopped, tell};
 use crate::ui::report::table::StreamingTable;
 use crate::ui::report::{
-    ErrorNote, Exit, Finding, FindingLine, Paint, Source, SourceFile, SourceLine, Summary,
-    SummaryLine, findings, line, words,
+    ErrorNote, Exit, Paint, ShownLine, Source, SourceFile, SourceLine, Summary, SummaryLine,
+    findings, line, words,
 };
 
 /// The output format of a stream.
@@ -120,7 +119,7 @@ impl Stream {
     /// Prints an item for `--entries`. Returns `Break` when nothing more can be written.
     pub fn entry(&mut self, item: &EntryItem<'_>) -> ControlFlow<()> {
         match item {
-            EntryItem::Finding(fault) => self.finding(fault, None),
+            EntryItem::Finding(fault) => self.finding(&(*fault).clone().into(), ""),
             EntryItem::Entry(entry) => self.item(*entry, entry_cells),
         }
     }
@@ -128,7 +127,7 @@ impl Stream {
     /// Prints an item for `--records`. Returns `Break` when nothing more can be written.
     pub fn record(&mut self, item: &RecordItem<'_>) -> ControlFlow<()> {
         match item {
-            RecordItem::Finding(fault) => self.finding(fault, None),
+            RecordItem::Finding(fault) => self.finding(&(*fault).clone().into(), ""),
             RecordItem::Record(record) => {
                 self.item(*record, |record, text| cells(record, &RECORD_COLUMNS, text))
             }
@@ -157,17 +156,20 @@ impl Stream {
     }
 
     /// Prints a finding between the items. CSV has no column for it, so it goes to standard error.
-    pub(crate) fn finding(&mut self, fault: &Fault, remedy: Option<Told>) -> ControlFlow<()> {
-        self.found.add(fault.clone());
+    pub(crate) fn finding(&mut self, finding: &Finding, flags: &str) -> ControlFlow<()> {
+        self.found.push(finding.clone());
         match &self.writer {
-            Writer::Text(text) => self.output.write(&findings::lines(fault, text.paint)),
+            Writer::Text(text) => self.output.write(&findings::lines_of(finding, text.paint)),
             Writer::Jsonl => {
-                let finding =
-                    Advised { value: FindingLine { finding: Finding::from(fault) }, remedy };
+                let finding = Advised::new(
+                    ShownLine { finding: finding.into() },
+                    finding.advice.as_ref(),
+                    flags,
+                );
                 self.output.fill(|buffer| line(&finding, buffer))
             }
             Writer::Csv { .. } => {
-                tell(&findings::lines(fault, Paint::PLAIN));
+                tell(&findings::lines_of(finding, Paint::PLAIN));
                 ControlFlow::Continue(())
             }
         }
@@ -366,11 +368,12 @@ fn payload_text(payload: &PayloadView) -> String {
     shown.collect::<Vec<_>>().join("  ")
 }
 
-/// Decoded contents as JSON. Consul and Nomad write every field of every struct, so empty fields
-/// are left out.
+/// Decoded contents as JSON. Empty fields are left out if the server writes them all.
 fn decoded_text(decoder: Option<&str>, value: &Value) -> String {
-    match (decoder, value["message"].as_str(), value.get("body")) {
-        (Some("consul" | "nomad"), Some(message), Some(body)) => {
+    let mut decoders = crate::store::servers::all().filter_map(|server| server.decoder);
+    let writes_all = decoders.any(|it| Some(it.name) == decoder && it.writes_empty_fields);
+    match (writes_all, value["message"].as_str(), value.get("body")) {
+        (true, Some(message), Some(body)) => {
             let mut body = body.clone();
             remove_empty(&mut body);
             format!("{message} {body}")

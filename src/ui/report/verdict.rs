@@ -163,8 +163,7 @@ impl StoreVerdict {
             Some(_) if is_store_unchecked => {}
             Some(recorded) => line("store", &recorded_verdict_text(recorded)),
             // Nothing is known about the entries in an archive without a manifest.
-            None if matches!(self.format.as_deref(), Some("archive" | "vault-state"))
-                && self.groups == 0 => {}
+            None if self.groups == 0 && self.format.as_deref().is_some_and(has_no_entries) => {}
             None => {
                 let entries = words::count(self.entries, "entry", "entries");
                 let groups = words::count(self.groups, "group", "groups");
@@ -211,4 +210,10 @@ pub(super) fn recorded_verdict_text(recorded: &backup::Verdict) -> String {
         }
         Some(counts) => format!("findings to look at when it was backed up: {counts}"),
     }
+}
+
+/// Whether this is the format of an archive, or of a file with a server's state.
+fn has_no_entries(format: &str) -> bool {
+    let mut state_files = crate::store::servers::all().filter_map(|server| server.state_file);
+    format == "archive" || state_files.any(|file| file.format == format)
 }

@@ -159,7 +159,10 @@ fn damage_to_the_last_entry_is_a_fault_if_that_entry_was_synced() {
         drop(file);
         let opened = sim_log(&fs, &options()).map(drop);
         // R115: damage that a crash cannot explain.
-        assert!(matches!(&opened, Err(Error::Fault(fault)) if fault.code == Code::R115), "{level}");
+        assert!(
+            matches!(&opened, Err(Error::Fault(fault)) if fault.code == Code::DAMAGE),
+            "{level}"
+        );
     }
 }
 

@@ -280,7 +280,7 @@ fn an_incomplete_frame_in_a_recycled_segment_is_cut_off() {
     let codes: Vec<Code> = open_view(&damaged).faults().iter().map(|fault| fault.code).collect();
     // R114: an incomplete write at the end of the log. Nothing on disk shows that this frame was
     // ever synced.
-    assert_eq!(codes, [Code::R114]);
+    assert_eq!(codes, [Code::TORN_WRITE]);
     let log = sim_log(&damaged, &options()).expect("opens");
     assert!(log.recovery().torn.is_some());
     let left = all_entries(&log, group);

@@ -394,7 +394,7 @@ impl Worker {
             expected: "data with the right checksum".to_owned(),
             found,
         };
-        Fault::new(Code::R115, kind)
+        Fault::new(Code::DAMAGE, kind)
             .at(place(&self.path, Span { offset_bytes: start, len_bytes }))
             .into()
     }
@@ -426,5 +426,5 @@ pub(super) fn truncation_fault(path: &Path, last: Span) -> Fault {
         expected: "a complete archive".to_owned(),
         found: format!("the archive is truncated at byte {end}"),
     };
-    Fault::new(Code::R114, kind).as_severity(Severity::Error).at(place(path, last))
+    Fault::new(Code::TORN_WRITE, kind).as_severity(Severity::Error).at(place(path, last))
 }

@@ -457,6 +457,6 @@ impl Position {
     }
 
     fn fault(&self, kind: FaultKind) -> Error {
-        Fault::new(Code::R115, kind).at(place(&self.path, self.state.get().span)).into()
+        Fault::new(Code::DAMAGE, kind).at(place(&self.path, self.state.get().span)).into()
     }
 }

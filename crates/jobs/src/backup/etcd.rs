@@ -65,7 +65,7 @@ pub(super) fn read_through(
             let what = "an etcd snapshot";
             let expected = data_encoding::HEXLOWER.encode(stored_hash);
             let kind = FaultKind::Checksum { what, expected, found: found.to_string() };
-            Some(Fault::new(Code::R109, kind))
+            Some(Fault::new(Code::BROKEN_SNAPSHOT, kind))
         }
     };
     let mut read = ReadResult { files: 1, bytes: size_bytes, ..ReadResult::default() };
@@ -82,7 +82,7 @@ fn truncation_fault(size_bytes: u64) -> Fault {
         expected: "all pages of the database, and its SHA-256 after them".to_owned(),
         found: format!("the snapshot is truncated at byte {size_bytes}"),
     };
-    Fault::new(Code::R114, kind).as_severity(Severity::Error)
+    Fault::new(Code::TORN_WRITE, kind).as_severity(Severity::Error)
 }
 
 fn missing_hash_fault() -> Fault {
@@ -90,5 +90,5 @@ fn missing_hash_fault() -> Fault {
                  snap/db, or a snapshot without its end. etcd restores it only with \
                  --skip-hash-check";
     let kind = FaultKind::Note { found: found.to_owned() };
-    Fault::new(Code::R121, kind)
+    Fault::new(Code::REFUSED_DATA, kind)
 }

@@ -11,6 +11,7 @@ use crate::backup::read::{HOLES_DIGESTED_MAX, MemberSummary};
 use crate::model::{Code, Fault, FaultKind, Findings, LogIndex, Severity, Term};
 use crate::store::detect::Packing;
 use crate::store::etcd_wal::EtcdctlBackup as EtcdDatabase;
+use crate::store::servers::{Owner, SavedForm, names};
 use crate::store::snapshots::read_meta;
 
 /// Members of a snapshot archive: the metadata, the state machine's data, and the SHA-256 of both.
@@ -74,15 +75,26 @@ pub(super) fn is_snapshot_state_file(member: &str) -> bool {
 }
 
 impl Foreign {
+    /// The servers that save their state in such a file.
+    #[doc(hidden)]
+    pub fn servers(&self) -> Vec<Owner> {
+        match self {
+            Foreign::Snapshot { sealed: true, .. } => SavedForm::Sealed.servers(),
+            Foreign::Snapshot { .. } => SavedForm::Plain.servers(),
+            Foreign::Etcd(_) => SavedForm::Database.servers(),
+            Foreign::Tree { .. } | Foreign::Other { .. } => Vec::new(),
+        }
+    }
+
     /// A description for messages.
     pub fn words(&self) -> String {
+        let whose = names(&self.servers(), "or");
         match self {
-            Foreign::Snapshot { index, term, sealed } => {
-                let whose = if *sealed { "Vault or OpenBao" } else { "Consul or Nomad" };
+            Foreign::Snapshot { index, term, .. } => {
                 format!("a snapshot saved by {whose}, up to index {index} of term {term}")
             }
             Foreign::Etcd(saved) => {
-                let mut words = "a snapshot saved by etcd".to_owned();
+                let mut words = format!("a snapshot saved by {whose}");
                 let saved = saved.as_ref();
                 if let Some(revision) = saved.and_then(|saved| saved.revision) {
                     words.push_str(&format!(", at revision {revision}"));
@@ -153,7 +165,7 @@ impl Foreign {
         if let Some(name) = members.keys().find(|name| name.starts_with('/')) {
             let found =
                 "the archive has absolute names: `tar -P` would unpack it over the original";
-            let fault = Fault::new(Code::R117, FaultKind::Note { found: found.to_owned() });
+            let fault = Fault::new(Code::STRAY_FILES, FaultKind::Note { found: found.to_owned() });
             findings.add(fault.at(member_place(path, name, 0)).as_severity(Severity::Info));
         }
         (Foreign::Tree { was_backup }, findings)
@@ -194,7 +206,7 @@ impl<'s> Snapshot<'s> {
         let mut add_fault = |name: &str, kind| {
             let size_bytes = self.member(name).map_or(0, |member| member.size_bytes);
             let place = member_place(self.path, &format!("{}{name}", self.prefix), size_bytes);
-            findings.add(Fault::new(Code::R109, kind).at(place));
+            findings.add(Fault::new(Code::BROKEN_SNAPSHOT, kind).at(place));
         };
         let text = |name| self.member(name).and_then(|member| member.text.as_deref());
         let sums = text(SUMS_NAME).unwrap_or_default();
@@ -223,9 +235,12 @@ impl<'s> Snapshot<'s> {
         let is_directory = !has_sums && meta.as_ref().is_ok_and(|meta| meta.crc.is_some());
         if !is_directory && !unlisted.is_empty() {
             let expected = format!("the SHA-256 of {META_NAME} and {STATE_NAME} in {SUMS_NAME}");
-            let by_consul = if sealed { "" } else { ", and Consul does not restore it" };
+            // This was tried with the first of them.
+            let refuses = SavedForm::Plain.servers().first().filter(|_| !sealed).map(|it| it.name);
+            let refuses =
+                refuses.map_or(String::new(), |name| format!(", and {name} does not restore it"));
             let found = format!(
-                "the archive has no checksum of {}, so it cannot be verified{by_consul}",
+                "the archive has no checksum of {}, so it cannot be verified{refuses}",
                 unlisted.join(" and ")
             );
             add_fault(SUMS_NAME, FaultKind::Rule { expected, found });

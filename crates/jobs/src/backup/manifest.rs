@@ -4,7 +4,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::model::{
-    Candidate, Code, Fault, Findings, GroupId, HardState, LogState, Severity, Term, Vote,
+    Candidate, Finding, Findings, GroupId, HardState, LogIndex, LogState, Place, Rule, Severity,
+    StoredFinding, Term, Vote,
 };
 use crate::store::Level;
 
@@ -250,9 +251,9 @@ impl Verdict {
 
     /// The verdict for these findings.
     pub fn of(level: Level, findings: &Findings) -> Verdict {
-        let mut lines: Vec<(Code, Severity, VerdictFinding)> = Vec::new();
-        for fault in findings.kept() {
-            let line = || VerdictFinding::of(fault, findings.count(fault.code));
+        let mut lines: Vec<(Rule, Severity, VerdictFinding)> = Vec::new();
+        for fault in findings.iter() {
+            let line = || VerdictFinding::of(fault, findings.with_code(fault.code));
             match lines.iter_mut().find(|(code, ..)| *code == fault.code) {
                 Some((_, severity, shown)) if *severity < fault.severity => {
                     (*severity, *shown) = (fault.severity, line());
@@ -274,21 +275,40 @@ impl Verdict {
 }
 
 impl VerdictFinding {
-    /// Summarises `count` findings with the same code, using `fault` as the example.
-    fn of(fault: &Fault, count: u64) -> VerdictFinding {
+    /// Summarises `count` findings with the same code, using `finding` as the example.
+    fn of(finding: &Finding, count: u64) -> VerdictFinding {
+        let StoredFinding { code, severity, message, group, index, place } = finding.stored();
+        let group = group.as_ref().and_then(GroupId::name).map(Into::into);
+        let place = place.map(|Place { file, offset_bytes, len_bytes }| VerdictPlace {
+            file: file.to_string_lossy().into_owned(),
+            offset_bytes,
+            len_bytes,
+        });
         VerdictFinding {
-            code: fault.code.as_str().to_owned(),
-            severity: fault.severity.as_str().to_owned(),
+            code,
+            severity,
             count,
-            message: fault.kind.to_string(),
-            group: fault.group.as_ref().and_then(|group| group.name()).map(Into::into),
-            index: fault.index.map(|index| index.0),
-            place: fault.place.as_ref().map(|place| VerdictPlace {
-                file: place.file.to_string_lossy().into_owned(),
-                offset_bytes: place.offset_bytes,
-                len_bytes: place.len_bytes,
-            }),
+            message,
+            group,
+            index: index.map(|index| index.0),
+            place,
         }
+    }
+
+    /// The finding again, as one that a backup has recorded.
+    pub(super) fn read(&self) -> Finding {
+        let VerdictFinding { code, severity, count, message, group, index, place } = self.clone();
+        let message = match count {
+            1 => format!("recorded by the backup: {message}"),
+            count => format!("recorded by the backup, {count} times: {message}"),
+        };
+        let place = place.map(|VerdictPlace { file, offset_bytes, len_bytes }| Place {
+            file: std::path::Path::new(&file).into(),
+            offset_bytes,
+            len_bytes,
+        });
+        let (group, index) = (group.as_deref().map(GroupId::named), index.map(LogIndex));
+        StoredFinding { code, severity, message, group, index, place }.read()
     }
 }
 

@@ -29,6 +29,7 @@ mod content;
 mod etcd;
 mod file_list;
 mod foreign;
+#[doc(hidden)]
 pub mod manifest;
 mod mounted;
 mod pack;
@@ -50,24 +51,36 @@ use serde::Serialize;
 
 use crate::event::Observer;
 use crate::model::{Fault, Findings, IoError};
-use crate::store::{Description, OpenOptions, Opened, StoreError};
+use crate::store::{OpenError, OpenOptions, OpenStore, Recognised, StoreError};
 use crate::vfs::Owner;
 
+#[doc(hidden)]
 pub use as_directory::{UNPACKED_BYTES_MAX, unpacked, unpacked_observed};
+#[doc(hidden)]
 pub use check::{begins_as_backup, verify, verify_stream};
+#[doc(hidden)]
 pub use foreign::Foreign;
+#[doc(hidden)]
 pub use manifest::{
     GroupNote, HardStateNote, Manifest, Origin, Verdict, VerdictFinding, VerdictPlace, VoteNote,
 };
+#[doc(hidden)]
 pub use mounted::{Mounted, mount};
-pub use pack::{backup, backup_selected, plan, plan_selected};
+pub use pack::Request;
 pub use restore::restore;
-pub use selection::{Exclusion, Selection};
+#[doc(hidden)]
+pub use selection::Exclusion;
+pub use selection::Selection;
+#[doc(hidden)]
 pub use unpacked_backup::check_unpacked;
-pub use verdict::full_verdict;
+pub(crate) use verdict::verdict_on;
+
+#[doc(hidden)]
+pub use crate::compat::backup::*;
 
 /// The compression level: 0 (fastest) to 9.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub struct Compression(u8);
 
 impl Compression {
@@ -129,12 +142,37 @@ pub struct RestoreOptions {
     pub replace_partial: bool,
 }
 
-/// Verifies an opened store. Returns `Break` if the operator stopped the job. A store that cannot
-/// be verified gets the verdict [`Verdict::not_judged`], and is backed up anyway.
-pub type Judge<'j> = dyn FnMut(&Opened, &mut dyn Observer) -> ControlFlow<(), Verdict> + 'j;
+/// Verifies an opened store for the manifest, and gives it back. `Break` if the operator stopped the job.
+pub(crate) type Examiner<'e> =
+    dyn FnMut(OpenStore, &mut dyn Observer) -> ControlFlow<(), (OpenStore, Verdict)> + 'e;
+
+/// Why a backup was not made.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Stop {
+    /// The source is not found, locked or refused.
+    #[error(transparent)]
+    Source(#[from] OpenError),
+    /// It could not be packed.
+    #[error(transparent)]
+    Backup(#[from] Error),
+    /// Its server runs, and its files could not be caught.
+    #[error(transparent)]
+    Live(#[from] crate::live::Error),
+}
+
+impl From<Failure> for Stop {
+    fn from(failure: Failure) -> Stop {
+        match failure {
+            Failure::Backup(error) => Stop::Backup(error),
+            Failure::Live(error) => Stop::Live(error),
+        }
+    }
+}
 
 /// The result of a backup, as printed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[doc(hidden)]
 pub struct BackupResult {
     /// The archive, as given by the operator; `-` for a stream.
     pub archive: String,
@@ -152,11 +190,12 @@ pub struct BackupResult {
 
 /// A finished backup.
 #[derive(Clone, Debug)]
-pub struct Backup {
+#[non_exhaustive]
+pub struct Packed {
     /// The printed result.
     pub result: BackupResult,
     /// How the store was recognised.
-    pub description: Description,
+    pub description: Recognised,
     /// The verdict on the store, which is also in the manifest.
     pub verdict: Verdict,
     /// Links, sockets and devices that were not packed (R117). Faults in the store are reported in
@@ -166,11 +205,12 @@ pub struct Backup {
 
 /// What a backup would pack.
 #[derive(Clone, Debug)]
-pub struct BackupPlan {
+#[non_exhaustive]
+pub struct Planned {
     /// The printed result.
     pub result: BackupResult,
     /// How the store was recognised.
-    pub description: Description,
+    pub description: Recognised,
     /// Why the store cannot be verified; `None` if it can.
     pub not_judged: Option<String>,
     /// Every file that would be packed, with its name in the archive and its size.
@@ -181,6 +221,7 @@ pub struct BackupPlan {
 
 /// The result of a restore, as printed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[doc(hidden)]
 pub struct RestoreResult {
     /// The directory, as given by the operator.
     pub target: String,
@@ -207,6 +248,7 @@ pub struct Restored {
 
 /// The result of verifying an archive.
 #[derive(Clone, Debug)]
+#[doc(hidden)]
 pub struct Checked {
     /// What is wrong with the archive.
     pub findings: Findings,
@@ -316,6 +358,7 @@ pub enum Error {
 
 /// Why [`backup_selected`] failed.
 #[derive(Debug, thiserror::Error)]
+#[doc(hidden)]
 pub enum Failure {
     /// As for any backup.
     #[error(transparent)]
@@ -326,7 +369,7 @@ pub enum Failure {
 }
 
 impl Failure {
-    fn into_error(self, path: &Path) -> Error {
+    pub(crate) fn into_error(self, path: &Path) -> Error {
         match self {
             Failure::Backup(error) => error,
             Failure::Live(error) => {
@@ -339,7 +382,7 @@ impl Failure {
 /// The first finding, and how many more there are.
 fn summary(findings: &Findings) -> String {
     let more = findings.total().saturating_sub(1);
-    match findings.kept().next() {
+    match findings.iter().next().map(Fault::from) {
         Some(fault) if more > 0 => format!("{fault} (and {more} more)"),
         Some(fault) => fault.to_string(),
         None => "damaged".to_owned(),

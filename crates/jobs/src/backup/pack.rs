@@ -25,84 +25,119 @@ use crate::backup::read::{Input, read_through};
 use crate::backup::selection::{Selected, Selection};
 use crate::backup::source::{self, LockedSource};
 use crate::backup::{
-    Backup, BackupOptions, BackupPlan, BackupResult, Destination, Error, Failure, Judge, codec,
-    findings_of, io_error,
+    BackupOptions, BackupResult, Destination, Error, Examiner, Packed, Planned, Stop, codec,
+    findings_of, io_error, verdict_on,
 };
 use crate::event::{Observer, Phase, Unobserved};
 use crate::live;
+use crate::model::remedy::{Wording, facts_only};
 use crate::model::{Code, Fault, FaultKind, Findings, IoError, Place};
 use crate::store::target::{Sealed, Target};
-use crate::store::{Level, StoreError};
+use crate::store::{Level, OpenError, OpenStore, StoreError};
 use crate::vfs::{Clock, FileKind, Fs, OpenMode, Owner};
 
-/// Packs the store or data directory at `path` into `destination`.
-///
-/// A shared lock on the store is held until the archive is complete. A directory is packed with
-/// everything in it, including snapshots and peer lists; a file is packed alone. `judge` verifies
-/// the opened store once. A damaged or unsupported store is packed even if it cannot be opened.
-///
-/// # Errors
-/// [`Error::Store`] if the store is locked, not found or refused, as in
-/// [`crate::store::open::open`]. [`Error::Changed`] if the source changes during the backup.
-/// [`Error::Name`] if a file name cannot be stored in an archive. [`Error::TooLarge`] if the source
-/// exceeds a limit of the archive. [`Error::Mismatch`] if the archive differs when it is read back.
-/// Also [`Error::Io`] and [`Error::Cancelled`]. After an error there is no new file at
-/// `destination`. A file that was already there is left unchanged.
-pub fn backup(
-    fs: &Arc<dyn Fs>,
-    clock: &dyn Clock,
-    path: &Path,
-    destination: Destination<'_>,
-    options: &BackupOptions,
-    judge: &mut Judge<'_>,
-    observer: &mut dyn Observer,
-) -> Result<Backup, Error> {
-    let selection = &Selection::default();
-    let done = backup_selected(fs, clock, (path, selection), destination, options, judge, observer);
-    done.map_err(|failure| failure.into_error(path))
+/// A backup as an operator asks for it.
+#[derive(Clone)]
+#[non_exhaustive]
+pub struct Request {
+    /// How the store is opened, and the archive written.
+    pub options: BackupOptions,
+    /// What is packed, and whether the server may be running.
+    pub selection: Selection,
+    /// How the manifest quotes findings.
+    pub wording: Wording,
 }
 
-/// Like [`backup`], for what `selection` selects of `path`.
-///
-/// # Errors
-/// As [`backup`] and [`live::catch`].
-pub fn backup_selected(
-    fs: &Arc<dyn Fs>,
-    clock: &dyn Clock,
-    (path, selection): (&Path, &Selection),
-    mut destination: Destination<'_>,
-    options: &BackupOptions,
-    judge: &mut Judge<'_>,
-    observer: &mut dyn Observer,
-) -> Result<Backup, Failure> {
-    let dest = match &destination {
-        Destination::File(dest) => Some(dest.clone()),
-        Destination::Stream(_) => None,
-    };
-    let mut now = Some(clock.wall());
-    loop {
-        let given = (path, selection, dest.as_deref());
-        let prepared = prepare(fs, (clock, now), given, options, observer)?;
-        let unrelated = prepared.unrelated.clone();
-        match pack(prepared, (path, selection), &mut destination, options, judge, observer) {
-            // A file that had been quiet for long has changed, so all such files are copied now.
-            Err(Error::Changed { path, .. })
-                if dest.is_some()
-                    && now.take().is_some()
-                    && unrelated.iter().any(|it| path.starts_with(it)) => {}
-            done => return Ok(done?),
+impl Request {
+    /// Packs everything, from a stopped server.
+    pub fn new(options: BackupOptions) -> Request {
+        Request { options, selection: Selection::default(), wording: facts_only }
+    }
+
+    /// Packs the store or data directory at `path` into `destination`.
+    ///
+    /// A shared lock on the store is held until the archive is complete. A directory is packed with
+    /// everything in it, including snapshots and peer lists; a file is packed alone. The store is
+    /// verified for the manifest. A damaged or unsupported store is packed even if it cannot be opened.
+    ///
+    /// # Errors
+    /// See [`Stop`]. After an error there is no new file at `destination`, and a file that was already
+    /// there is unchanged.
+    pub fn run(
+        &self,
+        fs: &Arc<dyn Fs>,
+        clock: &dyn Clock,
+        path: &Path,
+        destination: Destination<'_>,
+        observer: &mut dyn Observer,
+    ) -> Result<Packed, Stop> {
+        let examiner = &mut |opened: OpenStore, observer: &mut dyn Observer| {
+            verdict_on((&opened).into(), self.wording, observer)
+                .map_continue(|verdict| (opened, verdict))
+        };
+        self.run_with(fs, clock, path, destination, examiner, observer)
+    }
+
+    pub(crate) fn run_with(
+        &self,
+        fs: &Arc<dyn Fs>,
+        clock: &dyn Clock,
+        path: &Path,
+        mut destination: Destination<'_>,
+        examiner: &mut Examiner<'_>,
+        observer: &mut dyn Observer,
+    ) -> Result<Packed, Stop> {
+        let dest = match &destination {
+            Destination::File(dest) => Some(dest.clone()),
+            Destination::Stream(_) => None,
+        };
+        let mut now = Some(clock.wall());
+        loop {
+            let prepared = prepare(self, fs, (clock, now), path, dest.as_deref(), observer)?;
+            let unrelated = prepared.unrelated.clone();
+            match pack(self, prepared, path, &mut destination, examiner, observer) {
+                // A file that had been quiet for long has changed, so all such files are copied now.
+                Err(Error::Changed { path, .. })
+                    if dest.is_some()
+                        && now.take().is_some()
+                        && unrelated.iter().any(|it| path.starts_with(it)) => {}
+                done => return Ok(done?),
+            }
         }
+    }
+
+    /// Reports what [`Request::run`] would pack into `dest` (`None` for a stream). It writes nothing,
+    /// and pauses no server.
+    ///
+    /// This makes the same checks and takes the same locks as a real backup, and opens every file. It
+    /// does not read the files or verify the store, because their contents never prevent a backup.
+    ///
+    /// # Errors
+    /// As [`Request::run`] before its first write.
+    pub fn plan(
+        &self,
+        fs: &Arc<dyn Fs>,
+        clock: &dyn Clock,
+        path: &Path,
+        dest: Option<&Path>,
+    ) -> Result<Planned, Stop> {
+        let mut request = self.clone();
+        request.selection.live.iter_mut().for_each(|live| live.pause = None);
+        Ok(plan_of(
+            prepare(&request, fs, (clock, Some(clock.wall())), path, dest, &mut Unobserved)?,
+            dest,
+        )?)
     }
 }
 
 fn pack(
+    Request { options, selection, .. }: &Request,
     Prepared { fs, target, source, .. }: Prepared,
-    (path, selection): (&Path, &Selection),
+    path: &Path,
     destination: &mut Destination<'_>,
-    options: &BackupOptions,
-    judge: &mut Judge<'_>,
+    examiner: &mut Examiner<'_>,
     observer: &mut dyn Observer,
-) -> Result<Backup, Error> {
+) -> Result<Packed, Error> {
     let dest = target.as_ref().map(Target::path);
     let ending = dest.and_then(Path::extension).unwrap_or_default().to_ascii_lowercase();
     let method = if ["zst", "tzst", "zstd"].iter().any(|known| ending == *known) {
@@ -112,7 +147,7 @@ fn pack(
     };
     let method = method(options.compression.level());
     let mut job = Job { fs: fs.as_ref(), source, method, observer };
-    let verdict = job.source.verdict(fs.as_ref(), judge, job.observer)?;
+    let verdict = job.source.verdict(fs.as_ref(), examiner, job.observer)?;
     let (mut manifest, extents) = job.read_files(path, options.created_unix_s)?;
     manifest.verdict = verdict;
     let absolute = std::path::absolute(path).map_err(io_error("resolve", path))?;
@@ -149,50 +184,10 @@ fn pack(
         bytes: manifest.total_bytes(),
         groups: manifest.groups,
     };
-    Ok(Backup { result, description, verdict: manifest.verdict, findings })
+    Ok(Packed { result, description, verdict: manifest.verdict, findings })
 }
 
-/// Reports what [`backup`] would pack into `dest` (`None` for a stream), and writes nothing.
-///
-/// This makes the same checks and takes the same locks as a real backup, and opens every file, so
-/// it fails if one of these steps would fail in a real backup. It does not read the files or verify
-/// the store, because the contents of the files never prevent a backup.
-///
-/// # Errors
-/// As [`backup`] before its first write.
-pub fn plan(
-    fs: &Arc<dyn Fs>,
-    clock: &dyn Clock,
-    path: &Path,
-    dest: Option<&Path>,
-    options: &BackupOptions,
-) -> Result<BackupPlan, Error> {
-    let selection = &Selection::default();
-    plan_selected(fs, clock, (path, selection), dest, options)
-        .map_err(|failure| failure.into_error(path))
-}
-
-/// Like [`plan`], for what `selection` selects of `path`. It pauses no server.
-///
-/// # Errors
-/// As [`backup_selected`] before its first write.
-pub fn plan_selected(
-    fs: &Arc<dyn Fs>,
-    clock: &dyn Clock,
-    (path, selection): (&Path, &Selection),
-    dest: Option<&Path>,
-    options: &BackupOptions,
-) -> Result<BackupPlan, Failure> {
-    let mut selection = selection.clone();
-    selection.live.iter_mut().for_each(|live| live.pause = None);
-    let given = (path, &selection, dest);
-    Ok(plan_of(prepare(fs, (clock, Some(clock.wall())), given, options, &mut Unobserved)?, dest)?)
-}
-
-fn plan_of(
-    Prepared { fs, source, .. }: Prepared,
-    dest: Option<&Path>,
-) -> Result<BackupPlan, Error> {
+fn plan_of(Prepared { fs, source, .. }: Prepared, dest: Option<&Path>) -> Result<Planned, Error> {
     for file in &source.list.files {
         fs.open(&file.path, OpenMode::Read).map_err(io_error("open", &file.path))?;
     }
@@ -210,7 +205,7 @@ fn plan_of(
         bytes,
         groups,
     };
-    Ok(BackupPlan { result, description, not_judged, files, findings })
+    Ok(Planned { result, description, not_judged, files, findings })
 }
 
 /// A checked target and a locked source.
@@ -226,12 +221,13 @@ struct Prepared {
 
 /// Checks the target and locks the source. For `now`, see [`Selection::select`].
 fn prepare(
+    Request { options, selection, wording }: &Request,
     real: &Arc<dyn Fs>,
     (clock, now): (&dyn Clock, Option<Duration>),
-    (path, selection, dest): (&Path, &Selection, Option<&Path>),
-    options: &BackupOptions,
+    path: &Path,
+    dest: Option<&Path>,
     observer: &mut dyn Observer,
-) -> Result<Prepared, Failure> {
+) -> Result<Prepared, Stop> {
     let log: Vec<PathBuf> = match source::describe(real, path, &options.open) {
         Ok(found) => found.files.into_iter().map(|file| file.path).chain([found.store]).collect(),
         // A running server may have been in the middle of a write.
@@ -251,7 +247,11 @@ fn prepare(
         fs = live::catch_files(&fs, clock, (path, &options.open, is_whole), live, observer)?;
     }
     let description = source::describe(&fs, path, &options.open)?;
-    let mut source = source::lock(&fs, clock, path, description, &options.open)?;
+    let locked = source::lock(&fs, clock, path, description.clone(), &options.open, *wording);
+    let mut source = locked.map_err(|error| match error {
+        Error::Store(error) => Stop::Source(OpenError::in_store(fs.as_ref(), &description, error)),
+        error => Stop::Backup(error),
+    })?;
     source.findings.merge(findings);
     Ok(Prepared { fs, target, source, unrelated })
 }
@@ -281,7 +281,7 @@ fn encode(manifest: &mut Manifest, additions: &Additions, path: &Path) -> Result
 }
 
 fn internal_error(path: &Path, kind: FaultKind) -> Error {
-    Error::Mismatch { path: path.to_owned(), findings: findings_of(Fault::new(Code::R115, kind)) }
+    Error::Mismatch { path: path.to_owned(), findings: findings_of(Fault::new(Code::DAMAGE, kind)) }
 }
 
 /// The extents of a file whose holes are left out of the archive. `None` if the archive stores the
@@ -350,8 +350,8 @@ impl Job<'_> {
             source: resolved.file_name().unwrap_or_default().to_string_lossy().into_owned(),
             format: description.format.as_str().to_owned(),
             evidence: description.evidence.clone(),
-            layout: description.layout.as_ref().map(|layout| LayoutNote {
-                product: layout.product.as_str().to_owned(),
+            layout: description.ownership.as_ref().map(|layout| LayoutNote {
+                product: layout.server.id().to_owned(),
                 node: layout.node.clone().or_else(|| self.source.member_id()),
             }),
             groups: self.source.groups()?,
@@ -490,7 +490,9 @@ impl Job<'_> {
         if read.manifest.as_ref().is_some_and(|found| !found.not_packed.is_empty()) {
             // The links that were left out are no difference.
             let mut others = Findings::default();
-            others.extend(read.findings.kept().filter(|fault| fault.code != Code::R117).cloned());
+            others.extend(
+                read.findings.iter().filter(|it| it.code != Code::STRAY_FILES.into()).cloned(),
+            );
             read.findings = others;
         }
         let is_same =
@@ -499,7 +501,7 @@ impl Job<'_> {
             let found = "the archive on the disk differs from what raftlog wrote".to_owned();
             let place =
                 Place { file: partial.into(), offset_bytes: 0, len_bytes: written.archive_bytes };
-            read.findings.add(Fault::new(Code::R115, FaultKind::Note { found }).at(place));
+            read.findings.add(Fault::new(Code::DAMAGE, FaultKind::Note { found }).at(place));
         }
         Ok(read.findings)
     }

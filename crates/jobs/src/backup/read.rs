@@ -459,7 +459,7 @@ impl ArchiveReader<'_, '_> {
                 let name = format!("{prefix}{MANIFEST_NAME}");
                 let size_bytes = members.get(&name).map_or(0, |member| member.size_bytes);
                 let place = member_place(path, &name, size_bytes);
-                result.findings.add(Fault::new(Code::R115, kind).at(place));
+                result.findings.add(Fault::new(Code::DAMAGE, kind).at(place));
             }
             Some(FoundManifest { prefix, content: Ok(valid) }) => {
                 result.prefix = prefix;
@@ -467,7 +467,9 @@ impl ArchiveReader<'_, '_> {
                     let (value, limit) =
                         (members.len() as u64 + ignored_members, MEMBERS_MAX as u64);
                     let kind = FaultKind::Bounds { what: "the number of names", value, limit };
-                    result.findings.add(Fault::new(Code::R115, kind).at(member_place(path, "", 0)));
+                    result
+                        .findings
+                        .add(Fault::new(Code::DAMAGE, kind).at(member_place(path, "", 0)));
                 }
                 result.compare(path, &valid, &members, fault);
                 result.findings.extend(links_fault(path, &valid.manifest));
@@ -479,7 +481,7 @@ impl ArchiveReader<'_, '_> {
     }
 
     fn fault(&self, member: &Member, kind: FaultKind) -> Fault {
-        Fault::new(Code::R115, kind).at(member_place(self.path, &member.name, member.size_bytes))
+        Fault::new(Code::DAMAGE, kind).at(member_place(self.path, &member.name, member.size_bytes))
     }
 }
 
@@ -555,7 +557,7 @@ fn links_fault(path: &Path, manifest: &Manifest) -> Option<Fault> {
             format!("{first:?} and {more} more were symbolic links, and are not in the archive")
         }
     };
-    Some(Fault::new(Code::R117, FaultKind::Note { found }).at(member_place(path, first, 0)))
+    Some(Fault::new(Code::STRAY_FILES, FaultKind::Note { found }).at(member_place(path, first, 0)))
 }
 
 fn add_zeros(crc64: &mut Crc64, mut len_bytes: u64) {
@@ -583,7 +585,7 @@ impl ReadResult {
         fault: Option<Fault>,
     ) {
         let fault_of = |name: &str, size_bytes, kind| {
-            Fault::new(Code::R115, kind).at(member_place(path, name, size_bytes))
+            Fault::new(Code::DAMAGE, kind).at(member_place(path, name, size_bytes))
         };
         let mut is_incomplete = false;
         for line in &valid.manifest.files {
@@ -629,7 +631,7 @@ impl ReadResult {
     ) {
         let fault_of = |name: &str, kind| {
             let size_bytes = members.get(name).map_or(0, |member| member.size_bytes);
-            Fault::new(Code::R115, kind).at(member_place(path, name, size_bytes))
+            Fault::new(Code::DAMAGE, kind).at(member_place(path, name, size_bytes))
         };
         let end_name = format!("{}{END_NAME}", self.prefix);
         for name in [&end_name, &format!("{}{MANIFEST_NAME}", self.prefix)] {
@@ -673,7 +675,7 @@ impl ReadResult {
                      ignores them"
                 ),
             };
-            let fault = Fault::new(Code::R117, FaultKind::Note { found });
+            let fault = Fault::new(Code::STRAY_FILES, FaultKind::Note { found });
             self.findings.add(fault.at(member_place(path, first, 0)).as_severity(Severity::Info));
         }
     }

@@ -19,7 +19,8 @@ use crate::backup::{
     Error, RestoreOptions, RestoreResult, Restored, Source, findings_of, io_error,
 };
 use crate::event::{Observer, Phase};
-use crate::model::{Code, Fault, FaultKind, IoError};
+use crate::model::remedy::Precaution;
+use crate::model::{Code, Fault, FaultKind, Finding, IoError, Rule};
 use crate::store::target::{Sealed, Target};
 use crate::store::{Level, StoreError};
 use crate::vfs::{FileKind, Fs, OpenMode, Owner, VfsFile};
@@ -91,9 +92,9 @@ pub fn restore(
         }
     };
     if manifest.verdict.is_damaged() {
-        let found = "the files are as they were packed, but the backup recorded them as NOT SOUND: do \
-                     not start a server on them before you have verified them";
-        read.findings.add(Fault::new(Code::R121, FaultKind::Note { found: found.to_owned() }));
+        let found = "the files are as they were packed, but the backup recorded them as NOT SOUND";
+        read.findings
+            .push(Finding::note(Rule::REFUSED_DATA, found).minding(Precaution::VerifyFirst));
     }
     let result = RestoreResult {
         target: target.display().to_string(),
@@ -335,7 +336,7 @@ impl FileWriter<'_> {
         let kind =
             FaultKind::Checksum { what: "a restored file", expected: sha256.to_string(), found };
         let place = member_place(self.archive, &line.path, line.size_bytes);
-        let findings = findings_of(Fault::new(Code::R115, kind).at(place));
+        let findings = findings_of(Fault::new(Code::DAMAGE, kind).at(place));
         Err(Error::Mismatch { path: path.to_owned(), findings })
     }
 
@@ -343,7 +344,7 @@ impl FileWriter<'_> {
     fn finish_directories(&self, manifest: &Manifest, default_mode: u32) -> Result<(), Error> {
         for line in manifest.directories.iter().rev() {
             let path = path_below(self.root, &line.path);
-            let line_error = |kind| damaged(self.archive, Fault::new(Code::R115, kind));
+            let line_error = |kind| damaged(self.archive, Fault::new(Code::DAMAGE, kind));
             let attributes = line.attributes().map_err(line_error)?;
             self.set_attributes(&path, &attributes, DIRECTORY_MODE_MASK)?;
             self.sync_dir(&path)?;
@@ -386,7 +387,7 @@ impl FileWriter<'_> {
 
     fn damaged(&self, line: &FileLine, kind: FaultKind) -> Error {
         let place = member_place(self.archive, &line.path, line.size_bytes);
-        damaged(self.archive, Fault::new(Code::R115, kind).at(place))
+        damaged(self.archive, Fault::new(Code::DAMAGE, kind).at(place))
     }
 }
 

@@ -206,8 +206,11 @@ impl Copier<'_> {
         let severity = if is_of_task || is_socket { Severity::Info } else { Severity::Warning };
         let found = format!("this holds no Raft state, and is not in the archive: {error}");
         let place = Place { file: path.into(), offset_bytes: 0, len_bytes: 0 };
-        self.findings
-            .add(Fault::new(Code::R117, FaultKind::Note { found }).at(place).as_severity(severity));
+        self.findings.add(
+            Fault::new(Code::STRAY_FILES, FaultKind::Note { found })
+                .at(place)
+                .as_severity(severity),
+        );
     }
 
     fn shown(

@@ -1,30 +1,30 @@
 //! Recognises, opens and locks the source of a backup, and detects changes to it.
 
 use std::collections::HashSet;
-use std::ffi::OsStr;
+use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::backup::file_list::FileList;
 use crate::backup::manifest::{GroupNote, Verdict};
 use crate::backup::state::left_out_fault;
-use crate::backup::{Error, Judge, findings_of, io_error};
+use crate::backup::{Error, Examiner, io_error};
 use crate::event::{Observer, Unobserved};
-use crate::model::{Code, Fault, FaultKind, Findings, GroupId, IndexRange, Place, Severity, Term};
-use crate::node::{Evidence, Node};
-use crate::store::detect::candidates;
-use crate::store::detect::detect;
-use crate::store::etcd_wal::store_without_log;
-use crate::store::open::{lock_shared, open_with_archive};
+use crate::model::remedy::Wording;
+use crate::model::{Finding, Findings, GroupId, IndexRange, Place, Rule, Severity, Term};
+use crate::node::{Evidence, NodeState};
+use crate::store::open::{Opener, lock_shared, recognise};
+use crate::store::servers::{self, Advisor};
 use crate::store::{
-    Description, Detected, Format, Level, OpenOptions, Opened, Store, StoreError, unwatched,
+    Format, Found, Level, OpenError, OpenOptions, OpenStore, Recognised, Store, StoreError,
+    unwatched,
 };
 use crate::vfs::{Clock, FileKind, Fs, Held, LockState};
 
 /// A locked source. While this value exists, no process that respects the locks changes the source.
 pub(super) struct LockedSource {
     /// How the store was recognised.
-    pub description: Description,
+    pub description: Recognised,
     /// All files and directories that are packed.
     pub list: FileList,
     /// What is not packed: links, sockets, devices, and state outside the source.
@@ -35,39 +35,32 @@ pub(super) struct LockedSource {
     log: PathBuf,
     /// Every store in the source, starting with the one in `description`. An opened store holds its
     /// own locks. A store that failed to open is represented by its verdict.
-    stores: Vec<Result<Opened, Verdict>>,
+    stores: Vec<Result<OpenStore, Verdict>>,
     /// What the log needs, but is not packed.
-    left_out: Option<Fault>,
+    left_out: Option<Finding>,
     /// Locks on the files of stores that failed to open.
     _locks: Vec<Box<dyn Held>>,
 }
 
-/// Recognises the store at `path`.
+/// Recognises the store at `path`. A directory is packed even if it has no log or several.
 pub(super) fn describe(
     fs: &Arc<dyn Fs>,
     path: &Path,
     options: &OpenOptions,
-) -> Result<Description, Error> {
-    let detected = match detect(fs, path, options) {
-        // A directory with several stores is packed as a whole. Use the first store's description.
-        Err(StoreError::Ambiguous { .. }) if is_directory(fs.as_ref(), path) => {
-            let first = candidates(fs, path, options).into_iter().next();
-            detect(fs, &first.unwrap_or_else(|| path.to_owned()), options)?
-        }
-        Err(StoreError::Fault(fault)) if is_directory(fs.as_ref(), path) => {
-            return Ok(describe_without_log(path, &fault));
-        }
-        // Without a log, etcd's key-value store may be the only copy of the data.
-        Err(StoreError::NotFound { .. }) if store_without_log(fs.as_ref(), path)?.is_some() => {
-            let log = path.join("member/wal");
-            let description = Description::of(&log, Format::EtcdWal);
-            return Ok(Description { path: path.to_owned(), ..description });
-        }
-        detected => detected?,
+) -> Result<Recognised, OpenError> {
+    let found = match recognise(fs, path, options) {
+        Err(error) if is_directory(fs.as_ref(), path) => match error.candidates().first() {
+            Some(first) => recognise(fs, first, options)?,
+            None => return describe_without_log(path, &error).ok_or(error),
+        },
+        found => found?,
     };
-    match detected {
-        Detected::Store(description) => Ok(Description { path: path.to_owned(), ..*description }),
-        Detected::Archive { .. } => Err(Error::Store(StoreError::Refused {
+    match found {
+        Found::Store(mut description) => {
+            path.clone_into(&mut description.path);
+            Ok(*description)
+        }
+        _ => Err(OpenError::from(StoreError::Refused {
             path: path.to_owned(),
             what: "this is already a backup".to_owned(),
             way_out: "copy the file, or verify it".to_owned(),
@@ -76,21 +69,23 @@ pub(super) fn describe(
 }
 
 /// The description of a data directory whose log is empty or missing. The other files may be the
-/// only copy of the data, so they are packed.
-fn describe_without_log(path: &Path, fault: &Fault) -> Description {
-    // `fault` holds the path where the log should be.
-    let log = fault.place.as_ref().map_or(path, |place| &place.file);
-    let format = match log.file_name().and_then(OsStr::to_str) {
-        Some("wal") => Format::RaftWal,
-        Some("w") => Format::Dgraph,
-        _ => Format::BoltDb,
+/// only copy of the data. `None` if the `error` has another cause.
+fn describe_without_log(path: &Path, error: &OpenError) -> Option<Recognised> {
+    let mut description = match (error.finding(), error.remains.as_deref()) {
+        (Some(finding), _) => {
+            let log = finding.file().unwrap_or(path);
+            let mut description = Recognised::of(log, servers::usual_format_at(log));
+            description.evidence = vec![format!("the log should be at {}", log.display())];
+            description.data_dir = Some(path.to_owned());
+            description
+        }
+        (None, Some((server, _))) => {
+            Recognised::of(&path.join(server.raft_state.first()?), server.stores.first()?.format)
+        }
+        (None, None) => return None,
     };
-    Description {
-        path: path.to_owned(),
-        evidence: vec![format!("the log should be at {}", log.display())],
-        data_dir: Some(path.to_owned()),
-        ..Description::of(log, format)
-    }
+    path.clone_into(&mut description.path);
+    Some(description)
 }
 
 fn is_directory(fs: &dyn Fs, path: &Path) -> bool {
@@ -102,8 +97,9 @@ pub(super) fn lock(
     fs: &Arc<dyn Fs>,
     clock: &dyn Clock,
     path: &Path,
-    description: Description,
+    description: Recognised,
     options: &OpenOptions,
+    wording: Wording,
 ) -> Result<LockedSource, Error> {
     let mut findings = Findings::default();
     let mut locks = Vec::new();
@@ -114,13 +110,13 @@ pub(super) fn lock(
             Ok(opened) => {
                 if stores.is_empty() {
                     // Opening the store can add to the evidence for its format.
-                    description =
-                        Description { path: path.to_owned(), ..opened.description.clone() };
+                    description = opened.description.clone();
+                    path.clone_into(&mut description.path);
                 }
                 stores.push(Ok(opened));
             }
             Err(error) => {
-                stores.push(Err(verdict_without_opening(error)?));
+                stores.push(Err(verdict_without_opening(error, wording)?));
                 let files = match store == path {
                     true => description.lock_files(),
                     false => lock_files_of(fs, &store, options),
@@ -138,10 +134,14 @@ pub(super) fn lock(
     check_complete(fs.as_ref(), &list, &description)?;
     refuse_running_server(fs.as_ref(), &list)?;
     for (path, kind) in &list.others {
-        findings.add(not_packed(path, *kind));
+        findings.push(not_packed(path, *kind));
     }
     let opened = stores.first().and_then(|store| store.as_ref().ok()).filter(|_| !options.alone);
-    let left_out = opened.and_then(|opened| left_out_fault(fs.as_ref(), &root, opened));
+    let mut left_out = opened.and_then(|opened| left_out_fault(fs.as_ref(), &root, opened));
+    if let Some(finding) = &mut left_out {
+        Advisor::of(&description).advise(finding);
+        finding.tell(wording);
+    }
     // As with damage, the archive is still made.
     findings.extend(left_out.clone().map(|fault| fault.as_severity(Severity::Warning)));
     Ok(LockedSource { description, list, findings, root, log, stores, left_out, _locks: locks })
@@ -153,10 +153,10 @@ fn list_files(
     fs: &dyn Fs,
     root: &Path,
     log: &Path,
-    stores: &[Result<Opened, Verdict>],
+    stores: &[Result<OpenStore, Verdict>],
 ) -> Result<FileList, Error> {
     let mut list = FileList::of(fs, root, log)?;
-    if let Some(Ok(Opened { store, description, .. })) = stores.first()
+    if let Some(Ok(OpenStore { store, description, .. })) = stores.first()
         && description.format == Format::FastLog
     {
         let files = store.files().iter().map(|file| file.path.as_path());
@@ -183,13 +183,11 @@ fn open_stores(
     clock: &dyn Clock,
     path: &Path,
     options: &OpenOptions,
-) -> Vec<(PathBuf, Result<Opened, StoreError>)> {
-    let open = |path: &Path| open_with_archive(fs, clock, path, options, &mut unwatched);
+) -> Vec<(PathBuf, Result<OpenStore, OpenError>)> {
+    let open =
+        |path: &Path| Opener { fs, clock, options, with_archive: true }.open(path, &mut unwatched);
     let opened = open(path);
-    let paths: Vec<PathBuf> = match &opened {
-        Err(StoreError::Ambiguous { .. }) => candidates(fs, path, options),
-        _ => Vec::new(),
-    };
+    let paths = opened.as_ref().err().map_or(Vec::new(), |error| error.candidates().to_vec());
     match paths.is_empty() {
         true => vec![(path.to_owned(), opened)],
         false => paths.iter().map(|path| (path.clone(), open(path))).collect(),
@@ -200,20 +198,25 @@ impl LockedSource {
     /// Verifies all stores and combines their verdicts. File paths in the result are relative to
     /// the packed directory.
     pub fn verdict(
-        &self,
+        &mut self,
         fs: &dyn Fs,
-        judge: &mut Judge<'_>,
+        examiner: &mut Examiner<'_>,
         observer: &mut dyn Observer,
     ) -> Result<Verdict, Error> {
         let mut verdicts = Vec::new();
-        for store in &self.stores {
-            verdicts.push(match store {
-                Ok(opened) => judge(opened, observer).continue_value().ok_or(Error::Cancelled)?,
-                Err(verdict) => verdict.clone(),
-            });
+        for store in std::mem::take(&mut self.stores) {
+            let (store, verdict) = match store.map(|opened| examiner(opened, observer)) {
+                Ok(ControlFlow::Continue((opened, verdict))) => (Ok(opened), verdict),
+                Ok(ControlFlow::Break(())) => return Err(Error::Cancelled),
+                Err(verdict) => (Err(verdict.clone()), verdict),
+            };
+            self.stores.push(store);
+            verdicts.push(verdict);
         }
         verdicts.extend(
-            self.left_out.clone().map(|fault| Verdict::of(Level::Full, &findings_of(fault))),
+            self.left_out
+                .clone()
+                .map(|fault| Verdict::of(Level::Full, &[fault].into_iter().collect())),
         );
         let mut verdict = verdicts.into_iter().reduce(Verdict::combine).unwrap_or_default();
         let resolved = fs.canonicalize(&self.root).ok();
@@ -260,7 +263,8 @@ impl LockedSource {
     /// The node's id, if its log shows it.
     pub fn member_id(&self) -> Option<String> {
         let opened = self.stores.first()?.as_ref().ok()?;
-        let node = Node::read(opened.into(), (Level::Quick, None), None, &mut Unobserved).ok()?;
+        let node =
+            NodeState::read(opened.into(), Level::Quick, None, None, &mut Unobserved).ok()?;
         node.identity.filter(|it| it.evidence != Evidence::Directory).map(|it| it.id)
     }
 
@@ -296,24 +300,21 @@ fn unless_damaged<T>(read: Result<T, StoreError>) -> Result<Option<T>, Error> {
 
 /// The verdict on a store that failed to open. Damaged stores and formats that raftlog cannot read
 /// are backed up too. Every other error is returned.
-fn verdict_without_opening(error: StoreError) -> Result<Verdict, Error> {
-    let error = error.without_candidates();
-    match error {
-        StoreError::Fault(fault) => {
-            let reason = fault.to_string();
-            Ok(Verdict {
-                not_judged: Some(reason),
-                ..Verdict::of(Level::Full, &findings_of(*fault))
-            })
+fn verdict_without_opening(error: OpenError, wording: Wording) -> Result<Verdict, Error> {
+    let finding = match (error.finding(), error.other()) {
+        (Some(finding), _) => finding.clone(),
+        (_, Some(StoreError::NotFound { reason, .. })) => {
+            Finding::note(Rule::DAMAGED_DATABASE, reason)
         }
-        StoreError::NotFound { reason, .. } => verdict_without_opening(
-            Fault::new(Code::R119, FaultKind::Note { found: reason }).into(),
-        ),
-        StoreError::Unsupported { .. } | StoreError::Ambiguous { .. } => {
-            Ok(Verdict::not_judged(&error.to_string()))
+        (_, Some(StoreError::Unsupported { .. } | StoreError::Ambiguous { .. })) => {
+            return Ok(Verdict::not_judged(&error.to_string()));
         }
-        error => Err(Error::Store(error)),
-    }
+        _ => return Err(Error::Store(error.into())),
+    };
+    // The reader of the manifest has only the archive, on which no remedy works.
+    let finding = finding.without_remedy(wording);
+    let not_judged = Some(finding.to_string());
+    Ok(Verdict { not_judged, ..Verdict::of(Level::Full, &[finding].into_iter().collect()) })
 }
 
 /// Resolves `path` if it is a symbolic link, and otherwise returns it unchanged.
@@ -327,7 +328,7 @@ fn follow_link(fs: &dyn Fs, path: &Path) -> Result<PathBuf, Error> {
 /// Checks that every file of the store is packed under its own name. A file that is reached through
 /// a symbolic link would be missing from the archive, or be packed only under the name of the
 /// link's target.
-fn check_complete(fs: &dyn Fs, list: &FileList, description: &Description) -> Result<(), Error> {
+fn check_complete(fs: &dyn Fs, list: &FileList, description: &Recognised) -> Result<(), Error> {
     let packed: HashSet<(u64, u64)> =
         list.files.iter().map(|file| file.metadata.identity).collect();
     let links = list.others.iter().filter_map(|(path, _)| fs.symlink_metadata(path).ok());
@@ -366,12 +367,12 @@ fn refuse_running_server(fs: &dyn Fs, list: &FileList) -> Result<(), Error> {
 }
 
 /// The finding about a link or special file that is not packed.
-fn not_packed(path: &Path, kind: FileKind) -> Fault {
+fn not_packed(path: &Path, kind: FileKind) -> Finding {
     let what = match kind {
         FileKind::Link => "a symbolic link",
         _ => "a socket, pipe or device",
     };
     let found = format!("{what} is not in the archive");
     let place = Place { file: path.into(), offset_bytes: 0, len_bytes: 0 };
-    Fault::new(Code::R117, FaultKind::Note { found }).at(place)
+    Finding::note(Rule::STRAY_FILES, found).at(place)
 }

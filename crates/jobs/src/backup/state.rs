@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use crate::model::{Code, Fault, FaultKind, IndexRange, LogIndex, Place};
-use crate::node::files::{OTHERS, STATE, VOTE};
-use crate::store::Opened;
+use crate::model::{FaultKind, Finding, IndexRange, LogIndex, Place, Remedy, Rule};
+use crate::node::files::{OTHERS, VOTE, state_names};
+use crate::store::OpenStore;
 use crate::store::redb::other_tables::{Whereabouts, whereabouts};
 use crate::vfs::{FileKind, Fs, parent_of};
 
@@ -13,8 +13,9 @@ use crate::vfs::{FileKind, Fs, parent_of};
 /// directory on the way to the log, or lies below such a name. A task of Nomad can create links
 /// elsewhere in the data directory, and those must never be followed.
 pub(super) fn belongs_to_server(path: &Path, log: &Path) -> bool {
+    let state = state_names();
     path.ancestors().any(|one| {
-        let is_known = STATE.iter().chain(&OTHERS).chain(&VOTE).any(|name| one.ends_with(name));
+        let is_known = state.iter().chain(&OTHERS).chain(&VOTE).any(|name| one.ends_with(name));
         // Nacos has a directory for each group below the path of its log.
         let is_near = |dir: &Path| log.starts_with(dir) || dir.parent() == Some(log);
         is_known && one.parent().is_some_and(is_near)
@@ -23,8 +24,8 @@ pub(super) fn belongs_to_server(path: &Path, log: &Path) -> bool {
 
 /// The error for an archive of `root` from which the node of `opened` cannot be restored, because the
 /// snapshots or the vote are outside `root`.
-pub(super) fn left_out_fault(fs: &dyn Fs, root: &Path, opened: &Opened) -> Option<Fault> {
-    let Opened { store, description, .. } = opened;
+pub(super) fn left_out_fault(fs: &dyn Fs, root: &Path, opened: &OpenStore) -> Option<Finding> {
+    let OpenStore { store, description, .. } = opened;
     let root = fs.canonicalize(root).ok()?;
     let beside = fs.canonicalize(parent_of(&description.store)).ok()?;
     let top = description.data_dir.as_deref().and_then(|dir| fs.canonicalize(dir).ok());
@@ -48,10 +49,10 @@ pub(super) fn left_out_fault(fs: &dyn Fs, root: &Path, opened: &Opened) -> Optio
     if needs_state && is_log_alone && groups.iter().any(is_split) {
         return Some(cannot_restore("the state machine that was split off", &root));
     }
-    // Vault cannot build its state from the log, because the keys are in it.
-    let needs_state =
-        needs_state || description.product().is_some_and(|it| it.rules().has_current_state());
-    let names = STATE.iter().filter(|_| needs_state).chain(&VOTE);
+    // Such a server cannot build its state from the log.
+    let needs_state = needs_state || description.server().is_some_and(|it| it.state_file.is_some());
+    let state = state_names();
+    let names = state.iter().filter(|_| needs_state).chain(&VOTE);
     let outside = beside.ancestors().filter(|dir| dir.starts_with(&top) && !dir.starts_with(&root));
     let paths = outside.flat_map(|dir| names.clone().map(move |name| dir.join(name)));
     let left_out: Vec<PathBuf> =
@@ -61,14 +62,14 @@ pub(super) fn left_out_fault(fs: &dyn Fs, root: &Path, opened: &Opened) -> Optio
     Some(cannot_restore(&names, left_out.first()?))
 }
 
-fn cannot_restore(needed: &str, file: &Path) -> Fault {
-    let found = format!(
-        "the archive cannot restore its node: the log needs {needed}, which is not in it. Back up the \
-         whole data directory"
-    );
+fn cannot_restore(needed: &str, file: &Path) -> Finding {
+    let found =
+        format!("the archive cannot restore its node: the log needs {needed}, which is not in it");
     let place = Place { file: file.into(), offset_bytes: 0, len_bytes: 0 };
     let expected = "the log with its snapshots and its vote".to_owned();
-    Fault::new(Code::R107, FaultKind::Rule { expected, found }).at(place)
+    Finding::new(Rule::GAP_AFTER_SNAPSHOT, FaultKind::Rule { expected, found })
+        .at(place)
+        .with_remedy(Remedy::BackUpAll)
 }
 
 /// Where term and vote may be, at or below `root`, for a log with these files.

@@ -38,8 +38,9 @@ pub fn check_unpacked(
                 Refusal::Version(version) => format!("it has version {version}"),
             };
             let found = format!("the files were not checked against {MANIFEST_NAME}: {why}");
-            findings
-                .add(Fault::new(Code::R117, FaultKind::Note { found }).at(at(&path, size_bytes)));
+            findings.add(
+                Fault::new(Code::STRAY_FILES, FaultKind::Note { found }).at(at(&path, size_bytes)),
+            );
             return Ok(findings);
         }
     };
@@ -49,8 +50,9 @@ pub fn check_unpacked(
     for line in &manifest.files {
         let path = dir.join(&line.path);
         let found = difference(fs, &path, line, (&mut buffer, &mut progress))?;
-        findings
-            .extend(found.map(|kind| Fault::new(Code::R115, kind).at(at(&path, line.size_bytes))));
+        findings.extend(
+            found.map(|kind| Fault::new(Code::DAMAGE, kind).at(at(&path, line.size_bytes))),
+        );
     }
     progress.finish()?;
     Ok(findings)

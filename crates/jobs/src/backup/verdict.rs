@@ -1,26 +1,25 @@
 //! The verdict on a store that a backup records, and how it counts when the backup is verified.
 
 use std::ops::ControlFlow;
-use std::path::Path;
 
 use crate::backup::{Checked, Verdict, VerdictFinding};
 use crate::event::Observer;
 use crate::model::remedy::Wording;
-use crate::model::{Code, Fault, FaultKind, Findings, GroupId, LogIndex, Place, Severity};
-use crate::store::{Level, Opened};
-use crate::verify;
+use crate::model::{Finding, Findings, Rule, Severity};
+use crate::node::NodeState;
+use crate::store::{Input, Level, StoreError};
 
-/// Verifies a store for the manifest: the judge to give to [`backup`](super::backup).
-pub fn full_verdict(
+/// Verifies a store for the manifest. `Break` if the observer has cancelled.
+pub(crate) fn verdict_on(
+    source: Input<'_>,
     wording: Wording,
-) -> impl FnMut(&Opened, &mut dyn Observer) -> ControlFlow<(), Verdict> {
-    move |opened, observer| {
-        ControlFlow::Continue(match verify::verify(opened.into(), &Default::default(), observer) {
-            Ok(outcome) => Verdict::of(Level::Full, &outcome.findings.worded(wording)),
-            Err(verify::Error::Cancelled) => return ControlFlow::Break(()),
-            Err(error) => Verdict::not_judged(&error.to_string()),
-        })
-    }
+    observer: &mut dyn Observer,
+) -> ControlFlow<(), Verdict> {
+    ControlFlow::Continue(match NodeState::read(source, Level::Full, None, None, observer) {
+        Ok(node) => Verdict::of(Level::Full, &node.findings().worded(wording)),
+        Err(StoreError::Stopped) => return ControlFlow::Break(()),
+        Err(error) => Verdict::not_judged(&error.to_string()),
+    })
 }
 
 impl Checked {
@@ -29,7 +28,7 @@ impl Checked {
     pub fn all_findings(&self) -> Findings {
         let mut findings = self.findings.clone();
         let Some(manifest) = &self.manifest else { return findings };
-        findings.extend(manifest.verdict.findings.iter().filter_map(recorded_finding));
+        findings.extend(manifest.verdict.findings.iter().map(VerdictFinding::read));
         if manifest.verdict.sound.is_none() {
             let reason = manifest.verdict.not_judged.as_deref();
             let reason = reason.unwrap_or("the manifest does not say why");
@@ -37,29 +36,8 @@ impl Checked {
                 "the files are as they were packed, but raftlog could not check the store when it \
                  made the backup: {reason}"
             );
-            let fault = Fault::new(Code::R121, FaultKind::Note { found });
-            findings.add(fault.as_severity(Severity::Warning));
+            findings.push(Finding::note(Rule::REFUSED_DATA, found).as_severity(Severity::Warning));
         }
         findings
     }
-}
-
-/// A finding that `backup` recorded in the archive.
-fn recorded_finding(line: &VerdictFinding) -> Option<Fault> {
-    let code = Code::ALL.iter().copied().find(|code| code.as_str() == line.code)?;
-    let severities = [Severity::Error, Severity::Warning, Severity::Info];
-    let severity = severities.into_iter().find(|one| one.as_str() == line.severity)?;
-    let found = match line.count {
-        1 => format!("recorded by the backup: {}", line.message),
-        count => format!("recorded by the backup, {count} times: {}", line.message),
-    };
-    let mut fault = Fault::new(code, FaultKind::Note { found }).as_severity(severity);
-    fault.group = line.group.as_deref().map(GroupId::named);
-    fault.index = line.index.map(LogIndex);
-    fault.place = line.place.as_ref().map(|place| Place {
-        file: Path::new(&place.file).into(),
-        offset_bytes: place.offset_bytes,
-        len_bytes: place.len_bytes,
-    });
-    Some(fault)
 }

@@ -47,7 +47,7 @@ impl GroupState {
 impl<'s> Side<'s> {
     pub(super) fn new(store: &'s dyn Store) -> Side<'s> {
         let mut findings = Findings::default();
-        findings.extend(store.opening_faults().iter().cloned());
+        findings.extend(store.opening_findings());
         Side { store, findings, unreadable: false, ignores_group_name: false }
     }
 

@@ -6,6 +6,7 @@ mod fields;
 mod group;
 pub mod nodes;
 mod outline;
+#[doc(hidden)]
 pub mod recover;
 mod state_machine;
 pub mod summary;
@@ -70,6 +71,7 @@ pub struct Difference {
 
 /// The first difference between two stores.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[doc(hidden)]
 pub struct FirstDifference {
     /// The group.
     pub group: GroupId,
@@ -85,6 +87,7 @@ pub struct FirstDifference {
 
 /// The counts of common, missing and differing entries in one group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
+#[doc(hidden)]
 pub struct GroupDifference {
     /// The group.
     pub group: GroupId,

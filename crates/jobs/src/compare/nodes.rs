@@ -10,78 +10,49 @@
 //! earlier entries: only committed entries are compacted, and those are the same on every node.
 
 mod comparison;
-mod dqlite;
 mod left_out;
 mod merge;
+mod objections;
 mod outlines;
-mod subject;
+pub(crate) mod subject;
 mod twins;
 mod verdict;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-pub use comparison::{Comparison, Obstacles, Standing};
+#[doc(hidden)]
+pub use comparison::Obstacles;
+pub use comparison::{Comparison, Standing};
+#[doc(hidden)]
 pub use outlines::{Untold, UntoldKind};
 use schemars::JsonSchema;
 use serde::Serialize;
-pub use subject::Subject;
+pub use subject::Compared;
 
 use crate::compare::group::Side;
 use crate::compare::nodes::merge::LogMerge;
-use crate::compare::nodes::subject::{Input, Origin};
+use crate::compare::nodes::subject::{Entrant, Origin};
 use crate::compare::nodes::verdict::judge;
 use crate::compare::{Error, chosen_groups};
 use crate::event::{EntryCount, Meter, Observer, Phase, Stopped};
-use crate::model::remedy::{Wording, facts_only};
+use crate::model::remedy::Wording;
 use crate::model::{
-    Code, Fault, FaultKind, Findings, GroupId, HardStateView, IndexRange, LogIndex, SnapshotView,
-    Term,
+    Finding, Findings, GroupId, HardStateView, IndexRange, LogIndex, Rule, SnapshotView, Term,
 };
-use crate::node::advice::advise;
-use crate::node::{self, Source};
-use crate::store::{Format, Opened, Snapshots, Store, StoreError};
+use crate::node::{self, NodeState, advise};
+use crate::store::servers::Recovers;
+use crate::store::{Format, StoreError};
 
+#[doc(hidden)]
 pub use left_out::{IncompatiblePair, find_incompatible_pair};
 
 #[doc(hidden)]
 pub use crate::compat::compare_nodes::*;
 
-/// A stopped node.
-#[derive(Clone, Copy)]
-pub struct Node<'s> {
-    /// Its path, as the operator gave it.
-    pub path: &'s str,
-    /// Its store.
-    pub store: &'s dyn Store,
-    /// The snapshots next to the store.
-    pub snapshots: Option<&'s Snapshots>,
-}
-
-impl<'s> Node<'s> {
-    /// The node whose store was opened at `path`.
-    pub fn new(path: &'s str, opened: &'s Opened) -> Node<'s> {
-        Node { path, store: opened.store.as_ref(), snapshots: opened.snapshots.as_ref() }
-    }
-}
-
-/// A node named by the operator, with its opened store or the reason why it cannot be read.
-#[derive(Clone, Copy)]
-pub struct Given<'s> {
-    /// Its path, as the operator gave it.
-    pub path: &'s str,
-    /// Its store, or why it cannot be read.
-    pub opened: Result<Source<'s>, &'s str>,
-    /// The position of an earlier node whose store has the same bytes.
-    pub same_as: Option<usize>,
-    /// Whether this node is certainly a copy of the `same_as` node. That is so if the format never
-    /// produces identical bytes on two nodes. It is also so if a server has written to the store
-    /// and all other files in the two data directories match too.
-    pub is_clone: bool,
-}
-
 /// The result of comparing nodes.
 #[derive(Clone, Debug)]
+#[doc(hidden)]
 pub struct Outcome {
     /// The state of each node, and the verdict on each group.
     pub cluster: Cluster,
@@ -93,6 +64,7 @@ pub struct Outcome {
 
 /// The `result` object in the JSON output of `compare`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, JsonSchema)]
+#[doc(hidden)]
 pub struct Cluster {
     /// A row for each group and node: groups ascending, nodes in the given order. Nodes that were
     /// left out come last.
@@ -110,6 +82,7 @@ pub struct Cluster {
 
 /// The log of one group on one node.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, JsonSchema)]
+#[doc(hidden)]
 pub struct NodeView {
     /// The group.
     pub group: GroupId,
@@ -127,7 +100,7 @@ pub struct NodeView {
     pub last_term: Option<Term>,
     /// Term, vote and commit index.
     pub hard_state: HardStateView,
-    /// Whether this is an etcd log. etcd writes member ids in hexadecimal.
+    /// Whether its server writes member ids in hexadecimal.
     #[serde(skip)]
     pub is_etcds: bool,
     /// The newest known snapshot, in the store or next to it.
@@ -183,6 +156,7 @@ pub struct NodeView {
 
 /// Why a node cannot lead.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[doc(hidden)]
 pub struct WhyNot {
     /// The category of the reason.
     pub kind: WhyNotKind,
@@ -193,6 +167,7 @@ pub struct WhyNot {
 /// The kinds of reasons why a node cannot lead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
+#[doc(hidden)]
 pub enum WhyNotKind {
     /// The server cannot start with these files, or cannot append to the log.
     Fault,
@@ -214,6 +189,7 @@ pub enum WhyNotKind {
 
 /// Why a node was left out of the comparison.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[doc(hidden)]
 pub struct LeftOut {
     /// The category of the reason.
     pub kind: LeftOutKind,
@@ -224,6 +200,7 @@ pub struct LeftOut {
 /// The kinds of reasons why a node was left out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
+#[doc(hidden)]
 pub enum LeftOutKind {
     /// The node cannot be read.
     Unreadable,
@@ -235,6 +212,7 @@ pub enum LeftOutKind {
 
 /// The conclusions about one group, drawn from all nodes.
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
+#[doc(hidden)]
 pub struct GroupVerdict {
     /// The group.
     pub group: GroupId,
@@ -271,6 +249,7 @@ pub struct GroupVerdict {
 /// are a majority of such a group, because that depends on which members they are.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
+#[doc(hidden)]
 pub struct Joint {
     /// The ids of the old voters, and those of the new ones.
     pub voters: [Vec<String>; 2],
@@ -279,6 +258,7 @@ pub struct Joint {
 }
 
 /// The groups that are in joint consensus.
+#[doc(hidden)]
 pub type JointGroups = BTreeMap<GroupId, Joint>;
 
 impl GroupVerdict {
@@ -291,6 +271,7 @@ impl GroupVerdict {
 
 /// Two nodes with different entries at one index.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[doc(hidden)]
 pub struct Conflict {
     /// The group.
     pub group: GroupId,
@@ -306,6 +287,7 @@ pub struct Conflict {
 
 /// One side of a conflict.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[doc(hidden)]
 pub struct ConflictSide {
     /// The node.
     pub path: String,
@@ -316,6 +298,7 @@ pub struct ConflictSide {
 /// What a conflict means.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
+#[doc(hidden)]
 pub enum ConflictKind {
     /// Entries of different terms. At least one was never committed, and its node drops it when it
     /// meets a leader.
@@ -329,43 +312,13 @@ pub enum ConflictKind {
     Impossible,
 }
 
-/// Compares the logs of stopped nodes.
-///
-/// # Errors
-/// As [`compare_given`].
-pub fn compare(
-    nodes: &[Node<'_>],
-    group: Option<&GroupId>,
-    observer: &mut dyn Observer,
-) -> Result<Outcome, Error> {
-    let given = nodes.iter().map(|Node { path, store, snapshots }| {
-        let source = Source { store: *store, description: None, snapshots: *snapshots };
-        Given { path, opened: Ok(source), same_as: None, is_clone: false }
-    });
-    compare_given(&given.collect::<Vec<_>>(), group, observer)
-}
-
-/// Compares the logs of stopped nodes. A node is left out, with the reason, if it cannot be read,
-/// belongs to another cluster or is a copy of another node.
-///
-/// # Errors
-/// When no node can be read, no node has `group`, or the observer cancels the comparison.
-pub fn compare_given(
-    nodes: &[Given<'_>],
-    group: Option<&GroupId>,
-    observer: &mut dyn Observer,
-) -> Result<Outcome, Error> {
-    let nodes: Vec<Input<'_>> = nodes.iter().copied().map(Input::from).collect();
-    compare_nodes(&nodes, group, facts_only, observer).map(|comparison| comparison.outcome)
-}
-
-fn compare_nodes(
-    nodes: &[Input<'_>],
+pub(crate) fn compare_nodes(
+    nodes: &[Entrant<'_>],
     group: Option<&GroupId>,
     wording: Wording,
     observer: &mut dyn Observer,
 ) -> Result<Comparison, Error> {
-    let mut contents: Vec<Option<node::Node>> = Vec::new();
+    let mut contents: Vec<Option<NodeState>> = Vec::new();
     let mut left_out = Vec::new();
     let mut failure = None;
     for node in nodes {
@@ -374,7 +327,7 @@ fn compare_nodes(
             Ok(Ok(content)) => {
                 let (damage, broken) =
                     (content.damage.worded(wording), content.broken.worded(wording));
-                (Some(node::Node { damage, broken, ..content }), None)
+                (Some(NodeState { damage, broken, ..content }), None)
             }
             Ok(Err(StoreError::Stopped)) => return Err(Error::Cancelled),
             Ok(Err(error)) => {
@@ -444,7 +397,7 @@ struct ComparedNode<'s> {
     path: &'s str,
     source: Origin<'s>,
     /// What was read from its store.
-    content: &'s node::Node,
+    content: &'s NodeState,
 }
 
 /// Why comparing the logs failed.
@@ -486,7 +439,7 @@ fn compare_logs(
     let mut meter = Meter::start(Phase::Comparing, None, Some(EntryCount(total)), observer)?;
     let fields = merge::fields(nodes);
     let mut cluster = Cluster { not_comparable: fields.not_comparable(), ..Cluster::default() };
-    let (mut joint_groups, mut dqlite) = (JointGroups::new(), None);
+    let (mut joint_groups, mut objections) = (JointGroups::new(), Vec::new());
     for group in &groups {
         let mut merge = LogMerge::new(nodes, group, fields);
         if sides.len() == nodes.len() {
@@ -495,7 +448,7 @@ fn compare_logs(
             let outlines = outlines::read(nodes, group, &mut sides, &mut meter, observer)?;
             untold.extend(outlines::merge(&mut merge, (nodes, group), &outlines));
         }
-        dqlite = dqlite.or_else(|| dqlite::Logs::of(nodes, group, &merge));
+        objections.extend(objections::of(nodes, group, &merge));
         let (views, verdict, joint) = judge(nodes, group, merge);
         joint_groups.extend(joint.map(|joint| (group.clone(), joint)));
         cluster.nodes.extend(views);
@@ -527,13 +480,13 @@ fn compare_logs(
     let mut obstacles = Obstacles::new();
     for (node, group) in nodes.iter().flat_map(|node| groups.iter().map(move |group| (node, group)))
     {
-        let Some((fault, advice)) = node.content.advised_obstacle(group) else { continue };
-        obstacles.insert((node.path.to_owned(), group.clone()), fault.clone());
-        let is_same = |known: &Fault| (known.code, &known.place) == (fault.code, &fault.place);
-        // R104 is a deleted entry that the server restores when it starts. It concerns only this
+        let Some(fault) = node.content.obstacle(group) else { continue };
+        obstacles.insert((node.path.to_owned(), group.clone()), fault.into());
+        let is_same = |known: &Finding| (known.code, &known.place) == (fault.code, &fault.place);
+        // A ghost is a deleted entry that the server restores when it starts. It concerns only this
         // node, and the node's row in the report explains it.
-        if fault.code != Code::R104 && !findings.kept().any(is_same) {
-            findings.add_advised(fault.clone(), advice.cloned());
+        if fault.code != Rule::GHOST && !findings.iter().any(is_same) {
+            findings.push(fault.clone());
         }
     }
     for node in nodes {
@@ -541,20 +494,23 @@ fn compare_logs(
         findings.extend(logs.filter_map(|log| outdated_voters_warning(node.path, log)));
     }
     let mut outcome = Outcome { cluster, findings, unreadable };
-    dqlite.inspect(|logs| logs.add_findings(&mut outcome));
-    let own_recovery = nodes.iter().find_map(|node| node.content.product?.rules().own_recovery());
+    objections.into_iter().for_each(|objection| objections::apply(objection, &mut outcome));
+    let own_recovery = nodes.iter().find_map(|node| match node.content.server?.recovers {
+        Recovers::OwnWay(way) => Some(way),
+        Recovers::Unknown | Recovers::BySteps => None,
+    });
     Ok(Comparison { outcome, joint_groups, obstacles, untold, own_recovery })
 }
 
 /// The warning for a log whose membership changes cannot all be applied.
-fn outdated_voters_warning(path: &str, log: &node::Log) -> Option<Fault> {
+fn outdated_voters_warning(path: &str, log: &node::Log) -> Option<Finding> {
     let known = log.last_known_membership().filter(|_| log.membership.is_none())?;
     let found = format!(
         "{path}: raftlog cannot follow the membership changes after entry {}, so the list of \
          voters may be outdated",
         known.since.index
     );
-    Some(Fault::new(Code::R110, FaultKind::Note { found }).in_group(&log.group))
+    Some(Finding::note(Rule::DOUBTFUL_MEMBERS, found).in_group(&log.group))
 }
 
 #[cfg(test)]

@@ -10,11 +10,15 @@ use crate::compare::nodes::{
     Cluster, ConflictKind, GroupVerdict, JointGroups, LeftOut, LeftOutKind, NodeView, WhyNotKind,
 };
 use crate::model::{IndexRange, LogIndex, Server, Term};
-use crate::node::{Evidence, Node};
-use crate::store::servers;
-use crate::store::{Description, Product, rejoin};
+use crate::node::{Evidence, NodeState};
+use crate::store::servers::questions::{Kept, PeersJson};
+use crate::store::servers::{self, Recovers, UNKNOWN_PROGRAM};
+use crate::store::{Owner, Recognised, rejoin};
 use crate::vfs::Fs;
 use std::path::Path;
+
+#[doc(hidden)]
+pub use crate::compat::recover::*;
 
 /// The `result` object in the JSON output of `recover`.
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
@@ -101,8 +105,8 @@ pub enum Refusal {
     },
     /// The program is unknown, or raftlog does not know how its clusters are recovered.
     #[error(
-        "raftlog can recover clusters of Dkron, Consul, Nomad, Vault, OpenBao, rqlite, etcd and dqlite; the \
-         log comes from another program, or an unknown one"
+        "raftlog can recover clusters of {}; the log comes from another program, or an unknown one",
+ servers::names(&servers::listed(|it| it.recovers == Recovers::BySteps), "and")
     )]
     UnknownProgram,
     /// The node's id, which the new membership must contain, is unknown.
@@ -134,25 +138,10 @@ pub enum Refusal {
     },
 }
 
-/// Whether raftlog can recover clusters of this program.
-pub fn is_supported(product: Product) -> bool {
-    product.rules().recovery().is_some()
-}
-
-/// Whether no node's program is one that can be recovered.
-pub fn are_unsupported<'o>(nodes: impl Iterator<Item = &'o Description>) -> bool {
-    are_hopeless(nodes.map(Description::product))
-}
-
-/// Like [`are_unsupported`], for the programs of the nodes.
-pub fn are_hopeless(mut products: impl Iterator<Item = Option<Product>>) -> bool {
-    // The operator may name the server of an unknown program, and some servers have their own way.
-    let is_hopeless = |product: Product| {
-        product != Product::Hashicorp
-            && !is_supported(product)
-            && product.rules().own_recovery().is_none()
-    };
-    products.all(|product| product.is_some_and(is_hopeless))
+/// Whether no node has a server whose cluster can be recovered. The operator may name the server of an
+/// unknown program, and some servers have their own way.
+pub fn is_hopeless(mut servers: impl Iterator<Item = Option<Owner>>) -> bool {
+    servers.all(|it| it.is_some_and(|it| it != UNKNOWN_PROGRAM && it.recovers == Recovers::Unknown))
 }
 
 impl Peers {
@@ -256,107 +245,78 @@ pub fn renamed_voter<'c>(
         .then_some((verdict, node))
 }
 
-/// Plans how to restart `node` as a single-node cluster. `description` describes its store, and
-/// `member` is the id that the operator gave.
-///
-/// # Errors
-/// If the program or the id of the node is not known.
-pub fn plan(
-    (verdict, best): (&GroupVerdict, &NodeView),
-    (node, description): (&Node, &Description),
-    member: Option<&str>,
-) -> Result<Recovery, Refusal> {
-    plan_across((verdict, best), (node, description), member, (&best.path, &[]))
+/// The node from which a cluster is recovered.
+pub struct Survivor<'s> {
+    /// The verdict on its group.
+    pub verdict: &'s GroupVerdict,
+    /// Its row in the comparison.
+    pub view: &'s NodeView,
+    /// What was read of it.
+    pub node: &'s NodeState,
+    /// Its store.
+    pub description: &'s Recognised,
+    /// The id that the operator gave.
+    pub member: Option<&'s str>,
+    /// What the steps call it.
+    pub place: &'s str,
+    /// What they call the other nodes, if those are on other machines.
+    pub others: &'s [String],
 }
 
-/// Like [`plan`], for nodes on several machines. The steps call the node to keep `place`, and list the
-/// `others`.
-///
-/// # Errors
-/// As [`plan`].
-pub fn plan_across(
-    (verdict, best): (&GroupVerdict, &NodeView),
-    (node, description): (&Node, &Description),
-    member: Option<&str>,
-    (place, others): (&str, &[String]),
-) -> Result<Recovery, Refusal> {
-    let product = node.product.ok_or(Refusal::UnknownProgram)?;
-    let (name, keep) = (product.server().name, &best.path);
-    let is_forced = product.rules().recovery() == Some(servers::Recovery::ForceNewCluster);
-    if let Some(why) = product.rules().own_recovery() {
-        return Err(Refusal::Doubtful { path: keep.clone(), why: why.to_owned() });
+impl Survivor<'_> {
+    /// Plans how to restart it as a cluster of one.
+    ///
+    /// # Errors
+    /// If its server or its id is not known.
+    pub fn plan(&self) -> Result<Recovery, Refusal> {
+        let Survivor { verdict, view, node, description, member, place, others } = *self;
+        let server = node.server.ok_or(Refusal::UnknownProgram)?;
+        match server.recovers {
+            Recovers::Unknown => return Err(Refusal::UnknownProgram),
+            Recovers::OwnWay(way) => {
+                return Err(Refusal::Doubtful { path: view.path.clone(), why: way.to_owned() });
+            }
+            Recovers::BySteps => {}
+        }
+        let own = own_server(node, view, member);
+        let Some(way) =
+            server.ask().recovery(&Kept { description, place, member: own.as_ref().ok() })
+        else {
+            return Err(own.err().unwrap_or(Refusal::UnknownProgram));
+        };
+        let peers = |PeersJson { dir, needs_info, member }| Peers {
+            path: dir.join("peers.json"),
+            text: peers_json(&member),
+            beside: needs_info.then(|| dir.join("peers.info")),
+            written: false,
+        };
+        let commit = node.log(&view.group).and_then(|log| log.state.hard.commit);
+        let commit = commit.filter(|_| way.drops_uncommitted);
+        let discarded = commit.and_then(|commit| IndexRange::new(commit.next()?, view.last_index?));
+        let join = match others {
+            [] => way.join,
+            _ => {
+                format!("{}. Of the nodes that you gave, these are {}", way.join, others.join(", "))
+            }
+        };
+        let backup = "back up every node that is left, before you start one".to_owned();
+        let steps =
+            [backup, way.start, join].into_iter().chain(server.after_start.map(str::to_owned));
+        Ok(Recovery {
+            keep: view.path.clone(),
+            last_index: view.last_index,
+            last_term: view.last_term,
+            lost: discarded.into_iter().chain(view.lacks.iter().copied()).collect(),
+            missing_voters: verdict.servers.saturating_sub(verdict.given),
+            peers: way.peers_json.map(peers),
+            steps: steps.collect(),
+        })
     }
-    let mut own_join = None;
-    let (peers, start) = match product.server().peers.filter(|_| is_supported(product)) {
-        Some(rules) => {
-            let server = own_server((node, best), member)?;
-            let raft_dir = product.rules().peers_dir(&description.store);
-            let peers = Peers {
-                path: raft_dir.join("peers.json"),
-                text: peers_json(&server),
-                beside: rules.needs_info.then(|| raft_dir.join("peers.info")),
-                written: false,
-            };
-            (Some(peers), format!("start {name} on {place}, alone, and wait until it leads"))
-        }
-        None if is_forced => (
-            None,
-            format!(
-                "start etcd on {place} with its usual flags and --force-new-cluster; when it \
-                 answers, restart it without that flag"
-            ),
-        ),
-        None if product.rules().recovery() == Some(servers::Recovery::Reconfigure) => {
-            let own = own_server((node, best), member);
-            let Some([step, join]) =
-                product.rules().reconfiguration(&description.store, own.as_ref().ok())
-            else {
-                return Err(own.err().unwrap_or(Refusal::UnknownProgram));
-            };
-            own_join = Some(join);
-            (None, format!("stop every node. Before you start {place}, {step}"))
-        }
-        None => return Err(Refusal::UnknownProgram),
-    };
-    let join = match is_forced {
-        _ if let Some(join) = &own_join => join,
-        true => {
-            "for each other node: run etcdctl member add, move its data directory away, and start \
-             it with --initial-cluster-state existing"
-        }
-        false => {
-            "move the data directories of the other nodes away and start them: they join and \
-             receive everything"
-        }
-    };
-    // etcd discards what it does not know to be committed, although a leader may have acknowledged it.
-    let commit = node.log(&best.group).and_then(|log| log.state.hard.commit).filter(|_| is_forced);
-    let discarded = commit.and_then(|commit| IndexRange::new(commit.next()?, best.last_index?));
-    let afterwards = product.rules().after_start().map(str::to_owned);
-    Ok(Recovery {
-        keep: keep.clone(),
-        last_index: best.last_index,
-        last_term: best.last_term,
-        lost: discarded.into_iter().chain(best.lacks.iter().copied()).collect(),
-        missing_voters: verdict.servers.saturating_sub(verdict.given),
-        peers,
-        steps: [
-            "back up every node that is left, before you start one".to_owned(),
-            start,
-            match others {
-                [] => join.to_owned(),
-                _ => format!("{join}. Of the nodes that you gave, these are {}", others.join(", ")),
-            },
-        ]
-        .into_iter()
-        .chain(afterwards)
-        .collect(),
-    })
 }
 
 /// Looks up the node in its own membership, by the id in its files. Falls back to `member`, the id
 /// that the operator gave.
-fn own_server((node, best): (&Node, &NodeView), member: Option<&str>) -> Result<Server, Refusal> {
+fn own_server(node: &NodeState, best: &NodeView, member: Option<&str>) -> Result<Server, Refusal> {
     let log = node.log(&best.group);
     let membership = log.and_then(|log| log.last_known_membership());
     let servers = membership.map(|known| known.servers.as_slice()).unwrap_or_default();

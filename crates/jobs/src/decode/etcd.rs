@@ -4,15 +4,11 @@
 //! list of such changes. Dgraph and raft-rs (used by TiKV) write almost the same messages. The
 //! `Dialect` of a log identifies the Raft library that encoded them.
 
-mod requests;
-
 use data_encoding::BASE64;
 use serde_json::{Map, Value, json};
 
 use crate::bytes::{Field, InvalidMessage, fields};
 use crate::model::{Dialect, EntryKind, Server, Suffrage};
-
-pub(super) use requests::{hidden_request, request, request_type};
 
 /// The name of the change that ends a joint membership. Its message is empty.
 const LEAVE: &str = "leave-joint";

@@ -9,8 +9,8 @@
 //! trailing bytes after the membership.
 
 use crate::decode::Membership;
-use crate::decode::msgpack::{Input, Token};
 use crate::model::{Server, Suffrage};
+use crate::store::servers::decoders::msgpack::{Input, Token};
 
 /// Maximum nesting depth of arrays and maps in a skipped value. No known program exceeds it.
 const SKIPPED_DEPTH_MAX: usize = 16;
@@ -19,7 +19,7 @@ const SERVER_BYTES_MIN: usize = 1;
 
 /// Decodes a `Configuration`.
 pub(super) fn configuration(payload: &[u8]) -> Option<Membership> {
-    let mut input = Input { rest: payload };
+    let mut input = Reader(Input { rest: payload });
     let mut servers = None;
     for _ in 0..input.map()? {
         if input.text()? == b"Servers" {
@@ -28,29 +28,31 @@ pub(super) fn configuration(payload: &[u8]) -> Option<Membership> {
             input.skip()?;
         }
     }
-    let servers = input.rest.is_empty().then_some(servers)??;
+    let servers = input.0.rest.is_empty().then_some(servers)??;
     Some(Membership { servers, joint: Vec::new(), decoder: "hashicorp-configuration" })
 }
 
 /// Decodes a peer list.
 pub(super) fn peers(payload: &[u8]) -> Option<Membership> {
-    let mut input = Input { rest: payload };
+    let mut input = Reader(Input { rest: payload });
     let mut servers = Vec::new();
     for _ in 0..input.array()? {
         let address = String::from_utf8(input.text()?.to_vec()).ok()?;
         servers.push(Server { id: address.clone(), address, suffrage: Suffrage::Voter });
     }
-    input.rest.is_empty().then_some(Membership {
+    input.0.rest.is_empty().then_some(Membership {
         servers,
         joint: Vec::new(),
         decoder: "hashicorp-peers",
     })
 }
 
-impl<'b> Input<'b> {
+struct Reader<'b>(Input<'b>);
+
+impl<'b> Reader<'b> {
     fn servers(&mut self) -> Option<Vec<Server>> {
         let count = self.array()?;
-        if count > self.rest.len() / SERVER_BYTES_MIN {
+        if count > self.0.rest.len() / SERVER_BYTES_MIN {
             return None;
         }
         (0..count).map(|_| self.server()).collect()
@@ -70,7 +72,7 @@ impl<'b> Input<'b> {
     }
 
     fn array(&mut self) -> Option<usize> {
-        match self.token()? {
+        match self.0.token()? {
             Token::Nil => Some(0),
             Token::Array(count) => Some(count),
             _ => None,
@@ -78,18 +80,18 @@ impl<'b> Input<'b> {
     }
 
     fn map(&mut self) -> Option<usize> {
-        if let Token::Map(count) = self.token()? { Some(count) } else { None }
+        if let Token::Map(count) = self.0.token()? { Some(count) } else { None }
     }
 
     fn text(&mut self) -> Option<&'b [u8]> {
-        match self.token()? {
+        match self.0.token()? {
             Token::Text(bytes) | Token::Bytes(bytes) => Some(bytes),
             _ => None,
         }
     }
 
     fn unsigned(&mut self) -> Option<u64> {
-        match self.token()? {
+        match self.0.token()? {
             Token::Unsigned(number) => Some(number),
             Token::Signed(number) => u64::try_from(number).ok(),
             _ => None,
@@ -106,7 +108,7 @@ impl<'b> Input<'b> {
                 continue;
             }
             *values -= 1;
-            let inside = match self.token()? {
+            let inside = match self.0.token()? {
                 Token::Array(count) => count,
                 Token::Map(count) => count.checked_mul(2)?,
                 _ => 0,

@@ -4,26 +4,25 @@
 //! identifies the Raft library that encoded its memberships.
 
 mod d_engine;
-mod dqlite;
 mod etcd;
 mod hashicorp;
-mod msgpack;
 mod openraft;
-mod program;
 mod readable;
 mod search;
 mod sofa;
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::BTreeSet;
 
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
 use crate::model::{Dialect, Entry, EntryKind, Server};
+use crate::store::dqlite::{Transaction, members};
+use crate::store::servers::decoders::{Decoder, contains_key};
 
+pub use crate::store::servers::decoders::{RequestType, Values};
+pub use crate::store::servers::{joint_majority, same_servers};
 pub(crate) use etcd::{IdNotation, JointStep, apply_change, joint_step};
-pub(crate) use program::unknown_request;
-pub use program::{Program, RequestType, request_type};
 pub(crate) use search::RawSearch;
 
 #[doc(hidden)]
@@ -48,15 +47,6 @@ impl Membership {
     pub fn joint_majority(&self) -> Option<usize> {
         joint_majority(&self.joint)
     }
-}
-
-/// As [`Membership::joint_majority`], for the two sets of `joint`.
-pub fn joint_majority(joint: &[Vec<String>]) -> Option<usize> {
-    let [old, new] = joint else { return None };
-    let [old, new]: [HashSet<&String>; 2] = [old, new].map(|set| set.iter().collect());
-    let (old_majority, new_majority) = (old.len() / 2 + 1, new.len() / 2 + 1);
-    let in_both = old.intersection(&new).count();
-    Some(old_majority + new_majority - in_both.min(old_majority).min(new_majority))
 }
 
 /// Whether the payloads of two entries of `kind` hold the same membership or membership change,
@@ -86,15 +76,6 @@ pub(crate) fn meaning(dialect: Dialect, kind: EntryKind, payload: &[u8]) -> Opti
     serde_json::to_string(&(servers, joint)).ok()
 }
 
-/// Whether two lists hold the same servers, in any order.
-pub fn same_servers(a: &[Server], b: &[Server]) -> bool {
-    // A damaged entry may name a million servers. Comparing every pair would take too long.
-    fn set(servers: &[Server]) -> BTreeSet<(&str, &str, &str)> {
-        servers.iter().map(|one| (&*one.id, &*one.address, one.suffrage.as_str())).collect()
-    }
-    a.len() == b.len() && set(a) == set(b)
-}
-
 /// A decoded payload.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Decoded {
@@ -104,21 +85,12 @@ pub struct Decoded {
     pub value: Value,
 }
 
-/// How values in decoded requests are shown.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Values {
-    /// Only their size.
-    Sizes,
-    /// In full, except passwords.
-    Shown,
-}
-
 /// Decodes the payload of an entry of `kind`. Commands are only decoded if their `program` is known
 /// or the dialect is d-engine's. Returns `None` if no decoder recognises the payload. The exception
-/// is a non-empty payload that [may hold passwords](may_hold_passwords): for such a payload, a
+/// is a non-empty payload that [may hold passwords](hides_passwords): for such a payload, a
 /// placeholder is returned.
-pub fn decode(
-    program: Option<Program>,
+pub(crate) fn payload_as_json(
+    program: Option<&Decoder>,
     dialect: Dialect,
     kind: EntryKind,
     payload: &[u8],
@@ -129,50 +101,59 @@ pub fn decode(
             let value = d_engine::command(payload, values);
             value.map(|value| Decoded { decoder: "d-engine", value })
         }
-        EntryKind::Command if dialect == Dialect::Dqlite => dqlite::command(payload),
-        EntryKind::Command => {
-            program.and_then(|program| program::command(program, payload, values))
+        EntryKind::Command if dialect == Dialect::Dqlite => {
+            // Its entries hold whole pages of SQLite, and no SQL.
+            Transaction::read(payload).map(|change| {
+                let pages: Vec<u64> = change.numbers().collect();
+                let value = serde_json::json!({ "database": change.database, "pages": pages });
+                Decoded { decoder: "dqlite", value }
+            })
         }
+        EntryKind::Command => program.and_then(|it| {
+            Some(Decoded { decoder: it.name, value: (it.command)(payload, values)? })
+        }),
         _ => change_or_membership(dialect, kind, payload),
     };
-    let must_hide = may_hold_passwords(program) && !payload.is_empty();
-    decoded
-        .or_else(|| must_hide.then(|| Decoded { decoder: "etcd", value: etcd::hidden_request() }))
+    let hidden = |it: &Decoder| Some(Decoded { decoder: it.name, value: it.hidden_command?() });
+    decoded.or_else(|| program.filter(|_| !payload.is_empty()).and_then(hidden))
 }
 
-/// As [`decode`], for human-readable output and searches: values in full, and nothing in base64.
+/// As [`payload_as_json`], for human-readable output and searches: values in full, and nothing in base64.
 /// If the program is not known, only JSON and msgpack are decoded.
-pub fn readable(
-    program: Option<Program>,
+pub(crate) fn payload_for_people(
+    program: Option<&Decoder>,
     dialect: Dialect,
     kind: EntryKind,
     payload: &[u8],
 ) -> Option<Decoded> {
-    let decoded = decode(program, dialect, kind, payload, Values::Shown);
+    let decoded = payload_as_json(program, dialect, kind, payload, Values::Shown);
     let decoded = decoded
         .map(|decoded| Decoded { value: readable::without_base64(decoded.value), ..decoded });
     decoded.or_else(|| readable::self_describing(payload).filter(|_| !may_hold_secrets(program)))
 }
 
-/// The fallback for a payload that [`readable()`] does not decode: its text, or only its size if it
+/// The fallback for a payload that [`payload_for_people`] does not decode: its text, or only its size if it
 /// may hold a secret.
-pub fn readable_text(program: Option<Program>, payload: &[u8]) -> String {
+pub(crate) fn text_for_people(program: Option<&Decoder>, payload: &[u8]) -> String {
     if may_hold_secrets(program) { readable::size_text(payload) } else { readable::text(payload) }
 }
 
 /// Whether requests of `program` may hold tokens, passwords or keys that only its decoder can find
 /// and hide.
-fn may_hold_secrets(program: Option<Program>) -> bool {
-    use Program::{Consul, DgraphAlpha, Etcd, Nomad};
-    matches!(program, Some(Consul | DgraphAlpha | Etcd | Nomad))
+fn may_hold_secrets(program: Option<&Decoder>) -> bool {
+    program.is_some_and(|decoder| decoder.has_secrets)
 }
 
-/// Whether a command, as [`readable()`] returns it, writes or deletes the job, key or variable
+/// Whether a command, as [`payload_for_people`] returns it, writes or deletes the job, key or variable
 /// `key`. `None` if this cannot be known.
-pub fn writes_key(program: Option<Program>, command: &Value, key: &str) -> Option<bool> {
+pub(crate) fn has_written_key(
+    program: Option<&Decoder>,
+    command: &Value,
+    key: &str,
+) -> Option<bool> {
     match program {
-        Some(program) => program::writes(program, command, key),
-        None => Some(program::contains_key(command, key)),
+        Some(program) => Some(program.writes_key?(command, key)),
+        None => Some(contains_key(command, key)),
     }
 }
 
@@ -194,10 +175,10 @@ fn change_or_membership(dialect: Dialect, kind: EntryKind, payload: &[u8]) -> Op
 }
 
 /// Whether payloads of `program` may hold passwords. Unless the user asks for the raw bytes, such
-/// payloads must be shown through [`decode`], which hides the passwords and returns `Some` for
+/// payloads must be shown through [`payload_as_json`], which hides the passwords and returns `Some` for
 /// every non-empty payload.
-pub fn may_hold_passwords(program: Option<Program>) -> bool {
-    program == Some(Program::Etcd)
+pub(crate) fn hides_passwords(program: Option<&Decoder>) -> bool {
+    program.is_some_and(|decoder| decoder.hidden_command.is_some())
 }
 
 /// hashicorp/raft's type code for an entry with a complete membership.
@@ -287,7 +268,9 @@ pub fn membership(dialect: Dialect, kind: EntryKind, payload: &[u8]) -> Option<M
             hashicorp::configuration(payload).or_else(|| openraft::membership(dialect, payload))
         }
         (EntryKind::Configuration, Dialect::Hashicorp) => hashicorp::configuration(payload),
-        (EntryKind::Configuration, Dialect::Dqlite) => dqlite::membership(payload),
+        (EntryKind::Configuration, Dialect::Dqlite) => {
+            Some(Membership { servers: members(payload)?, joint: Vec::new(), decoder: "dqlite" })
+        }
         (EntryKind::Configuration, Dialect::Sofa) => sofa::membership(payload),
         (EntryKind::Configuration, _) => openraft::membership(dialect, payload),
         (EntryKind::AddPeer | EntryKind::RemovePeer, _) => hashicorp::peers(payload),

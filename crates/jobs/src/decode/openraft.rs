@@ -31,17 +31,13 @@ pub(super) fn membership(dialect: Dialect, payload: &[u8]) -> Option<Membership>
                 || encodings.into_iter().find_map(|one| plain((one, NodeIds::Numbers), payload));
             msgpack(payload).or_else(any_plain).or_else(|| sorock(payload))
         }
-        Dialect::Hashicorp
-        | Dialect::RaftRs
-        | Dialect::Sofa
-        | Dialect::DEngine
-        | Dialect::Dqlite => None,
         Dialect::OpenraftJson => json(payload),
         Dialect::OpenraftMsgpack => msgpack(payload),
         Dialect::OpenraftPostcard(ids) => plain((Plain::Postcard, ids), payload),
         Dialect::OpenraftBincode(ids) => plain((Plain::Bincode, ids), payload),
         Dialect::OpenraftBincode2(ids) => plain((Plain::Bincode2, ids), payload),
         Dialect::Sorock => sorock(payload),
+        _ => None,
     }
 }
 
@@ -50,7 +46,8 @@ fn json(payload: &[u8]) -> Option<Membership> {
 }
 
 fn msgpack(payload: &[u8]) -> Option<Membership> {
-    super::msgpack::value(payload).and_then(|value| decode_value(&value, "openraft-msgpack"))
+    crate::store::servers::decoders::msgpack::value(payload)
+        .and_then(|value| decode_value(&value, "openraft-msgpack"))
 }
 
 /// Decodes a plain membership, whose nodes have addresses or no data.

@@ -1,11 +1,11 @@
-//! Rules out, by their raw bytes, payloads whose [readable](super::readable()) form cannot contain a
+//! Rules out, by their raw bytes, payloads whose [readable](super::payload_for_people) form cannot contain a
 //! text. Decoding takes a hundred times as long as this search.
 
 use memchr::memmem::Finder;
 use serde::de::IgnoredAny;
 
-use crate::decode::{Program, msgpack};
 use crate::model::{Dialect, EntryKind};
+use crate::store::servers::decoders::{Decoder, msgpack};
 
 pub(crate) struct RawSearch {
     /// The longest part of the text that cannot come from an escape such as `\xff`.
@@ -36,14 +36,13 @@ impl RawSearch {
     /// False only if the readable form of the payload certainly lacks the text.
     pub(crate) fn may_match(
         &self,
-        (program, dialect): (Option<Program>, Dialect),
+        (program, dialect): (Option<&Decoder>, Dialect),
         kind: EntryKind,
         payload: &[u8],
     ) -> bool {
         // The decoders of known programs add names that are not in the bytes.
-        let has_decoder = program.is_some()
-            || matches!(dialect, Dialect::DEngine | Dialect::Dqlite)
-            || kind != EntryKind::Command;
+        let has_decoder =
+            program.is_some() || dialect.encodes_commands() || kind != EntryKind::Command;
         if has_decoder || self.in_text.find(payload).is_some() {
             return true;
         }

@@ -2,16 +2,17 @@
 
 use std::ops::ControlFlow;
 
-use crate::decode::{Program, RawSearch};
+use crate::decode::RawSearch;
 use crate::event::{EntryCount, Meter, Observer, Phase};
 use crate::inspect::{
-    EntryItem, EntryLine, EntryOptions, Error, PayloadMode, PayloadView, Streamed, UtcTime,
-    chosen_groups, fault_or_error, program_of, without_unusual_index_faults,
+    EntryItem, EntryLine, EntryQuery, Error, PayloadMode, PayloadView, Streamed, UtcTime,
+    chosen_groups, fault_or_error, without_unusual_index_faults,
 };
 use crate::model::{Dialect, Entry, Fault, GroupId, IndexRange, LogIndex, Selection, Term};
 use crate::store::ahead::read_ahead;
-use crate::store::detect::{product_of, product_of_requests};
 use crate::store::open::memberships;
+use crate::store::servers::decoders::Decoder;
+use crate::store::servers::{owner_of_keys, owner_of_requests};
 use crate::store::{HeadPiece, Located, Store};
 
 /// Streams entries, group by group, in index order. `visit` may end the stream.
@@ -19,9 +20,9 @@ use crate::store::{HeadPiece, Located, Store};
 /// # Errors
 /// Fails if the store cannot be read. A damaged entry does not make it fail: `visit` gets a finding
 /// in place of that entry.
-pub fn entries(
+pub fn show_entries(
     store: &dyn Store,
-    options: &EntryOptions,
+    options: &EntryQuery,
     visit: &mut dyn FnMut(EntryItem<'_>) -> ControlFlow<()>,
     observer: &mut dyn Observer,
 ) -> Result<Streamed, Error> {
@@ -36,7 +37,9 @@ pub fn entries(
     let total = ranges.iter().map(|(_, range)| range.entries).fold(0, u64::saturating_add);
     let mut meter = Meter::start(Phase::Reading, None, Some(EntryCount(total)), observer)?;
     let opening = store.opening_faults();
-    let mut flow = opening.iter().try_for_each(|fault| stream.finding(fault.clone()));
+    let mut flow = super::opening_faults(store, options.wording)
+        .into_iter()
+        .try_for_each(|fault| stream.finding(fault));
     for (group, range) in ranges {
         if flow.is_break() {
             break;
@@ -111,7 +114,7 @@ struct ShownRange {
 fn shown_range(
     store: &dyn Store,
     group: &GroupId,
-    options: &EntryOptions,
+    options: &EntryQuery,
     stream: &mut Stream<'_>,
 ) -> Result<Option<ShownRange>, Error> {
     let bounds = match store.state(group) {
@@ -137,7 +140,7 @@ pub(super) type SelectedRange = (IndexRange, (Term, Term));
 pub(super) fn selected_range(
     store: &dyn Store,
     group: &GroupId,
-    options: &EntryOptions,
+    options: &EntryQuery,
     bounds: Option<IndexRange>,
 ) -> Result<Option<SelectedRange>, Error> {
     let last_index = bounds.map(|bounds| bounds.last());
@@ -175,7 +178,7 @@ fn last_term(
 
 /// Passes the entries that the options select to a visitor, and counts them.
 pub(super) struct Stream<'v> {
-    pub(super) options: &'v EntryOptions,
+    pub(super) options: &'v EntryQuery,
     pub(super) visit: &'v mut dyn FnMut(EntryItem<'_>) -> ControlFlow<()>,
     pub(super) streamed: Streamed,
     /// How the entries of the current group are decoded.
@@ -188,30 +191,32 @@ pub(super) struct Stream<'v> {
 }
 
 /// The program that wrote the commands, and how memberships are encoded.
-pub(super) type Decoding = (Option<Program>, Dialect);
+pub(super) type Decoding = (Option<&'static Decoder>, Dialect);
 
 /// Chooses how to decode a group's entries. The program comes from the options or, failing that,
 /// from the state of a converted log. If neither names the program, and the entries are to be
 /// searched or shown in readable form, the program is guessed from the requests in the log. The
 /// guess is needed because secrets can only be hidden if the program is known.
-pub(super) fn decoding_of(store: &dyn Store, group: &GroupId, options: &EntryOptions) -> Decoding {
-    let program = options.product.and_then(program_of);
+pub(super) fn decoding_of(store: &dyn Store, group: &GroupId, options: &EntryQuery) -> Decoding {
+    let program = options.server.and_then(|server| server.decoder);
     let decoding_modes = [PayloadMode::Auto, PayloadMode::Utf8, PayloadMode::Readable];
     if !decoding_modes.contains(&options.payload) && !options.filter.selects_by_contents() {
         return (program, Dialect::Any);
     }
     let state = store.state(group).unwrap_or_default();
-    let of_state = || product_of(&state).and_then(program_of);
+    let of_state = || owner_of_keys(&state).and_then(|server| server.decoder);
     let is_for_people =
         options.payload == PayloadMode::Readable || options.filter.selects_by_contents();
-    let guessed = || is_for_people.then(|| product_of_requests(store, group))?.and_then(program_of);
+    let guessed = || {
+        is_for_people.then(|| owner_of_requests(store, group))?.and_then(|server| server.decoder)
+    };
     (program.or_else(of_state).or_else(guessed), memberships(&state, store.profile()).dialect)
 }
 
 impl<'v> Stream<'v> {
     /// A stream that has shown nothing yet.
     pub(super) fn new(
-        options: &'v EntryOptions,
+        options: &'v EntryQuery,
         visit: &'v mut dyn FnMut(EntryItem<'_>) -> ControlFlow<()>,
     ) -> Stream<'v> {
         Stream {
@@ -240,7 +245,7 @@ impl<'v> Stream<'v> {
         if !self.search.as_ref().is_none_or(may_match) {
             return None;
         }
-        let payload = PayloadView::of(entry, PayloadMode::Readable, self.decoding);
+        let payload = PayloadView::decoded(entry, PayloadMode::Readable, self.decoding);
         let is_selected = self.options.filter.selects(self.decoding.0, entry.kind, &payload);
         self.streamed.keyless += u64::from(is_selected.is_none());
         (is_selected == Some(true)).then_some(payload)
@@ -282,7 +287,7 @@ impl<'v> Stream<'v> {
         }
         let payload = match (self.options.payload, decoded) {
             (PayloadMode::Readable, Some(payload)) => payload,
-            (mode, _) => PayloadView::of(&entry, mode, self.decoding),
+            (mode, _) => PayloadView::decoded(&entry, mode, self.decoding),
         };
         let mut line = EntryLine { place, payload, ..entry_line(group, &entry) };
         if let Some(size_bytes) = self.withheld_bytes {

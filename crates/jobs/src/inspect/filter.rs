@@ -1,9 +1,10 @@
 //! Selects entries by their contents and by when they were appended.
 
-use crate::decode::{Program, writes_key};
+use crate::decode::has_written_key;
 use crate::inspect::{Data, Error, PayloadView, UtcTime, chosen_groups, fault_or_error};
 use crate::model::{Entry, EntryKind, GroupId, IndexRange};
 use crate::store::Store;
+use crate::store::servers::decoders::Decoder;
 
 /// Which entries are shown. The default is all of them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -44,7 +45,7 @@ impl Filter {
     /// key but the key that the entry writes is unknown.
     pub(super) fn selects(
         &self,
-        program: Option<Program>,
+        program: Option<&'static Decoder>,
         kind: EntryKind,
         payload: &PayloadView,
     ) -> Option<bool> {
@@ -52,7 +53,7 @@ impl Filter {
         let Some(key) = self.key.as_ref().filter(|_| has_text) else { return Some(has_text) };
         match &payload.data {
             _ if kind != EntryKind::Command => Some(false),
-            Some(Data::Decoded(command)) => writes_key(program, command, key),
+            Some(Data::Decoded(command)) => has_written_key(program, command, key),
             Some(Data::Text(_)) => None,
             None => Some(false),
         }

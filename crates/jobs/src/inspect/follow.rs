@@ -15,7 +15,7 @@ use std::time::Duration;
 use crate::event::{Meter, Observer, Phase};
 use crate::inspect::entries::{Decoding, Stream, decoding_of, selected_range};
 use crate::inspect::follow::shown::ShownEntries;
-use crate::inspect::{EntryItem, EntryOptions, Error, Streamed, chosen_groups, fault_or_error};
+use crate::inspect::{EntryItem, EntryQuery, Error, Streamed, chosen_groups, fault_or_error};
 use crate::model::{Code, Dialect, Fault, GroupId, IndexRange, LogIndex, Place, Selection, Term};
 use crate::store::follow::{Follow, PollOutcome, not_followable, skipped};
 use crate::store::{Located, Store, StoreError};
@@ -38,7 +38,7 @@ const REPORTED_MAX: usize = 1_024;
 /// again.
 pub type Reopen<'r> = dyn FnMut() -> Result<Box<dyn Store>, StoreError> + 'r;
 
-/// The callbacks of [`follow`].
+/// The callbacks of [`follow_entries`].
 pub struct FollowCallbacks<'a> {
     /// Gets each entry. May end the stream.
     pub visit: &'a mut dyn FnMut(EntryItem<'_>) -> ControlFlow<()>,
@@ -61,10 +61,10 @@ pub struct FollowCallbacks<'a> {
 /// # Errors
 /// When the store cannot be opened, or could not be read for some time. `Store` with `Unsupported`
 /// for a format that cannot be followed.
-pub fn follow(
+pub fn follow_entries(
     reopen: &mut Reopen<'_>,
     clock: &dyn Clock,
-    options: &EntryOptions,
+    options: &EntryQuery,
     callbacks: FollowCallbacks<'_>,
     observer: &mut dyn Observer,
 ) -> Result<Streamed, Error> {
@@ -165,9 +165,9 @@ impl Unreadable<'_> {
     }
 }
 
-/// The state of [`follow`].
+/// The state of [`follow_entries`].
 struct Following<'f> {
-    options: &'f EntryOptions,
+    options: &'f EntryQuery,
     stream: Stream<'f>,
     meter: Meter,
     groups: BTreeMap<GroupId, Position>,
@@ -357,7 +357,7 @@ impl Following<'_> {
 
 /// The initial position for a group that is created while the store is being followed. Options that
 /// count from the end of the log, such as "the last 10 entries", do not apply to such a group.
-fn position_of_new_group(options: &EntryOptions) -> Position {
+fn position_of_new_group(options: &EntryQuery) -> Position {
     let range = |selection: Selection| match selection.needs_highest() {
         true => (0, u64::MAX),
         false => selection.resolve(None).unwrap_or((0, u64::MAX)),
@@ -375,7 +375,7 @@ fn position_of_new_group(options: &EntryOptions) -> Position {
 fn position_of_existing_group(
     store: &dyn Store,
     group: &GroupId,
-    options: &EntryOptions,
+    options: &EntryQuery,
     bounds: Option<IndexRange>,
 ) -> Result<Position, Error> {
     let mut position = position_of_new_group(options);

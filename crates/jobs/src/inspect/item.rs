@@ -8,11 +8,14 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Serialize, Serializer};
 use sha2::{Digest, Sha256};
 
-use crate::decode::{Program, Values, decode, may_hold_passwords, readable, readable_text};
+use crate::decode::{
+    Values, hides_passwords, payload_as_json, payload_for_people, text_for_people,
+};
 use crate::model::{
     AppendInstant, Dialect, Entry, EntryKind, Fault, GroupId, LogIndex, Place, SharedBytes, Term,
 };
 use crate::store;
+use crate::store::servers::decoders::Decoder;
 
 /// One item of `--entries`.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -129,14 +132,14 @@ pub struct PayloadView {
 impl PayloadView {
     /// The payload of `entry`, in the given `mode`. `program` selects the decoder for commands, and
     /// `dialect` the decoder for memberships.
-    pub fn of(
+    pub(crate) fn decoded(
         entry: &Entry,
         mode: PayloadMode,
-        (program, dialect): (Option<Program>, Dialect),
+        (program, dialect): (Option<&'static Decoder>, Dialect),
     ) -> PayloadView {
         let mut view = PayloadView::default();
         let (mode, values) = match mode {
-            PayloadMode::Utf8 if may_hold_passwords(program) => (PayloadMode::Auto, Values::Shown),
+            PayloadMode::Utf8 if hides_passwords(program) => (PayloadMode::Auto, Values::Shown),
             mode => (mode, Values::Sizes),
         };
         match mode {
@@ -159,7 +162,7 @@ impl PayloadView {
                 _ => view.data_b64 = Some(entry.payload.clone().map(Base64)),
             },
             PayloadMode::Auto => {
-                match decode(program, dialect, entry.kind, entry.payload_bytes(), values) {
+                match payload_as_json(program, dialect, entry.kind, entry.payload_bytes(), values) {
                     Some(decoded) => {
                         view.data = Some(Data::Decoded(decoded.value));
                         view.decoder = Some(decoded.decoder);
@@ -169,13 +172,13 @@ impl PayloadView {
             }
             PayloadMode::Readable => {
                 let payload = entry.payload_bytes();
-                match readable(program, dialect, entry.kind, payload) {
+                match payload_for_people(program, dialect, entry.kind, payload) {
                     Some(decoded) => {
                         view.data = Some(Data::Decoded(decoded.value));
                         view.decoder = Some(decoded.decoder);
                     }
                     None if payload.is_empty() => {}
-                    None => view.data = Some(Data::Text(readable_text(program, payload))),
+                    None => view.data = Some(Data::Text(text_for_people(program, payload))),
                 }
             }
         }

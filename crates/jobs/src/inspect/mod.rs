@@ -9,47 +9,39 @@ mod records;
 mod requests;
 mod view;
 
-use crate::decode::Program;
 use crate::event::Stopped;
+use crate::model::remedy::{Wording, facts_only};
 use crate::model::{Code, EntryKind, Fault, Findings, GroupId, Selection, Severity};
 use crate::node::{Identity, describe_group};
-use crate::store::{Format, Opened, Product, Snapshots, Store, StoreError};
+use crate::store::{Format, Owner, Store, StoreError};
 
-pub use entries::entries;
-pub use filter::{Filter, json_escaped, require_append_times};
-pub use follow::{FollowCallbacks, Reopen, follow};
-pub use item::{
-    Base64, Checksum, Data, EntryItem, EntryLine, Hex, PayloadMode, PayloadView, RecordItem,
-    RecordLine, Status, UtcTime,
-};
-pub use overview::{overview, overview_of_node, stats};
-pub use records::records;
+pub use entries::show_entries;
+pub use filter::Filter;
+#[doc(hidden)]
+pub use filter::{json_escaped, require_append_times};
+#[doc(hidden)]
+pub use follow::{FollowCallbacks, Reopen, follow_entries};
+pub use item::PayloadMode;
+#[doc(hidden)]
+pub use item::{Base64, Checksum, Data, Hex, PayloadView, RecordItem, RecordLine, Status, UtcTime};
+pub use item::{EntryItem, EntryLine};
+pub use overview::overview_of;
+#[doc(hidden)]
+pub use records::show_records;
+pub use view::Overview;
+#[doc(hidden)]
 pub use view::{
-    GroupView, LogIdView, MembershipView, Overview, RequestStats, SizeBucket, SizeStats, SpaceView,
+    GroupView, LogIdView, MembershipView, RequestStats, SizeBucket, SizeStats, SpaceView,
     StableView, Stats, TermStats, TimesView,
 };
 
 #[doc(hidden)]
 pub use crate::compat::inspect::*;
 
-/// The store that is shown.
-#[derive(Clone, Copy)]
-pub struct Source<'s> {
-    /// The store.
-    pub store: &'s dyn Store,
-    /// The snapshots next to the store.
-    pub snapshots: Option<&'s Snapshots>,
-}
-
-impl<'s> From<&'s Opened> for Source<'s> {
-    fn from(opened: &'s Opened) -> Source<'s> {
-        Source { store: opened.store.as_ref(), snapshots: opened.snapshots.as_ref() }
-    }
-}
-
 /// Which entries are shown, and how.
 #[derive(Clone, Debug)]
-pub struct EntryOptions {
+#[non_exhaustive]
+pub struct EntryQuery {
     /// Only this group.
     pub group: Option<GroupId>,
     /// Only these indexes. `~N` counts back from the last index of each group.
@@ -65,12 +57,14 @@ pub struct EntryOptions {
     /// How payloads are shown.
     pub payload: PayloadMode,
     /// The program that owns the log, if it is known. It selects the decoder for commands.
-    pub product: Option<Product>,
+    pub server: Option<Owner>,
+    /// How findings between the entries are worded.
+    pub wording: Wording,
 }
 
-impl Default for EntryOptions {
+impl Default for EntryQuery {
     fn default() -> Self {
-        EntryOptions {
+        EntryQuery {
             group: None,
             index: Selection::ALL,
             term: Selection::ALL,
@@ -78,27 +72,13 @@ impl Default for EntryOptions {
             filter: Filter::default(),
             limit: None,
             payload: PayloadMode::None,
-            product: None,
+            server: None,
+            wording: facts_only,
         }
     }
 }
 
-/// Selects the command decoder for `product`. `None` if there is none.
-fn program_of(product: Product) -> Option<Program> {
-    match product {
-        Product::Dkron => Some(Program::Dkron),
-        Product::Consul => Some(Program::Consul),
-        Product::Nomad => Some(Program::Nomad),
-        Product::Vault => Some(Program::Vault),
-        Product::OpenBao => Some(Program::OpenBao),
-        Product::Etcd => Some(Program::Etcd),
-        Product::DgraphAlpha => Some(Program::DgraphAlpha),
-        Product::DgraphZero => Some(Program::DgraphZero),
-        _ => None,
-    }
-}
-
-/// The result of [`overview()`], [`stats`] and [`overview_of_node`].
+/// The result of [`overview_of`].
 #[derive(Clone, Debug)]
 pub struct Outcome {
     /// What `inspect` prints in JSON as `result`.
@@ -111,6 +91,7 @@ pub struct Outcome {
 
 /// What `--entries` or `--records` has shown, for the summary at the end.
 #[derive(Clone, Debug, Default)]
+#[doc(hidden)]
 pub struct Streamed {
     /// Number of entries or records that were shown. Findings are not counted.
     pub items: u64,
@@ -153,6 +134,7 @@ pub enum Error {
 
 /// Which records are shown.
 #[derive(Clone, Debug, Default)]
+#[doc(hidden)]
 pub struct RecordOptions {
     /// Only records of this group.
     pub group: Option<GroupId>,
@@ -197,9 +179,18 @@ fn chosen_groups(store: &dyn Store, group: Option<&GroupId>) -> Result<Vec<Group
     }
 }
 
+/// What was found when `store` was opened, as the items of a stream show it.
+fn opening_faults(store: &dyn Store, wording: Wording) -> Vec<Fault> {
+    store
+        .opening_findings()
+        .into_iter()
+        .map(|finding| (&finding.without_remedy(wording)).into())
+        .collect()
+}
+
 /// Leaves out R127 (unusual index), which the overview reports when it checks Raft's invariants.
 fn without_unusual_index_faults(faults: Vec<Fault>) -> impl Iterator<Item = Fault> {
-    faults.into_iter().filter(|fault| fault.code != Code::R127)
+    faults.into_iter().filter(|fault| fault.code != Code::UNFIT_INDEX)
 }
 
 /// Returns the fault if `error` is damage, which is a finding. Every other error ends the job.

@@ -6,13 +6,12 @@ use crate::event::Observer;
 use crate::histogram::Histogram;
 use crate::inspect::view::kind_counts;
 use crate::inspect::{
-    Error, GroupView, Outcome, Overview, RequestStats, SizeBucket, SizeStats, Source, SpaceView,
-    Stats, TermStats, TimesView, chosen_groups, requests,
+    Error, GroupView, Outcome, Overview, RequestStats, SizeBucket, SizeStats, SpaceView, Stats,
+    TermStats, TimesView, chosen_groups, requests,
 };
 use crate::model::{EntryHead, EntryKind, GroupId};
-use crate::node::advice::advise;
-use crate::node::{self, HeadVisitor, Log, Node};
-use crate::store::{Description, Level};
+use crate::node::{HeadVisitor, Log, NodeState, advise};
+use crate::store::{Input, Level};
 
 /// Maximum number of rows in the per-term statistics.
 const TERM_ROWS_MAX: usize = 10_000;
@@ -20,43 +19,9 @@ const TERM_ROWS_MAX: usize = 10_000;
 /// Summarises every group, or the chosen one: bounds, counts, state and members.
 ///
 /// # Errors
-/// Fails if the store cannot be read. A damaged store does not make it fail: the damage is reported
-/// as a finding.
-pub fn overview(
-    source: Source<'_>,
-    group: Option<&GroupId>,
-    observer: &mut dyn Observer,
-) -> Result<Outcome, Error> {
-    let with_stats = false;
-    overview_of_node(source.into(), group, with_stats, observer)
-}
-
-/// As [`overview`], with statistics.
-///
-/// # Errors
-/// As [`overview`].
-pub fn stats(
-    source: Source<'_>,
-    group: Option<&GroupId>,
-    observer: &mut dyn Observer,
-) -> Result<Outcome, Error> {
-    let with_stats = true;
-    overview_of_node(source.into(), group, with_stats, observer)
-}
-
-impl<'s> From<Source<'s>> for node::Source<'s> {
-    fn from(Source { store, snapshots }: Source<'s>) -> node::Source<'s> {
-        node::Source { store, description: None, snapshots }
-    }
-}
-
-/// As [`overview`], or as [`stats`] if `with_stats` is true. Here `source` may also describe the
-/// store's data directory, which can tell which node the store belongs to.
-///
-/// # Errors
-/// As [`overview`].
-pub fn overview_of_node(
-    source: node::Source<'_>,
+/// If the store cannot be read. Damage is a finding.
+pub fn overview_of(
+    source: Input<'_>,
     group: Option<&GroupId>,
     with_stats: bool,
     observer: &mut dyn Observer,
@@ -69,10 +34,10 @@ pub fn overview_of_node(
     let mut counts = Counts::default();
     let mut count = |group: &GroupId, head: &EntryHead| counts.add_entry(group, head);
     let visit: Option<&mut HeadVisitor<'_>> = if with_stats { Some(&mut count) } else { None };
-    let node = Node::read(source, (Level::Quick, group), visit, observer)?;
+    let node = NodeState::read(source, Level::Quick, group, visit, observer)?;
     let requests = match with_stats {
         true => {
-            let product = source.description.and_then(Description::product);
+            let product = source.description.server();
             Some(requests::count(store, &chosen_groups(store, group)?, product, observer)?)
         }
         false => None,
@@ -82,7 +47,7 @@ pub fn overview_of_node(
     // `node.broken` holds all findings that are not in `node.damage`. Those of severity `Info` are
     // dropped, because the overview shows the same facts.
     findings.merge(node.broken.without_infos());
-    findings.extend(store.space_notes());
+    findings.extend(store.space_findings());
     advise(source, &mut findings);
     // `told` is a one-line explanation of the recovery for the operator.
     let recovery = node.recovery.map(|recovery| recovery.told);

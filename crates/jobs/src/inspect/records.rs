@@ -7,15 +7,17 @@ use crate::event::{Meter, Observer, Phase, Stopped};
 use crate::inspect::{
     Error, RecordItem, RecordLine, RecordOptions, Status, Streamed, chosen_groups,
 };
+use crate::model::remedy::Wording;
 use crate::store::Store;
 
 /// Passes each record to `visit`, which may end the stream.
 ///
 /// # Errors
 /// When the store cannot be read. A damaged record is not an error: it is passed to `visit`.
-pub fn records(
+pub fn show_records(
     store: &dyn Store,
     options: &RecordOptions,
+    wording: Wording,
     visit: &mut dyn FnMut(RecordItem<'_>) -> ControlFlow<()>,
     observer: &mut dyn Observer,
 ) -> Result<Streamed, Error> {
@@ -25,7 +27,7 @@ pub fn records(
     }
     let mut streamed = Streamed::default();
     let mut meter = Meter::start(Phase::Reading, None, None, observer)?;
-    for fault in store.opening_faults() {
+    for fault in &super::opening_faults(store, wording) {
         streamed.findings.add(fault.clone());
         if visit(RecordItem::Finding(fault)).is_break() {
             return Ok(streamed);

@@ -5,13 +5,13 @@
 use std::borrow::Cow;
 use std::collections::HashMap;
 
-use crate::decode::{Program, request_type};
 use crate::event::{Meter, Observer, Phase};
-use crate::inspect::{Error, RequestStats, TimesView, UtcTime, fault_or_error, program_of};
+use crate::inspect::{Error, RequestStats, TimesView, UtcTime, fault_or_error};
 use crate::model::{Entry, EntryKind, GroupId, IndexRange, LogIndex};
-use crate::store::detect::product_of;
 use crate::store::releases::Release;
-use crate::store::{Product, Store};
+use crate::store::servers::decoders::Decoder;
+use crate::store::servers::owner_of_keys;
+use crate::store::{Owner, Store};
 
 /// Maximum number of steps in a log's time span.
 const STEPS_MAX: usize = 32;
@@ -23,16 +23,16 @@ const TYPES_MAX: usize = 1_000;
 pub(super) fn count(
     store: &dyn Store,
     groups: &[GroupId],
-    product: Option<Product>,
+    product: Option<Owner>,
     observer: &mut dyn Observer,
 ) -> Result<(Vec<RequestStats>, Option<TimesView>), Error> {
     let mut types: HashMap<Cow<'static, str>, TypeCounts> = HashMap::new();
     let mut times = Timeline::new();
     let mut meter = Meter::start(Phase::Reading, None, None, observer)?;
     for group in groups {
-        let product_in_log = || store.state(group).ok().and_then(|state| product_of(&state));
+        let product_in_log = || store.state(group).ok().and_then(|state| owner_of_keys(&state));
         let product = product.or_else(product_in_log);
-        let program = product.and_then(program_of);
+        let program = product.and_then(|server| server.decoder);
         for located in store.entries(group, IndexRange::ALL)? {
             let entry = match located {
                 Ok(located) => located.entry,
@@ -66,9 +66,9 @@ pub(super) fn count(
 
 /// The name and number of an entry's request type. If the entry holds no request that raftlog
 /// recognises, returns the name of the entry's kind and no number.
-fn type_of(entry: &Entry, program: Option<Program>) -> (Cow<'static, str>, Option<u64>) {
+fn type_of(entry: &Entry, program: Option<&'static Decoder>) -> (Cow<'static, str>, Option<u64>) {
     let command = (entry.kind == EntryKind::Command).then_some(program).flatten();
-    match command.and_then(|program| request_type(program, entry.payload_bytes())) {
+    match command.and_then(|program| (program.request_type)(entry.payload_bytes())) {
         Some(request) => (request.name, request.number),
         None => (entry.kind.as_str().into(), None),
     }

@@ -67,7 +67,7 @@ fn an_overview_has_bounds_terms_counts_and_holes() {
     assert_eq!(view.holes, [range(5, 6), range(8, 8)]);
     assert_eq!(view.holes_total, 2);
     assert_eq!(view.by_kind, BTreeMap::from([("command".to_owned(), 4)]));
-    assert_eq!(outcome.findings.count(Code::R101), 2, "each hole is an error (R101)");
+    assert_eq!(outcome.findings.count(Code::HOLE), 2, "each hole is an error (R101)");
 }
 
 #[test]
@@ -83,15 +83,15 @@ fn an_empty_group_has_no_bounds_and_holes_are_listed_up_to_a_limit() {
 fn damage_is_a_finding_and_an_undecodable_entry_is_not_a_hole() {
     let mut store = MemoryStore::of(&[(1, 1), (3, 1)]);
     // R119: damaged database file. R122: an entry does not decode.
-    store.opening_faults.push(fault(Code::R119, 1));
+    store.opening_faults.push(fault(Code::DAMAGED_DATABASE, 1));
     let log = &mut store.group(&GroupId::Unnamed).1;
-    log.insert(1, Err(Box::new(fault(Code::R122, 2).at_index(LogIndex(2)))));
+    log.insert(1, Err(Box::new(fault(Code::UNDECODABLE, 2).at_index(LogIndex(2)))));
     // Reading runs into the same fault that was reported on opening.
-    log.insert(1, Err(Box::new(fault(Code::R119, 1))));
+    log.insert(1, Err(Box::new(fault(Code::DAMAGED_DATABASE, 1))));
     let outcome = overview_of(&store);
     assert_eq!(outcome.overview.groups[0].holes, []);
-    assert_eq!(outcome.findings.count(Code::R119), 1, "reported once");
-    assert_eq!(outcome.findings.count(Code::R122), 1);
+    assert_eq!(outcome.findings.count(Code::DAMAGED_DATABASE), 1, "reported once");
+    assert_eq!(outcome.findings.count(Code::UNDECODABLE), 1);
 }
 
 #[test]
@@ -200,11 +200,12 @@ fn the_last_entry_of_each_group_is_chosen() {
 fn findings_appear_between_the_entries_where_they_occur() {
     let mut store = MemoryStore::of(&[(1, 1), (2, 1), (4, 1)]);
     // R114: torn tail. R124: bytes after an entry. R122: an entry does not decode.
-    store.opening_faults.push(fault(Code::R114, 9));
+    store.opening_faults.push(fault(Code::TORN_WRITE, 9));
     let log = &mut store.group(&GroupId::Unnamed).1;
     // The list of entries must omit R127 (unusual index), because the overview reports it.
-    log[1].as_mut().expect("readable").faults = vec![fault(Code::R124, 5), fault(Code::R127, 5)];
-    log.insert(2, Err(Box::new(fault(Code::R122, 7))));
+    log[1].as_mut().expect("readable").faults =
+        vec![fault(Code::TRAILING_BYTES, 5), fault(Code::UNFIT_INDEX, 5)];
+    log.insert(2, Err(Box::new(fault(Code::UNDECODABLE, 7))));
     let lines = list_items(&store, &EntryOptions::default());
     assert_eq!(lines, ["R114", "1", "R124", "2", "R122", "4"]);
 }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::model::IoError;
-use crate::node::files::{OTHERS, STATE, VOTE, unrelated};
+use crate::node::files::{OTHERS, VOTE, state_names, unrelated};
 use crate::store::open::live::{Habits, is_at_rest};
 use crate::vfs::{FileKind, Fs, Metadata};
 
@@ -55,7 +55,8 @@ impl<'f> Lister<'f> {
             let beside =
                 SNAPSHOTS.iter().chain(&VOTE).filter(|_| is_log).map(|it| log.with_file_name(it));
             let raft = log.ancestors().take(2).find(|dir| dir.ends_with("raft"));
-            let state = raft.map(|raft| raft.with_file_name("vault.db"));
+            let names = crate::store::servers::all().filter_map(|server| server.state_file);
+            let state = names.filter_map(|file| Some(raft?.with_file_name(file.name)));
             roots.extend(beside.chain(state).filter(|path| fs.metadata(path).is_ok()));
         }
         let mut seen = Vec::new();
@@ -166,6 +167,7 @@ fn has_log_files(fs: &dyn Fs, dir: &Path) -> bool {
 
 /// Whether a server would follow the link at `path` to its log or its state.
 fn leads_to_state(fs: &dyn Fs, path: &Path) -> bool {
-    let mut names = WAY_TO_LOG.iter().chain(&STATE).chain(&VOTE).chain(&OTHERS);
+    let state = state_names();
+    let mut names = WAY_TO_LOG.iter().chain(&state).chain(&VOTE).chain(&OTHERS);
     names.any(|name| path.ends_with(name)) || has_known_format(fs, path) || has_log_files(fs, path)
 }

@@ -14,11 +14,12 @@ use std::time::Duration;
 
 use crate::event::{Event, Observer, Stopped};
 use crate::live::instant::{Catcher, failure};
-use crate::model::{Code, Fault, FaultKind, IoError, Severity};
-use crate::node::Node;
-use crate::store::detect::{candidates, detect};
-use crate::store::open::open_with_archive;
-use crate::store::{Description, Detected, Format, Level, OpenOptions, StoreError, unwatched};
+use crate::model::{FaultKind, Finding, IoError, Rule, Severity};
+use crate::node::NodeState;
+use crate::store::open::{Opener, recognise};
+use crate::store::{
+    Format, Found, Level, OpenError, OpenOptions, Recognised, StoreError, unwatched,
+};
 use crate::vfs::{Clock, Fs};
 
 /// How often a node is caught before raftlog gives up on findings that keep changing.
@@ -48,6 +49,7 @@ impl Options {
 /// Why a node was not caught.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
+#[doc(hidden)]
 pub enum Error {
     /// A file cannot be read, the format cannot be caught, or the observer has cancelled.
     #[error(transparent)]
@@ -98,6 +100,7 @@ impl From<Stopped> for Error {
 ///
 /// # Errors
 /// See [`Error`].
+#[doc(hidden)]
 pub fn catch(
     fs: &Arc<dyn Fs>,
     clock: &dyn Clock,
@@ -118,9 +121,9 @@ pub(crate) fn catch_files(
     observer: &mut dyn Observer,
 ) -> Result<Arc<dyn Fs>, Error> {
     // Anything else that is recognised now may be a glimpse of a write.
-    match detect(fs, path, open) {
-        Ok(Detected::Store(found)) => refuse_format(&found)?,
-        Ok(Detected::Archive { .. })
+    match recognise(fs, path, open) {
+        Ok(Found::Store(found)) => refuse_format(&found)?,
+        Ok(Found::Archive(_))
             if fs.writers(path).is_ok_and(|it| !matches!(it, crate::vfs::Writers::Seen(_))) =>
         {
             return Ok(Arc::clone(fs));
@@ -138,7 +141,7 @@ pub(crate) fn catch_files(
             faults = check.faults(observer)?;
         }
         // What the server is in the middle of is gone next time. Damage stays.
-        let file = |fault: &Fault| fault.place.as_ref().map(|place| Arc::clone(&place.file));
+        let file = |fault: &Finding| fault.place.as_ref().map(|place| Arc::clone(&place.file));
         let found: BTreeSet<_> = faults.iter().map(|fault| (fault.code, file(fault))).collect();
         if found.is_subset(&earlier.take().unwrap_or_default()) {
             if check.undo_writes(&faults, |_| catcher.is_running())? {
@@ -154,7 +157,7 @@ pub(crate) fn catch_files(
     Err(catcher.too_busy())
 }
 
-fn refuse_format(found: &Description) -> Result<(), StoreError> {
+fn refuse_format(found: &Recognised) -> Result<(), StoreError> {
     if found.format.can_be_caught() {
         return Ok(());
     }
@@ -180,31 +183,35 @@ struct Check<'c> {
 
 impl Check<'_> {
     /// The warnings and errors of every log, and its incomplete writes.
-    fn faults(&mut self, observer: &mut dyn Observer) -> Result<Vec<Fault>, Error> {
+    fn faults(&mut self, observer: &mut dyn Observer) -> Result<Vec<Finding>, Error> {
         let fs = &self.catcher.view()?;
-        let mut paths = vec![self.path.to_owned()];
-        if matches!(detect(fs, self.path, self.open), Err(StoreError::Ambiguous { .. })) {
-            paths = candidates(fs, self.path, self.open);
-        }
+        let several =
+            recognise(fs, self.path, self.open).err().map(|error| error.candidates().to_vec());
+        let paths =
+            several.filter(|logs| !logs.is_empty()).unwrap_or_else(|| vec![self.path.to_owned()]);
+        let opener = Opener { fs, clock: self.clock, options: self.open, with_archive: true };
         let mut faults = Vec::new();
         for path in paths {
-            if let Ok(Detected::Store(found)) = detect(fs, &path, self.open) {
-                refuse_format(&found)?;
+            let found = recognise(fs, &path, self.open);
+            if let Ok(Found::Store(found)) = &found {
+                refuse_format(found)?;
             }
-            let opened = open_with_archive(fs, self.clock, &path, self.open, &mut unwatched);
-            match opened
-                .and_then(|it| Node::read((&it).into(), (Level::Quick, None), None, observer))
-            {
-                Ok(node) => faults.extend(node.findings().into_sorted()),
-                Err(StoreError::Fault(fault) | StoreError::Hidden { fault, .. }) => {
-                    faults.push(*fault)
+            let read = found
+                .and_then(|found| opener.open_found(&path, found, &mut unwatched))
+                .and_then(|opened| {
+                    NodeState::read((&opened).into(), Level::Quick, None, None, observer)
+                        .map_err(OpenError::from)
+                });
+            match read {
+                Ok(node) => faults.extend(node.findings().by_place().into_iter().cloned()),
+                Err(error) if matches!(error.other(), Some(StoreError::Stopped)) => {
+                    return Err(Stopped.into());
                 }
-                Err(StoreError::Stopped) => return Err(Stopped.into()),
-                // The caller meets this too.
-                Err(_) => {}
+                // The caller meets any other error too.
+                Err(error) => faults.extend(error.finding().cloned()),
             }
         }
-        faults.retain(|fault| fault.severity > Severity::Info || fault.code == Code::R114);
+        faults.retain(|fault| fault.severity > Severity::Info || fault.code == Rule::TORN_WRITE);
         Ok(faults)
     }
 
@@ -212,13 +219,13 @@ impl Check<'_> {
     /// told whether the file was seen to change. Returns whether there was such a write.
     fn undo_writes(
         &self,
-        faults: &[Fault],
+        faults: &[Finding],
         may_undo: impl Fn(bool) -> bool,
     ) -> Result<bool, Error> {
         let mut has_undone = false;
         // A write that is complete but breaks a rule is damage.
-        let is_torn = |fault: &&Fault| {
-            fault.code == Code::R114 && matches!(fault.kind, FaultKind::Note { .. })
+        let is_torn = |fault: &&Finding| {
+            fault.code == Rule::TORN_WRITE && matches!(fault.facts, FaultKind::Note { .. })
         };
         let view = self.catcher.view()?;
         for place in faults.iter().filter(is_torn).filter_map(|fault| fault.place.as_ref()) {
@@ -228,8 +235,8 @@ impl Check<'_> {
             let Some(copy) = copy.filter(|copy| may_undo(copy.has_changed)) else { continue };
             // Segments are allocated in advance. A log of one file ends with its last record.
             let is_whole_log = matches!(
-                detect(&view, &place.file, &OpenOptions { alone: true, ..self.open.clone() }),
-                Ok(Detected::Store(found)) if found.format == Format::RaftFastlog
+                recognise(&view, &place.file, &OpenOptions { alone: true, ..self.open.clone() }),
+                Ok(Found::Store(found)) if found.format == Format::RaftFastlog
             );
             match is_whole_log {
                 true => copy.copy.set_size(place.offset_bytes),

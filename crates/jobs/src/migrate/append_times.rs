@@ -4,7 +4,7 @@
 //! other form.
 
 use crate::model::{AppendInstant, AppendTime, TimeForm, Zone};
-use crate::store::Product;
+use crate::store::Owner;
 use crate::store::codec::time_in_form;
 use crate::store::releases::{Trouble, readers_of_times};
 
@@ -68,10 +68,9 @@ impl AppendTimeCounts {
         Some(format!("append times: {count} in the {word} form, {}", readers_of_times(form)))
     }
 
-    /// If some releases of `product` cannot read the times, returns the reason and the form that
+    /// If some releases of `server` cannot read the times, returns the reason and the form that
     /// those releases can read.
-    pub(super) fn unreadable_by(self, product: Product) -> Option<(String, TimeForm)> {
-        let server = product.server();
+    pub(super) fn unreadable_by(self, server: Owner) -> Option<(String, TimeForm)> {
         let forms = [
             (TimeForm::Old, self.old, "old", TimeForm::New),
             (TimeForm::New, self.new, "new", TimeForm::Old),
@@ -97,17 +96,18 @@ mod tests {
     fn servers_that_cannot_read_a_time_form_are_named() {
         let old = AppendTimeCounts { old: 3, ..AppendTimeCounts::default() };
         let both = old.plus(AppendTimeCounts { new: 2, ..AppendTimeCounts::default() });
-        assert_eq!(old.unreadable_by(Product::Dkron), None);
-        assert!(old.unreadable_by(Product::OpenBao).is_some_and(|(words, wanted)| {
-            words.contains("OpenBao before 2.5") && wanted == TimeForm::New
-        }));
+        assert_eq!(old.unreadable_by(Owner::with_id("dkron").unwrap()), None);
+        assert!(old.unreadable_by(Owner::with_id("openbao").unwrap()).is_some_and(
+            |(words, wanted)| { words.contains("OpenBao before 2.5") && wanted == TimeForm::New }
+        ));
         assert!(
-            both.unreadable_by(Product::Dkron).is_some_and(|(words, _)| words.starts_with("2 "))
+            both.unreadable_by(Owner::with_id("dkron").unwrap())
+                .is_some_and(|(words, _)| words.starts_with("2 "))
         );
-        assert_eq!(both.unreadable_by(Product::Nomad), None);
+        assert_eq!(both.unreadable_by(Owner::with_id("nomad").unwrap()), None);
         let one = AppendTimeCounts { old: 1, ..AppendTimeCounts::default() };
         assert!(
-            one.unreadable_by(Product::OpenBao).is_some_and(|(words, _)| {
+            one.unreadable_by(Owner::with_id("openbao").unwrap()).is_some_and(|(words, _)| {
                 words.starts_with("1 append time is in the old form")
             })
         );

@@ -1,7 +1,7 @@
 //! Decides which parts of a log the target can hold. Planning, copying and comparing all use this
 //! module, so that they agree.
 
-use crate::migrate::LossName;
+use crate::migrate::LossKind;
 use crate::model::{
     Candidate, Entry, EntryFields, EntryKind, LogState, SharedBytes, StateFields, TimeForm, Vote,
 };
@@ -45,25 +45,25 @@ impl Fit {
     }
 
     /// Calls `lose` for each part of `entry` that is lost.
-    pub(super) fn entry_losses(&self, entry: &Entry, mut lose: impl FnMut(LossName)) {
+    pub(super) fn entry_losses(&self, entry: &Entry, mut lose: impl FnMut(LossKind)) {
         let holds = &self.target.holds;
         // A row in a codec that raftlog cannot read has its term inside.
         if !holds.terms && !self.keeps_encoding {
-            lose(LossName::Term);
+            lose(LossKind::TERM);
         }
         if !holds.appended_at && entry.extra.appended_at.instant().is_some() {
-            lose(LossName::AppendedAt);
+            lose(LossKind::APPENDED_AT);
         }
         if !holds.extensions && entry.extra.extensions.is_some() {
-            lose(LossName::Extensions);
+            lose(LossKind::EXTENSIONS);
         }
         if !self.keeps_encoding && !entry.extra.note.is_empty() {
-            lose(LossName::UnknownFields);
+            lose(LossKind::UNKNOWN_FIELDS);
         }
     }
 
     /// Calls `lose` for each kind of data in `state` that is lost, with the number of lost values.
-    pub(super) fn state_losses(&self, state: &LogState, mut lose: impl FnMut(LossName, u64)) {
+    pub(super) fn state_losses(&self, state: &LogState, mut lose: impl FnMut(LossKind, u64)) {
         let holds = &self.target.holds;
         let mut lose_if = |is_lost: bool, name| {
             if is_lost {
@@ -71,15 +71,15 @@ impl Fit {
             }
         };
         let has_marker = state.compacted.is_some() || state.snapshot.is_some();
-        lose_if(!holds.commit && state.hard.commit.is_some(), LossName::CommitIndex);
-        lose_if(!holds.snapshot_marker && has_marker, LossName::SnapshotMarker);
+        lose_if(!holds.commit && state.hard.commit.is_some(), LossKind::COMMIT_INDEX);
+        lose_if(!holds.snapshot_marker && has_marker, LossKind::SNAPSHOT_MARKER);
         let candidate = state.hard.vote.as_ref().and_then(|vote| vote.candidate.as_ref());
         let loses_candidate = candidate.is_some_and(|candidate| !self.holds_candidate(candidate));
-        lose_if(loses_candidate, LossName::VoteCandidate);
-        lose_if(!self.keeps_encoding && !state.note.is_empty(), LossName::UnknownFields);
+        lose_if(loses_candidate, LossKind::VOTE_CANDIDATE);
+        lose_if(!self.keeps_encoding && !state.note.is_empty(), LossKind::UNKNOWN_FIELDS);
         let lost_keys = state.stable.keys().filter(|key| !self.holds_key(key)).count();
         if lost_keys > 0 {
-            lose(LossName::StableKeys, lost_keys as u64);
+            lose(LossKind::STABLE_KEYS, lost_keys as u64);
         }
     }
 

@@ -8,11 +8,11 @@ use crate::migrate::request::outcome_of;
 use crate::migrate::{
     Error, Outcome, RealTargets, Request, Source, run, unmigrated_snapshots_note,
 };
-use crate::model::{Code, Fault, FaultKind, GroupId, IndexRange, LogIndex};
-use crate::node::advice::Advisor;
+use crate::model::{Finding, GroupId, IndexRange, LogIndex, Rule};
+use crate::store::servers::Advisor;
 use crate::store::target::Target;
 use crate::store::{
-    Description, Format, GroupedStore, MemberAndCluster, Opened, SinkOptions, Store, StoreError,
+    Format, GroupedStore, MemberAndCluster, OpenStore, Recognised, SinkOptions, Store, StoreError,
 };
 
 /// Several stores, read as the groups of one.
@@ -24,7 +24,7 @@ pub struct Joined {
 
 struct Member {
     name: GroupId,
-    description: Description,
+    description: Recognised,
 }
 
 impl Joined {
@@ -32,9 +32,9 @@ impl Joined {
     ///
     /// # Errors
     /// If the groups of a store cannot be listed, or two groups would have the same name.
-    pub fn new(named: Vec<(GroupId, Opened)>) -> Result<Joined, StoreError> {
+    pub fn of(named: Vec<(GroupId, OpenStore)>) -> Result<Joined, StoreError> {
         let (mut stores, mut members, mut notes) = (Vec::new(), Vec::new(), Notes::default());
-        for (name, Opened { store, description, snapshots }) in named {
+        for (name, OpenStore { store, description, snapshots, .. }) in named {
             let note = snapshots.as_ref().and_then(unmigrated_snapshots_note);
             notes.lines.extend(note.map(|note| format!("{}: {note}", escaped(&name))));
             stores.push((name.clone(), store));
@@ -47,6 +47,11 @@ impl Joined {
     /// The file or directory of each store. The target gets the owner of the first.
     pub fn paths(&self) -> impl Iterator<Item = &Path> {
         self.members.iter().map(|member| member.description.store.as_path())
+    }
+
+    /// How the store at `position` was recognised.
+    pub fn description(&self, position: usize) -> Option<&Recognised> {
+        self.members.get(position).map(|member| &member.description)
     }
 
     /// The position of the store from which a group of the target comes.
@@ -84,9 +89,12 @@ impl Joined {
             let formats: Vec<&str> = formats.iter().map(|format| format.as_str()).collect();
             migration.plan.from = formats.join(", ");
             migration.plan.notes.extend(self.notes.lines.iter().cloned());
-            findings.advise(|fault| {
-                let member = self.members.get(self.position_of(fault.group.as_ref()?)?)?;
-                Advisor::of(&member.description).advice(fault, self.store.remedy(fault))
+            findings.update(|finding| {
+                let position = finding.group.as_ref().and_then(|group| self.position_of(group));
+                match position.and_then(|at| self.members.get(at)) {
+                    Some(member) => Advisor::of(&member.description).advise(finding),
+                    None => finding.advice = None,
+                }
             });
             findings.extend(self.notes.copies.iter().cloned());
         }
@@ -102,7 +110,7 @@ fn escaped(group: &GroupId) -> impl Display {
 struct Notes {
     lines: Vec<String>,
     /// One finding for each store that is a copy of another one.
-    copies: Vec<Fault>,
+    copies: Vec<Finding>,
 }
 
 /// Adds a note for each log with the same member id and cluster id as an earlier one. Clusters that
@@ -127,7 +135,7 @@ fn note_same_members(stores: &[(GroupId, Box<dyn Store>)], notes: &mut Notes) {
             if same_log.is_some() {
                 let found =
                     format!("{same_member} and have the same entries: one is a copy of the other");
-                notes.copies.push(Fault::new(Code::R117, FaultKind::Note { found }));
+                notes.copies.push(Finding::note(Rule::STRAY_FILES, found));
             } else {
                 notes.lines.push(format!(
                     "{same_member}, but perhaps of two clusters that were started in the same way"

@@ -10,6 +10,7 @@ mod formats;
 mod group;
 mod halves;
 mod joined;
+mod loss;
 mod other_tables;
 mod plan;
 mod prepare;
@@ -26,33 +27,44 @@ use crate::model::{Code, Findings, GroupId, TimeForm};
 use crate::node::describe_group;
 use crate::store::embedded::WayBack;
 use crate::store::target::Target;
-use crate::store::{Format, Opened, Product, SinkOptions, Snapshots, Store, StoreError};
+use crate::store::{Format, Owner, Product, SinkOptions, Snapshots, Store, StoreError};
 use crate::vfs::{Clock, Metadata};
 
-pub use formats::{RealTargets, TargetMaker};
-pub use joined::Joined;
-pub use other_tables::{OtherTables, run_with_other_tables};
-pub use plan::{Compared, Copied, GroupPlan, Loss, LossName, Migration, NoSuchLoss, Plan};
-pub use request::Request;
-
+pub use formats::RealTargets;
 #[doc(hidden)]
-pub use crate::compat::migrate::*;
+pub use formats::TargetMaker;
+#[doc(hidden)]
+pub use joined::Joined;
+pub use loss::LossKind;
+#[doc(hidden)]
+pub use other_tables::{OtherTables, run_with_other_tables};
+#[doc(hidden)]
+pub use plan::{Compared, Copied, GroupPlan};
+pub use plan::{Loss, Migration, Plan};
+pub use request::Request;
+pub(crate) use request::server_of;
+
+pub use crate::compat::losses::LossName;
+#[doc(hidden)]
+pub use crate::compat::{losses::NoSuchLoss, migrate::*};
 
 /// The findings that an operator may accept: violations of Raft's invariants, and damaged snapshots
 /// (R109). Damage to the log itself can never be accepted. `raftlog explain` describes each code.
+#[doc(hidden)]
 pub const ACCEPTABLE: [Code; 8] = [
-    Code::R102,
-    Code::R105,
-    Code::R106,
-    Code::R107,
-    Code::R108,
-    Code::R109,
-    Code::R113,
-    Code::R118,
+    Code::FALLING_TERM,
+    Code::COMMIT_BEYOND_LOG,
+    Code::LOW_TERM,
+    Code::GAP_AFTER_SNAPSHOT,
+    Code::TERM_MISMATCH,
+    Code::BROKEN_SNAPSHOT,
+    Code::MISSING_TERM,
+    Code::STATE_MISMATCH,
 ];
 
 /// What is migrated, and what the operator accepts.
 #[derive(Clone, Debug)]
+#[doc(hidden)]
 pub struct Options {
     /// Format of the target.
     pub to: Format,
@@ -90,6 +102,7 @@ impl Options {
 
 /// An opened source.
 #[derive(Clone, Copy)]
+#[doc(hidden)]
 pub struct Source<'s> {
     /// The store.
     pub store: &'s dyn Store,
@@ -99,17 +112,8 @@ pub struct Source<'s> {
     pub snapshots: Option<&'s Snapshots>,
 }
 
-impl<'s> From<&'s Opened> for Source<'s> {
-    fn from(opened: &'s Opened) -> Source<'s> {
-        Source {
-            store: opened.store.as_ref(),
-            path: &opened.description.store,
-            snapshots: opened.snapshots.as_ref(),
-        }
-    }
-}
-
 /// A one-line note that the snapshots next to a log are not migrated. `None` without snapshots.
+#[doc(hidden)]
 pub fn unmigrated_snapshots_note(snapshots: &Snapshots) -> Option<String> {
     let newest = snapshots.list().first()?;
     let count = match snapshots.list().len() {
@@ -235,6 +239,7 @@ impl From<Stopped> for Error {
 /// # Errors
 /// See [`Error`]. A target that is inside its source, or contains it, is refused. On any error
 /// except `Mismatch`, the partial target is removed. The source is never changed.
+#[doc(hidden)]
 pub fn run(
     source: Source<'_>,
     target: Target,
@@ -243,9 +248,27 @@ pub fn run(
     clock: &dyn Clock,
     observer: &mut dyn Observer,
 ) -> Result<Outcome, Error> {
-    let way_back = way_back(source, options);
-    let source = way_back.as_ref().map_or(source, |store| Source { store, ..source });
-    run_job(source, (target, source.path), &Sharing::Nothing, options, (maker, clock), observer)
+    let server = options.product.map(Owner::from);
+    Task { source, options, server, maker, clock }.run(target, observer)
+}
+
+/// A migration for which every choice is made.
+#[derive(Clone, Copy)]
+struct Task<'t> {
+    source: Source<'t>,
+    options: &'t Options,
+    /// The program that must be able to read the append times.
+    server: Option<Owner>,
+    maker: &'t dyn TargetMaker,
+    clock: &'t dyn Clock,
+}
+
+impl Task<'_> {
+    fn run(self, target: Target, observer: &mut dyn Observer) -> Result<Outcome, Error> {
+        let way_back = way_back(self.source, self.options);
+        let source = way_back.as_ref().map_or(self.source, |store| Source { store, ..self.source });
+        run_job(Task { source, ..self }, target, source.path, &Sharing::Nothing, observer)
+    }
 }
 
 /// A FastLog that goes to redb is copied as its program would hold it there.
@@ -256,11 +279,10 @@ fn way_back<'s>(source: Source<'s>, options: &Options) -> Option<WayBack<'s>> {
 
 /// The steps of every migration. The target gets the owner and mode of the file at `owner`.
 fn run_job(
-    source: Source<'_>,
-    (target, owner): (Target, &Path),
+    Task { source, options, server, maker, clock }: Task<'_>,
+    target: Target,
+    owner: &Path,
     sharing: &Sharing,
-    options: &Options,
-    (maker, clock): (&dyn TargetMaker, &dyn Clock),
     observer: &mut dyn Observer,
 ) -> Result<Outcome, Error> {
     target.refuse_overlap(source.path)?;
@@ -269,7 +291,7 @@ fn run_job(
     let files = source.store.files().iter().map(|file| file.path.as_path());
     let source_files = SourceFiles::read(files.chain(sharing.second_source()), &target);
     let Prepared { groups, outcome, .. } =
-        prepare((source, sharing), &target, options, maker, observer)?;
+        prepare((source, sharing), &target, options, server, maker, observer)?;
     let mut outcome = sharing.check_space(outcome)?;
     if options.dry_run {
         return Ok(outcome);

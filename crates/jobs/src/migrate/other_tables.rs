@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::event::{EntryCount, Meter, Observer, Phase};
-use crate::migrate::{Error, Options, Outcome, Plan, Source, TargetMaker, run_job, way_back};
+use crate::migrate::{Error, Options, Outcome, Plan, Source, TargetMaker, Task, run_job, way_back};
 use crate::store::redb::other_tables::{Join, Progress, Split, log_only, other_keys};
 use crate::store::target::{Sealed, Target};
 use crate::store::{Format, LogSink, Store, StoreError};
@@ -35,6 +35,17 @@ pub fn run_with_other_tables(
     clock: &dyn Clock,
     observer: &mut dyn Observer,
 ) -> Result<Outcome, Error> {
+    let server = options.product.map(Into::into);
+    split_or_join(Task { source, options, server, maker, clock }, target, other_tables, observer)
+}
+
+pub(super) fn split_or_join(
+    task: Task<'_>,
+    target: Target,
+    other_tables: OtherTables<'_>,
+    observer: &mut dyn Observer,
+) -> Result<Outcome, Error> {
+    let Task { source, options, clock, .. } = task;
     let to =
         if matches!(other_tables, OtherTables::To(_)) { Format::FastLog } else { Format::Redb };
     if options.to != to || options.group.is_some() {
@@ -70,7 +81,7 @@ pub fn run_with_other_tables(
         }
     };
     let source = Source { store: &log, ..source };
-    run_job(source, (target, owner), &sharing, &options, (maker, clock), observer)
+    run_job(Task { source, options: &options, ..task }, target, owner, &sharing, observer)
 }
 
 /// What a migration does with other tables.

@@ -1,12 +1,11 @@
 //! The plan and the result of a migration, as `migrate` prints them in JSON.
 
-use std::fmt;
-use std::str::FromStr;
 use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use crate::migrate::LossName;
 use crate::model::{GroupId, LogIndex};
 use crate::store::target::Sealed;
 
@@ -114,86 +113,5 @@ impl Copied {
             elapsed_ms: u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX),
             bytes_per_s: u64::try_from(bytes_per_s).unwrap_or(u64::MAX),
         }
-    }
-}
-
-/// Defines [`LossName`]. Each line has a variant, its value for `--allow-loss` and its meaning.
-macro_rules! losses {
-    ($($name:ident $word:literal $meaning:literal)*) => {
-        /// Something that not every format can hold.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, JsonSchema)]
-        #[serde(rename_all = "kebab-case")]
-        pub enum LossName { $(#[doc = $meaning] $name,)* }
-
-        impl LossName {
-            /// Every name.
-            pub const ALL: &'static [LossName] = &[$(LossName::$name,)*];
-
-            /// The value for `--allow-loss`.
-            pub fn as_str(self) -> &'static str {
-                match self { $(LossName::$name => $word,)* }
-            }
-
-            /// A one-line explanation of the loss.
-            pub fn meaning(self) -> &'static str {
-                match self { $(LossName::$name => $meaning,)* }
-            }
-        }
-    };
-}
-
-losses! {
-    AppendedAt "appended-at" "when the leader received the entry; Raft does not need this time"
-    Extensions "extensions" "data that middleware adds to an entry, such as chunk numbers"
-    UnknownFields "unknown-fields" "fields of the source's format that are not part of Raft"
-    CommitIndex "commit-index" "the commit index; the leader sends it again"
-    VoteCandidate "vote-candidate" "whom the node voted for; it still votes only once in that term"
-    StableKeys "stable-keys" "state keys that the target cannot hold"
-    SnapshotMarker "snapshot-marker" "where the log was compacted, and which snapshot is the newest"
-    EntryKind "entry-kind" "entry kinds that the target does not support"
-    Term "term" "entry terms; no Raft library can use the log without them"
-    Hole "hole" "entries before the last hole in the log; the target cannot hold holes"
-    Groups "groups" "the group name; the target holds a single unnamed log"
-    SupersededRecords "superseded-records" "old records that the log no longer uses; for information only"
-    Payloads "payloads" "encrypted payloads; the entries are written without them"
-    OtherTables "other-tables" "tables that are not part of a Raft log"
-    StateMachine "state-machine" "the state machine that shared a redb file with the log"
-    StaleStateMachine "stale-state-machine" "purged entries that the state machine has not applied"
-}
-
-impl LossName {
-    /// Whether the loss is only reported, because no server needs what is lost.
-    pub fn is_only_reported(self) -> bool {
-        self == LossName::SupersededRecords
-    }
-}
-
-impl fmt::Display for LossName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.as_str())
-    }
-}
-
-/// The error for a name that is not in the list of losses.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{text:?} is not a loss name; valid names are {}", all_names())]
-pub struct NoSuchLoss {
-    /// The name that was given.
-    pub text: String,
-}
-
-fn all_names() -> String {
-    LossName::ALL.iter().map(|name| name.as_str()).collect::<Vec<_>>().join(", ")
-}
-
-impl FromStr for LossName {
-    type Err = NoSuchLoss;
-
-    fn from_str(text: &str) -> Result<LossName, NoSuchLoss> {
-        LossName::ALL
-            .iter()
-            .copied()
-            .find(|name| name.as_str() == text)
-            .ok_or_else(|| NoSuchLoss { text: text.to_owned() })
     }
 }

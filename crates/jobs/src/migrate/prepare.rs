@@ -8,24 +8,32 @@ use crate::migrate::append_times::AppendTimeCounts;
 use crate::migrate::group::Group;
 use crate::migrate::other_tables::Sharing;
 use crate::migrate::{
-    ACCEPTABLE, Error, Loss, LossName, Migration, Options, Outcome, Plan, Source, TargetMaker,
+    ACCEPTABLE, Error, Loss, LossKind, Migration, Options, Outcome, Plan, Source, TargetMaker,
     state_machine, unmigrated_snapshots_note,
 };
-use crate::model::{Code, Findings, IndexRange, LogState};
-use crate::node::{self, EntryVisitor, Reader};
+use crate::model::{Code, Findings, IndexRange, LogState, Rule};
+use crate::node::{EntryVisitor, Reader};
 use crate::rules::Surroundings;
 use crate::store::embedded::fold_records;
 use crate::store::open::note_in_target;
 use crate::store::target::Target;
 use crate::store::{
-    ENCRYPTED_PAYLOADS, Format, Level, Profile, SUPERSEDED_RECORDS, SpaceEstimator, StoreError,
+    ENCRYPTED_PAYLOADS, Format, Input, Level, Owner, Profile, Recognised, SUPERSEDED_RECORDS,
+    SpaceEstimator, StoreError,
 };
 use crate::vfs::parent_of;
 
 /// Codes for damage, such as R119 (damaged database file) and R122 (an entry does not decode).
 /// Damage cannot be accepted: the operator has to restore or repair the source first.
-const DAMAGE_CODES: [Code; 7] =
-    [Code::R103, Code::R115, Code::R116, Code::R119, Code::R120, Code::R122, Code::R125];
+const DAMAGE_CODES: [Code; 7] = [
+    Code::CONFLICTING_ENTRIES,
+    Code::DAMAGE,
+    Code::MISSING_FILES,
+    Code::DAMAGED_DATABASE,
+    Code::WRONG_INDEX,
+    Code::UNDECODABLE,
+    Code::IMPOSSIBLE_STATE,
+];
 
 /// The groups of a migration, and its plan.
 pub(super) struct Prepared {
@@ -45,6 +53,7 @@ pub(super) fn prepare(
     (source, sharing): (Source<'_>, &Sharing),
     target: &Target,
     options: &Options,
+    server: Option<Owner>,
     maker: &dyn TargetMaker,
     observer: &mut dyn Observer,
 ) -> Result<Prepared, Error> {
@@ -62,7 +71,7 @@ pub(super) fn prepare(
     }
     planner.read(observer)?;
     sharing.add_to_plan(&mut planner.plan, target);
-    planner.finish().check(options, target)
+    planner.finish().check(options, server, target)
 }
 
 /// Collects the parts of a plan while the source is read.
@@ -71,7 +80,7 @@ struct Planner<'p> {
     options: &'p Options,
     groups: Vec<Group>,
     /// Losses that concern the whole store, not one group.
-    losses: BTreeMap<LossName, u64>,
+    losses: BTreeMap<LossKind, u64>,
     objection: Option<String>,
     findings: Findings,
     plan: Plan,
@@ -95,8 +104,8 @@ impl<'p> Planner<'p> {
         };
         let space = maker.room(options);
         let other_tables = store.other_contents().len() as u64;
-        let losses = (other_tables > 0).then_some((LossName::OtherTables, other_tables));
-        let mut losses: BTreeMap<LossName, u64> = losses.into_iter().collect();
+        let losses = (other_tables > 0).then_some((LossKind::OTHER_TABLES, other_tables));
+        let mut losses: BTreeMap<LossKind, u64> = losses.into_iter().collect();
         let (mut groups, mut objection) = (Vec::new(), None);
         for id in chosen {
             let state = match store.state(&id) {
@@ -114,8 +123,8 @@ impl<'p> Planner<'p> {
                         state_machine::loss((store, sharing), (&id, &state), options)
                     {
                         *losses.entry(name).or_default() += 1;
-                        objection =
-                            objection.or((!options.allow_loss.contains(&name)).then_some(reason));
+                        objection = objection
+                            .or((!options.allow_loss.contains(&name.into())).then_some(reason));
                     }
                     let note = note_in_target(options.to, &options.sink, &state);
                     LogState { note, ..state }
@@ -150,12 +159,14 @@ impl<'p> Planner<'p> {
     /// Reads the source, checks it as `verify` does, and counts what would be lost.
     fn read(&mut self, observer: &mut dyn Observer) -> Result<(), Error> {
         let Source { store, snapshots, .. } = self.source;
-        let source = node::Source { store, description: None, snapshots };
-        let mut reader = Reader::new(source, (Level::Full, self.options.group.as_ref()), observer)?;
+        // Only the log is copied, so its place does not matter.
+        let description = &Recognised::of("".as_ref(), store.format());
+        let source = Input { store, description, snapshots };
+        let mut reader = Reader::new(source, Level::Full, self.options.group.as_ref(), observer)?;
         let counts = &reader.check_stats.counts;
         let counted_losses = [
-            (SUPERSEDED_RECORDS, LossName::SupersededRecords),
-            (ENCRYPTED_PAYLOADS, LossName::Payloads),
+            (SUPERSEDED_RECORDS, LossKind::SUPERSEDED_RECORDS),
+            (ENCRYPTED_PAYLOADS, LossKind::PAYLOADS),
         ];
         for (key, name) in counted_losses {
             let count = counts.get(key).filter(|count| **count > 0);
@@ -178,21 +189,24 @@ impl<'p> Planner<'p> {
             let log = if group.needs_contents() {
                 let mut visit = |entry: &_| group.add_entry(entry);
                 let visitor = EntryVisitor::Entry(&mut visit);
-                reader.log(id, state, &adjust, visitor, (&mut meter, observer))?
+                reader.log(id, state, &adjust, visitor, &mut meter, observer)?
             } else {
                 let mut visit = |run: &_| group.add_run(run);
                 let visitor = EntryVisitor::Run(&mut visit);
-                reader.log(id, state, &adjust, visitor, (&mut meter, observer))?
+                reader.log(id, state, &adjust, visitor, &mut meter, observer)?
             };
             group.finish(log.state.snapshot.as_ref());
         }
         meter.finish(observer)?;
-        self.findings.merge(reader.damage);
+        self.findings.merge(reader.damage.findings);
         self.findings.merge(reader.rule_findings);
         // The only snapshot fault that matters for the copy is damage (R109). Other snapshot faults
         // affect only the server's next start.
-        let damaged_snapshots =
-            reader.snapshot_faults.into_iter().filter(|fault| fault.code == Code::R109);
+        let damaged_snapshots = reader
+            .snapshots
+            .findings
+            .into_iter()
+            .filter(|fault| fault.code == Rule::BROKEN_SNAPSHOT);
         self.findings.extend(damaged_snapshots);
         let groups_bytes = self.groups.iter().map(Group::target_bytes);
         self.plan.space_needed_bytes = self.space.target_bytes(groups_bytes);
@@ -205,10 +219,10 @@ impl<'p> Planner<'p> {
         for (name, count) in groups.iter().flat_map(|group| &group.losses) {
             *losses.entry(*name).or_default() += count;
         }
-        let loss = |(name, count): (LossName, u64)| Loss {
-            name,
+        let loss = |(name, count): (LossKind, u64)| Loss {
+            name: name.into(),
             count,
-            accepted: name.is_only_reported() || options.allow_loss.contains(&name),
+            accepted: name.is_only_reported() || options.allow_loss.contains(&name.into()),
             meaning: name.meaning().to_owned(),
         };
         let is_accepted = |code: &Code| ACCEPTABLE.contains(code) && options.accept.contains(code);
@@ -239,14 +253,19 @@ fn append_time_counts(groups: &[Group]) -> AppendTimeCounts {
 fn is_refused(code: Code, options: &Options) -> bool {
     // R117 can mean that the file of one group is missing. That blocks a migration of the whole
     // store, but the other groups can still be migrated one by one.
-    let lacks_group = code == Code::R117 && options.group.is_none();
+    let lacks_group = code == Code::STRAY_FILES && options.group.is_none();
     let is_unaccepted = ACCEPTABLE.contains(&code) && !options.accept.contains(&code);
     DAMAGE_CODES.contains(&code) || lacks_group || is_unaccepted
 }
 
 impl Prepared {
     /// Returns an error if the migration must not begin, otherwise `self`.
-    fn check(self, options: &Options, target: &Target) -> Result<Prepared, Error> {
+    fn check(
+        self,
+        options: &Options,
+        server: Option<Owner>,
+        target: &Target,
+    ) -> Result<Prepared, Error> {
         let Prepared { groups, outcome, objection } = self;
         let outcome = Box::new(outcome);
         if outcome.findings.codes_in_error().any(|code| is_refused(code, options)) {
@@ -255,9 +274,9 @@ impl Prepared {
         if let Some(what) = groups.iter().find_map(|group| group.unfit_reason.clone()) {
             return Err(Error::Unfit { what, outcome });
         }
-        let product = options.product.filter(|_| options.time_form.is_none());
+        let server = server.filter(|_| options.time_form.is_none());
         let unreadable =
-            product.and_then(|product| append_time_counts(&groups).unreadable_by(product));
+            server.and_then(|server| append_time_counts(&groups).unreadable_by(server));
         if let Some((what, wanted)) = unreadable {
             return Err(Error::TimeForm { what, wanted, outcome });
         }

@@ -4,21 +4,19 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::event::Observer;
-use crate::migrate::{
-    Error, LossName, Options, OtherTables, Outcome, RealTargets, Source, run, run_with_other_tables,
-};
+use crate::migrate::other_tables::split_or_join;
+use crate::migrate::{Error, LossName, Options, OtherTables, Outcome, RealTargets, Source, Task};
 use crate::model::remedy::{Wording, facts_only};
-use crate::model::{Code, Durability, Fault, Findings, GroupId, Severity, TimeForm};
-use crate::node::advice::advise;
-use crate::store::detect::product_of_commands;
+use crate::model::{Code, Durability, Finding, Findings, GroupId, Severity, TimeForm};
+use crate::node::advise;
 use crate::store::embedded::{NamedKey, WayBack, assumed_keys, with_keys};
-use crate::store::open::{open, with_newest_commit};
 use crate::store::redb::origin;
 use crate::store::redb::other_tables::LogView;
+use crate::store::servers::{UNKNOWN_PROGRAM, owner_of_commands};
 use crate::store::target::Target;
 use crate::store::{
-    Description, Format, OpenOptions, Opened, Product, RedbFormat, RedbSchema, SinkOptions, Store,
-    StoreError,
+    Format, Input, OpenOptions, OpenStore, Owner, Recognised, RedbFormat, RedbSchema, SinkOptions,
+    Store, StoreError, unwatched,
 };
 use crate::vfs::{Clock, Fs};
 
@@ -85,27 +83,29 @@ impl Request {
         observer: &mut dyn Observer,
     ) -> Result<Outcome, Error> {
         let options = OpenOptions { redb: self.redb.clone(), ..OpenOptions::default() };
-        let opened = with_newest_commit(fs, clock, open(fs, clock, source, &options)?)?;
+        let opened = OpenStore::open(fs, clock, source, &options, &mut unwatched)
+            .map_err(StoreError::from)?;
+        let opened = opened.with_newest_commit(fs, clock)?;
         let check = if self.to == Format::Redb { Target::check_for_redb } else { Target::check };
         let replace_partial = false;
         let target = check(Arc::clone(fs), target, replace_partial)?;
-        self.run(&opened, target, None, &RealTargets { fs, clock }, observer)
+        self.run_on((&opened).into(), target, None, &RealTargets { fs, clock }, observer)
     }
 
-    /// Migrates a store that was opened [`with_newest_commit`]. `other_tables` is the file for
+    /// Migrates a store that is already open. `other_tables` is the file for
     /// everything in a redb file that is not the log.
     ///
     /// # Errors
     /// See [`Error`].
-    pub fn run(
+    pub fn run_on(
         &self,
-        opened: &Opened,
+        opened: Input<'_>,
         target: Target,
         other_tables: Option<OtherTables<'_>>,
         targets: &RealTargets<'_>,
         observer: &mut dyn Observer,
     ) -> Result<Outcome, Error> {
-        if let Some(what) = self.missing_backend(&opened.description) {
+        if let Some(what) = self.lacking_backend(opened.description) {
             let way_out = "leave the log as it is, or convert a copy of it".to_owned();
             return Err(StoreError::Refused {
                 path: opened.description.store.clone(),
@@ -114,17 +114,21 @@ impl Request {
             }
             .into());
         }
-        let (source, options, clock) = (Source::from(opened), self.options(opened)?, targets.clock);
+        let source = Source {
+            store: opened.store,
+            path: &opened.description.store,
+            snapshots: opened.snapshots,
+        };
+        let (options, server) = (self.options_for(opened)?, server_of(opened));
         let with_keys = self.with_keys(source.store)?;
         let source = with_keys.as_ref().map_or(source, |store| Source { store, ..source });
+        let task = Task { source, options: &options, server, maker: targets, clock: targets.clock };
         let mut migrated = match other_tables {
-            None => run(source, target, &options, targets, clock, observer),
-            Some(file) => {
-                run_with_other_tables(source, (target, file), &options, targets, clock, observer)
-            }
+            None => task.run(target, observer),
+            Some(file) => split_or_join(task, target, file, observer),
         };
         if let Some(outcome) = outcome_of(&mut migrated) {
-            advise(opened.into(), &mut outcome.findings);
+            advise(opened, &mut outcome.findings);
         }
         let mut outcome = migrated?;
         outcome.migration.plan.notes.extend(self.notes(opened));
@@ -157,45 +161,41 @@ impl Request {
     }
 
     /// Why the server of this data directory would not open the target, if it would not.
-    pub fn missing_backend(&self, source: &Description) -> Option<String> {
-        source.layout.as_ref()?.product.server().missing_backend(self.to)
+    #[doc(hidden)]
+    pub fn lacking_backend(&self, source: &Recognised) -> Option<String> {
+        source.ownership.as_ref()?.server.missing_backend(self.to)
     }
 
     /// Whether the copy is meant to replace its source: both have the same format, and the copy
     /// either re-encodes the append times of a server's log or is free of one of the `findings`.
-    pub fn replaces(&self, source: &Description, findings: &Findings) -> bool {
+    pub fn is_replacement(&self, source: &Recognised, findings: &Findings) -> bool {
         let changes_times = self.time_form.is_some() && source.data_dir.is_some();
         let removes_fault =
-            || findings.kept().any(|fault| source.format.is_cured_by_copy(fault.code));
+            || findings.iter().any(|it| source.format.is_cured_by_copy(it.code.into()));
         self.to == source.format && (changes_times || removes_fault())
     }
 
     /// Whether `findings` has a warning or an error that was not accepted.
     pub fn has_warning(&self, findings: &Findings) -> bool {
         findings
-            .kept()
-            .any(|fault| fault.severity > Severity::Info && !self.accept.contains(&fault.code))
+            .iter()
+            .any(|it| it.severity > Severity::Info && !self.accept.contains(&it.code.into()))
     }
 
     /// The request with every choice made for this source.
     ///
     /// # Errors
     /// If the source cannot be read, or a FastLog does not say which tables its program uses.
-    pub fn options(&self, opened: &Opened) -> Result<Options, StoreError> {
-        let product = match opened.description.product() {
-            None | Some(Product::Hashicorp) => {
-                product_of_commands(opened.store.as_ref(), &GroupId::Unnamed)
-            }
-            known => known,
-        };
+    #[doc(hidden)]
+    pub fn options_for(&self, opened: Input<'_>) -> Result<Options, StoreError> {
         // raft-wal always stores append times in the old form, but some servers cannot read that form
         // from boltdb.
         let reads_new_only =
-            product.is_some_and(|one| one.reads_times(TimeForm::Old) == Some(false));
+            server_of(opened).is_some_and(|one| one.reads_times(TimeForm::Old) == Some(false));
         let needs_new_form =
             opened.store.format() == Format::RaftWal && self.to == Format::BoltDb && reads_new_only;
         let time_form = self.time_form.or(needs_new_form.then_some(TimeForm::New));
-        Ok(Options { time_form, product, ..self.as_given(self.sink_options(opened)?) })
+        Ok(Options { time_form, ..self.as_given(self.sink_options(opened)?) })
     }
 
     pub(super) fn as_given(&self, sink: SinkOptions) -> Options {
@@ -212,8 +212,8 @@ impl Request {
     }
 
     /// By default a redb target inherits the schema, tables, file format and file names of its source.
-    fn sink_options(&self, opened: &Opened) -> Result<SinkOptions, StoreError> {
-        let (store, group) = (opened.store.as_ref(), self.group.as_ref());
+    fn sink_options(&self, opened: Input<'_>) -> Result<SinkOptions, StoreError> {
+        let (store, group) = (opened.store, self.group.as_ref());
         let is_from_redb = store.format() == Format::Redb;
         let mut schema = self.target_schema(is_from_redb);
         let with_keys = self.with_keys(store)?;
@@ -252,43 +252,39 @@ impl Request {
         self.to_redb_schema.clone().or(self.redb.schema.clone().filter(|_| !is_from_redb))
     }
 
-    fn notes(&self, opened: &Opened) -> Vec<String> {
+    fn notes(&self, opened: Input<'_>) -> Vec<String> {
         // Errors outside this log count too, because the server may use another log in the same
         // data directory.
-        let Description { faults, store, .. } = &opened.description;
-        let is_elsewhere = |fault: &&Fault| {
-            let place = fault.place.as_ref().map(|place| &*place.file);
-            fault.severity == Severity::Error && place != Some(store.as_path())
-        };
-        let mut elsewhere = Findings::default();
-        elsewhere.extend(faults.iter().filter(is_elsewhere).cloned());
-        advise(opened.into(), &mut elsewhere);
+        let Recognised { findings, store, .. } = opened.description;
+        let is_elsewhere = |it: &&Finding| it.is_error() && it.file() != Some(store.as_path());
+        let mut elsewhere: Findings = findings.iter().filter(is_elsewhere).cloned().collect();
+        advise(opened, &mut elsewhere);
         let elsewhere = elsewhere.worded(self.wording);
         let notes =
             self.note_about_fastlog(opened).into_iter().chain(opened.store.encoding_doubt());
-        notes.chain(elsewhere.kept().map(|fault| fault.kind.to_string())).collect()
+        notes.chain(elsewhere.iter().map(|it| it.facts.to_string())).collect()
     }
 
-    /// A note that the server that wrote this log cannot read `fastlog`. Dkron Pro reads a format with
-    /// a similar name.
-    fn note_about_fastlog(&self, opened: &Opened) -> Option<String> {
-        let is_hashicorp_format =
-            Product::Hashicorp.server().store(opened.store.format()).is_some();
-        let product = opened.description.product();
-        let product = product.or(is_hashicorp_format.then_some(Product::Hashicorp))?;
-        if self.to != Format::FastLog || product.server().stores.is_empty() {
+    /// A note that the server that wrote this log cannot read `fastlog`.
+    fn note_about_fastlog(&self, opened: Input<'_>) -> Option<String> {
+        let by_format = UNKNOWN_PROGRAM.store(opened.store.format()).and(Some(UNKNOWN_PROGRAM));
+        let server = opened.description.server().or(by_format)?;
+        if self.to != Format::FastLog || server.stores.is_empty() {
             return None;
         }
-        let who_cannot = match product {
-            Product::Hashicorp => "No hashicorp/raft server can",
-            Product::Dkron => "Dkron cannot",
-            _ => return Some(format!("{} cannot read fastlog", product.server().name)),
+        let who_cannot = match server.is_known {
+            true => format!("{} cannot", server.name),
+            false => format!("No {} server can", server.name),
         };
-        Some(format!(
-            "{who_cannot} read fastlog. Dkron Pro reads raft-fastlog, which is a different format: --to \
-             raft-fastlog"
-        ))
+        let instead = server.not_fastlog.map_or(String::new(), |note| format!(". {note}"));
+        Some(format!("{who_cannot} read fastlog{instead}"))
     }
+}
+
+/// The program that owns the source, by its directory or else by its commands.
+pub(crate) fn server_of(opened: Input<'_>) -> Option<Owner> {
+    let by_directory = opened.description.server().filter(|server| *server != UNKNOWN_PROGRAM);
+    by_directory.or_else(|| owner_of_commands(opened.store, &GroupId::Unnamed))
 }
 
 /// The plan and the findings, which a refusal has too.

@@ -2,7 +2,7 @@
 //! A program would start on such a file, and skip entries whose effects are gone.
 
 use crate::migrate::other_tables::Sharing;
-use crate::migrate::{LossName, Options};
+use crate::migrate::{LossKind, Options};
 use crate::model::{GroupId, LogIndex, LogState};
 use crate::store::redb::other_tables::{
     Applied, Join, Whereabouts, applied, set_whereabouts, whereabouts,
@@ -30,14 +30,14 @@ pub(super) fn loss(
     (source, sharing): (&dyn Store, &Sharing),
     (group, state): (&GroupId, &LogState),
     options: &Options,
-) -> Option<(LossName, String)> {
+) -> Option<(LossKind, String)> {
     let (name, reason) = match sharing {
         Sharing::Join { join, path } => {
             let (name, reason) = loss_in_join(join, group, state)?;
             (name, format!("{} {reason}", path.display()))
         }
         _ if options.to == Format::Redb && source.format() == Format::FastLog => {
-            (LossName::StateMachine, why_missing(state)?)
+            (LossKind::STATE_MACHINE, why_missing(state)?)
         }
         _ => return None,
     };
@@ -62,7 +62,7 @@ fn why_missing(state: &LogState) -> Option<String> {
     }
 }
 
-fn loss_in_join(join: &Join, group: &GroupId, state: &LogState) -> Option<(LossName, String)> {
+fn loss_in_join(join: &Join, group: &GroupId, state: &LogState) -> Option<(LossKind, String)> {
     let before_first = state.bounds.and_then(|bounds| bounds.first().previous());
     let purged = state.compacted.map(|id| id.index).or(before_first);
     let Some(in_file) = join.applied(group) else {
@@ -73,13 +73,13 @@ fn loss_in_join(join: &Join, group: &GroupId, state: &LogState) -> Option<(LossN
             let reason = format!(
                 "does not hold the state machine that was split off, and the log is purged up to {purged}"
             );
-            return Some((LossName::StateMachine, reason));
+            return Some((LossKind::STATE_MACHINE, reason));
         }
         // If the joined keys still make a claim, it comes from the log.
         let claim =
             applied(state).filter(|_| whereabouts(state) != Some(Whereabouts::NoneExisted))?;
         let reason = format!("does not confirm what the log records: {}", describe(&claim));
-        return Some((LossName::StateMachine, reason));
+        return Some((LossKind::STATE_MACHINE, reason));
     };
     let (purged, snapshot) = (purged?, state.snapshot_id().map(|id| id.index));
     let reached: LogIndex = in_file.index?.max(snapshot.unwrap_or_default());
@@ -88,7 +88,7 @@ fn loss_in_join(join: &Join, group: &GroupId, state: &LogState) -> Option<(LossN
             "is older than the log: {}, but the log is purged up to {purged}",
             describe(&in_file)
         );
-        (LossName::StaleStateMachine, reason)
+        (LossKind::STALE_STATE_MACHINE, reason)
     })
 }
 

@@ -253,7 +253,9 @@ fn damage_stops_the_migration_and_cannot_be_accepted() {
     };
     // The cases: a damaged file, damage before the last good record, and an entry that does not
     // decode.
-    for (code, at) in [(Code::R119, None), (Code::R115, None), (Code::R122, Some(1))] {
+    for (code, at) in
+        [(Code::DAMAGED_DATABASE, None), (Code::DAMAGE, None), (Code::UNDECODABLE, Some(1))]
+    {
         match test.run(&damaged(code, at)) {
             Err(Error::Findings { outcome }) => assert_eq!(outcome.findings.count(code), 1),
             other => panic!("{code} does not stop: {other:?}"),
@@ -261,8 +263,9 @@ fn damage_stops_the_migration_and_cannot_be_accepted() {
         assert_eq!(test.files_except_source(), [""; 0], "after {code}");
     }
     // A torn write at the end of a log is not damage.
-    let outcome = test.run(&damaged(Code::R114, None)).expect("an incomplete write stops nothing");
-    assert_eq!(outcome.findings.count(Code::R114), 1);
+    let outcome =
+        test.run(&damaged(Code::TORN_WRITE, None)).expect("an incomplete write stops nothing");
+    assert_eq!(outcome.findings.count(Code::TORN_WRITE), 1);
 }
 
 #[test]
@@ -277,9 +280,9 @@ fn a_broken_rule_stops_the_migration_until_its_code_is_accepted() {
     }
     assert_eq!(test.files_except_source(), [""; 0]);
     // R106 is about the current term; R102 is about decreasing entry terms.
-    test.options.accept = vec![Code::R106];
+    test.options.accept = vec![Code::LOW_TERM];
     assert!(matches!(test.run(&falling_terms), Err(Error::Findings { .. })), "another rule");
-    test.options.accept = vec![Code::R102];
+    test.options.accept = vec![Code::FALLING_TERM];
     let outcome = test.run(&falling_terms).expect("accepted");
     assert_eq!(outcome.migration.plan.accepted, ["R102"]);
     assert_eq!(test.files_except_source(), ["target"]);
@@ -455,7 +458,7 @@ fn if_the_target_cannot_hold_a_hole_the_hole_is_reported_before_anything_is_writ
          holes"
     );
     assert_eq!(test.files_except_source(), [""; 0]);
-    assert_eq!(outcome.findings.count(Code::R101), 1, "reported once");
+    assert_eq!(outcome.findings.count(Code::HOLE), 1, "reported once");
 
     let state = log_with_hole.unnamed_state();
     state.compacted = Some(LogId { index: LogIndex(4), term: Term(1) });

@@ -5,12 +5,12 @@
 //! The server reads it at its next start.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use crate::decode::same_servers;
-use crate::model::{Code, GroupId, HardState, IndexRange, LogId, LogIndex, Server, Term};
-use crate::node::identity::{is_vote_for, member_id};
-use crate::node::{Evidence, Identity, Log, Membership, Node, Recovery};
+use crate::model::{GroupId, IndexRange, LogId, LogIndex, Server, Term};
+use crate::node::election::{ElectionFacts, Electorate, Given};
+use crate::node::{Log, Membership, NodeState};
 
 /// One Raft group, as recorded by the given nodes. Methods identify a node by its position among
 /// these nodes.
@@ -24,39 +24,6 @@ pub struct Cluster {
     nodes: Vec<ElectionFacts>,
     /// Upper bound on how many of the nodes with [`ElectionFacts::may_be_copy`] really are copies.
     copies_max: usize,
-}
-
-/// The facts about a node that decide an election.
-#[derive(Clone, Debug)]
-struct ElectionFacts {
-    /// The node's member id, possibly only guessed from the name of its directory.
-    likely_id: Option<String>,
-    /// The id of the node, if it is known for certain.
-    id: Option<String>,
-    /// The non-voters that this node could be. Empty if its id is known.
-    possible_nonvoters: BTreeSet<String>,
-    /// Whether the node is unidentified and may be a copy of another given node.
-    may_be_copy: bool,
-    /// The term and index of the node's last entry.
-    recency: Option<(Term, LogIndex)>,
-    /// The last index that the log of this node proves to be committed.
-    committed: Option<LogIndex>,
-    /// A term in which other nodes voted for this node, if that term is later than the current term
-    /// in this node's files. A candidate stores its term before it asks for votes, so if such a
-    /// term exists, the node's files must be an old copy.
-    later_candidacy: Option<Term>,
-    /// The term of the node's last entry, if the node lost its current term and vote. Only set if
-    /// another node stores a current term.
-    term_of_lost_vote: Option<Term>,
-    /// Whether the server created an empty log next to an old snapshot. False for a sole voter.
-    began_empty_log: bool,
-    /// Entries that are missing from the node's log.
-    gaps: Vec<IndexRange>,
-    /// Whether part of the node's log cannot be read.
-    is_damaged: bool,
-    /// Why the server does not start, or starts with different members: [`Hindrance::Fault`] or
-    /// [`Hindrance::OtherMembers`].
-    obstacle: Option<Hindrance>,
 }
 
 /// Why a node cannot lead, no matter who votes for it.
@@ -86,40 +53,19 @@ pub enum Hindrance {
     LostVote(Term),
 }
 
-/// A server that appears in some membership, but is not a voter in the newest one.
-#[derive(Clone, Copy, Debug)]
-struct NonVoter {
-    /// The term in which the server lost the right to vote, or joined without it.
-    since: Term,
-    /// The last entry that the server can have if it was removed; `None` if it is still a member.
-    last_entry: Option<LogIndex>,
-}
-
-impl NonVoter {
-    /// Whether `log` can be the log of this server.
-    fn can_own(self, log: Option<&Log>) -> bool {
-        let last = log.and_then(Log::recency).map(|(_, last)| last);
-        self.last_entry.is_none_or(|last_entry| last <= Some(last_entry))
-    }
-
-    /// Whether the node with this log cannot be this server: the node voted after this server had
-    /// lost the right to vote, and candidates only ask voters.
-    fn is_ruled_out_by(self, log: Option<&Log>) -> bool {
-        let vote = log.and_then(|log| log.state.hard.vote.as_ref());
-        vote.and_then(|vote| vote.term).is_some_and(|voted| voted > self.since)
-    }
-}
-
 impl Cluster {
     /// The cluster of these nodes.
-    pub fn of<'n>(nodes: impl IntoIterator<Item = &'n Node>, group: &GroupId) -> Cluster {
-        let nodes: Vec<(&Node, Option<&Log>)> =
-            nodes.into_iter().map(|node| (node, node.log(group))).collect();
-        let newest = newest_membership(nodes.iter().filter_map(|(_, log)| *log));
+    pub fn of_nodes<'n>(
+        nodes: impl IntoIterator<Item = &'n NodeState>,
+        group: &GroupId,
+    ) -> Cluster {
+        let nodes: Vec<Given<'_>> =
+            nodes.into_iter().map(|node| Given { node, log: node.log(group) }).collect();
+        let newest = newest_membership(nodes.iter().filter_map(|given| given.log));
         let old = Cluster::with_members(&nodes, group, newest);
         // `old` uses the membership from the logs. That membership stays in force if some node with
         // entries has no `peers.json`, and the given nodes are a majority of the old members.
-        let lacks_file = |(node, log): &(&Node, Option<&Log>)| {
+        let lacks_file = |Given { node, log }: &Given<'_>| {
             let has_file = node.recovery.as_ref().is_some_and(|it| !it.members.is_empty());
             !has_file && log.and_then(Log::recency).is_some()
         };
@@ -137,117 +83,12 @@ impl Cluster {
 
     /// The cluster of these nodes, under the assumption that `membership` is the newest.
     fn with_members(
-        nodes: &[(&Node, Option<&Log>)],
+        nodes: &[Given<'_>],
         group: &GroupId,
         membership: Option<Membership>,
     ) -> Cluster {
-        let logs = || nodes.iter().filter_map(|(_, log)| *log);
-        let non_voters =
-            membership.as_ref().map(|newest| non_voters(newest, logs())).unwrap_or_default();
-        let is_member_id = |id: &String| {
-            // If the membership has addresses instead of ids, a node may be a member although its
-            // id is not listed. In that case only a listed id counts as certain.
-            let has_ids = membership.as_ref().is_none_or(Membership::has_ids);
-            has_ids || membership.iter().any(|known| known.servers.iter().any(|it| it.id == *id))
-        };
-        let memberships = || {
-            let of_logs = logs().flat_map(|log| log.membership.iter().chain(&log.earlier));
-            membership.iter().chain(of_logs)
-        };
-        let likely_ids: Vec<Option<String>> =
-            nodes.iter().map(|(node, _)| member_id(node, memberships())).collect();
-        let ids = nodes.iter().zip(&likely_ids).map(|((node, log), id)| {
-            let (identity, id) = (node.identity.as_ref()?, id.as_ref()?);
-            // A directory name does not prove that a node is a voter. But if the directory is named
-            // after a non-voter, the name is trusted unless the log contradicts it.
-            let is_non_voter =
-                non_voters.get(id).is_some_and(|it| it.can_own(*log) && !it.is_ruled_out_by(*log));
-            let is_known = identity.is_proven() || is_non_voter;
-            Some(id.clone()).filter(|id| is_known && is_member_id(id))
-        });
-        let ids: Vec<Option<String>> = ids.collect();
-        let has_entries = |log: Option<&Log>| log.and_then(Log::recency).is_some();
-        // A node whose log lists only one member is assumed to be that member. If this gives
-        // several nodes the same id, none of them counts as identified.
-        let is_shared = |identity: &Identity| {
-            let others = nodes.iter().filter_map(|(node, _)| node.identity.as_ref());
-            identity.evidence == Evidence::OnlyMember
-                && others.filter(|other| other.id == identity.id).count() > 1
-        };
-        let is_unidentified = |(node, log): &(&Node, Option<&Log>)| {
-            has_entries(*log) && node.identity.as_ref().is_none_or(is_shared)
-        };
-        let unidentified_count = nodes.iter().filter(|node| is_unidentified(node)).count();
-        let nonempty_count = nodes.iter().filter(|(_, log)| has_entries(*log)).count();
-        let voters = membership.iter().flat_map(Membership::voter_sets).flatten();
-        let voter_count = voters.collect::<BTreeSet<_>>().len();
-        let member_count = voter_count + non_voters.len();
-        // If no node with entries is identified, the unidentified nodes count as distinct members,
-        // and only those beyond the number of members may be copies. But if some node with entries
-        // is identified, every unidentified node may be a copy.
-        let copies_max = match membership.is_some() {
-            true if unidentified_count < nonempty_count => unidentified_count,
-            true => unidentified_count.saturating_sub(member_count),
-            false => 0,
-        };
-        // Ids are hexadecimal unless some log shows that they are decimal.
-        let has_hex_ids = logs().all(Log::has_hex_ids);
-        let later_candidacy = |id: Option<&String>, log: Option<&Log>| {
-            let (id, term) = (id?, log?.state.hard.term?);
-            let server = membership.as_ref()?.servers.iter().find(|server| server.id == *id)?;
-            let votes = logs().filter_map(|other| other.state.hard.vote.as_ref());
-            let votes_for_node = votes.filter(|vote| is_vote_for(vote, server, has_hex_ids));
-            votes_for_node.filter_map(|vote| vote.term).max().filter(|voted| *voted > term)
-        };
-        let is_term_known = logs().any(|log| log.state.hard.term.is_some());
-        let facts_of = |(at, &(node, log)): (usize, &(&Node, Option<&Log>))| {
-            let [likely_id, id] = [&likely_ids, &ids].map(|all| all.get(at).cloned().flatten());
-            // A node with a `peers.json` is one of the members that the file lists.
-            let recovery = node.recovery.as_ref().filter(|_| group.name().is_none());
-            let in_file = recovery.map(|recovery| &recovery.members);
-            let in_file = in_file.filter(|members| !members.is_empty());
-            // If the node has already started with a `peers.json`, the membership in its log has
-            // index 1 or less. The node must then be one of the servers in that membership.
-            let recovered = log.and_then(|log| log.membership.as_ref());
-            let recovered = recovered.filter(|known| known.since.index <= LogIndex(1));
-            let possible_members = in_file.or(recovered.map(|known| &known.servers));
-            let can_be = |(other, non_voter): (&String, &NonVoter)| {
-                let is_free = !ids.iter().flatten().any(|id| id == other)
-                    && possible_members.is_none_or(|all| all.iter().any(|it| it.id == *other));
-                (is_free && non_voter.can_own(log)).then(|| other.clone())
-            };
-            let possible_nonvoters =
-                non_voters.iter().filter(|_| id.is_none()).filter_map(can_be).collect();
-            let began_empty_log = log.is_some_and(|log| node.began_empty_log(log));
-            // R106 (current term too low) and R113 (no current term) follow from the empty log,
-            // which is reported as [`Hindrance::Empty`].
-            let is_about_empty_log =
-                |code: Code| began_empty_log && matches!(code, Code::R106 | Code::R113);
-            let fault = node.obstacle(group).filter(|fault| !is_about_empty_log(fault.code));
-            let fault = fault.map(ToString::to_string);
-            let refused = recovery.filter(|recovery| recovery.is_obstacle);
-            let other_members = recovery.filter(|recovery| {
-                let is_same = |known: &Membership| same_servers(&known.servers, &recovery.members);
-                !recovery.members.is_empty() && !membership.as_ref().is_some_and(is_same)
-            });
-            let explanation = |recovery: &Recovery| recovery.told.clone();
-            let obstacle = fault.or(refused.map(explanation)).map(Hindrance::Fault);
-            ElectionFacts {
-                later_candidacy: later_candidacy(likely_id.as_ref(), log),
-                likely_id,
-                id,
-                possible_nonvoters,
-                may_be_copy: copies_max > 0 && is_unidentified(&(node, log)),
-                recency: log.and_then(Log::recency),
-                committed: log.and_then(Log::committed_index),
-                term_of_lost_vote: log.filter(|_| is_term_known).and_then(term_of_lost_vote),
-                began_empty_log: began_empty_log && voter_count != 1,
-                gaps: log.map(Log::gaps).unwrap_or_default(),
-                is_damaged: log.is_some_and(|log| log.is_damaged),
-                obstacle: obstacle.or(other_members.map(explanation).map(Hindrance::OtherMembers)),
-            }
-        };
-        let nodes = nodes.iter().enumerate().map(facts_of).collect();
+        let electorate = Electorate::of(nodes, group, membership.as_ref());
+        let (copies_max, nodes) = (electorate.copies_max, electorate.facts());
         Cluster { membership, is_replaced: false, nodes, copies_max }
     }
 
@@ -478,13 +319,6 @@ impl Cluster {
     }
 }
 
-/// The term of the last entry, if the log has no current term and no vote. Servers store their
-/// current term before the first entry, so term and vote were lost.
-fn term_of_lost_vote(log: &Log) -> Option<Term> {
-    let has_no_state = log.state.hard == HardState::default() && log.state.stable.is_empty();
-    log.last.map(|last| last.term).filter(|term| has_no_state && *term > Term(0))
-}
-
 /// The membership of the most recent log that has one. That log has every committed membership
 /// change, and none that a later leader overwrote. But a membership that came from a `peers.json`
 /// is newer than all others, however long their logs are.
@@ -508,60 +342,27 @@ fn is_recovered(log: &Log, other: &Log) -> bool {
     first.zip(other.founders.as_ref()).is_some_and(|(first, founders)| !first.means_same(founders))
 }
 
-/// All servers that appear in some membership, but are not voters in the newest one.
-fn non_voters<'n>(
-    newest: &'n Membership,
-    logs: impl Iterator<Item = &'n Log>,
-) -> BTreeMap<String, NonVoter> {
-    let of_log = |log: &'n Log| log.founders.iter().chain(&log.earlier).chain(&log.membership);
-    let mut memberships: Vec<&Membership> = logs.flat_map(of_log).collect();
-    memberships.sort_by_key(|membership| (membership.since.term, membership.since.index));
-    let mut servers: BTreeMap<&str, Option<NonVoter>> = BTreeMap::new();
-    for membership in memberships.into_iter().chain([newest]) {
-        let LogId { index, term } = membership.since;
-        let members: BTreeSet<&str> =
-            membership.servers.iter().map(|one| one.id.as_str()).collect();
-        let voters: BTreeSet<&str> = membership.voter_sets().into_iter().flatten().collect();
-        for id in members.iter().copied() {
-            servers.entry(id).or_default();
-        }
-        for (id, non_voter) in &mut servers {
-            // The last entry that a removed server gets is the entry that removes it. But a
-            // `peers.json` removes servers without an entry, and those servers may have continued
-            // on their own, so their logs can have any length. A membership from a `peers.json` is
-            // recognised by its index, which is 1 or less.
-            let removed_at = if index.0 > 1 { index } else { LogIndex(u64::MAX) };
-            let earlier = non_voter.filter(|_| !voters.contains(id));
-            let last_entry = earlier.and_then(|earlier| earlier.last_entry).unwrap_or(removed_at);
-            let last_entry = (!members.contains(id)).then_some(last_entry);
-            let since = earlier.map_or(term, |earlier| earlier.since);
-            *non_voter = (!voters.contains(id)).then_some(NonVoter { since, last_entry });
-        }
-    }
-    servers.into_iter().filter_map(|(id, non_voter)| Some((id.to_owned(), non_voter?))).collect()
-}
-
 /// The membership after the next start, if a `peers.json` replaces it. Every node that the file
 /// lists must have a file with the same members, and no other node may have a different file.
 /// Otherwise two clusters would start, and the result is `None`.
-fn membership_of_peers_file(nodes: &[(&Node, Option<&Log>)]) -> Option<Membership> {
-    let members = |node: &Node| {
+fn membership_of_peers_file(nodes: &[Given<'_>]) -> Option<Membership> {
+    let members = |node: &NodeState| {
         let servers = &node.recovery.as_ref()?.members;
         (!servers.is_empty()).then(|| servers.clone())
     };
-    let servers: Vec<Server> = nodes.iter().find_map(|(node, _)| members(node))?;
-    let may_be_listed = |node: &Node| {
+    let servers: Vec<Server> = nodes.iter().find_map(|given| members(given.node))?;
+    let may_be_listed = |node: &NodeState| {
         let identity = node.identity.as_ref().filter(|identity| identity.is_proven());
         identity.is_none_or(|identity| servers.iter().any(|server| server.id == identity.id))
     };
-    let fits = |node: &Node| match members(node) {
+    let fits = |node: &NodeState| match members(node) {
         Some(own) => same_servers(&own, &servers),
         None => !may_be_listed(node),
     };
-    if !nodes.iter().all(|(node, _)| fits(node)) {
+    if !nodes.iter().all(|given| fits(given.node)) {
         return None;
     }
-    let last_entries = nodes.iter().filter_map(|(_, log)| log.and_then(Log::recency));
+    let last_entries = nodes.iter().filter_map(|given| given.log.and_then(Log::recency));
     let (term, index) = last_entries.max().unwrap_or_default();
     Some(Membership { since: LogId { index, term }, servers, joint: Vec::new() })
 }

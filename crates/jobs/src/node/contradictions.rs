@@ -2,11 +2,12 @@
 //! its vote, and a `peers.json`. An operator writes that file to replace the membership of a
 //! hashicorp/raft cluster, and the server reads it at its next start.
 
-use crate::model::remedy::{Rejoin, Remedies, Remedy};
-use crate::model::{Code, Fault, FaultKind, GroupId, Server, Severity};
-use crate::node::identity::{candidate_name, is_vote_for};
-use crate::node::{Evidence, Identity, Log, Membership, Node, Recovery};
-use crate::store::{Product, Snapshots};
+use crate::model::remedy::{Precaution, Rejoin, Remedy};
+use crate::model::{FaultKind, Finding, GroupId, Rule, Server, Severity};
+use crate::node::identity::{candidate_name, has_hex_ids, is_vote_for};
+use crate::node::{Evidence, Identity, Log, Membership, NodeState, Recovery};
+use crate::store::Snapshots;
+use crate::store::servers::IdFile;
 
 // Values of [`Recovery::is_obstacle`].
 const OBSTACLE: bool = true;
@@ -14,10 +15,9 @@ const NO_OBSTACLE: bool = false;
 
 /// Returns the effect of the node's `peers.json`, if it has one, and all contradictions.
 pub(super) fn find(
-    node: &Node,
+    node: &NodeState,
     snapshots: Option<&Snapshots>,
-    remedies: &Remedies,
-) -> (Option<Recovery>, Vec<Fault>) {
+) -> (Option<Recovery>, Vec<Finding>) {
     let log = node.log(&GroupId::Unnamed);
     let members = log.and_then(|log| log.membership.as_ref());
     let recovery = snapshots.and_then(|snapshots| recovery(node, members, snapshots));
@@ -25,8 +25,7 @@ pub(super) fn find(
     let vote = log.zip(members).and_then(|(log, members)| vote_for_nonmember(log, members));
     let (recovery, recovery_fault) = recovery.unzip();
     // With a `peers.json`, the operator starts the node with an empty log on purpose.
-    let empty_log =
-        log.filter(|_| recovery.is_none()).and_then(|log| empty_log(node, log, remedies));
+    let empty_log = log.filter(|_| recovery.is_none()).and_then(|log| empty_log(node, log));
     let faults = recovery_fault.into_iter().chain(not_a_member).chain(vote).chain(empty_log);
     (recovery, faults.map(|fault| fault.in_group(&GroupId::Unnamed)).collect())
 }
@@ -46,13 +45,13 @@ fn one_of(servers: &[Server]) -> String {
 }
 
 /// A finding with the code R110 (problems with the membership).
-fn membership_fault(message: String, expected: String, found: &str) -> Fault {
+fn membership_fault(message: String, expected: String, found: &str) -> Finding {
     let kind = FaultKind::Broken { message, expected, found: Some(found.to_owned()) };
-    Fault::new(Code::R110, kind)
+    Finding::new(Rule::DOUBTFUL_MEMBERS, kind)
 }
 
 /// The finding that the node is not a member of its own cluster.
-fn not_a_member(node: &Node, members: &Membership) -> Option<Fault> {
+fn not_a_member(node: &NodeState, members: &Membership) -> Option<Finding> {
     let Identity { id, evidence, .. } = node.identity.as_ref()?;
     let is_member = members.servers.iter().any(|server| server.id == *id);
     // If `node.cluster` is set, the log is in etcd's format, because no other format records the
@@ -64,8 +63,9 @@ fn not_a_member(node: &Node, members: &Membership) -> Option<Fault> {
     if *evidence != Evidence::Files || !members.has_ids() || is_member || is_from_another_program {
         return None;
     }
-    let unless = match node.product {
-        Some(Product::Vault | Product::OpenBao) => {
+    // A server that takes any text as its id is usually given one in its configuration.
+    let unless = match node.server.and_then(|server| server.id_file) {
+        Some(IdFile { can_be_configured: true, needs_uuid: false }) => {
             ", unless its configuration sets another node_id"
         }
         _ => "",
@@ -78,9 +78,9 @@ fn not_a_member(node: &Node, members: &Membership) -> Option<Fault> {
 }
 
 /// The finding that the node voted for a server that is not a member.
-fn vote_for_nonmember(log: &Log, members: &Membership) -> Option<Fault> {
+fn vote_for_nonmember(log: &Log, members: &Membership) -> Option<Finding> {
     let vote = log.state.hard.vote.as_ref()?;
-    let has_hex_ids = log.has_hex_ids();
+    let has_hex_ids = has_hex_ids(log);
     let name = candidate_name(vote, has_hex_ids)?;
     let is_member = members.servers.iter().any(|server| is_vote_for(vote, server, has_hex_ids));
     let message = format!("its last vote went to {name}, which is not a member");
@@ -91,38 +91,39 @@ fn vote_for_nonmember(log: &Log, members: &Membership) -> Option<Fault> {
 /// The finding that the server created an empty log next to an old snapshot. It is returned only if
 /// the log has no current term. If the log has a current term that is too low, the rule checker
 /// reports that as R106.
-fn empty_log(node: &Node, log: &Log, remedies: &Remedies) -> Option<Fault> {
+fn empty_log(node: &NodeState, log: &Log) -> Option<Finding> {
     let snapshot = log.state.snapshot.as_ref().filter(|_| node.began_empty_log(log))?;
     // An R117 error can mean that the server keeps its log somewhere else.
     let is_misplaced_log =
-        |fault: &Fault| (fault.code, fault.severity) == (Code::R117, Severity::Error);
-    let remedy = match node.damage.kept().any(is_misplaced_log) {
+        |fault: &Finding| (fault.code, fault.severity) == (Rule::STRAY_FILES, Severity::Error);
+    let remedy = match node.damage.iter().any(is_misplaced_log) {
         true => Remedy::FindLog,
         false => Remedy::Rejoin(Rejoin::new(None, &node.other_logs)),
     };
     let message = format!(
         "the log is empty and has no current term, but its snapshot ends at {} of term {}: the \
-         server created a new log and has forgotten its vote and all later entries. Do not start \
-         it",
+         server created a new log and has forgotten its vote and all later entries",
         snapshot.index, snapshot.term
     );
     let expected = format!("at least {}", snapshot.term);
     let kind = FaultKind::Broken { message, expected, found: None };
-    let fault = Fault::new(Code::R113, kind).at_term(snapshot.term);
-    log.state.hard.term.is_none().then(|| remedies.note(fault, remedy))
+    let fault = Finding::new(Rule::MISSING_TERM, kind).at_term(snapshot.term);
+    log.state.hard.term.is_none().then(|| {
+        fault.minding(Precaution::StayStopped { server: "it", harm: "" }).with_remedy(remedy)
+    })
 }
 
 /// What the server will do with a `peers.json` at its next start, and the finding about the file.
 /// Returns `None` if the node has no such file.
 fn recovery(
-    node: &Node,
+    node: &NodeState,
     members: Option<&Membership>,
     snapshots: &Snapshots,
-) -> Option<(Recovery, Fault)> {
-    let fault = snapshots.recovery()?.clone();
+) -> Option<(Recovery, Finding)> {
+    let fault = snapshots.peers_finding()?.clone();
     let servers = snapshots.recovery_servers().unwrap_or_default();
-    let with_recovery = |fault: Fault, is_obstacle| {
-        let told = fault.kind.to_string();
+    let with_recovery = |fault: Finding, is_obstacle| {
+        let told = fault.facts.to_string();
         (Recovery { told, members: servers.to_vec(), is_obstacle }, fault)
     };
     if servers.is_empty() {
@@ -135,6 +136,10 @@ fn recovery(
     let id = node.identity.as_ref().map(|identity| &identity.id).filter(|_| has_ids);
     let is_named = |id: &String| servers.iter().any(|server| server.id == *id);
     let place = fault.place.clone();
+    let placed = |mut finding: Finding| {
+        finding.place.clone_from(&place);
+        finding
+    };
     if let Some(id) = id.filter(|id| !is_named(id)) {
         let effect =
             "after the next start it will never vote or lead, and a snapshot will replace its log";
@@ -147,7 +152,7 @@ fn recovery(
             false => format!("peers.json does not name this node, {id}: {effect}"),
         };
         return Some(with_recovery(
-            Fault { place, ..membership_fault(message, id.clone(), &ids(servers)) },
+            placed(membership_fault(message, id.clone(), &ids(servers))),
             OBSTACLE,
         ));
     }
@@ -168,8 +173,5 @@ fn recovery(
         ids(servers)
     );
     let expected = format!("some of {}", ids(members));
-    Some(with_recovery(
-        Fault { place, ..membership_fault(message, expected, &ids(servers)) },
-        NO_OBSTACLE,
-    ))
+    Some(with_recovery(placed(membership_fault(message, expected, &ids(servers))), NO_OBSTACLE))
 }

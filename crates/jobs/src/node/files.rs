@@ -2,22 +2,27 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::store::servers::with_known_state;
+use crate::store::servers::{all, owner_of_directory};
 use crate::vfs::{Fs, OpenMode};
 
 /// Where servers keep the state that replaces the beginning of their log.
-pub(crate) const STATE: [&str; 10] = [
-    "snapshots",
-    "snapshot",
-    "snap",
-    "vault.db",
-    "db",
-    "tablets",
-    "p",
-    "state_machine",
-    "rsnapshots",
-    "wsnapshots",
-];
+pub(crate) fn state_names() -> Vec<&'static str> {
+    let mut names = vec![
+        "snapshots",
+        "snapshot",
+        "snap",
+        "db",
+        "tablets",
+        "p",
+        "state_machine",
+        "rsnapshots",
+        "wsnapshots",
+    ];
+    names.extend(all().filter_map(|server| Some(server.state_file?.name)));
+    names.dedup();
+    names
+}
+
 /// Where programs keep their term and vote outside the log.
 pub(crate) const VOTE: [&str; 4] = ["meta-data", "raft_meta", "meta/raft_meta", "stable.dat"];
 /// Other files that decide whether a server starts, and as which node.
@@ -26,7 +31,7 @@ pub(crate) const OTHERS: [&str; 5] = ["node-id", "peers.info", "peers.json", "ke
 /// The names in the directory `root` that certainly hold no Raft state: a program's text log, and
 /// whatever a known server keeps beside that state.
 pub(crate) fn unrelated(fs: &dyn Fs, root: &Path) -> Vec<PathBuf> {
-    let own = with_known_state(fs, root).map(|server| server.raft_state());
+    let own = owner_of_directory(fs, root).map(|server| server.raft_state);
     let is_own = |path: &Path, name: &&str| root.join(name).starts_with(path);
     let mut paths = fs.list(root).unwrap_or_default();
     paths.retain(|path| match own {

@@ -3,10 +3,11 @@
 
 use std::collections::BTreeSet;
 
-use crate::model::{Candidate, Server, Vote};
-use crate::node::{Log, Membership, Node};
+use crate::model::{Candidate, EntryKind, Server, Vote};
+use crate::node::{Log, Membership, NodeState};
 use crate::store::raft_engine::{is_peer, peer_address};
-use crate::store::{Description, MemberAndCluster, Product};
+use crate::store::servers::owner_of_keys;
+use crate::store::{MemberAndCluster, Recognised};
 
 /// Which member of its cluster a node is.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,11 +51,11 @@ impl Identity {
 /// Returns `None` if the node's identity is unknown, or if the memberships do not show whether a
 /// TiKV store is a member.
 pub(super) fn member_id<'m>(
-    node: &Node,
+    node: &NodeState,
     memberships: impl Iterator<Item = &'m Membership>,
 ) -> Option<String> {
     let id = &node.identity.as_ref()?.id;
-    if node.product != Some(Product::Tikv) {
+    if !node.server.is_some_and(|server| server.has_regions) {
         return Some(id.clone());
     }
     let store = peer_address(id);
@@ -73,10 +74,7 @@ pub(super) fn member_id<'m>(
 /// Returns the node's identity and its cluster id. The log or the `node-id` file may record the
 /// member id. If neither does, the node is assumed to be the only member, or the member whose id
 /// matches the name of the data directory or its parent.
-pub(super) fn find(
-    description: Option<&Description>,
-    logs: &[Log],
-) -> (Option<Identity>, Option<u64>) {
+pub(super) fn find(description: &Recognised, logs: &[Log]) -> (Option<Identity>, Option<u64>) {
     let proven = |id: String, why: &str| {
         Some(Identity { why: format!("node {id}: {why}"), id, evidence: Evidence::Files })
     };
@@ -85,18 +83,21 @@ pub(super) fn find(
     {
         return (proven(format!("{:x}", ids.member), "recorded in its log"), Some(ids.cluster));
     }
-    let id_in_file = description.and_then(|description| description.layout.as_ref()?.node.clone());
+    let id_in_file = description.ownership.as_ref().and_then(|ownership| ownership.node.clone());
     if let Some(id) = id_in_file {
-        let source = description.and_then(Description::product).map(|it| it.rules().id_source());
+        let source = description.server().map(|server| server.id_source);
         return (proven(id, &format!("recorded in {}", source.unwrap_or_default())), None);
     }
-    let Some(dir) = description.and_then(|description| description.data_dir.as_deref()) else {
+    let Some(dir) = description.data_dir.as_deref() else {
         return (None, None);
     };
     let absolute = std::path::absolute(dir).unwrap_or_default();
     let dir_names: Vec<&str> =
         absolute.iter().rev().take(2).filter_map(|name| name.to_str()).collect();
-    let ending = description.and_then(|it| it.product()?.rules().id_ending(&it.store));
+    let ending = description
+        .server()
+        .and_then(|it| it.port_of(&description.store))
+        .map(|port| format!(":{port}"));
     let members = logs.iter().flat_map(|log| log.membership.iter().chain(&log.earlier));
     let ids = members.flat_map(|membership| &membership.servers).map(|server| server.id.as_str());
     let by_ending: BTreeSet<&str> =
@@ -122,7 +123,7 @@ fn infer_identity(logs: &[Log], dir_names: &[&str]) -> Option<Identity> {
     let named = |name: &&str| all.iter().find(|server| server.id == **name).copied();
     let vote = log.state.hard.vote.as_ref();
     let got_vote =
-        |server: &Server| vote.is_some_and(|vote| is_vote_for(vote, server, log.has_hex_ids()));
+        |server: &Server| vote.is_some_and(|vote| is_vote_for(vote, server, has_hex_ids(log)));
     // The log records the members only up to its last entry. If the vote is from a later term, more
     // members may have joined in between.
     let knows_members_at_vote =
@@ -146,8 +147,23 @@ fn infer_identity(logs: &[Log], dir_names: &[&str]) -> Option<Identity> {
     Some(Identity { why: format!("node {id}: {why}"), id, evidence })
 }
 
+/// Whether numeric member ids are written in hexadecimal. That is the case for ids from
+/// membership changes and from etcd and Dgraph snapshots. Ids are decimal in entries that hold
+/// a full membership, in regions, and where the facts of the server say so.
+pub(super) fn has_hex_ids(log: &Log) -> bool {
+    let mut counts = EntryKind::ALL.into_iter().zip(log.by_kind);
+    // If TiKV has not yet applied the change that adds a peer, that peer has no address, so
+    // `is_peer` does not recognise it. Therefore check every member of every membership:
+    // one recognised peer is enough.
+    let memberships = log.membership.iter().chain(&log.earlier);
+    let mut servers = memberships.flat_map(|membership| &membership.servers);
+    !counts.any(|(kind, count)| kind == EntryKind::Configuration && count > 0)
+        && !servers.any(is_peer)
+        && !owner_of_keys(&log.state).is_some_and(|server| server.has_decimal_ids)
+}
+
 /// The id or address of a vote's candidate, formatted as in the memberships. A numeric id is
-/// hexadecimal if [`has_hex_ids`](Log::has_hex_ids), and decimal otherwise. `None` for a vote
+/// hexadecimal if [`has_hex_ids`], and decimal otherwise. `None` for a vote
 /// without a candidate.
 pub(super) fn candidate_name(vote: &Vote, has_hex_ids: bool) -> Option<String> {
     match vote.candidate.as_ref()? {

@@ -5,10 +5,11 @@
 
 use std::collections::BTreeSet;
 
-use crate::decode::{self, IdNotation, JointStep, joint_majority};
+use crate::decode::{self, IdNotation, JointStep};
 use crate::model::{
     Dialect, EntryKind, GroupId, HeadRun, IndexRange, LogId, LogIndex, LogState, Server, Suffrage,
 };
+use crate::node::Membership;
 use crate::store::raft_engine::is_peer;
 use crate::store::snapshots::etcd;
 use crate::store::{Snapshot, Store, StoreError};
@@ -19,64 +20,11 @@ const CHANGES_MAX: usize = 4_096;
 /// Maximum number of full-membership entries to track. The newest are kept.
 const FULL_MEMBERSHIPS_MAX: usize = 16;
 
-/// The members of a cluster from some entry on.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Membership {
-    /// The entry that introduced this membership. For a membership from a snapshot, the term is the
-    /// snapshot's term.
-    pub since: LogId,
-    /// Every server.
-    pub servers: Vec<Server>,
-    /// During joint consensus, the ids of the old voters and of the new ones: a majority of each
-    /// set must agree. Otherwise empty.
-    pub joint: Vec<Vec<String>>,
-}
-
-impl Membership {
-    /// The membership in a snapshot; `None` if the snapshot lists no servers.
-    pub fn of_snapshot(snapshot: &Snapshot) -> Option<Membership> {
-        let since = LogId { index: snapshot.membership_index, term: snapshot.term };
-        let servers = snapshot.servers.clone();
-        (!servers.is_empty()).then_some(Membership { since, servers, joint: Vec::new() })
-    }
-
-    /// Like [`Membership::of_snapshot`], but keeps both voter sets during joint consensus. `state`
-    /// is the state of the log that the snapshot belongs to.
-    pub(super) fn of_snapshot_with_joint(
-        snapshot: &Snapshot,
-        state: &LogState,
-    ) -> Option<Membership> {
-        let since = Membership::of_snapshot(snapshot)?.since;
-        Some(Members::of_snapshot(snapshot, state).into_membership(since))
-    }
-
-    /// The ids of the voters. There are two sets during joint consensus, and a majority of each
-    /// must agree.
-    pub fn voter_sets(&self) -> Vec<BTreeSet<&str>> {
-        if !self.joint.is_empty() {
-            return self.joint.iter().map(|set| set.iter().map(String::as_str).collect()).collect();
-        }
-        let voters = self.servers.iter().filter(|server| server.suffrage == Suffrage::Voter);
-        vec![voters.map(|server| server.id.as_str()).collect()]
-    }
-
-    /// Whether any server has an id other than its address. Before version 3 of its protocol,
-    /// hashicorp/raft uses addresses as ids.
-    pub fn has_ids(&self) -> bool {
-        self.servers.iter().any(|server| server.id != server.address)
-    }
-
-    /// The smallest number of servers that can be a majority of both the old and the new voters.
-    /// `None` if the cluster is not in joint consensus.
-    pub fn joint_majority(&self) -> Option<usize> {
-        joint_majority(&self.joint)
-    }
-
-    /// Whether both memberships have the same servers and voters, in any order.
-    pub fn means_same(&self, other: &Membership) -> bool {
-        decode::same_servers(&self.servers, &other.servers)
-            && self.voter_sets() == other.voter_sets()
-    }
+/// Like [`Membership::of_snapshot`], but keeps both voter sets during joint consensus. `state` is the
+/// state of the log that the snapshot belongs to.
+pub(super) fn membership_of_snapshot(snapshot: &Snapshot, state: &LogState) -> Option<Membership> {
+    let since = Membership::of_snapshot(snapshot)?.since;
+    Some(Members::of_snapshot(snapshot, state).into_membership(since))
 }
 
 /// The members of a cluster while its membership changes are being applied, one after another.

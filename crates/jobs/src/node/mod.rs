@@ -3,30 +3,35 @@
 //!
 //! All commands use this module for such facts, so that they give the same answer.
 
-pub mod advice;
 mod cluster;
 mod contradictions;
+mod election;
+mod entries;
 pub(crate) mod files;
 mod identity;
 mod log;
 mod membership;
+mod opening;
 mod reader;
 mod requests;
+mod snapshots;
 mod times;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use crate::event::Observer;
-use crate::model::remedy::Advice;
-use crate::model::{Code, EntryHead, Fault, Findings, GroupId, Server, Severity};
-use crate::store::{Description, Level, Opened, Product, Snapshots, Store, StoreError};
+use crate::model::{EntryHead, Finding, Findings, GroupId, Rule, Server};
+use crate::store::servers::{Advisor, owner_of_keys};
+use crate::store::{Input, Level, Owner, StoreError};
 
+pub use crate::store::servers::{Log, Membership};
 pub use cluster::{Cluster, Hindrance};
+pub(crate) use entries::EntryVisitor;
 pub use identity::{Evidence, Identity};
-pub use log::Log;
-pub use membership::Membership;
-pub(crate) use reader::{EntryVisitor, Reader, check_snapshots};
+pub use opening::{lock_note, watching};
+pub(crate) use reader::Reader;
+pub(crate) use snapshots::check_snapshots;
 
 #[doc(hidden)]
 pub use crate::compat::node::*;
@@ -36,38 +41,20 @@ pub(crate) fn describe_group(group: &GroupId) -> String {
     group.name().map_or("unnamed group".to_owned(), |name| format!("group {name:?}"))
 }
 
-/// An opened store, with its data directory and snapshots if they are known.
-#[derive(Clone, Copy)]
-pub struct Source<'s> {
-    /// The store.
-    pub store: &'s dyn Store,
-    /// How the store was recognised, and which program's data directory it is in.
-    pub description: Option<&'s Description>,
-    /// The snapshots next to the store, if their location is known.
-    pub snapshots: Option<&'s Snapshots>,
-}
-
-impl<'s> From<&'s Opened> for Source<'s> {
-    fn from(opened: &'s Opened) -> Source<'s> {
-        Source {
-            store: opened.store.as_ref(),
-            description: Some(&opened.description),
-            snapshots: opened.snapshots.as_ref(),
-        }
-    }
-}
-
 /// Everything that was read from the files of one node.
 #[derive(Clone, Debug, Default)]
-pub struct Node {
+#[non_exhaustive]
+pub struct NodeState {
     /// The program that owns the log.
-    pub product: Option<Product>,
+    pub server: Option<Owner>,
     /// Which cluster member the node is.
     pub identity: Option<Identity>,
     /// The cluster id, which only etcd records.
     pub cluster: Option<u64>,
     /// One log for each Raft group.
     pub logs: Vec<Log>,
+    /// What the stable keys of these logs show.
+    pub(crate) keys: Keys,
     /// Other logs in the data directory. They were not read, but the server may use one of them.
     pub other_logs: Vec<PathBuf>,
     /// The effect of a `peers.json`, if there is one. An operator writes this file to replace the
@@ -80,6 +67,36 @@ pub struct Node {
     /// All other findings: Raft rule violations, snapshot faults, contradictions between files in
     /// the data directory, data that the server cannot read, and notes.
     pub broken: Findings,
+}
+
+/// What a comparison needs of the stable keys. A summary has this instead of the keys.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Keys {
+    /// The groups that have some.
+    pub groups: BTreeSet<GroupId>,
+    /// See [`Facts::has_hex_votes`](crate::store::servers::Facts::has_hex_votes).
+    pub has_hex_votes: bool,
+}
+
+impl Keys {
+    pub(crate) fn of(logs: &[Log]) -> Keys {
+        let with_keys = logs.iter().filter(|log| !log.state.stable.is_empty());
+        Keys {
+            groups: with_keys.map(|log| log.group.clone()).collect(),
+            has_hex_votes: logs
+                .iter()
+                .any(|log| owner_of_keys(&log.state).is_some_and(|it| it.has_hex_votes)),
+        }
+    }
+}
+
+/// Gives `findings` about `source` their remedies, unless they have them.
+pub fn advise(source: Input<'_>, findings: &mut Findings) {
+    advisor(source, &[]).advise_all(findings);
+}
+
+fn advisor<'a>(source: Input<'a>, logs: &'a [Log]) -> Advisor<'a> {
+    Advisor { description: source.description, logs, for_errors: source.store.remedy_of_errors() }
 }
 
 /// What the server will do with a `peers.json` at its next start.
@@ -107,7 +124,7 @@ pub struct StoreCheckStats {
 /// A callback that receives the head of each entry (its fields without the payload).
 pub type HeadVisitor<'e> = dyn FnMut(&GroupId, &EntryHead) + 'e;
 
-impl Node {
+impl NodeState {
     /// Reads the node in `source` and checks its logs against the rules of Raft. With `group`, only
     /// that log is read. `visit` is called with the head of every entry.
     ///
@@ -115,12 +132,13 @@ impl Node {
     /// Fails if the store cannot be read, or with `Stopped` if the observer cancels. Damage is
     /// reported as a finding, not as an error.
     pub fn read(
-        source: Source<'_>,
-        (level, group): (Level, Option<&GroupId>),
+        source: Input<'_>,
+        level: Level,
+        group: Option<&GroupId>,
         visit: Option<&mut HeadVisitor<'_>>,
         observer: &mut dyn Observer,
-    ) -> Result<Node, StoreError> {
-        reader::read(source, (level, group), visit, observer)
+    ) -> Result<NodeState, StoreError> {
+        reader::read(source, level, group, visit, observer)
     }
 
     /// All findings.
@@ -131,7 +149,7 @@ impl Node {
     }
 
     pub(crate) fn writes_own_first_entry(&self) -> bool {
-        self.product.is_some_and(|product| product.rules().writes_own_first_entry())
+        self.server.is_some_and(|server| server.writes_own_first_entry)
     }
 
     /// The log of `group`.
@@ -146,7 +164,7 @@ impl Node {
     pub(crate) fn began_empty_log(&self, log: &Log) -> bool {
         // Only hashicorp/raft servers look for a `peers.json`, so that is how they are recognised
         // here.
-        let is_hashicorp = self.product.is_some_and(|product| product.server().peers.is_some());
+        let is_hashicorp = self.server.is_some_and(|server| server.peers.is_some());
         let snapshot_term = log.state.snapshot.as_ref().map(|snapshot| snapshot.term);
         let is_empty = log.last.is_none() && !log.is_damaged;
         is_hashicorp && is_empty && snapshot_term > Some(log.state.hard.term.unwrap_or_default())
@@ -154,24 +172,20 @@ impl Node {
 
     /// The first error that keeps the server from starting on the log of `group`, or from leading;
     /// `None` if there is no such error. `verify` reports the same error.
-    pub fn obstacle(&self, group: &GroupId) -> Option<&Fault> {
-        self.advised_obstacle(group).map(|(fault, _)| fault)
-    }
-
-    /// Like [`Node::obstacle`], with the remedy.
-    pub(crate) fn advised_obstacle(&self, group: &GroupId) -> Option<(&Fault, Option<&Advice>)> {
+    pub fn obstacle(&self, group: &GroupId) -> Option<&Finding> {
         let has_snapshot = self
             .log(group)
             .is_some_and(|log| log.snapshots_in_view && log.state.snapshot.is_some());
-        let is_obstacle = |(fault, _): &(&Fault, _)| {
-            let affects_group = fault.group.as_ref().is_none_or(|of| of == group);
-            // A server ignores a damaged snapshot (R109) if another one is sound. It also ignores
-            // an entry below the first index that it uses (R127).
-            let is_ignored = (fault.code == Code::R109 && has_snapshot) || fault.code == Code::R127;
-            fault.severity == Severity::Error && affects_group && !is_ignored
+        let is_obstacle = |finding: &&Finding| {
+            let affects_group = finding.group.as_ref().is_none_or(|of| of == group);
+            // A server ignores a damaged snapshot if another one is sound, and an entry below the
+            // first index that it uses.
+            let is_ignored = (finding.code == Rule::BROKEN_SNAPSHOT && has_snapshot)
+                || finding.code == Rule::UNFIT_INDEX;
+            finding.is_error() && affects_group && !is_ignored
         };
         // A damaged snapshot is the cause of the gap that it leaves.
-        let obstacles = self.damage.advised().chain(self.broken.advised()).filter(is_obstacle);
-        obstacles.min_by_key(|(fault, _)| fault.code != Code::R109)
+        let obstacles = self.damage.iter().chain(self.broken.iter()).filter(is_obstacle);
+        obstacles.min_by_key(|finding| finding.code != Rule::BROKEN_SNAPSHOT)
     }
 }

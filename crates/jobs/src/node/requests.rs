@@ -1,12 +1,11 @@
 //! Finds a request that no known release of a node's server has. A server without it stops there.
 
-use crate::decode::{Program, unknown_request};
-use crate::model::{Code, Entry, EntryKind, Fault, FaultKind, GroupId, LogIndex, LogState};
-use crate::node::Source;
-use crate::store::Product;
+use crate::model::{Entry, EntryKind, FaultKind, Finding, GroupId, LogIndex, LogState, Rule};
+use crate::store::Input;
+use crate::store::servers::decoders::Decoder;
 
 pub(super) struct UnknownRequests {
-    program: Program,
+    decoder: &'static Decoder,
     server: &'static str,
     /// The server does not apply the entries in its snapshot again.
     covered: Option<LogIndex>,
@@ -15,15 +14,11 @@ pub(super) struct UnknownRequests {
 
 impl UnknownRequests {
     /// `None` unless the server stops at a request that it does not know.
-    pub(super) fn of(source: Source<'_>, state: &LogState) -> Option<UnknownRequests> {
-        let product = source.description?.product()?;
-        let program = match product {
-            Product::Consul => Program::Consul,
-            Product::Nomad => Program::Nomad,
-            _ => return None,
-        };
+    pub(super) fn of(source: Input<'_>, state: &LogState) -> Option<UnknownRequests> {
+        let server = source.description.server()?;
+        let decoder = server.decoder.filter(|decoder| decoder.is_known_type.is_some())?;
         let covered = state.snapshot.as_ref().map(|snapshot| snapshot.index);
-        Some(UnknownRequests { program, server: product.server().name, covered, first: None })
+        Some(UnknownRequests { decoder, server: server.name, covered, first: None })
     }
 
     pub(super) fn add(&mut self, entry: &Entry) {
@@ -31,19 +26,19 @@ impl UnknownRequests {
         let is_whole = entry.extra.extensions.as_ref().is_none_or(|bytes| bytes.is_empty());
         let is_applied = entry.kind == EntryKind::Command && Some(entry.index) > self.covered;
         if self.first.is_none() && is_applied && is_whole {
-            let kind = unknown_request(self.program, entry.payload_bytes());
+            let kind = self.decoder.unknown_request(entry.payload_bytes());
             self.first = kind.map(|kind| (entry.index, kind));
         }
     }
 
-    pub(super) fn fault(self) -> Option<Fault> {
+    pub(super) fn fault(self) -> Option<Finding> {
         let (index, kind) = self.first?;
         let found = format!(
             "no release of {} that raftlog knows has the request type {kind}; a server without it \
              stops at entry {index}",
             self.server
         );
-        let fault = Fault::new(Code::R130, FaultKind::Note { found });
+        let fault = Finding::new(Rule::HARMFUL_START, FaultKind::Note { found });
         Some(fault.in_group(&GroupId::Unnamed).at_index(index))
     }
 }

@@ -2,16 +2,16 @@
 //! two encodings, the old or the new form ([`TimeForm`]). Some server releases read only one form.
 //! A log in the other form is sound, but these releases do not start on it.
 
-use crate::model::remedy::{Remedies, Remedy};
-use crate::model::{AppendTime, Code, Fault, FaultKind, GroupId, LogIndex, Place, TimeForm};
-use crate::node::Source;
-use crate::store::Located;
-use crate::store::releases::{Refusal, Server, Trouble};
+use crate::model::remedy::Remedy;
+use crate::model::{AppendTime, FaultKind, Finding, GroupId, LogIndex, Place, Rule, TimeForm};
+use crate::store::Input;
+use crate::store::releases::{Refusal, Trouble};
+use crate::store::{Located, Owner};
 use std::path::PathBuf;
 
 /// Counts append times that the node's server cannot read.
 pub(super) struct UnreadableTimes {
-    server: &'static Server,
+    server: Owner,
     /// The releases that cannot read `form`.
     refusal: &'static Refusal,
     form: TimeForm,
@@ -24,8 +24,8 @@ pub(super) struct UnreadableTimes {
 impl UnreadableTimes {
     /// Returns `None` if the server is unknown or reads both forms, or if the log format has only
     /// one form.
-    pub(super) fn of(source: Source<'_>) -> Option<UnreadableTimes> {
-        let server = source.description?.layout.as_ref()?.product.server();
+    pub(super) fn of(source: Input<'_>) -> Option<UnreadableTimes> {
+        let server = source.description.ownership.as_ref()?.server;
         let refusal = |form| Some((form, server.refusal(Trouble::Times(form))?));
         let (form, refusal) = [TimeForm::Old, TimeForm::New].into_iter().find_map(refusal)?;
         let has_both_forms = source.store.profile().holds.time_form_matters;
@@ -33,7 +33,7 @@ impl UnreadableTimes {
             server,
             refusal,
             form,
-            log: source.description?.store.clone(),
+            log: source.description.store.clone(),
             count: 0,
             first_entry: None,
         })
@@ -48,7 +48,7 @@ impl UnreadableTimes {
     }
 
     /// The finding R121; `None` if the server can read all append times.
-    pub(super) fn fault(self, remedies: &Remedies) -> Option<Fault> {
+    pub(super) fn fault(self) -> Option<Finding> {
         let UnreadableTimes { server, refusal, form, log, count, first_entry } = self;
         let (index, place) = first_entry?;
         let (found, wanted, other_form) = match form {
@@ -65,9 +65,10 @@ impl UnreadableTimes {
             expected: format!("append times in the {wanted} form"),
             found: None,
         };
-        let mut fault = Fault::new(Code::R121, kind).in_group(&GroupId::Unnamed).at_index(index);
+        let mut fault =
+            Finding::new(Rule::REFUSED_DATA, kind).in_group(&GroupId::Unnamed).at_index(index);
         let log = place.as_ref().map_or(log, |place| place.file.to_path_buf());
         fault.place = place;
-        Some(remedies.note(fault, Remedy::RewriteTimes(log, other_form)))
+        Some(fault.with_remedy(Remedy::RewriteTimes(log, other_form)))
     }
 }

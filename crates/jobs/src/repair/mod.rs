@@ -5,7 +5,7 @@
 //! and then renamed. The damaged store is never changed.
 
 mod outcome;
-mod patient;
+mod request;
 mod rule_check;
 
 use std::collections::BTreeSet;
@@ -15,29 +15,34 @@ use std::sync::Arc;
 use crate::copy::{BatchWriter, Rejection, compare_entries};
 use crate::decode;
 use crate::event::{Meter, Observer, Phase, Stopped};
-use crate::model::remedy::Remedies;
 use crate::model::{
-    Code, EntryFields, EntryHead, EntryKind, Fault, Findings, GroupId, IndexRange, LogIndex,
-    Severity, StateFields,
+    Code, EntryFields, EntryHead, EntryKind, Fault, Finding, Findings, GroupId, IndexRange,
+    LogIndex, Rule, Severity, StateFields,
 };
-use crate::node::{Cluster, HeadVisitor, Membership, Node, Source, check_snapshots};
+use crate::node::{Cluster, HeadVisitor, Membership, NodeState, check_snapshots};
 use crate::repair::outcome::state_word;
 use crate::repair::rule_check::RuleCheck;
-use crate::store::open::{OpenOptions, SinkOptions, create_sink, memberships, open, profile};
+use crate::store::open::{OpenOptions, SinkOptions, create_sink, memberships, profile};
 use crate::store::salvage::{Salvage, StateOrigin};
-use crate::store::snapshots::Checked as CheckedSnapshots;
+use crate::store::snapshots::Proven;
 use crate::store::target::{Sealed, Target};
-use crate::store::{Format, Level, RedbSchema, Snapshots, Store, StoreError};
+use crate::store::{Format, Level, OpenStore, RedbSchema, Snapshots, Store, StoreError, unwatched};
 use crate::vfs::{Clock, Fs};
 
-pub use outcome::{Dropped, GroupRepair, Repair, Wholeness};
-pub use patient::{Patient, Repaired};
+pub use outcome::Repair;
+#[doc(hidden)]
+pub use outcome::{Dropped, GroupRepair, Wholeness};
+pub use request::{Repaired, Request};
+
+#[doc(hidden)]
+pub use crate::compat::repair::*;
 
 /// Maximum number of holes that the report lists. A hole is a range of missing indexes. Further
 /// holes are only counted.
 const HOLES_MAX: usize = 1_000;
 
 /// A store to repair, and the target.
+#[doc(hidden)]
 pub struct Job<'j> {
     /// The damaged store.
     pub salvage: &'j dyn Salvage,
@@ -104,35 +109,56 @@ impl From<Stopped> for Error {
 ///
 /// # Errors
 /// See [`Error`].
+#[doc(hidden)]
 pub fn run(job: Job<'_>, source: &Path, observer: &mut dyn Observer) -> Result<Repair, Error> {
-    run_noting(job, source, &Remedies::default(), observer)
+    run_and_examine(job, source, observer).map(|(repair, _)| repair)
 }
 
-/// Like [`run`], and notes the remedies that `verify` finds in the source.
-fn run_noting(
+/// What `verify` finds in and around a source.
+struct Seen {
+    /// The errors in other files. [`Repair::beside`] is their view.
+    beside: Vec<Finding>,
+    /// The findings that came with a remedy or a precaution.
+    in_source: Vec<Finding>,
+}
+
+fn has_advice(finding: &Finding) -> bool {
+    finding.advice.as_ref().is_some_and(|it| it.is_untold())
+        || finding.precautions().next().is_some()
+}
+
+/// `finding` without its usual remedy. The caller knows the data directory, and so chooses that better.
+fn as_found(finding: &Finding) -> Finding {
+    let mut finding = finding.clone();
+    let own = finding.advice.take().filter(|advice| advice.is_untold());
+    finding.with_remedy(own.map(|advice| advice.remedy))
+}
+
+/// Like [`run`], and returns what `verify` finds.
+fn run_and_examine(
     mut job: Job<'_>,
     source: &Path,
-    remedies: &Remedies,
     observer: &mut dyn Observer,
-) -> Result<Repair, Error> {
+) -> Result<(Repair, Seen), Error> {
     job.target.refuse_overlap(source)?;
     job.target = job.target.with_permissions_of(source)?;
     let snapshots = check_snapshots(job.snapshots, Level::Full, observer)?;
     let mut repair = initial_report(&job, &snapshots);
     let written = job.copy(&mut repair, &snapshots, observer)?;
-    job.examine_source(source, &mut repair, &snapshots, remedies, observer)?;
+    let seen = job.examine_source(source, &mut repair, &snapshots, observer)?;
+    repair.beside = seen.beside.iter().map(Fault::from).collect();
     if repair.entries == 0 && repair.state == "lost" {
         let salvaged = job.salvage.groups().first().map(|group| job.salvage.salvaged(group));
         let faults = salvaged.map_or(Vec::new(), |salvaged| salvaged.dropped.clone());
         let (path, format) = (source.to_owned(), job.salvage.format());
         return Err(Error::Nothing { path, format, faults });
     }
-    let Some(sealed) = written else { return Ok(repair) };
+    let Some(sealed) = written else { return Ok((repair, seen)) };
     match job.compare(&sealed, &mut repair, observer) {
         Ok(()) => {
             let path = sealed.publish()?;
             repair.out = Some(path.to_string_lossy().into_owned());
-            Ok(repair)
+            Ok((repair, seen))
         }
         Err(Rejection::Failed(error)) => Err(error.into()),
         Err(Rejection::Different(difference)) => {
@@ -146,14 +172,14 @@ fn lost_files(salvage: &dyn Salvage) -> Vec<String> {
     let lost = salvage.left_out().iter().filter(|fault| fault.severity == Severity::Error);
     let words = |fault: &Fault| match fault.group.as_ref().and_then(GroupId::name) {
         // The message of R118 says "this region" without its name.
-        Some(name) if fault.code == Code::R118 => format!("group {name}: {}", fault.kind),
+        Some(name) if fault.code == Code::STATE_MISMATCH => format!("group {name}: {}", fault.kind),
         _ => fault.kind.to_string(),
     };
     lost.map(words).collect()
 }
 
 /// The initial report, before any entry is read.
-fn initial_report(job: &Job<'_>, snapshots: &CheckedSnapshots) -> Repair {
+fn initial_report(job: &Job<'_>, snapshots: &Proven) -> Repair {
     let lost_files = lost_files(job.salvage);
     let mut repair = Repair {
         format: job.salvage.format().as_str().to_owned(),
@@ -195,7 +221,7 @@ impl Job<'_> {
     /// The last index that a snapshot of the group covers, or `None` if there is no snapshot. A
     /// snapshot marker in the log counts only if raftlog does not know where the server keeps its
     /// snapshots (`snapshots.in_view` is false).
-    fn covered_to(&self, group: &GroupId, snapshots: &CheckedSnapshots) -> Option<LogIndex> {
+    fn covered_to(&self, group: &GroupId, snapshots: &Proven) -> Option<LogIndex> {
         let beside = snapshots.newest.as_ref().map(|newest| newest.index);
         let marked = self.salvage.state(group).snapshot_id().map(|id| id.index);
         beside.max(marked.filter(|_| !snapshots.in_view))
@@ -207,7 +233,7 @@ impl Job<'_> {
     fn copy(
         &self,
         repair: &mut Repair,
-        snapshots: &CheckedSnapshots,
+        snapshots: &Proven,
         observer: &mut dyn Observer,
     ) -> Result<Option<Sealed>, Error> {
         let origin = self.salvage.redb();
@@ -275,7 +301,7 @@ impl Job<'_> {
     /// Whether the log lacks an entry that no snapshot covers, either in a hole or between the
     /// newest snapshot and the first entry. When hashicorp/raft reaches such an entry, it fails
     /// with "log not found".
-    fn has_fatal_hole(&self, repair: &Repair, snapshots: &CheckedSnapshots) -> bool {
+    fn has_fatal_hole(&self, repair: &Repair, snapshots: &Proven) -> bool {
         let covered = self.covered_to(&GroupId::Unnamed, snapshots).unwrap_or_default();
         let is_reached = |hole: &IndexRange| {
             hole.last() > covered && repair.last_index.is_some_and(|last| hole.first() < last)
@@ -293,7 +319,7 @@ impl Job<'_> {
         &self,
         group: &GroupId,
         first: Option<LogIndex>,
-        snapshots: &CheckedSnapshots,
+        snapshots: &Proven,
     ) -> bool {
         let covered = self.covered_to(group, snapshots);
         let is_covered = match first.and_then(LogIndex::previous) {
@@ -304,7 +330,7 @@ impl Job<'_> {
     }
 
     /// See [`Repair::holes_covered_to`]. Only for a store with a single log.
-    fn holes_covered_to(&self, repair: &Repair, snapshots: &CheckedSnapshots) -> Option<LogIndex> {
+    fn holes_covered_to(&self, repair: &Repair, snapshots: &Proven) -> Option<LogIndex> {
         let groups = self.salvage.groups();
         let [group] = &groups[..] else { return None };
         let covered = self.covered_to(group, snapshots)?;
@@ -320,7 +346,7 @@ impl Job<'_> {
     /// The number of voters in the newest membership, taken from the saved entries or the newest
     /// snapshot. Returns `None` if the number is unknown, or if the store does not have exactly one
     /// log.
-    fn saved_voter_count(&self, snapshots: &CheckedSnapshots) -> Result<Option<u64>, Error> {
+    fn saved_voter_count(&self, snapshots: &Proven) -> Result<Option<u64>, Error> {
         let groups = self.salvage.groups();
         let [group] = &groups[..] else { return Ok(None) };
         let state = rule_check::state_with_snapshot(self.salvage, group, snapshots);
@@ -351,8 +377,8 @@ impl Job<'_> {
         Ok(voters.filter(|voters| *voters > 0))
     }
 
-    /// Adds to `repair` the errors that `verify` finds in files next to the source. If entries are
-    /// missing and no snapshot covers them, this function also records two hints about where those
+    /// Reads the source as `verify` does. If entries are
+    /// missing and no snapshot covers them, this function records in `repair` two hints about where those
     /// entries may still be found. The first is the list of missing ranges that `inspect` can still
     /// read in the source. The second is the number of voters, because other voters may have the
     /// entries.
@@ -360,25 +386,30 @@ impl Job<'_> {
         &self,
         source: &Path,
         repair: &mut Repair,
-        snapshots: &CheckedSnapshots,
-        remedies: &Remedies,
+        snapshots: &Proven,
         observer: &mut dyn Observer,
-    ) -> Result<(), Error> {
+    ) -> Result<Seen, Error> {
         let needs_other_voters =
             repair.wholeness() == Wholeness::Holes && !repair.covered_by_snapshot;
-        let is_error = |fault: &Fault| fault.severity == Severity::Error;
-        repair.beside.extend(snapshots.faults.iter().filter(|fault| is_error(fault)).cloned());
+        let beside: Vec<Finding> =
+            snapshots.findings.iter().filter(|it| it.is_error()).cloned().collect();
         let options = OpenOptions { redb: self.redb.clone(), ..OpenOptions::default() };
-        let opened = match open(self.fs, self.clock, source, &options) {
+        let opened = match OpenStore::open(self.fs, self.clock, source, &options, &mut unwatched) {
             Ok(opened) => opened,
-            Err(error @ StoreError::Io(_)) => return Err(error.into()),
-            // The source is too damaged to be opened as usual, but the saved entries may name the
-            // members.
-            Err(_) if needs_other_voters => {
-                repair.voters = self.saved_voter_count(snapshots)?;
-                return Ok(());
+            Err(error) if matches!(error.other(), Some(StoreError::Io(_))) => {
+                return Err(Error::Store(error.into()));
             }
-            Err(_) => return Ok(()),
+            Err(error) => {
+                // The source is too damaged to be opened as usual, but the saved entries may name the
+                // members.
+                if needs_other_voters {
+                    repair.voters = self.saved_voter_count(snapshots)?;
+                }
+                return Ok(Seen {
+                    beside,
+                    in_source: error.finding().map(as_found).into_iter().collect(),
+                });
+            }
         };
         // A new member from etcd's store has all that the store has applied.
         let in_store = opened.store.applied().filter(|_| self.salvage.outrun().is_some());
@@ -405,51 +436,46 @@ impl Job<'_> {
             if can_find_missing && needs_other_voters { Some(&mut add_readable) } else { None };
         // Only a full check finds every broken snapshot, and damage in parts of the source that are
         // not copied, such as redb's own tables.
-        let needs_full_check = !repair.beside.is_empty() || repair.wholeness() == Wholeness::Whole;
+        let needs_full_check = !beside.is_empty() || repair.wholeness() == Wholeness::Whole;
         let level = if needs_full_check { Level::Full } else { Level::Quick };
         let every_group = None;
-        let node = Node::read(Source::from(&opened), (level, every_group), each, observer)?;
-        for (fault, advice) in node.damage.advised().chain(node.broken.advised()) {
-            if let Some(advice) = advice.filter(|advice| advice.is_untold()) {
-                remedies.note(fault.clone(), advice.remedy.clone());
-            }
-        }
+        let node = NodeState::read((&opened).into(), level, every_group, each, observer)?;
         // When the source is read as usual, without the salvage, etcd's key-value store may turn
         // out to have applied more entries than the damaged log holds (R118). That error is left
         // out if the new log reaches the last applied entry.
         let state = opened.store.state(&GroupId::Unnamed).ok();
         let (applied, last) = (opened.store.applied(), state.and_then(|state| state.bounds));
         let is_caught_up = last.map(IndexRange::last) < applied && applied <= repair.last_index;
-        let is_error_in_other_file = |fault: &Fault| {
-            let place = fault.place.as_ref();
-            let is_solved = is_caught_up && fault.code == Code::R118;
-            is_error(fault)
+        let is_error_in_other_file = |finding: &&Finding| {
+            let is_solved = is_caught_up && finding.code == Rule::STATE_MISMATCH;
+            finding.is_error()
                 && !is_solved
-                && place.is_some_and(|place| !place.file.starts_with(source))
+                && finding.file().is_some_and(|file| !file.starts_with(source))
         };
-        repair.beside =
-            node.findings().kept().filter(|fault| is_error_in_other_file(fault)).cloned().collect();
+        let findings = node.findings();
+        let beside: Vec<Finding> =
+            findings.iter().filter(is_error_in_other_file).map(as_found).collect();
+        let in_source = findings.iter().filter(|it| has_advice(it)).map(as_found).collect();
         // An error in another file can make a sound log break Raft rules. For example, a damaged
-        // snapshot leaves a gap before the first entry. So if other files have errors
-        // (`repair.beside`), only damage to the log itself counts.
-        let is_damage_to_log = |fault: &Fault| {
-            fault.severity > Severity::Info
-                && fault.place.as_ref().is_some_and(|place| place.file.starts_with(source))
+        // snapshot leaves a gap before the first entry. So then only damage to the log itself counts.
+        let is_damage_to_log = |finding: &Finding| {
+            finding.severity > Severity::Info
+                && finding.file().is_some_and(|file| file.starts_with(source))
         };
-        repair.is_source_sound = match repair.beside.is_empty() {
-            true => node.findings().is_sound(),
-            false => !node.damage.kept().any(is_damage_to_log),
+        repair.is_source_sound = match beside.is_empty() {
+            true => findings.is_sound(),
+            false => !node.damage.iter().any(is_damage_to_log),
         };
         if !needs_other_voters {
-            return Ok(());
+            return Ok(Seen { beside, in_source });
         }
-        let voters = Cluster::of([&node], &GroupId::Unnamed).voter_count();
+        let voters = Cluster::of_nodes([&node], &GroupId::Unnamed).voter_count();
         repair.left_in_source = readable;
         repair.voters = match voters {
             Some(voters) => Some(voters as u64),
             None => self.saved_voter_count(snapshots)?,
         };
-        Ok(())
+        Ok(Seen { beside, in_source })
     }
 
     /// Opens the written store. The tables of a log in redb are usually detected by their content.
@@ -465,7 +491,10 @@ impl Job<'_> {
         let open_with = |redb: &RedbSchema| {
             let redb = RedbSchema { file_pattern: file_pattern.clone(), ..redb.clone() };
             let alone = OpenOptions { alone: true, redb, ..OpenOptions::default() };
-            Ok(open(self.fs, self.clock, &sealed.partial(), &alone)?.store)
+            Ok::<_, StoreError>(
+                OpenStore::open(self.fs, self.clock, &sealed.partial(), &alone, &mut unwatched)?
+                    .store,
+            )
         };
         let found = open_with(self.redb);
         let groups_differ = match &found {
@@ -514,14 +543,22 @@ impl Job<'_> {
     }
 }
 
-/// Everything that is wrong with the source and with the new store, as findings.
-pub fn findings(salvage: &dyn Salvage, repair: &Repair) -> Findings {
-    let mut findings = Findings::default();
-    for group in salvage.groups() {
-        findings.extend(salvage.salvaged(&group).dropped.iter().cloned());
-    }
-    findings.extend(salvage.renewed().iter().cloned());
-    findings.extend(salvage.left_out().iter().cloned());
-    findings.extend(repair.broken.iter().chain(&repair.beside).cloned());
-    findings
+/// Everything that is wrong with the source and with the new store, apart from what lies beside it.
+/// A salvage reports only faults. Where the usual reader has `found` the same, its finding counts.
+pub(crate) fn findings_in_log(
+    salvage: &dyn Salvage,
+    repair: &Repair,
+    found: &[Finding],
+) -> Findings {
+    let groups = salvage.groups();
+    let dropped = groups.iter().flat_map(|group| &salvage.salvaged(group).dropped);
+    let faults = dropped.chain(salvage.renewed()).chain(salvage.left_out()).chain(&repair.broken);
+    let finding = |fault: &Fault| {
+        let same = found.iter().chain(salvage.inherited()).find(|it| it.is_shown_by(fault));
+        let Some(mut finding) = same.cloned() else { return fault.clone().into() };
+        (finding.severity, finding.index, finding.term) = (fault.severity, fault.index, fault.term);
+        finding.group.clone_from(&fault.group);
+        finding
+    };
+    faults.map(finding).collect()
 }

@@ -11,14 +11,14 @@ use crate::store::Format;
 use crate::store::open::{SinkOptions, memberships, profile, purge_mark, terms_may_fall};
 use crate::store::redb::places_of_vote;
 use crate::store::salvage::{Salvage, Salvaged, StateOrigin};
-use crate::store::snapshots::Checked as CheckedSnapshots;
+use crate::store::snapshots::Proven;
 
 /// The saved state of a group. Snapshots next to the source belong to the unnamed group, which is
 /// the only group of a single-log store. For that group, the newest snapshot is added to the state.
 pub(super) fn state_with_snapshot(
     salvage: &dyn Salvage,
     group: &GroupId,
-    snapshots: &CheckedSnapshots,
+    snapshots: &Proven,
 ) -> LogState {
     let mut state = salvage.state(group);
     if *group == GroupId::Unnamed {
@@ -39,7 +39,7 @@ impl<'s> RuleCheck<'s> {
     pub(super) fn new(
         job: &Job<'_>,
         (group, state): (&GroupId, &'s LogState),
-        snapshots: &CheckedSnapshots,
+        snapshots: &Proven,
         options: &SinkOptions,
     ) -> RuleCheck<'s> {
         let profile = profile(job.salvage.format(), options);
@@ -95,28 +95,28 @@ impl<'s> RuleCheck<'s> {
         // Whether term and vote come from the newest database commit, as far as raftlog can tell.
         let is_state_newest = salvaged.state < StateOrigin::CommitBefore;
         let mut state = salvaged.state;
-        for fault in found.into_sorted() {
+        for fault in found.by_place().into_iter().map(Fault::from) {
             // Whether the error only repeats a loss that `repair` already contains.
             let is_known_loss = match fault.code {
                 // Entries are missing between others, or after the snapshot.
-                Code::R101 | Code::R107 => has_holes,
+                Code::HOLE | Code::GAP_AFTER_SNAPSHOT => has_holes,
                 // The commit index or the state machine is ahead of the log.
-                Code::R105 | Code::R118 => misses_end,
+                Code::COMMIT_BEYOND_LOG | Code::STATE_MISMATCH => misses_end,
                 // The current term is too low or missing.
-                Code::R106 | Code::R113 => !is_state_newest,
+                Code::LOW_TERM | Code::MISSING_TERM => !is_state_newest,
                 _ => false,
             };
             if is_known_loss || fault.severity != Severity::Error {
                 continue;
             }
             match fault.code {
-                Code::R105 | Code::R118 => group.open_end = true,
+                Code::COMMIT_BEYOND_LOG | Code::STATE_MISMATCH => group.open_end = true,
                 // The source itself recorded two states that disagree. Nothing is lost.
-                Code::R106 if salvaged.odd.contains(&fault) => {}
-                Code::R106 => state = state.max(StateOrigin::CommitBefore),
-                Code::R113 => state = StateOrigin::Lost,
+                Code::LOW_TERM if salvaged.odd.contains(&fault) => {}
+                Code::LOW_TERM => state = state.max(StateOrigin::CommitBefore),
+                Code::MISSING_TERM => state = StateOrigin::Lost,
                 // The term could not be read.
-                Code::R125 if known.hard.term.is_none() => state = StateOrigin::Lost,
+                Code::IMPOSSIBLE_STATE if known.hard.term.is_none() => state = StateOrigin::Lost,
                 _ => {}
             }
             repair.broken_rules += 1;
@@ -136,9 +136,8 @@ fn lost_at_end(
     found: &Findings,
     (group, salvaged): (&GroupRepair, &Salvaged),
 ) -> Option<IndexRange> {
-    let is_error = |fault: &&Fault| fault.severity == Severity::Error;
     // R118: the state machine applied more than the log holds.
-    let applied = found.kept().filter(is_error).filter(|fault| fault.code == Code::R118);
+    let applied = found.iter().filter(|it| it.is_error() && it.code == Code::STATE_MISMATCH.into());
     let reached = applied.filter_map(|fault| fault.index).max().max(state.hard.commit)?;
     let covered = state.covered_id().map(|id| id.index);
     let last_hole = salvaged.missing.last().map(|hole| hole.last());

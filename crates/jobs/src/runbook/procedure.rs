@@ -1,12 +1,11 @@
 //! The procedures that `raftlog runbook` prints. Each switches the nodes of a cluster to another
 //! log format, and is a set of values for the placeholders of the template `switch.md`.
 
-mod program;
 mod wal;
 
-use self::program::{ANY_REDB_PROGRAM, DKRON, Program};
+use crate::store::Format;
 use crate::store::releases::{Release, Releases, Trouble};
-use crate::store::{Format, Product};
+use crate::store::servers::services::{ANY_REDB_PROGRAM, DKRON, Program};
 
 /// The name of a procedure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -189,7 +188,7 @@ impl Procedure {
 
     /// The first release that opens the new log; empty if all do.
     fn oldest_release(&self) -> String {
-        let store = self.program.product.and_then(|product| product.server().store(self.to.format));
+        let store = self.program.server().and_then(|server| server.store(self.to.format));
         match store.map(|store| store.releases) {
             Some(Releases::From(Release(major, minor, patch))) => {
                 format!("{major}.{minor}.{patch}")
@@ -202,7 +201,7 @@ impl Procedure {
     /// the new log, and what to prepare.
     fn notes(&self) -> Vec<String> {
         let mut notes = Vec::new();
-        let server = self.program.product.map(Product::server);
+        let server = self.program.server();
         if let Some((server, store)) =
             server.and_then(|server| Some((server, server.store(self.to.format)?)))
         {

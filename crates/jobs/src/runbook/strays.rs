@@ -14,12 +14,14 @@ use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 
+use crate::model::remedy::Advice;
 use crate::model::{
     AppendInstant, Entry, EntryKind, GroupId, IndexRange, IoError, LogId, LogIndex,
 };
 use crate::runbook::Name;
+use crate::store::open::{Cause, Found};
 use crate::store::redb::placeholder;
-use crate::store::{Entries, Opened, Snapshot, StoreError};
+use crate::store::{Entries, OpenError, OpenStore, Snapshot, StoreError};
 use crate::vfs::{FileKind, Fs, Holder, LockState, Writers};
 
 #[doc(hidden)]
@@ -64,7 +66,7 @@ pub enum Verdict {
 struct FoundLog {
     path: PathBuf,
     name: String,
-    opened: Opened,
+    opened: OpenStore,
     groups: BTreeSet<GroupId>,
 }
 
@@ -194,15 +196,15 @@ fn is_same_write(a: &Entry, b: &Entry) -> bool {
 /// # Errors
 /// When a log cannot be read, the server does not support the target format, or the server would be
 /// unable to start with the remaining log.
-pub fn strays(
+pub fn find(
     fs: &dyn Fs,
     procedure: Name,
     places: Places<'_>,
     keep: Option<&str>,
-    open: &mut dyn FnMut(&Path) -> Result<Opened, StoreError>,
-) -> Result<Verdict, StoreError> {
+    open: &mut dyn FnMut(&Path) -> Result<OpenStore, OpenError>,
+) -> Result<Verdict, OpenError> {
     let mut empty = Vec::new();
-    let mut open_log = |path: &Path| -> Result<Option<FoundLog>, StoreError> {
+    let mut open_log = |path: &Path| -> Result<Option<FoundLog>, OpenError> {
         match contents(fs, path).map_err(|error| IoError::new("access", path, error))? {
             Contents::Nothing => return Ok(None),
             Contents::Empty => {
@@ -221,7 +223,7 @@ pub fn strays(
                 Ok(Some(FoundLog { path: path.to_owned(), name, opened, groups }))
             }
             // A server was stopped before it wrote anything to its new log.
-            Err(StoreError::NotFound { .. }) => {
+            Err(error) if matches!(error.other(), Some(StoreError::NotFound { .. })) => {
                 empty.push(path.to_owned());
                 Ok(None)
             }
@@ -231,7 +233,7 @@ pub fn strays(
     let log = open_log(places.log)?;
     let new_log = if places.log == places.new_log { None } else { open_log(places.new_log)? };
     for found in [&log, &new_log].into_iter().flatten() {
-        refuse_unreadable_format(procedure, found)?;
+        refuse_unreadable_format(fs, procedure, found)?;
     }
     let own_may_be_new_log = log.is_none() || places.log == places.new_log;
     let (own, other) = match (log, new_log) {
@@ -547,20 +549,25 @@ fn check_server_can_start(own: &FoundLog, foreign: &[Snapshot]) -> Result<(), St
 }
 
 /// Fails if the server cannot open the procedure's target format.
-fn refuse_unreadable_format(procedure: Name, log: &FoundLog) -> Result<(), StoreError> {
-    let target = procedure.procedure().to.format;
-    let description = &log.opened.description;
-    let product = description.product();
-    let Some(what) = product.and_then(|product| product.server().missing_backend(target)) else {
+fn refuse_unreadable_format(fs: &dyn Fs, procedure: Name, log: &FoundLog) -> Result<(), OpenError> {
+    let (target, description) = (procedure.procedure().to.format, &log.opened.description);
+    let Some(what) = description.server().and_then(|server| server.missing_backend(target)) else {
         return Ok(());
     };
     // If the log already has this format, the server would create an empty log next to it.
-    let convert = description.conversion_for_server().filter(|_| description.format == target);
+    let convert = description.conversion(fs).filter(|_| description.format == target);
     let way_out = match convert {
-        Some(convert) => format!("do not start the server until you convert its log: {convert}"),
-        None => "leave the log as it is".to_owned(),
+        Some(_) => "do not start the server until you convert its log",
+        None => "leave the log as it is",
     };
-    Err(StoreError::Unsupported { path: log.path.clone(), what, way_out })
+    let error =
+        StoreError::Unsupported { path: log.path.clone(), what, way_out: way_out.to_owned() };
+    let advice = convert.map(|remedy| Advice::usual(remedy, log.path.as_path().into()));
+    Err(OpenError::from(Cause::Other(error, advice)).about(
+        fs,
+        &log.path,
+        Some(Found::Store(Box::new(description.clone()))),
+    ))
 }
 
 /// The process that has the log at `path` open, or `None` if no such process is found. This

@@ -1,5 +1,8 @@
-//! Verifies a store: its files, its entries and the rules of Raft.
+//! Verifies a store, a data directory or an archive: its files, its entries, the rules of Raft, and
+//! whether its server will start.
 
+mod report;
+mod request;
 mod start;
 
 use std::collections::BTreeMap;
@@ -11,29 +14,20 @@ use serde::Serialize;
 
 use crate::event::{Observer, Stopped};
 use crate::model::{Findings, GroupId};
-use crate::node::{self, Log, Node, describe_group};
-use crate::store::{Description, Level, Opened, Snapshots, Store, StoreError};
+use crate::node::{self, Log, NodeState, describe_group};
+use crate::store::{Input, Level, Snapshots, StoreError};
 use crate::vfs::Fs;
 
+pub use report::{Problem, Report, Sizes};
+pub use request::Request;
 pub use start::{Answer, Start};
 
-/// Options of [`verify`].
-#[derive(Clone, Debug)]
-pub struct Options {
-    /// How thoroughly the files are checked.
-    pub level: Level,
-    /// The group to verify, or `None` for all groups.
-    pub group: Option<GroupId>,
-}
-
-impl Default for Options {
-    fn default() -> Self {
-        Options { level: Level::Full, group: None }
-    }
-}
+#[doc(hidden)]
+pub use crate::compat::verify::*;
 
 /// The result of verifying one store.
 #[derive(Clone, Debug)]
+#[doc(hidden)]
 pub struct Outcome {
     /// The summary for the JSON output.
     pub verdict: Verdict,
@@ -69,6 +63,7 @@ pub struct Verdict {
 
 /// Why verification ended early.
 #[derive(Debug, thiserror::Error)]
+#[doc(hidden)]
 pub enum Error {
     /// The store could not be read.
     #[error(transparent)]
@@ -101,81 +96,11 @@ impl From<Stopped> for Error {
     }
 }
 
-/// A store to verify, with what was found next to it.
-#[derive(Clone, Copy)]
-pub struct Source<'s> {
-    /// The store.
-    pub store: &'s dyn Store,
-    /// The result of format detection. It lists leftover files next to the store, which become
-    /// findings.
-    pub description: &'s Description,
-    /// The snapshots next to the store.
-    pub snapshots: Option<&'s Snapshots>,
-}
-
-impl<'s> From<Source<'s>> for node::Source<'s> {
-    fn from(source: Source<'s>) -> node::Source<'s> {
-        let Source { store, description, snapshots } = source;
-        node::Source { store, description: Some(description), snapshots }
-    }
-}
-
-impl<'s> From<&'s Opened> for Source<'s> {
-    fn from(opened: &'s Opened) -> Source<'s> {
-        Source {
-            store: opened.store.as_ref(),
-            description: &opened.description,
-            snapshots: opened.snapshots.as_ref(),
-        }
-    }
-}
-
-/// Verifies an opened store: first its files and snapshots, then every entry and the
-/// rules of Raft.
+/// Verifies a copy of a file in which a server keeps its state. `None` if `path` is no such file.
 ///
 /// # Errors
-/// When the store cannot be read or lacks the chosen group, or the observer stops the job. Damage
-/// is a finding, not an error.
-pub fn verify(
-    source: Source<'_>,
-    options: &Options,
-    observer: &mut dyn Observer,
-) -> Result<Outcome, Error> {
-    Ok(read(source, options, observer)?.0)
-}
-
-/// Like [`verify`], and says whether the server will start, if `source` is a data directory.
-///
-/// # Errors
-/// As [`verify`].
-pub fn verify_with_start(
-    fs: &dyn Fs,
-    source: Source<'_>,
-    options: &Options,
-    observer: &mut dyn Observer,
-) -> Result<(Outcome, Option<Start>), Error> {
-    verify_node(fs, source, options, observer).map(|(outcome, start, _)| (outcome, start))
-}
-
-/// Like [`verify_with_start`], and returns all that was read.
-///
-/// # Errors
-/// As [`verify`].
-pub fn verify_node(
-    fs: &dyn Fs,
-    source: Source<'_>,
-    options: &Options,
-    observer: &mut dyn Observer,
-) -> Result<(Outcome, Option<Start>, Node), Error> {
-    let (outcome, node) = read(source, options, observer)?;
-    let start = Start::of_node(fs, (source.description, &node), &outcome.findings, options);
-    Ok((outcome, start, node))
-}
-
-/// Verifies a copy of Vault's `vault.db`. `None` if `path` is no such file.
-///
-/// # Errors
-/// As [`verify`].
+/// When the file cannot be read, or the observer stops the job.
+#[doc(hidden)]
 pub fn verify_state_file(
     fs: &Arc<dyn Fs>,
     path: &Path,
@@ -184,12 +109,12 @@ pub fn verify_state_file(
 ) -> Result<Option<Outcome>, Error> {
     let Some(state) = Snapshots::of_state_file(fs, path)? else { return Ok(None) };
     let checked = node::check_snapshots(Some(&state), level, observer)?;
-    let mut findings = Findings::default();
-    findings.extend(checked.faults);
+    let findings: Findings = checked.findings.into_iter().collect();
+    let file = crate::store::servers::all().find_map(|server| server.state_file);
     let applied = checked.newest.map(|state| ("applied entries".to_owned(), state.index.0));
     let verdict = Verdict {
         path: path.to_string_lossy().into_owned(),
-        format: "vault-state".to_owned(),
+        format: file.map(|file| file.format).unwrap_or_default().to_owned(),
         level: level.as_str().to_owned(),
         sound: findings.is_sound(),
         groups: 0,
@@ -202,19 +127,20 @@ pub fn verify_state_file(
     Ok(Some(Outcome { verdict, findings }))
 }
 
-fn read(
-    source: Source<'_>,
-    options: &Options,
+/// Verifies an opened store: first its files and snapshots, then every entry and the rules of Raft.
+pub(crate) fn read(
+    source: Input<'_>,
+    level: Level,
+    group: Option<&GroupId>,
     observer: &mut dyn Observer,
-) -> Result<(Outcome, Node), Error> {
-    let Source { store, description, .. } = source;
-    let Options { level, group } = options;
+) -> Result<(Outcome, NodeState), Error> {
+    let Input { store, description, .. } = source;
     if let (Some(group), Ok(present)) = (group, store.groups())
         && !present.contains(group)
     {
         return Err(Error::NoSuchGroup { group: group.clone(), present });
     }
-    let node = Node::read(source.into(), (*level, group.as_ref()), None, observer)?;
+    let node = NodeState::read(source, level, group, None, observer)?;
     let findings = node.findings();
     let sum = |of: fn(&Log) -> u64| node.logs.iter().map(of).fold(0, u64::saturating_add);
     let verdict = Verdict {

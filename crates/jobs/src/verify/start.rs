@@ -9,13 +9,11 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::model::remedy::{Advice, Loss, Remedy};
-use crate::model::{Code, Fault, Findings, Severity};
-use crate::node::{Log, Node};
-use crate::store::detect::detect;
-use crate::store::servers::start::{Effect, Symptom};
-use crate::store::servers::{Server, is_uuid, member_from_store};
-use crate::store::{Description, Detected, Format, Level, OpenOptions, Product, Snapshots};
-use crate::verify::Options;
+use crate::model::{Finding, Findings, Rule, Severity};
+use crate::node::{Log, NodeState};
+use crate::store::servers::is_uuid;
+use crate::store::servers::questions::{Case, Checkup, Effect};
+use crate::store::{Format, Level, OpenError, Owner, Recognised, Snapshots};
 use crate::vfs::{Fs, parent_of};
 
 /// No directory shows these.
@@ -63,25 +61,33 @@ struct Doubt {
 }
 
 impl Start {
-    /// The answer for a node that was read. `None` if a log was named without its directory.
-    pub(super) fn of_node(
+    /// The answer for a node that was read, or of which only a part was. `None` if a log was named
+    /// without its directory.
+    pub(crate) fn of_node(
         fs: &dyn Fs,
-        (description, node): (&Description, &Node),
-        findings: &Findings,
-        options: &Options,
+        description: &Recognised,
+        node: &NodeState,
+        is_partial: bool,
     ) -> Option<Start> {
-        let has_all_in_view = description.format == Format::RocksDb && description.layout.is_some();
+        let has_all_in_view =
+            description.format == Format::RocksDb && description.ownership.is_some();
         if description.store == description.path && !has_all_in_view && !description.is_whole_node()
         {
             return None;
         }
         let Some(server) = known_server(description) else { return Some(Start::of_unknown()) };
-        let mut doubts: Vec<Doubt> = findings
-            .advised()
-            .filter(|(fault, _)| fault.severity > Severity::Info)
-            .filter_map(|(fault, advice)| {
-                let log = node.log(&fault.group.clone().unwrap_or_default());
-                doubt_of(server, description, (fault, advice), log.or(node.logs.first()))
+        let findings = &node.findings();
+        let log_of = |finding: &Finding| {
+            node.log(&finding.group.clone().unwrap_or_default()).or(node.logs.first())
+        };
+        let serious = findings.iter().filter(|finding| finding.severity > Severity::Info);
+        let cases = serious.map(|it| log_of(it).map_or(Case::new(it), |log| Case::in_log(it, log)));
+        let checkup = Checkup { description, cases: cases.collect(), findings };
+        let outlook = server.ask().start(&checkup);
+        let effects = checkup.cases.iter().zip(outlook.effects);
+        let mut doubts: Vec<Doubt> = effects
+            .filter_map(|(case, effect)| {
+                doubt_of(server, description, case.finding, effect, log_of(case.finding))
             })
             .collect();
         // A broken file explains a missing id or a short log, and has its own remedy.
@@ -89,52 +95,51 @@ impl Start {
             doubts.extend(node.logs.iter().filter_map(|log| short_log(server, description, log)));
             doubts.extend(unknown_id(fs, server, description, node));
         }
-        let unprovable = findings.kept().find_map(|fault| server.unprovable(fault));
-        doubts.splice(
-            0..0,
-            unprovable.map(|reason| Doubt { effect: Effect::Torn, ..unknown(reason.to_owned()) }),
-        );
-        let is_partial = options.level == Level::Quick || options.group.is_some();
+        let unprovable = outlook
+            .unprovable
+            .map(|reason| Doubt { effect: Effect::Torn, ..unknown(reason.to_owned()) });
+        doubts.splice(0..0, unprovable);
         doubts.extend(is_partial.then(|| unknown("only a part was checked".to_owned())));
-        Some(Start::of(fs, description, server, doubts))
+        Some(Start::of(fs, description, server, outlook.unread, doubts))
     }
 
     /// The answer for a directory whose log could not be opened. `None` if `path` is no directory
     /// of a known server, or the cause is not in its files.
-    pub fn of_unopened(
-        fs: &Arc<dyn Fs>,
-        path: &Path,
-        (fault, advice): (Option<&Fault>, Option<&Advice>),
-    ) -> Option<Start> {
+    pub(crate) fn after_error(fs: &Arc<dyn Fs>, path: &Path, error: &OpenError) -> Option<Start> {
         fs.list(path).ok()?;
-        let Some(fault) = fault else { return Start::of_etcd_without_log(fs.as_ref(), path) };
-        let description = match detect(fs, path, &OpenOptions::default()) {
-            Ok(Detected::Store(description)) => *description,
-            _ => Description::around(fs.as_ref(), &fault.place.as_ref()?.file),
+        let Some(finding) = error.finding() else {
+            return Start::without_log(fs.as_ref(), path, error);
         };
-        let Some(server) = known_server(&description) else { return Some(Start::of_unknown()) };
-        let mut symptom = Symptom::new(fault, advice.map(|advice| &advice.remedy));
-        (symptom.is_log_damaged, symptom.lacks_entries) = (true, true);
-        let mut effect = server.effect(symptom).unwrap_or(Effect::Unknown);
-        // The rest of the directory has not been checked yet.
-        if effect == Effect::Harmless && !has_sound_snapshots(fs, &description) {
-            effect = Effect::Unknown;
-        }
-        let doubt = Doubt { effect, reason: reason_of(fault), advice: advice.cloned() };
-        let mut start = Start::of(fs.as_ref(), &description, server, vec![doubt]);
+        let around = || Some(Recognised::around(fs.as_ref(), finding.file()?));
+        let description = &error.description().cloned().or_else(around)?;
+        let Some(server) = known_server(description) else { return Some(Start::of_unknown()) };
+        let cases = vec![Case { is_log_damaged: true, lacks_entries: true, ..Case::new(finding) }];
+        let outlook =
+            server.ask().start(&Checkup { description, cases, findings: &Findings::default() });
+        let effect = match outlook.effects.first() {
+            // The rest of the directory has not been checked yet.
+            Some(Effect::Harmless) if !has_sound_snapshots(fs, description) => Effect::Unknown,
+            effect => effect.copied().unwrap_or(Effect::Unknown),
+        };
+        let doubt = Doubt { effect, reason: reason_of(finding), advice: None };
+        let mut start = Start::of(fs.as_ref(), description, server, outlook.unread, vec![doubt]);
         if effect == Effect::Loses {
             start.starts = Answer::Unknown;
         }
-        Some(Start { advice: advice.cloned(), ..start })
+        Some(Start { advice: finding.advice.clone(), ..start })
     }
 
-    fn of_etcd_without_log(fs: &dyn Fs, path: &Path) -> Option<Start> {
-        let advice = Some(Advice::usual(member_from_store(fs, path)?, path.into()));
-        let reason = "its log is not here, unless --wal-dir names another place".to_owned();
-        let doubts = vec![Doubt { effect: Effect::Fails, reason, advice }];
-        let start =
-            Start::of(fs, &Description::of(path, Format::EtcdWal), Product::Etcd.rules(), doubts);
-        Some(Start { evidence: Some("etcd's key-value store"), ..start })
+    fn without_log(fs: &dyn Fs, path: &Path, error: &OpenError) -> Option<Start> {
+        let (server, claim) = error.remains.as_deref()?;
+        let remains = claim.remains.as_ref()?;
+        let advice = Some(Advice::usual(remains.remedy.clone(), path.into()));
+        let doubts =
+            vec![Doubt { effect: Effect::Fails, reason: remains.reason.to_owned(), advice }];
+        let description = Recognised::of(path, server.stores.first()?.format);
+        Some(Start {
+            evidence: Some(claim.evidence),
+            ..Start::of(fs, &description, *server, None, doubts)
+        })
     }
 
     fn of_unknown() -> Start {
@@ -149,26 +154,20 @@ impl Start {
         }
     }
 
+    /// `unread` is what the server has said of this directory, in the place of its usual list.
     fn of(
         fs: &dyn Fs,
-        description: &Description,
-        server: &dyn Server,
+        description: &Recognised,
+        server: Owner,
+        unread: Option<&'static str>,
         mut doubts: Vec<Doubt>,
     ) -> Start {
-        let unread = match (description.format, description.store.ends_with("member/wal")) {
-            (Format::EtcdWal, false)
-                if description.store != description.path
-                    && description.product() == Some(Product::Etcd) =>
-            {
-                &["whether it is etcd at all: other programs use its format"]
-            }
-            _ => server.unread(),
-        };
+        let unread = if unread.is_some() { unread.as_slice() } else { server.unread };
         let is_there = |name: &str| {
             let path = parent_of(&description.store).with_file_name(name);
             fs.metadata(&path).is_ok() && !fs.list(&path).is_ok_and(|names| names.is_empty())
         };
-        let files = server.unread_files().iter().filter(|(name, _)| is_there(name));
+        let files = server.unread_files.iter().filter(|(name, _)| is_there(name));
         let unread: Vec<&str> =
             unread.iter().copied().chain(files.map(|(_, what)| *what)).collect();
         let not_read = |what| unknown(format!("raftlog has not checked {what}"));
@@ -185,17 +184,15 @@ impl Start {
             Some(Effect::Torn) => (Answer::Unknown, Answer::Yes),
             Some(_) => (Answer::Unknown, Answer::Unknown),
         };
-        let by_files = description.recognition(fs).map(|found| found.evidence);
-        let is_by_files =
-            Description::around(fs, &description.store).product() != Some(Product::Hashicorp);
+        let evidence = description.ownership.as_ref().map(|ownership| ownership.evidence);
         let advice = doubts.iter().filter_map(|doubt| doubt.advice.as_ref());
         Start {
             answer,
             starts,
-            server: Some(server.facts().name),
-            evidence: by_files.filter(|_| is_by_files).or(Some("the commands in its log")),
+            server: Some(server.name),
+            evidence: evidence.or(Some("the commands in its log")),
             reason: worst.map(|doubt| doubt.reason.clone()),
-            not_checked: [&unread, server.harmless(), &NEVER_CHECKED].concat(),
+            not_checked: [&unread, server.harmless, &NEVER_CHECKED].concat(),
             advice: advice.min_by_key(|advice| rank(&advice.remedy)).cloned(),
         }
     }
@@ -211,41 +208,33 @@ fn rank(remedy: &Remedy) -> u8 {
     }
 }
 
-fn known_server(description: &Description) -> Option<&'static dyn Server> {
-    description.product().map(Product::rules).filter(|server| server.is_known())
+fn known_server(description: &Recognised) -> Option<Owner> {
+    description.server().filter(|server| server.is_known)
 }
 
 fn unknown(reason: String) -> Doubt {
     Doubt { effect: Effect::Unknown, reason, advice: None }
 }
 
-fn reason_of(fault: &Fault) -> String {
-    let file = fault.place.as_ref().and_then(|place| place.file.file_name());
-    match file {
-        Some(name) => format!("{} in {}", fault.code, name.to_string_lossy()),
-        None => fault.code.to_string(),
+fn reason_of(finding: &Finding) -> String {
+    match finding.file().and_then(Path::file_name) {
+        Some(name) => format!("{} in {}", finding.code, name.to_string_lossy()),
+        None => finding.code.to_string(),
     }
 }
 
 fn doubt_of(
-    server: &dyn Server,
-    description: &Description,
-    (fault, advice): (&Fault, Option<&Advice>),
+    server: Owner,
+    description: &Recognised,
+    finding: &Finding,
+    effect: Effect,
     log: Option<&Log>,
 ) -> Option<Doubt> {
-    let mut symptom = Symptom::new(fault, advice.map(|advice| &advice.remedy));
-    if let Some(log) = log {
-        symptom.has_snapshot = log.state.snapshot.is_some();
-        symptom.is_log_damaged = log.is_damaged;
-        symptom.is_only_voter = log.is_only_voter() == Some(true);
-        symptom.lacks_entries = !log.gaps().is_empty() || log.is_damaged && !symptom.has_snapshot;
-    }
-    let doubt =
-        Doubt { effect: Effect::Unknown, reason: reason_of(fault), advice: advice.cloned() };
-    match server.effect(symptom).unwrap_or(Effect::Unknown) {
-        // The leader sends what was cut off, and Vault's state has it.
+    let doubt = Doubt { effect, reason: reason_of(finding), advice: finding.advice.clone() };
+    match effect {
+        // The leader sends what was cut off, and a state file has it.
         Effect::Torn if log.is_some_and(|log| log.is_only_voter() == Some(false)) => None,
-        Effect::Torn if server.has_current_state() && fault.code == Code::R123 => None,
+        Effect::Torn if server.state_file.is_some() && finding.code == Rule::OLDER_COMMIT => None,
         Effect::Torn => Some(Doubt {
             effect: Effect::Torn,
             reason: format!(
@@ -254,27 +243,27 @@ fn doubt_of(
             ),
             advice: doubt.advice.or(log.map(|log| start_as_it_is(description, log))),
         }),
-        effect => Some(Doubt { effect, ..doubt }),
+        _ => Some(doubt),
     }
 }
 
-fn start_as_it_is(description: &Description, log: &Log) -> Advice {
+fn start_as_it_is(description: &Recognised, log: &Log) -> Advice {
     let last = log.recency().unwrap_or_default().1;
     Advice::usual(Remedy::Start(last), description.path.as_path().into())
 }
 
 /// The doubt about a log that ends before its snapshot, or is empty after an election. Only a
 /// follower gets there without a loss.
-fn short_log(server: &dyn Server, description: &Description, log: &Log) -> Option<Doubt> {
+fn short_log(server: Owner, description: &Recognised, log: &Log) -> Option<Doubt> {
     let snapshot = log.state.snapshot.as_ref().map(|snapshot| snapshot.index);
     let has_voted = log.state.hard.vote.is_some();
     let is_short = match log.last {
         Some(last) => Some(last.index) < snapshot,
-        // etcd's log is what follows its snapshot.
+        // A log in this format is what follows its snapshot.
         None => has_voted && description.format != Format::EtcdWal,
     };
-    let is_alone = log.is_only_voter() != Some(false) && server.may_be_only_voter();
-    (is_short && is_alone && !server.has_current_state()).then(|| Doubt {
+    let is_alone = log.is_only_voter() != Some(false) && !server.has_regions;
+    (is_short && is_alone && server.state_file.is_none()).then(|| Doubt {
         effect: Effect::Torn,
         reason: "its log ends too early for a node that leads: it may be an older or emptied file"
             .to_owned(),
@@ -285,13 +274,13 @@ fn short_log(server: &dyn Server, description: &Description, log: &Log) -> Optio
 /// The doubt about a node whose id was in a file that is gone or unreadable.
 fn unknown_id(
     fs: &dyn Fs,
-    server: &dyn Server,
-    description: &Description,
-    node: &Node,
+    server: Owner,
+    description: &Recognised,
+    node: &NodeState,
 ) -> Option<Doubt> {
-    let file = server.id_file(&description.store)?;
+    let file = server.id_path(&description.store)?;
     let members = &node.logs.first()?.membership.as_ref()?.servers;
-    let has_id = description.layout.as_ref()?.node.is_some();
+    let has_id = description.ownership.as_ref()?.node.is_some();
     // Other ids than UUIDs come from the configuration.
     let was_in_file = fs.metadata(&file).is_ok() || members.iter().all(|one| is_uuid(&one.id));
     let remedy = Remedy::WriteNodeId(file, members.iter().map(|one| one.id.clone()).collect());
@@ -304,8 +293,8 @@ fn unknown_id(
     })
 }
 
-fn has_sound_snapshots(fs: &Arc<dyn Fs>, description: &Description) -> bool {
-    let snapshots = Snapshots::beside(fs, description).ok().flatten();
-    let check = |all: Snapshots| all.check(Level::Full, &mut |_| ControlFlow::Continue(())).ok();
-    snapshots.and_then(check).is_some_and(|checked| checked.faults.is_empty())
+fn has_sound_snapshots(fs: &Arc<dyn Fs>, description: &Recognised) -> bool {
+    let snapshots = Snapshots::of(fs, description).ok().flatten();
+    let check = |all: Snapshots| all.prove(Level::Full, &mut |_| ControlFlow::Continue(())).ok();
+    snapshots.and_then(check).is_some_and(|checked| checked.findings.is_empty())
 }

@@ -8,6 +8,7 @@ use std::sync::LazyLock;
 use super::*;
 use crate::event::{Event, Unobserved};
 use crate::model::{Code, EntryKind, Fault, FaultKind, LogIndex, LogState, Severity, SharedBytes};
+use crate::store::Description;
 use crate::store::memory::{EVERYTHING, MemoryStore, entry, located, place};
 use crate::store::{Format, Profile};
 
@@ -61,13 +62,13 @@ fn a_sound_store_has_no_findings_and_correct_counts() {
 fn a_store_is_sound_with_an_info_but_not_with_a_warning() {
     let compacted = with_membership(MemoryStore::of(&[(7, 1), (8, 1)]));
     let outcome = verify_all(&compacted);
-    assert_eq!(codes(&outcome), [(Code::R126, Severity::Info)]);
+    assert_eq!(codes(&outcome), [(Code::UNSEEN_SNAPSHOT, Severity::Info)]);
     assert!(outcome.verdict.sound);
     let mut torn = with_membership(MemoryStore::of(&[(1, 1)]));
-    torn.checked.faults.push(fault(Code::R114, 9));
+    torn.checked.faults.push(fault(Code::TORN_WRITE, 9));
     torn.checked.torn_bytes = 17;
     let outcome = verify_all(&torn);
-    assert_eq!(codes(&outcome), [(Code::R114, Severity::Warning)]);
+    assert_eq!(codes(&outcome), [(Code::TORN_WRITE, Severity::Warning)]);
     assert!(!outcome.verdict.sound);
     assert_eq!(outcome.verdict.torn_bytes, 17);
 }
@@ -75,19 +76,22 @@ fn a_store_is_sound_with_an_info_but_not_with_a_warning() {
 #[test]
 fn damage_that_both_files_and_entries_show_is_reported_once() {
     let mut store = with_membership(MemoryStore::of(&[(1, 1), (2, 1)]));
-    store.checked.faults.push(fault(Code::R119, 50));
+    store.checked.faults.push(fault(Code::DAMAGED_DATABASE, 50));
     let log = &mut store.group(&GroupId::Unnamed).1;
-    log.insert(1, Err(Box::new(fault(Code::R119, 50))));
-    log.insert(1, Err(Box::new(fault(Code::R122, 70))));
+    log.insert(1, Err(Box::new(fault(Code::DAMAGED_DATABASE, 50))));
+    log.insert(1, Err(Box::new(fault(Code::UNDECODABLE, 70))));
     let outcome = verify_all(&store);
-    assert_eq!(codes(&outcome), [(Code::R119, Severity::Error), (Code::R122, Severity::Error)]);
+    assert_eq!(
+        codes(&outcome),
+        [(Code::DAMAGED_DATABASE, Severity::Error), (Code::UNDECODABLE, Severity::Error)]
+    );
 }
 
 #[test]
 fn file_damage_is_reported_with_the_index_of_the_affected_entry() {
     let mut store = with_membership(MemoryStore::of(&[(1, 1), (2, 1)]));
-    store.checked.faults.push(fault(Code::R119, 50));
-    let lost = fault(Code::R119, 50).at_index(LogIndex(3)).in_group(&GroupId::Unnamed);
+    store.checked.faults.push(fault(Code::DAMAGED_DATABASE, 50));
+    let lost = fault(Code::DAMAGED_DATABASE, 50).at_index(LogIndex(3)).in_group(&GroupId::Unnamed);
     store.group(&GroupId::Unnamed).1.push(Err(Box::new(lost.clone())));
     let outcome = verify_all(&store);
     assert_eq!(outcome.findings.kept().collect::<Vec<_>>(), [&lost]);
@@ -96,23 +100,23 @@ fn file_damage_is_reported_with_the_index_of_the_affected_entry() {
 #[test]
 fn an_entry_that_does_not_decode_is_not_a_hole() {
     let mut store = with_membership(MemoryStore::of(&[(1, 1), (2, 1), (4, 1)]));
-    let lost = fault(Code::R122, 70).at_index(LogIndex(3));
+    let lost = fault(Code::UNDECODABLE, 70).at_index(LogIndex(3));
     store.group(&GroupId::Unnamed).1.insert(2, Err(Box::new(lost)));
-    assert_eq!(codes(&verify_all(&store)), [(Code::R122, Severity::Error)]);
+    assert_eq!(codes(&verify_all(&store)), [(Code::UNDECODABLE, Severity::Error)]);
 }
 
 #[test]
 fn faults_of_a_readable_entry_are_reported_once() {
     let mut store = with_membership(MemoryStore::of(&[(1, 1), (2, 1)]));
     let last = store.group(&GroupId::Unnamed).1[1].as_mut().expect("readable");
-    last.faults = vec![fault(Code::R124, 70)];
-    assert_eq!(codes(&verify_all(&store)), [(Code::R124, Severity::Warning)]);
+    last.faults = vec![fault(Code::TRAILING_BYTES, 70)];
+    assert_eq!(codes(&verify_all(&store)), [(Code::TRAILING_BYTES, Severity::Warning)]);
     // An index of 0 is detected twice, by the store and by the checker for the rules of Raft, but
     // must be reported only once.
     let mut zero = with_membership(MemoryStore::of(&[(0, 1), (1, 1)]));
     let first = zero.group(&GroupId::Unnamed).1[0].as_mut().expect("readable");
-    first.faults = vec![fault(Code::R127, 70)];
-    assert_eq!(codes(&verify_all(&zero)), [(Code::R127, Severity::Error)]);
+    first.faults = vec![fault(Code::UNFIT_INDEX, 70)];
+    assert_eq!(codes(&verify_all(&zero)), [(Code::UNFIT_INDEX, Severity::Error)]);
 }
 
 #[test]
@@ -121,7 +125,7 @@ fn a_membership_that_does_not_decode_is_a_warning() {
     let bad = store.unnamed_entry(1);
     bad.kind = EntryKind::AddPeer;
     bad.kind_code = Some(2);
-    assert_eq!(codes(&verify_all(&store)), [(Code::R110, Severity::Warning)]);
+    assert_eq!(codes(&verify_all(&store)), [(Code::DOUBTFUL_MEMBERS, Severity::Warning)]);
     // hashicorp/raft gives its configurations the kind code 5. This one has no code.
     let foreign = store.unnamed_entry(1);
     (foreign.kind, foreign.kind_code) = (EntryKind::Configuration, None);
@@ -140,7 +144,7 @@ fn members_are_known_if_one_membership_of_another_library_decodes() {
         store.profile = profile;
         store.unnamed_entry(0).kind = EntryKind::Configuration;
         let outcome = verify_all(&store);
-        assert_eq!(codes(&outcome), [(Code::R110, Severity::Info)], "none decodes");
+        assert_eq!(codes(&outcome), [(Code::DOUBTFUL_MEMBERS, Severity::Info)], "none decodes");
         assert!(outcome.verdict.sound);
         let second = store.unnamed_entry(1);
         second.kind = EntryKind::Configuration;
@@ -156,9 +160,9 @@ fn unreadable_memberships_are_warnings_only_if_hashicorp_raft_wrote_them() {
         let entry = store.unnamed_entry(at);
         (entry.kind, entry.kind_code) = (kind, Some(code));
     }
-    let warning = (Code::R110, Severity::Warning);
+    let warning = (Code::DOUBTFUL_MEMBERS, Severity::Warning);
     // The info reports that none of the memberships could be decoded.
-    let info = (Code::R110, Severity::Info);
+    let info = (Code::DOUBTFUL_MEMBERS, Severity::Info);
     assert_eq!(codes(&verify_all(&store)), [warning, warning, info]);
     store.profile = &*UNKNOWN_MEMBERSHIPS;
     assert_eq!(codes(&verify_all(&store)), [info]);
@@ -175,8 +179,8 @@ fn only_the_chosen_group_is_verified_and_a_missing_one_is_refused() {
     };
     assert_eq!(codes(&only(GroupId::Unnamed).expect("there")), []);
     let found = only(GroupId::named("b")).expect("there");
-    assert_eq!(found.findings.count(Code::R101), 1, "the hole");
-    assert_eq!(found.findings.count(Code::R113), 1, "no current term");
+    assert_eq!(found.findings.count(Code::HOLE), 1, "the hole");
+    assert_eq!(found.findings.count(Code::MISSING_TERM), 1, "no current term");
     assert_eq!(found.verdict.entries, 2);
     let absent = only(GroupId::named("c")).expect_err("absent");
     let Error::NoSuchGroup { present, .. } = &absent else { panic!("{absent}") };
@@ -188,10 +192,10 @@ fn only_the_chosen_group_is_verified_and_a_missing_one_is_refused() {
 fn leftovers_next_to_the_store_are_findings() {
     let store = with_membership(MemoryStore::of(&[(1, 1)]));
     let mut described = description();
-    described.faults.push(fault(Code::R117, 0));
+    described.faults.push(fault(Code::STRAY_FILES, 0));
     let outcome =
         verify(source(&store, &described), &Options::default(), &mut Unobserved).expect("readable");
-    assert_eq!(codes(&outcome), [(Code::R117, Severity::Warning)]);
+    assert_eq!(codes(&outcome), [(Code::STRAY_FILES, Severity::Warning)]);
     assert!(!outcome.verdict.sound);
 }
 

@@ -125,18 +125,18 @@ fn a_run_of_entries_is_checked_in_one_step_only_if_none_of_them_can_break_a_rule
 #[test]
 fn r101_reports_missing_entries_as_info_if_a_snapshot_covers_them() {
     let incomplete = log(&[(1, 1), (2, 1), (6, 1)]);
-    assert_eq!(judge(&state(1), &incomplete, SURROUNDINGS), [(Code::R101, Severity::Error)]);
+    assert_eq!(judge(&state(1), &incomplete, SURROUNDINGS), [(Code::HOLE, Severity::Error)]);
     let mut covered = state(1);
     covered.snapshot = snapshot(5, 1);
-    assert_eq!(judge(&covered, &incomplete, SURROUNDINGS), [(Code::R101, Severity::Info)]);
+    assert_eq!(judge(&covered, &incomplete, SURROUNDINGS), [(Code::HOLE, Severity::Info)]);
     covered.snapshot = snapshot(4, 1);
-    assert_eq!(judge(&covered, &incomplete, SURROUNDINGS), [(Code::R101, Severity::Error)]);
+    assert_eq!(judge(&covered, &incomplete, SURROUNDINGS), [(Code::HOLE, Severity::Error)]);
 
     let mut compacted = state(1);
     compacted.compacted = Some(LogId { index: LogIndex(3), term: Term(1) });
     compacted.snapshot = snapshot(9, 1);
     let late = log(&[(6, 1), (7, 1)]);
-    assert_eq!(judge(&compacted, &late, SURROUNDINGS), [(Code::R101, Severity::Info)]);
+    assert_eq!(judge(&compacted, &late, SURROUNDINGS), [(Code::HOLE, Severity::Info)]);
 }
 
 #[test]
@@ -150,28 +150,37 @@ fn unreadable_entries_are_not_reported_as_missing() {
     checker.skip_unreadable();
     log(&[(6, 1), (7, 1), (9, 1)]).iter().for_each(|head| checker.check_entry(head, &mut findings));
     checker.finish(&mut findings);
-    assert_eq!(findings.count(Code::R101), 1, "only entry 8 is missing");
-    assert_eq!(findings.count(Code::R126), 0);
+    assert_eq!(findings.count(Code::HOLE), 1, "only entry 8 is missing");
+    assert_eq!(findings.count(Code::UNSEEN_SNAPSHOT), 0);
 }
 
 #[test]
 fn r102_reports_terms_that_go_down_in_the_log_or_after_the_purged_entries() {
     let down = log(&[(1, 3), (2, 1), (3, 2), (4, 1)]);
     let found = judge(&state(3), &down, SURROUNDINGS);
-    assert_eq!(found, [(Code::R102, Severity::Error), (Code::R102, Severity::Error)]);
+    assert_eq!(
+        found,
+        [(Code::FALLING_TERM, Severity::Error), (Code::FALLING_TERM, Severity::Error)]
+    );
     let mut compacted = state(9);
     compacted.compacted = Some(LogId { index: LogIndex(4), term: Term(5) });
     compacted.snapshot = snapshot(4, 5);
     let after = log(&[(5, 4)]);
-    assert_eq!(judge(&compacted, &after, SURROUNDINGS), [(Code::R102, Severity::Error)]);
+    assert_eq!(judge(&compacted, &after, SURROUNDINGS), [(Code::FALLING_TERM, Severity::Error)]);
 }
 
 #[test]
 fn r103_reports_an_index_that_occurs_twice() {
     let twice = log(&[(1, 1), (2, 1), (2, 1), (3, 1)]);
-    assert_eq!(judge(&state(1), &twice, SURROUNDINGS), [(Code::R103, Severity::Error)]);
+    assert_eq!(
+        judge(&state(1), &twice, SURROUNDINGS),
+        [(Code::CONFLICTING_ENTRIES, Severity::Error)]
+    );
     let restarted = log(&[(1, 1), (2, 1), (1, 1), (2, 1), (3, 1)]);
-    assert_eq!(judge(&state(1), &restarted, SURROUNDINGS), [(Code::R103, Severity::Error)]);
+    assert_eq!(
+        judge(&state(1), &restarted, SURROUNDINGS),
+        [(Code::CONFLICTING_ENTRIES, Severity::Error)]
+    );
 }
 
 #[test]
@@ -179,8 +188,11 @@ fn r105_reports_a_commit_index_above_the_last_index() {
     let mut node_state = state(1);
     node_state.hard.commit = Some(LogIndex(3));
     let short = log(&[(1, 1), (2, 1)]);
-    assert_eq!(judge(&node_state, &short, SURROUNDINGS), [(Code::R105, Severity::Error)]);
-    assert_eq!(judge(&node_state, &[], SURROUNDINGS), [(Code::R105, Severity::Error)]);
+    assert_eq!(
+        judge(&node_state, &short, SURROUNDINGS),
+        [(Code::COMMIT_BEYOND_LOG, Severity::Error)]
+    );
+    assert_eq!(judge(&node_state, &[], SURROUNDINGS), [(Code::COMMIT_BEYOND_LOG, Severity::Error)]);
     node_state.snapshot = snapshot(3, 1);
     assert_eq!(judge(&node_state, &short, SURROUNDINGS), []);
 }
@@ -188,15 +200,15 @@ fn r105_reports_a_commit_index_above_the_last_index() {
 #[test]
 fn r106_reports_a_current_term_below_the_log_or_the_vote() {
     let whole = log(&[(1, 1), (2, 5)]);
-    assert_eq!(judge(&state(4), &whole, SURROUNDINGS), [(Code::R106, Severity::Error)]);
+    assert_eq!(judge(&state(4), &whole, SURROUNDINGS), [(Code::LOW_TERM, Severity::Error)]);
     let mut voted = state(5);
     voted.hard.vote = Some(Vote { term: Some(Term(9)), candidate: None });
-    assert_eq!(judge(&voted, &whole, SURROUNDINGS), [(Code::R106, Severity::Error)]);
+    assert_eq!(judge(&voted, &whole, SURROUNDINGS), [(Code::LOW_TERM, Severity::Error)]);
     // The entries of an unfinished write may have a higher term than the current term.
     let unfinished = |from| Surroundings { unfinished_from: Some(LogIndex(from)), ..SURROUNDINGS };
     assert_eq!(judge(&state(4), &whole, unfinished(2)), []);
-    assert_eq!(judge(&state(4), &whole, unfinished(3)), [(Code::R106, Severity::Error)]);
-    assert_eq!(judge(&voted, &whole, unfinished(2)), [(Code::R106, Severity::Error)]);
+    assert_eq!(judge(&state(4), &whole, unfinished(3)), [(Code::LOW_TERM, Severity::Error)]);
+    assert_eq!(judge(&voted, &whole, unfinished(2)), [(Code::LOW_TERM, Severity::Error)]);
 }
 
 #[test]
@@ -204,7 +216,10 @@ fn r107_reports_entries_that_are_neither_in_the_snapshot_nor_in_the_log() {
     let mut node_state = state(1);
     node_state.snapshot = snapshot(3, 1);
     let late = log(&[(5, 1), (6, 1)]);
-    assert_eq!(judge(&node_state, &late, SURROUNDINGS), [(Code::R107, Severity::Error)]);
+    assert_eq!(
+        judge(&node_state, &late, SURROUNDINGS),
+        [(Code::GAP_AFTER_SNAPSHOT, Severity::Error)]
+    );
     node_state.snapshot = snapshot(4, 1);
     assert_eq!(judge(&node_state, &late, SURROUNDINGS), []);
 }
@@ -213,7 +228,10 @@ fn r107_reports_entries_that_are_neither_in_the_snapshot_nor_in_the_log() {
 fn r107_reports_a_log_that_begins_late_if_no_snapshot_exists() {
     let surroundings = Surroundings { snapshots_in_view: true, ..SURROUNDINGS };
     let late = log(&[(5, 1), (6, 1)]);
-    assert_eq!(judge(&state(1), &late, surroundings), [(Code::R107, Severity::Error)]);
+    assert_eq!(
+        judge(&state(1), &late, surroundings),
+        [(Code::GAP_AFTER_SNAPSHOT, Severity::Error)]
+    );
     assert_eq!(judge(&state(1), &log(&[(1, 1), (2, 1)]), surroundings), []);
 }
 
@@ -221,15 +239,15 @@ fn r107_reports_a_log_that_begins_late_if_no_snapshot_exists() {
 fn later_entries_and_the_current_term_must_not_be_below_the_snapshot_term() {
     let mut node_state = state(5);
     node_state.snapshot = snapshot(4, 3);
-    let lower_term = [(Code::R102, Severity::Error)];
+    let lower_term = [(Code::FALLING_TERM, Severity::Error)];
     let low = log(&[(5, 2), (6, 2)]);
     assert_eq!(judge(&node_state, &low, SURROUNDINGS), lower_term, "reported once");
     let incomplete = log(&[(1, 1), (2, 1), (5, 2)]);
-    let both = [(Code::R101, Severity::Info), (Code::R102, Severity::Error)];
+    let both = [(Code::HOLE, Severity::Info), (Code::FALLING_TERM, Severity::Error)];
     assert_eq!(judge(&node_state, &incomplete, SURROUNDINGS), both);
     assert_eq!(judge(&node_state, &log(&[(5, 3)]), SURROUNDINGS), []);
     node_state.hard.term = Some(Term(2));
-    let low_current_term = [(Code::R106, Severity::Error)];
+    let low_current_term = [(Code::LOW_TERM, Severity::Error)];
     assert_eq!(judge(&node_state, &log(&[(1, 1), (2, 1)]), SURROUNDINGS), low_current_term);
 }
 
@@ -238,7 +256,7 @@ fn r108_reports_a_snapshot_whose_term_differs_from_its_last_entry() {
     let mut node_state = state(2);
     node_state.snapshot = snapshot(2, 2);
     let whole = log(&[(1, 1), (2, 1), (3, 1)]);
-    assert_eq!(judge(&node_state, &whole, SURROUNDINGS), [(Code::R108, Severity::Error)]);
+    assert_eq!(judge(&node_state, &whole, SURROUNDINGS), [(Code::TERM_MISMATCH, Severity::Error)]);
 }
 
 #[test]
@@ -256,7 +274,7 @@ fn r110_reports_a_membership_that_is_missing_or_does_not_decode() {
         }
         checker.finish(&mut findings);
         let found: Vec<Severity> = findings.kept().map(|fault| fault.severity).collect();
-        assert_eq!(findings.count(Code::R110), findings.total());
+        assert_eq!(findings.count(Code::DOUBTFUL_MEMBERS), findings.total());
         found
     };
     assert_eq!(severities(Some(true), true), []);
@@ -278,7 +296,10 @@ fn r111_reports_only_entries_above_the_size_limit() {
     let mut large = log(&[(1, 1), (2, 1)]);
     large[0].payload_len_bytes = 1_000;
     large[1].payload_len_bytes = 1_001;
-    assert_eq!(judge(&state(1), &large, SURROUNDINGS), [(Code::R111, Severity::Warning)]);
+    assert_eq!(
+        judge(&state(1), &large, SURROUNDINGS),
+        [(Code::OVERSIZED_ENTRY, Severity::Warning)]
+    );
 }
 
 #[test]
@@ -286,18 +307,30 @@ fn r112_reports_an_unknown_type() {
     let mut unknown = log(&[(1, 1)]);
     unknown[0].kind = EntryKind::Unknown;
     unknown[0].kind_code = Some(77);
-    assert_eq!(judge(&state(1), &unknown, SURROUNDINGS), [(Code::R112, Severity::Warning)]);
+    assert_eq!(
+        judge(&state(1), &unknown, SURROUNDINGS),
+        [(Code::UNKNOWN_ENTRY, Severity::Warning)]
+    );
 }
 
 #[test]
 fn r113_reports_a_missing_current_term_as_info_if_the_node_never_voted() {
     let no_state = LogState::default();
-    assert_eq!(judge(&no_state, &log(&[(1, 1)]), SURROUNDINGS), [(Code::R113, Severity::Info)]);
+    assert_eq!(
+        judge(&no_state, &log(&[(1, 1)]), SURROUNDINGS),
+        [(Code::MISSING_TERM, Severity::Info)]
+    );
     let mut voted = LogState::default();
     voted.hard.vote = Some(Vote { term: Some(Term(1)), candidate: None });
-    assert_eq!(judge(&voted, &log(&[(1, 1)]), SURROUNDINGS), [(Code::R113, Severity::Error)]);
+    assert_eq!(
+        judge(&voted, &log(&[(1, 1)]), SURROUNDINGS),
+        [(Code::MISSING_TERM, Severity::Error)]
+    );
     // Before the first election, in term 0, a node has no term to record.
-    assert_eq!(judge(&voted, &log(&[(1, 0)]), SURROUNDINGS), [(Code::R113, Severity::Info)]);
+    assert_eq!(
+        judge(&voted, &log(&[(1, 0)]), SURROUNDINGS),
+        [(Code::MISSING_TERM, Severity::Info)]
+    );
 }
 
 #[test]
@@ -306,13 +339,13 @@ fn r118_reports_entries_that_were_applied_but_not_committed() {
     node_state.hard.commit = Some(LogIndex(1));
     let surroundings = Surroundings { applied: Some(LogIndex(2)), ..SURROUNDINGS };
     let whole = log(&[(1, 1), (2, 1)]);
-    assert_eq!(judge(&node_state, &whole, surroundings), [(Code::R118, Severity::Error)]);
+    assert_eq!(judge(&node_state, &whole, surroundings), [(Code::STATE_MISMATCH, Severity::Error)]);
 }
 
 #[test]
 fn r126_reports_a_log_that_begins_late_without_a_snapshot() {
     let late = log(&[(1025, 2), (1026, 2)]);
-    assert_eq!(judge(&state(2), &late, SURROUNDINGS), [(Code::R126, Severity::Info)]);
+    assert_eq!(judge(&state(2), &late, SURROUNDINGS), [(Code::UNSEEN_SNAPSHOT, Severity::Info)]);
     let from_zero = Surroundings { index_usual_min: LogIndex(0), ..SURROUNDINGS };
     assert_eq!(judge(&state(2), &log(&[(1, 2)]), from_zero), [], "most logs begin at 1");
     let mut with_snapshot = state(2);
@@ -323,7 +356,7 @@ fn r126_reports_a_log_that_begins_late_without_a_snapshot() {
 #[test]
 fn r127_reports_an_index_that_the_library_never_writes() {
     let zero = log(&[(0, 1), (1, 1)]);
-    assert_eq!(judge(&state(1), &zero, SURROUNDINGS), [(Code::R127, Severity::Error)]);
+    assert_eq!(judge(&state(1), &zero, SURROUNDINGS), [(Code::UNFIT_INDEX, Severity::Error)]);
 }
 
 #[test]
@@ -340,7 +373,7 @@ fn a_finding_names_group_index_term_and_place() {
     };
     checker.check_entry(&EntryHead { place: Some(place.clone()), ..head(2, 8) }, &mut findings);
     let fault = findings.into_sorted().remove(0);
-    assert_eq!((fault.code, fault.group), (Code::R102, Some(group)));
+    assert_eq!((fault.code, fault.group), (Code::FALLING_TERM, Some(group)));
     assert_eq!((fault.index, fault.term), (Some(LogIndex(2)), Some(Term(8))));
     assert_eq!(fault.place, Some(place));
     assert_eq!(fault.kind.to_string(), "the term goes down from 9 at index 1 to 8 at index 2");
@@ -368,7 +401,7 @@ fn the_expected_and_found_fields_hold_values_and_do_not_repeat_the_message() {
         let (message, found) = (fault.kind.to_string(), fault.kind.found());
         assert_ne!(found.as_ref(), Some(&message), "{}", fault.code);
         seen.push((fault.code, fault.kind.expected().expect("a rule"), found));
-        if fault.code == Code::R106 && message.contains("index 43") {
+        if fault.code == Code::LOW_TERM && message.contains("index 43") {
             assert_eq!((fault.index, fault.term), (Some(LogIndex(43)), Some(Term(2))));
             assert_eq!(fault.place, log[3].place);
         }
@@ -379,12 +412,12 @@ fn the_expected_and_found_fields_hold_values_and_do_not_repeat_the_message() {
         faults.map(|(_, expected, found)| (expected.clone(), found.clone())).collect::<Vec<_>>()
     };
     let missing = [pair("index 1", "index 41"), pair("index 42", "index 43")];
-    assert_eq!(values_of(Code::R101), missing);
-    assert_eq!(values_of(Code::R102), [pair("term 3 or above", "term 2")]);
-    assert_eq!(values_of(Code::R103), [pair("an index above 43", "43")]);
-    assert_eq!(values_of(Code::R105), [pair("at most 43", "99")]);
-    assert_eq!(values_of(Code::R106), [pair("at least 2", "1"), pair("at most 1", "9")]);
-    assert_eq!(values_of(Code::R127), [pair("at least 1", "0")]);
+    assert_eq!(values_of(Code::HOLE), missing);
+    assert_eq!(values_of(Code::FALLING_TERM), [pair("term 3 or above", "term 2")]);
+    assert_eq!(values_of(Code::CONFLICTING_ENTRIES), [pair("an index above 43", "43")]);
+    assert_eq!(values_of(Code::COMMIT_BEYOND_LOG), [pair("at most 43", "99")]);
+    assert_eq!(values_of(Code::LOW_TERM), [pair("at least 2", "1"), pair("at most 1", "9")]);
+    assert_eq!(values_of(Code::UNFIT_INDEX), [pair("at least 1", "0")]);
 }
 
 #[test]
@@ -400,7 +433,7 @@ fn a_falling_term_is_a_warning_if_the_program_writes_such_terms() {
         checker.check_entry(&head(2, 1), &mut findings);
         let found: Vec<Severity> = findings
             .kept()
-            .filter(|fault| fault.code == Code::R102)
+            .filter(|fault| fault.code == Code::FALLING_TERM)
             .map(|fault| fault.severity)
             .collect();
         assert_eq!(found, [severity]);
@@ -416,7 +449,7 @@ fn a_damaged_term_or_vote_key_is_reported_and_other_keys_are_not() {
         }
         judge(&state, &log(&[(1, 1)]), SURROUNDINGS)
     };
-    let damaged = vec![(Code::R125, Severity::Error)];
+    let damaged = vec![(Code::IMPOSSIBLE_STATE, Severity::Error)];
     assert_eq!(judge_keys(&["CurrentTerm", "LastVoteTerm", "LastVoteCand"]), []);
     assert_eq!(judge_keys(&["CurrentTerm", "LastVoteTerm", "LastVoteCanl"]), damaged);
     assert_eq!(judge_keys(&["CurrentTerm", "MastVoteTerm", "LastVoteCand"]), damaged);
@@ -438,8 +471,11 @@ fn an_empty_log_ends_at_the_later_of_its_snapshot_and_its_compaction_mark() {
     for (snapshot, compacted) in [(2, 5), (5, 2), (5, 5)] {
         assert_eq!(judge(&drained(snapshot, compacted, 5), &[], enough), []);
         let lost = judge(&drained(snapshot, compacted, 6), &[], enough);
-        assert_eq!(lost, [(Code::R105, Severity::Error)]);
+        assert_eq!(lost, [(Code::COMMIT_BEYOND_LOG, Severity::Error)]);
     }
     // A program that needs a snapshot of all purged entries still misses entries 3 to 5.
-    assert_eq!(judge(&drained(2, 5, 5), &[], SURROUNDINGS), [(Code::R107, Severity::Error)]);
+    assert_eq!(
+        judge(&drained(2, 5, 5), &[], SURROUNDINGS),
+        [(Code::GAP_AFTER_SNAPSHOT, Severity::Error)]
+    );
 }

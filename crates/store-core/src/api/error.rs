@@ -169,5 +169,10 @@ pub fn place_of(path: &Path) -> Place {
 pub fn leftover_fault(path: &Path, len_bytes: u64, explanation: &str) -> Fault {
     let found = format!("{}: {explanation}", path.display());
     let place = Place { file: path.into(), offset_bytes: 0, len_bytes };
-    Fault::new(Code::R117, FaultKind::Note { found }).at(place)
+    Fault::new(Code::STRAY_FILES, FaultKind::Note { found }).at(place)
+}
+
+/// [`leftover_fault`] as a finding.
+pub fn leftover(path: &Path, len_bytes: u64, explanation: &str) -> raftlog_model::Finding {
+    leftover_fault(path, len_bytes, explanation).into()
 }

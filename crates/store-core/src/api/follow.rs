@@ -51,6 +51,6 @@ pub fn skipped(group: &GroupId, first: LogIndex, last: LogIndex) -> Fault {
     let found = format!(
         "skipped {entries}: they were compacted before raftlog read them, or never written"
     );
-    let fault = fault_with_message(Code::R101, found).in_group(group);
+    let fault = fault_with_message(Code::HOLE, found).in_group(group);
     fault.at_index(first).as_severity(Severity::Info)
 }

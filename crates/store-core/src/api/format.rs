@@ -24,11 +24,23 @@ pub struct Facts {
 }
 
 /// The codes of damage to a log.
-const DAMAGE: &[Code] = &[Code::R115, Code::R116, Code::R119, Code::R120, Code::R122];
+const DAMAGE: &[Code] = &[
+    Code::DAMAGE,
+    Code::MISSING_FILES,
+    Code::DAMAGED_DATABASE,
+    Code::WRONG_INDEX,
+    Code::UNDECODABLE,
+];
 /// As [`DAMAGE`], for a database. If its reader has fallen back to the previous commit, a repair
 /// often still finds the pages of the newest one.
-const DATABASE_DAMAGE: &[Code] =
-    &[Code::R115, Code::R116, Code::R119, Code::R120, Code::R122, Code::R123];
+const DATABASE_DAMAGE: &[Code] = &[
+    Code::DAMAGE,
+    Code::MISSING_FILES,
+    Code::DAMAGED_DATABASE,
+    Code::WRONG_INDEX,
+    Code::UNDECODABLE,
+    Code::OLDER_COMMIT,
+];
 
 /// The facts of a directory that is only read.
 const fn read_only(recognised_by: &'static str) -> Facts {
@@ -104,7 +116,7 @@ formats! {
     /// The single-file log of tidwall/raft-fastlog.
     RaftFastlog = "raft-fastlog" => Facts {
         // A copy has no deleted entries that reappear, and no interrupted write.
-        cured_by_copy: &[Code::R104, Code::R114],
+        cured_by_copy: &[Code::GHOST, Code::TORN_WRITE],
         ..one_file("raft-fastlog records starting at the first byte", DAMAGE)
     },
     /// A hashicorp/raft-wal directory.
@@ -115,13 +127,13 @@ formats! {
         can_follow: true,
         can_be_caught: true,
         // raft-wal 0.4.0 cannot open its own log after some truncations, but it opens a copy.
-        cured_by_copy: &[Code::R121],
+        cured_by_copy: &[Code::REFUSED_DATA],
         ..read_only("wal-meta.db next to .wal segments with their magic number")
     },
     /// etcd's write-ahead log.
     EtcdWal = "etcd-wal" => Facts {
         // Only the key-value store has pages, and raftlog does not repair it.
-        repaired: &[Code::R115, Code::R116, Code::R120, Code::R122],
+        repaired: &[Code::DAMAGE, Code::MISSING_FILES, Code::WRONG_INDEX, Code::UNDECODABLE],
         why_not_smaller: Some("etcd removes old log files by itself"),
         can_follow: true,
         can_be_caught: true,
@@ -150,7 +162,7 @@ formats! {
     Lmdb = "lmdb" => read_only("the magic number in data.mdb"),
     /// The Raft directory of dqlite and cowsql.
     Dqlite = "dqlite" => Facts {
-        repaired: &[Code::R115, Code::R116],
+        repaired: &[Code::DAMAGE, Code::MISSING_FILES],
         ..read_only("segments named FIRST-LAST or open-N with dqlite's checksum, and metadata1")
     },
 }
@@ -164,6 +176,12 @@ impl Format {
     /// Whether a store can be copied as it is at one instant while its server writes.
     pub fn can_be_caught(self) -> bool {
         self.facts().can_be_caught
+    }
+
+    /// Whether what a repair recovers comes from files that the server has put aside, and not from pages.
+    #[doc(hidden)]
+    pub fn puts_files_aside(self) -> bool {
+        self == Format::Dqlite
     }
 
     /// Whether the format's library requires consecutive entry indexes.

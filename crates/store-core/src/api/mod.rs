@@ -15,12 +15,12 @@ pub mod release;
 mod store;
 
 pub use self::redb::{Names, RedbFormat, RedbOrigin, RedbSchema};
-pub use check::{Checked, ENCRYPTED_PAYLOADS, Level, SUPERSEDED_RECORDS};
+pub use check::{Checked, ENCRYPTED_PAYLOADS, Examined, Level, SUPERSEDED_RECORDS};
 pub use entries::{Entries, HeadPiece, HeadRuns, Heads, Located, LocatedHead};
 pub use error::{Choice, NO_SUCH_PATH, StoreError};
 pub use error::{
-    describe_group, fault_with_expected, fault_with_message, indexes, io_error, leftover_fault,
-    place_of, reject_named_group,
+    describe_group, fault_with_expected, fault_with_message, indexes, io_error, leftover,
+    leftover_fault, place_of, reject_named_group,
 };
 pub use format::Format;
 pub use opening::{OpeningStep, OpeningWatch, unwatched};

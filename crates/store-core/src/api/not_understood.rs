@@ -26,7 +26,7 @@ pub fn unsupported(place: &Place, what: &str, expected: &str, found: &str) -> St
 /// not decode into the error for an unsupported one.
 pub fn checked_entry_error(error: StoreError) -> StoreError {
     match &error {
-        StoreError::Fault(fault) if fault.code == Code::R122 => {
+        StoreError::Fault(fault) if fault.code == Code::UNDECODABLE => {
             fault.place.as_ref().map(|place| not_understood(place, &fault.kind)).unwrap_or(error)
         }
         _ => error,

@@ -3,12 +3,13 @@
 use std::ops::ControlFlow;
 use std::path::PathBuf;
 
+use crate::api::check::finding_of;
 use crate::api::{
-    Checked, Entries, Format, HeadPiece, HeadRuns, Heads, Level, Profile, RecordScan, StoreError,
-    follow,
+    Checked, Entries, Examined, Format, HeadPiece, HeadRuns, Heads, Level, Profile, RecordScan,
+    StoreError, follow,
 };
 use raftlog_model::{
-    Fault, GroupId, IndexRange, LogId, LogIndex, LogState, Remedy, Server, SnapshotNote,
+    Fault, Finding, GroupId, IndexRange, LogId, LogIndex, LogState, Remedy, Server, SnapshotNote,
 };
 
 /// How the space in the files is used.
@@ -69,6 +70,28 @@ pub trait Store: LogSource + RecordScan {
         level: Level,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<Checked, StoreError>;
+    /// Checks the store as [`Store::check`] does, and gives each finding the remedy that only the
+    /// reader can know. A reader that has such remedies implements this, and `check` as its view.
+    #[doc(hidden)]
+    fn examine(
+        &self,
+        level: Level,
+        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
+    ) -> Result<Examined, StoreError> {
+        Ok(Examined::of(self.check(level, progress)?, |fault| self.remedy(fault)))
+    }
+    /// As [`Store::examine`], for [`Store::opening_faults`].
+    #[doc(hidden)]
+    fn opening_findings(&self) -> Vec<Finding> {
+        let faults = self.opening_faults().iter().cloned();
+        faults.map(|fault| finding_of(fault, |fault| self.remedy(fault))).collect()
+    }
+    /// As [`Store::examine`], for [`Store::space_notes`].
+    #[doc(hidden)]
+    fn space_findings(&self) -> Vec<Finding> {
+        let faults = self.space_notes().into_iter();
+        faults.map(|fault| finding_of(fault, |fault| self.remedy(fault))).collect()
+    }
     /// Has no effect. Older programs may still call it.
     #[doc(hidden)]
     #[deprecated = "it has no effect"]
@@ -151,11 +174,19 @@ pub trait Store: LogSource + RecordScan {
     fn history(&self, _group: &GroupId) -> Option<IndexRange> {
         None
     }
-    /// The remedy that was found together with `fault`, a fault of this store or of its directory.
+    /// The remedy of a `fault` of this store, for a reader that does not implement
+    /// [`Store::examine`]. raftlog's own readers answer for programs that were written before it.
+    #[doc(hidden)]
     fn remedy(&self, _fault: &Fault) -> Option<Remedy> {
         None
     }
     /// The remedy of every error that has none of its own, if one remedy mends the whole store.
+    #[doc(hidden)]
+    fn remedy_of_errors(&self) -> Option<Remedy> {
+        self.usual_remedy()
+    }
+    /// [`Store::remedy_of_errors`], without procedures.
+    #[doc(hidden)]
     fn usual_remedy(&self) -> Option<Remedy> {
         None
     }

@@ -53,7 +53,7 @@ pub fn entry_faults(
     if decoded.index_inside != entry.index {
         let (expected, found) = (entry.index.to_string(), decoded.index_inside.to_string());
         add(
-            Code::R120,
+            Code::WRONG_INDEX,
             "index inside the entry",
             format!("{expected}, under which it is stored"),
             found,
@@ -61,11 +61,11 @@ pub fn entry_faults(
     }
     if decoded.trailing_bytes > 0 {
         let found = format!("{} bytes", decoded.trailing_bytes);
-        add(Code::R124, "data after the end of the entry", "nothing".to_owned(), found);
+        add(Code::TRAILING_BYTES, "data after the end of the entry", "nothing".to_owned(), found);
     }
     if entry.index < usual_min {
         let expected = format!("{usual_min} or more");
-        add(Code::R127, "index of an entry", expected, entry.index.to_string());
+        add(Code::UNFIT_INDEX, "index of an entry", expected, entry.index.to_string());
     }
     faults
 }

@@ -41,7 +41,10 @@ pub fn integer_fault(key: &[u8], value: &[u8], order: ByteOrder, place: Place) -
     let Ok(bytes) = <[u8; 8]>::try_from(value) else {
         let expected = format!("8 bytes, a {right} number");
         let found = format!("{} bytes", value.len());
-        return Some(Fault::new(Code::R125, FaultKind::Field { what, expected, found }).at(place));
+        return Some(
+            Fault::new(Code::IMPOSSIBLE_STATE, FaultKind::Field { what, expected, found })
+                .at(place),
+        );
     };
     let (big, little) = (u64::from_be_bytes(bytes), u64::from_le_bytes(bytes));
     let (number, in_other_order) = match order {
@@ -53,7 +56,7 @@ pub fn integer_fault(key: &[u8], value: &[u8], order: ByteOrder, place: Place) -
     }
     let expected = format!("a {right} number");
     let found = format!("{number}; as a {other} number it would be {in_other_order}");
-    Some(Fault::new(Code::R125, FaultKind::Field { what, expected, found }).at(place))
+    Some(Fault::new(Code::IMPOSSIBLE_STATE, FaultKind::Field { what, expected, found }).at(place))
 }
 
 /// The HardState that hashicorp/raft reads from the stable keys.

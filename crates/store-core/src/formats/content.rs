@@ -16,8 +16,9 @@ pub enum Content {
     Part(Format, String),
     /// A store that cannot be read, and the reason.
     Unreadable(Format, String),
-    /// The database of Vault or OpenBao that holds the applied entries.
-    VaultState,
+    /// The database in which a server holds the applied entries: its description, and where that
+    /// server keeps its log.
+    State(&'static str, PathBuf),
     /// The placeholder of a redb log that has moved to this FastLog.
     Placeholder(PathBuf),
     /// An archive or compressed data, and its description.
@@ -43,7 +44,7 @@ impl Content {
             Content::Placeholder(fastlog) => {
                 format!("the placeholder of a log that has moved to {}", fastlog.display())
             }
-            Content::VaultState => "the state machine of Vault or OpenBao".to_owned(),
+            Content::State(text, _) => (*text).to_owned(),
         }
     }
 }

@@ -14,7 +14,7 @@ use crate::io::lock::{lock_if_there, lock_shared};
 use crate::salvage::Salvage;
 use crate::target::{LogSink, Target};
 use raftlog_model::rules::PurgeMark;
-use raftlog_model::{Fault, GroupId, LogIndex, LogState, Memberships, SharedBytes};
+use raftlog_model::{Finding, GroupId, LogIndex, LogState, Memberships, SharedBytes};
 use raftlog_vfs::{Clock, Fs, Held};
 
 /// A file whose format is to be recognised.
@@ -34,6 +34,9 @@ pub enum Writing {
     InOrder(usize),
 }
 
+/// Whether a known server keeps a store of this format at this path. A format does not know that itself.
+pub type UsualPlace = fn(Format, &Path) -> bool;
+
 /// A recognised store that is being opened.
 pub struct Opening<'o> {
     pub fs: &'o Arc<dyn Fs>,
@@ -48,7 +51,7 @@ pub struct Opening<'o> {
     pub store: &'o Path,
     /// What recognition found. The driver adds what it learns.
     pub files: &'o mut Vec<StoreFile>,
-    pub faults: &'o mut Vec<Fault>,
+    pub findings: &'o mut Vec<Finding>,
     pub evidence: &'o mut Vec<String>,
     /// The id of the node, if the driver finds it in the store.
     pub node: Option<String>,
@@ -56,6 +59,7 @@ pub struct Opening<'o> {
     pub state_database: Option<PathBuf>,
     /// The file in which the program keeps its term and vote, if that is not the log.
     pub stable_file: Option<PathBuf>,
+    pub is_usual_place: UsualPlace,
     /// Finds the last index of the newest sound snapshot: 0 if there is none, and `None` if it is
     /// not known where the snapshots are.
     pub snapshot_index: &'o dyn Fn() -> Result<Option<LogIndex>, StoreError>,
@@ -96,6 +100,10 @@ pub struct LogRules {
 /// The operations on stores of one format. The default methods describe a format that cannot be
 /// written or repaired.
 pub trait Driver: Sync {
+    /// The folders that may have the snapshots of a group, if each group keeps its own.
+    fn snapshot_folders(&self, _store: &Path, _group: &GroupId) -> Vec<PathBuf> {
+        Vec::new()
+    }
     fn format(&self) -> Format;
 
     /// What a store or a target with these options can hold; `None` for a format that is recognised
@@ -140,6 +148,7 @@ pub trait Driver: Sync {
         _fs: &dyn Fs,
         _dir: &Path,
         _names: &[PathBuf],
+        _is_usual_place: UsualPlace,
     ) -> Result<Option<Vec<String>>, StoreError> {
         Ok(None)
     }
@@ -164,6 +173,17 @@ pub trait Driver: Sync {
     /// # Errors
     /// `Locked`, `Unsupported`, `Io`, and `Fault` if the damage leaves nothing to open.
     fn open(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Store>, StoreError>;
+
+    /// As [`Driver::open`], for a reader that knows the remedy of damage that leaves nothing to open.
+    ///
+    /// # Errors
+    /// As `open`.
+    fn open_or_find(
+        &self,
+        opening: &mut Opening<'_>,
+    ) -> Result<Result<Box<dyn Store>, Box<Finding>>, StoreError> {
+        self.open(opening).map(Ok)
+    }
 
     /// Opens a damaged store and reads all data that is provably correct.
     ///

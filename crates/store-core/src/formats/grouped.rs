@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use crate::api::{
-    Checked, Entries, Format, GroupSnapshot, HeadRuns, Heads, Level, LogSource, Profile, Record,
-    RecordScan, Space, Store, StoreError, StoreFile, describe_group,
+    Checked, Entries, Examined, Format, GroupSnapshot, HeadRuns, Heads, Level, LogSource, Profile,
+    Record, RecordScan, Space, Store, StoreError, StoreFile, describe_group,
 };
 use raftlog_model::remedy::Remedy;
-use raftlog_model::{Fault, GroupId, IndexRange, LogIndex, LogState, Server};
+use raftlog_model::{Fault, Finding, GroupId, IndexRange, LogIndex, LogState, Server};
 
 /// Maximum number of groups that an error lists.
 const LISTED_MAX: usize = 20;
@@ -29,6 +29,8 @@ pub struct GroupedStore {
     /// For each group: the position of its store in `parts`, and the group's name in that store.
     groups: BTreeMap<GroupId, (usize, GroupId)>,
     files: Vec<StoreFile>,
+    findings: Vec<Finding>,
+    /// The released view of `findings`.
     faults: Vec<Fault>,
 }
 
@@ -57,12 +59,14 @@ impl GroupedStore {
         }
         let files = parts.iter().flat_map(|part| part.store.files().iter().cloned());
         let files = files.collect();
-        let faults_of = |part: &Part| {
-            let faults = part.store.opening_faults().iter().cloned();
-            faults.map(|fault| part.with_combined_name(fault)).collect::<Vec<_>>()
+        let findings_of = |part: &Part| {
+            let mut findings = part.store.opening_findings();
+            findings.iter_mut().for_each(|finding| part.rename_group(&mut finding.group));
+            findings
         };
-        let faults = parts.iter().flat_map(faults_of).collect();
-        Ok(GroupedStore { parts, groups, files, faults })
+        let findings: Vec<Finding> = parts.iter().flat_map(findings_of).collect();
+        let faults = findings.iter().map(Fault::from).collect();
+        Ok(GroupedStore { parts, groups, files, findings, faults })
     }
 
     /// The formats of all stores, without duplicates.
@@ -105,15 +109,9 @@ impl Part {
         }
     }
 
-    /// Replaces the group name in `fault` with the combined name.
-    fn with_combined_name(&self, fault: Fault) -> Fault {
-        match &fault.group {
-            Some(inner) => {
-                let group = self.combined_name(inner);
-                fault.in_group(&group)
-            }
-            None => fault,
-        }
+    /// Replaces a group's name with the combined name.
+    fn rename_group(&self, group: &mut Option<GroupId>) {
+        *group = group.as_ref().map(|inner| self.combined_name(inner));
     }
 }
 
@@ -202,30 +200,41 @@ impl Store for GroupedStore {
         &self.faults
     }
 
+    fn opening_findings(&self) -> Vec<Finding> {
+        self.findings.clone()
+    }
+
     fn check(
         &self,
         level: Level,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<Checked, StoreError> {
-        let mut total = Checked::default();
+        self.examine(level, progress).map(Checked::from)
+    }
+
+    fn examine(
+        &self,
+        level: Level,
+        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
+    ) -> Result<Examined, StoreError> {
+        let mut total = Examined::default();
         for part in &self.parts {
             let checked_before = total.checked_bytes;
             let mut stopped = false;
-            let checked = part.store.check(level, &mut |bytes| {
+            let examined = part.store.examine(level, &mut |bytes| {
                 let flow = progress(checked_before.saturating_add(bytes));
                 stopped |= flow.is_break();
                 flow
             });
-            let mut checked = match checked {
-                Ok(checked) => checked,
+            let mut examined = match examined {
+                Ok(examined) => examined,
                 Err(StoreError::Fault(fault)) => {
-                    Checked { faults: vec![*fault], ..Checked::default() }
+                    Examined { findings: vec![(*fault).into()], ..Examined::default() }
                 }
                 Err(error) => return Err(error),
             };
-            checked.faults =
-                checked.faults.into_iter().map(|fault| part.with_combined_name(fault)).collect();
-            total.add(checked);
+            examined.findings.iter_mut().for_each(|finding| part.rename_group(&mut finding.group));
+            total.add(examined);
             if stopped {
                 break;
             }
@@ -272,6 +281,10 @@ impl Store for GroupedStore {
 
     fn space_notes(&self) -> Vec<Fault> {
         self.parts.iter().flat_map(|part| part.store.space_notes()).collect()
+    }
+
+    fn space_findings(&self) -> Vec<Finding> {
+        self.parts.iter().flat_map(|part| part.store.space_findings()).collect()
     }
 
     fn other_contents(&self) -> Vec<(String, u64)> {

@@ -230,7 +230,7 @@ mod tests {
     const MANY: u64 = 3 * BATCH_ENTRIES as u64;
 
     fn fault(index: u64) -> StoreError {
-        Fault::new(Code::R122, FaultKind::Note { found: index.to_string() }).into()
+        Fault::new(Code::UNDECODABLE, FaultKind::Note { found: index.to_string() }).into()
     }
 
     fn disk_error() -> StoreError {

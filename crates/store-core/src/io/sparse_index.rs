@@ -532,7 +532,7 @@ fn changed_file_fault(source: Option<&Source>, wanted: u64, found: Option<Stored
         Some(found) => source.place(found.offset_bytes, found.len_bytes),
         None => source.rest(source.size_bytes),
     });
-    let fault = Fault::new(Code::R115, kind).in_group(&GroupId::Unnamed);
+    let fault = Fault::new(Code::DAMAGE, kind).in_group(&GroupId::Unnamed);
     Fault { place, ..fault.at_index(LogIndex(wanted)) }
 }
 

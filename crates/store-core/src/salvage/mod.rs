@@ -113,9 +113,15 @@ pub trait Salvage {
     fn format(&self) -> Format;
     /// The files that were opened.
     fn files(&self) -> &[StoreFile];
-    /// The remedy that was found together with `fault`.
-    fn remedy(&self, _fault: &Fault) -> Option<Remedy> {
-        None
+    /// What the copy has as well, because no damage has caused it. [`Salvaged::odd`] is its view.
+    #[doc(hidden)]
+    fn inherited(&self) -> &[raftlog_model::Finding] {
+        &[]
+    }
+    /// The remedy of a `fault` that shows one of these.
+    #[doc(hidden)]
+    fn remedy(&self, fault: &Fault) -> Option<Remedy> {
+        raftlog_model::Finding::remedy_among(self.inherited(), fault)
     }
     /// The page size, for formats where it is chosen when the file is created.
     fn page_bytes(&self) -> Option<u64> {
@@ -188,7 +194,7 @@ pub trait Salvage {
 
 /// Whether the index inside the entry matches its key (a mismatch is fault R120).
 pub fn is_sound(located: &Located) -> bool {
-    located.faults.iter().all(|fault| fault.code != Code::R120)
+    located.faults.iter().all(|fault| fault.code != Code::WRONG_INDEX)
 }
 
 /// Adds `next` to `runs`, a list of ranges of consecutive indexes. Extends the last range if `next`

@@ -6,6 +6,7 @@
 //! name. Otherwise the target is kept as `<name>.failed`.
 
 mod ownership;
+#[doc(hidden)]
 pub mod placeholder;
 mod sink;
 mod space_estimate;
@@ -21,8 +22,11 @@ use raftlog_vfs::{
     FileKind, Fs, Held, LockError, LockState, Metadata, OpenMode, VfsFile, parent_of,
 };
 
+#[doc(hidden)]
 pub use ownership::missing_owner;
+#[doc(hidden)]
 pub use sink::LogSink;
+#[doc(hidden)]
 pub use space_estimate::SpaceEstimator;
 
 #[doc(hidden)]
@@ -36,6 +40,7 @@ const REMOVED_FILES_MAX: usize = 1_000_000;
 const PARTIAL_SUFFIX: &str = ".partial";
 
 /// The temporary name inside a directory that is filled.
+#[doc(hidden)]
 pub const INSIDE: &str = ".raftlog.partial";
 /// The folder that a new file system has.
 const LOST_AND_FOUND: &str = "lost+found";
@@ -471,6 +476,7 @@ impl Drop for PartialTarget {
 
 /// A complete, synced target under its temporary name. Dropping it without publishing it removes
 /// its files.
+#[doc(hidden)]
 pub struct Sealed {
     target: Target,
     /// Number of files written.
@@ -539,6 +545,7 @@ impl Drop for Sealed {
 ///
 /// # Errors
 /// On an I/O error, in which case some files may already have been removed.
+#[doc(hidden)]
 pub fn remove_tree(fs: &dyn Fs, path: &Path) -> Result<(), StoreError> {
     let found = match fs.symlink_metadata(path) {
         Ok(found) => found,

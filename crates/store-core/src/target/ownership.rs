@@ -114,6 +114,7 @@ fn set_owner_and_mode(
 ///
 /// # Errors
 /// When the metadata of either path cannot be read.
+#[doc(hidden)]
 pub fn missing_owner(
     fs: &dyn Fs,
     source: &Path,

@@ -7,6 +7,7 @@ use raftlog_model::{Entry, GroupId, LogState};
 /// Writes a log into a new target, under a temporary name. [`Sealed::publish`] gives the
 /// target its final name. Dropping the sink before `seal` removes everything. After an error, a
 /// sink can only be dropped, because it may have lost entries.
+#[doc(hidden)]
 pub trait LogSink {
     /// What the target can hold.
     fn profile(&self) -> &'static Profile;

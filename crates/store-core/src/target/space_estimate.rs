@@ -19,6 +19,7 @@ const RECORD_OVERHEAD_BYTES: u64 = 96;
 /// Estimates the disk space for a target in one format, erring on the high side. The estimate
 /// includes the format's overhead and the steps in which its files grow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub struct SpaceEstimator {
     kind: Kind,
     page_bytes: u64,

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use crate::api::{Format, Profile, SinkOptions, Store, StoreError, io_error};
 use crate::formats::content::{Content, SEGMENTS_PROBED};
-use crate::formats::driver::{Driver, FileStart, Opening};
+use crate::formats::driver::{Driver, FileStart, Opening, UsualPlace};
 use crate::io::files::has_bytes_at;
 use crate::salvage::Salvage;
 use raftlog_vfs::Fs;
@@ -130,6 +130,7 @@ impl Driver for RecognisedOnly {
         fs: &dyn Fs,
         _dir: &Path,
         paths: &[PathBuf],
+        _is_usual_place: UsualPlace,
     ) -> Result<Option<Vec<String>>, StoreError> {
         for signature in self.signatures {
             let matches_name = |path: &&PathBuf| {

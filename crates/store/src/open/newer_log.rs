@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use crate::api::{OpenOptions, OpeningStep, OpeningWatch, Store, StoreError};
 use crate::io::shell::unused_name;
-use crate::open::{Opened, open_watched};
+use crate::open::OpenStore;
 use crate::servers::has_usual_name;
-use raftlog_model::remedy::{Disorder, FileChange, Rejoin, Remedies, Remedy};
-use raftlog_model::{FaultKind, GroupId, IndexRange, LogId, LogIndex, Severity, Term};
+use raftlog_model::remedy::{Disorder, FileChange, Precaution, Rejoin, Remedy};
+use raftlog_model::{Finding, GroupId, IndexRange, LogId, LogIndex, Rule, Severity, Term};
 use raftlog_vfs::{Clock, Fs};
 
 /// A log's last entry and current term.
@@ -28,15 +28,13 @@ struct LogEnd {
 pub(crate) fn report_newer_logs(
     fs: &Arc<dyn Fs>,
     clock: &dyn Clock,
-    opened: &mut Opened,
+    opened: &mut OpenStore,
     watch: &mut OpeningWatch<'_>,
-    remedies: &Remedies,
 ) -> Result<(), StoreError> {
     // Only hashicorp/raft logs are compared. Other servers may begin a new history in the same
     // directory, as etcd does after a restore. A server counts as using hashicorp/raft if it looks
     // for a `peers.json`.
-    let product = opened.description.product();
-    let uses_hashicorp_raft = product.is_some_and(|product| product.server().peers.is_some());
+    let uses_hashicorp_raft = opened.description.server().is_some_and(|it| it.peers.is_some());
     let own = log_end(opened.store.as_ref()).filter(|_| uses_hashicorp_raft);
     let Some(mut own) = own else { return Ok(()) };
     let newest = opened.snapshots.as_ref().and_then(|snapshots| snapshots.list().first());
@@ -49,7 +47,7 @@ pub(crate) fn report_newer_logs(
     let path: &Path = &description.store;
     // `watch` has already counted the bytes of the opened log.
     let mut read_bytes: u64 = description.files.iter().map(|file| file.size_bytes).sum();
-    for fault in &mut description.faults {
+    for fault in &mut description.findings {
         // Only leftovers reported as warnings can be newer logs.
         let Some(place) = fault.place.clone().filter(|_| fault.severity == Severity::Warning)
         else {
@@ -75,9 +73,11 @@ pub(crate) fn report_newer_logs(
             return Err(StoreError::Stopped);
         }
         let options = OpenOptions { alone: true, ..OpenOptions::default() };
-        let leftover = match open_watched(fs, clock, other, &options, &mut watch_other) {
+        let leftover = match OpenStore::open(fs, clock, other, &options, &mut watch_other) {
             Ok(leftover) => leftover,
-            Err(StoreError::Stopped) => return Err(StoreError::Stopped),
+            Err(error) if matches!(error.other(), Some(StoreError::Stopped)) => {
+                return Err(StoreError::Stopped);
+            }
             Err(_) => continue,
         };
         read_bytes = read_bytes.saturating_add(place.len_bytes);
@@ -96,8 +96,7 @@ pub(crate) fn report_newer_logs(
             true => Remedy::Rearrange(Disorder::Newer(other.into()), changes),
             false => Remedy::Rejoin(Rejoin::default()),
         };
-        fault.kind = FaultKind::Note { found: message((path, own), (other, newer_end)) };
-        remedies.note(fault.clone(), remedy);
+        *fault = comparison((path, own), (other, newer_end)).at(place.clone()).with_remedy(remedy);
         // If the opened log has entries, it may be a new history that the operator chose to keep.
         // Then the finding stays a warning.
         if own.last.index == LogIndex(0) {
@@ -130,24 +129,19 @@ fn log_end(store: &dyn Store) -> Option<LogEnd> {
 }
 
 /// Compares the two logs. `path` is the one that the server opens.
-fn message((path, own): (&Path, LogEnd), (newer, newer_end): (&Path, LogEnd)) -> String {
-    let (log, other) = (path.display(), newer.display());
-    let comparison = match own.last.index {
-        LogIndex(0) => {
-            format!(
-                "{log} is empty: the server began an empty log, or got an older copy. Do not start it"
-            )
-        }
-        index => format!(
-            "{log} ends with entry {index} of term {}. If the whole cluster went back to the older \
-             log on purpose, start the server and move {other} out of the directory. Otherwise the \
-             server began a new log, or got an older copy: do not start it",
-            own.last.term
-        ),
-    };
-    format!(
-        "{other}: a newer log than the one that the server opens. It ends with entry {} of term {}, \
-         but {comparison}",
-        newer_end.last.index, newer_end.last.term
-    )
+fn comparison((path, own): (&Path, LogEnd), (newer, newer_end): (&Path, LogEnd)) -> Finding {
+    let (log, other, LogId { index, term }) = (path.display(), newer.display(), newer_end.last);
+    let found = format!(
+        "{other}: a newer log than the one that the server opens. It ends with entry {index} of term \
+         {term}, but {log} "
+    );
+    let finding = Finding::note(Rule::STRAY_FILES, found).as_severity(Severity::Warning);
+    match own.last {
+        LogId { index: LogIndex(0), .. } => finding
+            .and("is empty: the server began an empty log, or got an older copy")
+            .minding(Precaution::StayStopped { server: "it", harm: "" }),
+        LogId { index, term } => finding
+            .and(&format!("ends with entry {index} of term {term}"))
+            .minding(Precaution::UnlessRolledBack(newer.to_owned())),
+    }
 }

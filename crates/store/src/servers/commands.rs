@@ -1,11 +1,9 @@
 //! Uses the commands in a log to identify the program that wrote it.
 
-use std::path::Path;
-
 use crate::api::{Located, LogSource};
-use crate::servers::{Product, Server};
+use crate::servers::questions::Clue;
+use crate::servers::{Facts, Owner, all};
 use raftlog_model::{EntryKind, GroupId, IndexRange};
-use raftlog_vfs::Fs;
 
 /// Maximum number of commands that are checked.
 const COMMANDS_MAX: usize = 64;
@@ -19,40 +17,25 @@ pub struct Commands<'s> {
     group: &'s GroupId,
 }
 
-/// Identifies the product that uses an opened store. `by_name` is the product that the path
-/// suggests, which the commands in the log may refine.
-pub(crate) fn product_by_content(
-    fs: &dyn Fs,
-    store: &Path,
-    source: &dyn LogSource,
-    by_name: Product,
-) -> Product {
-    let commands = Commands::of(source);
-    let refines = |product: &Product| product.rules().refines(by_name, fs, store, commands);
-    Product::ALL.into_iter().find(refines).unwrap_or(by_name)
+/// The server that wrote a log, by the commands alone. Few have commands that differ from all others.
+pub fn owner_of_commands(source: &dyn LogSource, group: &GroupId) -> Option<Owner> {
+    let (server, claim) = Owner::of(Clue::Commands(Commands { source, group }))?;
+    (!claim.is_weak).then_some(server)
 }
 
-/// Identifies the product from the commands alone. This only works for Vault and OpenBao, whose
-/// commands differ from all others.
-pub fn product_of_commands(source: &dyn LogSource, group: &GroupId) -> Option<Product> {
-    Product::ALL.into_iter().find(|product| product.rules().wrote(Commands { source, group }))
+/// Like [`owner_of_commands`], but also by a characteristic field in the commands. These commands
+/// contain secret tokens, which can only be hidden if the server is known. A token must be hidden even
+/// if all other entries are damaged, so one matching command is enough.
+pub fn owner_of_requests(source: &dyn LogSource, group: &GroupId) -> Option<Owner> {
+    let has_own_field = |server: &Owner| Commands { source, group }.has_request_of(server);
+    all().find(has_own_field).or_else(|| owner_of_commands(source, group))
 }
 
-/// Like [`product_of_commands`], but also recognises Nomad and Consul by a characteristic field in
-/// their commands. These commands contain secret tokens, which can only be hidden if the product is
-/// known. A token must be hidden even if all other entries are damaged, so one matching command is
-/// enough.
-pub fn product_of_requests(source: &dyn LogSource, group: &GroupId) -> Option<Product> {
-    let has_own_field =
-        |product: &Product| Commands { source, group }.has_request_of(product.rules());
-    Product::ALL.into_iter().find(has_own_field).or_else(|| product_of_commands(source, group))
-}
-
-/// Whether the commands are those of a known server, wherever the log lies.
+/// Whether the commands may be those of a known server, wherever the log lies.
 pub(crate) fn is_of_known_server(source: &dyn LogSource) -> bool {
-    let group = &GroupId::Unnamed;
-    product_of_requests(source, group).is_some()
-        || Commands { source, group }.all(super::dkron::is_dkron_command)
+    let commands = Commands::of(source);
+    all().any(|server| commands.has_request_of(&server))
+        || Owner::of(Clue::Commands(commands)).is_some()
 }
 
 /// Whether a command consists of a type byte and a msgpack map with this field.
@@ -73,8 +56,8 @@ impl<'s> Commands<'s> {
     }
 
     /// Whether one of them has the field that only the requests of `server` have.
-    pub(super) fn has_request_of(self, server: &dyn Server) -> bool {
-        let field = server.request_field();
+    pub(super) fn has_request_of(self, server: &Facts) -> bool {
+        let field = server.request_field;
         field.is_some_and(|field| self.any(|payload| is_request_with(payload, field)))
     }
 

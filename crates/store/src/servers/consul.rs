@@ -1,20 +1,21 @@
 //! A Consul server. It keeps its log in `raft`, beside `serf`.
 
-use std::path::{Path, PathBuf};
+use std::ops::RangeInclusive;
 
 use crate::api::Format;
-use crate::servers::node_id::{self, node_id, refused_id_fault};
+use crate::servers::facts::Expected;
+use crate::servers::families::{by_commands, is_unclaimed, on_hashicorp_raft, raft_dir};
+use crate::servers::node_id::{node_id, refused_id};
+use crate::servers::questions::{Checkup, Claim, Clue, Outlook};
 use crate::servers::releases::{
-    EVERY_PATCH, LogStore, PeersFile, Refusal, Release, Releases, Server as Facts, Trouble,
-    refuses_times,
+    EVERY_PATCH, LogStore, PeersFile, Refusal, Release, Releases, Trouble, refuses_times,
 };
-use crate::servers::start::{Effect, Symptom, on_hashicorp_raft};
-use crate::servers::unknown::raft_dir;
-use crate::servers::{Commands, Description, Product, Recognition, RequestTypes, Server, Site};
-use raftlog_model::{Fault, TimeForm};
-use raftlog_vfs::{Fs, parent_of};
+use crate::servers::{Facts, IdFile, Owner, Questions, Recovers, decoders};
+use crate::servers::{Saved, SavedForm};
+use raftlog_model::TimeForm;
 
 static FACTS: Facts = Facts {
+    id: "consul",
     name: "Consul",
     stores: &[
         LogStore {
@@ -46,14 +47,39 @@ static FACTS: Facts = Facts {
             effect: "exits with \"sealed segment has no index block\"",
         },
     ],
-    lock_wait_s: None,
     source: "agent/consul/server.go; go.mod (Consul through 1.22 uses go-msgpack 0.5.5; Consul \
              1.15 and 1.16 use raft-wal 0.4.0); Consul's change log",
+    position_in_lists: Some(2),
+    process: Some("consul"),
+    // A client has no `raft` directory.
+    expects: &[Expected { dir: None, has: &[&["node-id"], &["raft"]], log: "raft/raft.db" }],
+    raft_state: &["raft/raft.db", "node-id"],
+    checks: &[refused_id],
+    unread: &[],
+    unread_files: &[
+        (
+            "server_metadata.json",
+            "server_metadata.json, by which it refuses to start after a long pause",
+        ),
+        ("serf/local.keyring", "the keys in serf/local.keyring"),
+    ],
+    harmless: &["serf's files, which it writes anew"],
+    id_file: Some(IdFile { needs_uuid: true, can_be_configured: true }),
+    decoder: Some(&decoders::CONSUL),
+    request_field: Some(b"\xaaDatacenter"),
+    request_types: REQUESTS,
+    recovers: Recovers::BySteps,
+    saved: Some(Saved {
+        form: SavedForm::Plain,
+        restore: |file, _| format!("consul snapshot restore {file}"),
+    }),
+    snapshot_command: Some("consul snapshot save backup.snap"),
+    ..Facts::NONE
 };
 
 /// From the constants in `agent/structs/structs.go`, in the first release of each series since
 /// 1.10.
-const REQUESTS: &[RequestTypes] = &[
+const REQUESTS: &[(RangeInclusive<u64>, Release)] = &[
     (32..=34, Release(1, 11, 0)),
     (35..=40, Release(1, 13, 0)),
     (41..=41, Release(1, 15, 0)),
@@ -61,86 +87,34 @@ const REQUESTS: &[RequestTypes] = &[
     (44..=44, Release(1, 22, 0)),
 ];
 
-pub(super) struct Consul;
+struct Consul;
 
-impl Server for Consul {
+pub(super) const SERVERS: &[Owner] = &[Owner(&Consul)];
+
+impl Questions for Consul {
     fn facts(&self) -> &'static Facts {
         &FACTS
     }
 
-    fn process_name(&self) -> Option<&'static str> {
-        Some("consul")
+    fn recognise(&self, clue: Clue<'_>) -> Option<Claim> {
+        match clue {
+            Clue::Directory(site) => {
+                let raft = raft_dir(site)?;
+                let has = |name| site.exists(&raft.with_file_name(name));
+                // Consul writes both files, but `peers.info` is often removed or not copied.
+                let has_node_file = has("raft/peers.info") || has("node-id");
+                let evidence = "serf/local.snapshot, with node-id or raft/peers.info";
+                (has_node_file && has("serf/local.snapshot") && !has("vault.db"))
+                    .then(|| Claim::of_node(evidence, node_id(site.fs, site.store, &FACTS)))
+            }
+            Clue::Contents(site, by_files, log) => {
+                (is_unclaimed(site, by_files) && log.has_request_of(&FACTS)).then(by_commands)
+            }
+            _ => None,
+        }
     }
 
-    fn raft_state(&self) -> &'static [&'static str] {
-        &["raft/raft.db", "node-id"]
-    }
-
-    fn recognise(&self, site: Site<'_>) -> Option<Recognition> {
-        let raft = raft_dir(site)?;
-        let has = |name| site.exists(&raft.with_file_name(name));
-        // Consul writes both files, but `peers.info` is often removed or not copied.
-        let has_node_file = has("raft/peers.info") || has("node-id");
-        (has_node_file && has("serf/local.snapshot") && !has("vault.db")).then(|| Recognition {
-            evidence: "serf/local.snapshot, with node-id or raft/peers.info",
-            node: node_id(site.fs, site.store, self),
-        })
-    }
-
-    fn refines(&self, by_name: Product, _fs: &dyn Fs, store: &Path, log: Commands<'_>) -> bool {
-        by_name == Product::Hashicorp
-            && parent_of(store).ends_with("raft")
-            && log.has_request_of(self)
-    }
-
-    fn request_field(&self) -> Option<&'static [u8]> {
-        Some(b"\xaaDatacenter")
-    }
-
-    fn expected_log(&self, _own_name: &str, has: &dyn Fn(&str) -> bool) -> Option<&'static str> {
-        // A client has no `raft` directory.
-        (has("node-id") && has("raft")).then_some("raft/raft.db")
-    }
-
-    fn snapshot_command(&self) -> Option<&'static str> {
-        Some("consul snapshot save backup.snap")
-    }
-
-    fn needs_uuid(&self) -> bool {
-        true
-    }
-
-    fn start_faults(&self, fs: &dyn Fs, description: &Description) -> Vec<Fault> {
-        refused_id_fault(fs, description).into_iter().collect()
-    }
-
-    fn effect(&self, symptom: Symptom<'_>) -> Option<Effect> {
-        Some(on_hashicorp_raft(symptom))
-    }
-
-    fn unread(&self) -> &'static [&'static str] {
-        &[]
-    }
-
-    fn unread_files(&self) -> &'static [(&'static str, &'static str)] {
-        &[
-            (
-                "server_metadata.json",
-                "server_metadata.json, by which it refuses to start after a long pause",
-            ),
-            ("serf/local.keyring", "the keys in serf/local.keyring"),
-        ]
-    }
-
-    fn harmless(&self) -> &'static [&'static str] {
-        &["serf's files, which it writes anew"]
-    }
-
-    fn id_file(&self, store: &Path) -> Option<PathBuf> {
-        node_id::path(store)
-    }
-
-    fn request_types(&self) -> &'static [RequestTypes] {
-        REQUESTS
+    fn start(&self, node: &Checkup<'_>) -> Outlook {
+        node.outlook(on_hashicorp_raft)
     }
 }

@@ -1,15 +1,15 @@
 //! Dkron. Its directory has nothing of its own, so it is recognised by the commands in its log.
 
-use std::path::Path;
-
 use crate::api::Format;
-use crate::servers::releases::{LogStore, PeersFile, Releases, Server as Facts, refuses_times};
-use crate::servers::{Commands, Product, Server};
+use crate::servers::families::by_commands;
+use crate::servers::questions::{Claim, Clue};
+use crate::servers::releases::{LogStore, PeersFile, Releases, refuses_times};
+use crate::servers::{Facts, Owner, Questions, Recovers, UNKNOWN_PROGRAM, decoders};
 use raftlog_model::TimeForm;
 use raftlog_model::bytes::fields;
-use raftlog_vfs::Fs;
 
 static FACTS: Facts = Facts {
+    id: "dkron",
     name: "Dkron",
     stores: &[
         LogStore {
@@ -34,42 +34,54 @@ static FACTS: Facts = Facts {
         refuses_nonvoters: None,
     }),
     refuses: &[refuses_times(TimeForm::New, Releases::All)],
-    lock_wait_s: None,
     source: "dkron/agent.go; go.mod (raft-boltdb 1); Dkron 4.0.9 was run with both forms of \
              append times",
+    position_in_lists: Some(1),
+    process: Some("dkron"),
+    may_be_changed: true,
+    not_fastlog: Some(NOT_FASTLOG),
+    beside_other: &[(Format::RaftWal, "no server opens it: Dkron has no raft-wal")],
+    // Its API returns its jobs in this form, and `/v1/restore` accepts them.
+    export: Some((&["schedule", "executor"], "jobs that were saved from Dkron, as JSON")),
+    decoder: Some(&decoders::DKRON),
+    recovers: Recovers::BySteps,
+    ..Facts::NONE
 };
+
+pub(super) const NOT_FASTLOG: &str =
+    "Dkron Pro reads raft-fastlog, which is a different format: --to raft-fastlog";
 
 /// The highest Dkron command type. The type is the first byte of a command.
 const DKRON_COMMAND_MAX: u8 = 4;
 
-pub(super) struct Dkron;
+struct Dkron;
 
-impl Server for Dkron {
+pub(super) const SERVERS: &[Owner] = &[Owner(&Dkron)];
+
+impl Questions for Dkron {
     fn facts(&self) -> &'static Facts {
         &FACTS
     }
 
-    fn process_name(&self) -> Option<&'static str> {
-        Some("dkron")
-    }
-
-    fn refines(&self, by_name: Product, fs: &dyn Fs, store: &Path, log: Commands<'_>) -> bool {
-        by_name == Product::Hashicorp
-            && store.ends_with("raft.db")
-            && fs.symlink_metadata(&store.with_file_name("peers.info")).is_err()
-            && log.all(is_dkron_command)
-    }
-
-    fn opens_beside_other(&self, format: Format) -> &'static str {
-        match format {
-            Format::RaftWal => "no server opens it: Dkron has no raft-wal",
-            _ => FACTS.both,
+    fn recognise(&self, clue: Clue<'_>) -> Option<Claim> {
+        match clue {
+            Clue::Contents(site, by_files, log) => {
+                let is_own = by_files == UNKNOWN_PROGRAM
+                    && site.store.ends_with("raft.db")
+                    && !site.exists(&site.store.with_file_name("peers.info"));
+                (is_own && log.all(is_dkron_command)).then(by_commands)
+            }
+            // Other programs may have commands of this shape.
+            Clue::Commands(log) => {
+                log.all(is_dkron_command).then(|| Claim { is_weak: true, ..by_commands() })
+            }
+            _ => None,
         }
     }
 }
 
 /// Whether a command consists of a Dkron type byte and a protobuf message.
-pub(super) fn is_dkron_command(payload: &[u8]) -> bool {
+fn is_dkron_command(payload: &[u8]) -> bool {
     match payload.split_first() {
         Some((0..=DKRON_COMMAND_MAX, message)) => fields(message).all(|field| field.is_ok()),
         _ => false,

@@ -1,17 +1,21 @@
 //! A Nomad server. It keeps its log in `server/raft`.
 
-use std::path::{Path, PathBuf};
+use std::ops::RangeInclusive;
 
 use crate::api::Format;
-use crate::servers::node_id::{self, node_id, refused_id_fault};
-use crate::servers::releases::{LogStore, PeersFile, Release, Releases, Server as Facts};
-use crate::servers::start::{Effect, Symptom, on_hashicorp_raft};
-use crate::servers::unknown::raft_dir;
-use crate::servers::{Commands, Description, Product, Recognition, RequestTypes, Server, Site};
-use raftlog_model::Fault;
-use raftlog_vfs::{Fs, parent_of};
+use crate::servers::facts::Expected;
+use crate::servers::families::{by_commands, is_unclaimed, on_hashicorp_raft, raft_dir};
+use crate::servers::node_id::{node_id, refused_id};
+use crate::servers::questions::{Checkup, Claim, Clue, Outlook};
+use crate::servers::releases::{LogStore, PeersFile, Release, Releases};
+use crate::servers::{Facts, IdFile, Owner, Questions, Recovers, decoders};
+use crate::servers::{Saved, SavedForm};
+
+pub(super) const WAL_BESIDE_OTHER: (Format, &str) =
+    (Format::RaftWal, "only opened when raft.db is gone; Nomad's tools look here first");
 
 static FACTS: Facts = Facts {
+    id: "nomad",
     name: "Nomad",
     stores: &[
         LogStore {
@@ -37,13 +41,41 @@ static FACTS: Facts = Facts {
         refuses_addresses: Some("they are accepted only with raft_protocol 2"),
         refuses_nonvoters: None,
     }),
-    refuses: &[],
-    lock_wait_s: None,
     source: "nomad/server.go, helper/raftutil/state.go; Nomad 2.0.6 was run on both stores",
+    position_in_lists: Some(3),
+    process: Some("nomad"),
+    beside_other: &[WAL_BESIDE_OTHER],
+    expects: &[Expected { dir: Some("server"), has: &[&["node-id"]], log: "raft/raft.db" }],
+    // A directory named `server` alone does not prove that the program is Nomad.
+    needs_id_as_proof: true,
+    raft_state: &["server/raft/raft.db"],
+    task_folders: &["alloc", "alloc_mounts", "client", "host_volumes", "plugins"],
+    replaced_log: Some((
+        ".db.migrated",
+        "the log from before Nomad's own migration to raft-wal, which succeeded; no server opens it",
+    )),
+    checks: &[refused_id],
+    unread: &[],
+    unread_files: &[
+        ("keystore", "the keys in keystore"),
+        ("serf.keyring", "the keys in serf.keyring"),
+    ],
+    harmless: &["serf's files, which it writes anew"],
+    id_file: Some(IdFile { needs_uuid: true, can_be_configured: false }),
+    decoder: Some(&decoders::NOMAD),
+    request_field: Some(b"\xa9AuthToken"),
+    request_types: REQUESTS,
+    recovers: Recovers::BySteps,
+    saved: Some(Saved {
+        form: SavedForm::Plain,
+        restore: |file, _| format!("nomad operator snapshot restore {file}"),
+    }),
+    snapshot_command: Some("nomad operator snapshot save backup.snap"),
+    ..Facts::NONE
 };
 
 /// From the constants in `nomad/structs/structs.go`, in the first release of each series since 1.0.
-const REQUESTS: &[RequestTypes] = &[
+const REQUESTS: &[(RangeInclusive<u64>, Release)] = &[
     (41..=43, Release(1, 0, 0)),
     (64..=65, Release(1, 0, 0)),
     (44..=46, Release(1, 1, 0)),
@@ -55,92 +87,42 @@ const REQUESTS: &[RequestTypes] = &[
     (75..=77, Release(1, 10, 0)),
 ];
 
-pub(super) struct Nomad;
+struct Nomad;
 
-impl Server for Nomad {
+pub(super) const SERVERS: &[Owner] = &[Owner(&Nomad)];
+
+impl Questions for Nomad {
     fn facts(&self) -> &'static Facts {
         &FACTS
     }
 
-    fn process_name(&self) -> Option<&'static str> {
-        Some("nomad")
-    }
-
-    fn raft_state(&self) -> &'static [&'static str] {
-        &["server/raft/raft.db"]
-    }
-
-    fn task_folders(&self) -> &'static [&'static str] {
-        &["alloc", "alloc_mounts", "client", "host_volumes", "plugins"]
-    }
-
-    fn recognise(&self, site: Site<'_>) -> Option<Recognition> {
-        let raft = raft_dir(site)?;
-        let has = |name| site.exists(&raft.with_file_name(name));
-        let has_node_file = ["node-id", "raft/peers.info", "serf/snapshot"].into_iter().any(has);
-        // Each of these names alone could be any program's.
-        let evidence = match (raft.parent()?.ends_with("server"), has("raft/version")) {
-            (true, has_version) if has_version || has_node_file => "Nomad's files in server/raft",
-            (false, true) if has_node_file => "the file raft/version, with Nomad's other files",
-            _ => return None,
-        };
-        Some(Recognition { evidence, node: node_id(site.fs, site.store, self) })
-    }
-
-    fn refines(&self, by_name: Product, _fs: &dyn Fs, store: &Path, log: Commands<'_>) -> bool {
-        by_name == Product::Hashicorp
-            && parent_of(store).ends_with("raft")
-            && log.has_request_of(self)
-    }
-
-    fn request_field(&self) -> Option<&'static [u8]> {
-        Some(b"\xa9AuthToken")
-    }
-
-    fn expected_log(&self, own_name: &str, has: &dyn Fn(&str) -> bool) -> Option<&'static str> {
-        (own_name == "server" && has("node-id")).then_some("raft/raft.db")
-    }
-
-    fn opens_beside_other(&self, format: Format) -> &'static str {
-        match format {
-            Format::RaftWal => "only opened when raft.db is gone; Nomad's tools look here first",
-            _ => FACTS.both,
+    fn recognise(&self, clue: Clue<'_>) -> Option<Claim> {
+        match clue {
+            Clue::Directory(site) => {
+                let raft = raft_dir(site)?;
+                let has = |name| site.exists(&raft.with_file_name(name));
+                let has_node_file =
+                    ["node-id", "raft/peers.info", "serf/snapshot"].into_iter().any(has);
+                // Each of these names alone could be any program's.
+                let evidence = match (raft.parent()?.ends_with("server"), has("raft/version")) {
+                    (true, has_version) if has_version || has_node_file => {
+                        "Nomad's files in server/raft"
+                    }
+                    (false, true) if has_node_file => {
+                        "the file raft/version, with Nomad's other files"
+                    }
+                    _ => return None,
+                };
+                Some(Claim::of_node(evidence, node_id(site.fs, site.store, &FACTS)))
+            }
+            Clue::Contents(site, by_files, log) => {
+                (is_unclaimed(site, by_files) && log.has_request_of(&FACTS)).then(by_commands)
+            }
+            _ => None,
         }
     }
 
-    fn snapshot_command(&self) -> Option<&'static str> {
-        Some("nomad operator snapshot save backup.snap")
-    }
-
-    fn needs_uuid(&self) -> bool {
-        true
-    }
-
-    fn start_faults(&self, fs: &dyn Fs, description: &Description) -> Vec<Fault> {
-        refused_id_fault(fs, description).into_iter().collect()
-    }
-
-    fn effect(&self, symptom: Symptom<'_>) -> Option<Effect> {
-        Some(on_hashicorp_raft(symptom))
-    }
-
-    fn unread(&self) -> &'static [&'static str] {
-        &[]
-    }
-
-    fn unread_files(&self) -> &'static [(&'static str, &'static str)] {
-        &[("keystore", "the keys in keystore"), ("serf.keyring", "the keys in serf.keyring")]
-    }
-
-    fn harmless(&self) -> &'static [&'static str] {
-        &["serf's files, which it writes anew"]
-    }
-
-    fn id_file(&self, store: &Path) -> Option<PathBuf> {
-        node_id::path(store)
-    }
-
-    fn request_types(&self) -> &'static [RequestTypes] {
-        REQUESTS
+    fn start(&self, node: &Checkup<'_>) -> Outlook {
+        node.outlook(on_hashicorp_raft)
     }
 }

@@ -1,19 +1,19 @@
 //! OpenBao. Its directory looks like Vault's, so it is recognised by the commands in its log.
 
-use std::path::{Path, PathBuf};
+use std::ops::RangeInclusive;
 
 use crate::api::Format;
-use crate::servers::releases::{
-    LogStore, PeersFile, Release, Releases, Server as Facts, refuses_times,
-};
-use crate::servers::vault::{RESERVED_BYTES, is_vault_command, lost_state_fault};
-use crate::servers::{Commands, Description, Product, RequestTypes, Server, node_id};
+use crate::servers::families::{by_commands, is_unclaimed};
+use crate::servers::questions::{Claim, Clue};
+use crate::servers::releases::{LogStore, PeersFile, Release, Releases, refuses_times};
+use crate::servers::vault::{RESERVED_BYTES, STATE_FILE, VAULT, is_vault_command, lost_state};
+use crate::servers::{Commands, Facts, IdFile, Owner, Questions, Recovers, decoders};
+use crate::servers::{Saved, SavedForm};
+use raftlog_model::TimeForm;
 use raftlog_model::bytes::{Field, fields};
-use raftlog_model::remedy::Remedies;
-use raftlog_model::{Fault, TimeForm};
-use raftlog_vfs::{Fs, parent_of};
 
 static FACTS: Facts = Facts {
+    id: "openbao",
     name: "OpenBao",
     stores: &[LogStore {
         format: Format::BoltDb,
@@ -31,81 +31,54 @@ static FACTS: Facts = Facts {
     refuses: &[refuses_times(TimeForm::Old, Releases::Before(Release(2, 5, 0)))],
     lock_wait_s: Some(1),
     source: "internal/physical/raft/raft.go; go.mod (go-msgpack); OpenBao 2.3.2 was run",
+    position_in_lists: Some(5),
+    process: Some("bao"),
+    fork_of: Some(VAULT),
+    decoder: Some(&decoders::OPENBAO),
+    request_types: REQUESTS,
+    reserved_bytes: RESERVED_BYTES,
+    state_file: Some(STATE_FILE),
+    checks: &[lost_state],
+    id_file: Some(IdFile { needs_uuid: false, can_be_configured: true }),
+    writes_own_first_entry: true,
+    recovers: Recovers::BySteps,
+    after_start: Some(
+        "Unseal every node that you start. A node with an empty directory first needs \
+         retry_join, or `bao operator raft join` with the address of the leader",
+    ),
+    saved: Some(Saved {
+        form: SavedForm::Sealed,
+        restore: |file, _| format!("bao operator raft snapshot restore {file}"),
+    }),
+    snapshot_command: Some("bao operator raft snapshot save backup.snap"),
+    ..Facts::NONE
 };
 
 /// Transaction operations, according to the 2.1.0 release notes.
-const REQUESTS: &[RequestTypes] = &[(16..=128, Release(2, 1, 0))];
+const REQUESTS: &[(RangeInclusive<u64>, Release)] = &[(16..=128, Release(2, 1, 0))];
 
 /// Operation codes that OpenBao has and Vault lacks: verify list, begin transaction and commit
 /// transaction.
 const OPENBAO_OPERATIONS: [u64; 3] = [32, 64, 128];
 
-pub(super) struct OpenBao;
+struct OpenBao;
 
-impl Server for OpenBao {
+pub(super) const SERVERS: &[Owner] = &[Owner(&OpenBao)];
+
+impl Questions for OpenBao {
     fn facts(&self) -> &'static Facts {
         &FACTS
     }
 
-    fn process_name(&self) -> Option<&'static str> {
-        Some("bao")
-    }
-
-    fn fork_of(&self) -> Option<Product> {
-        Some(Product::Vault)
-    }
-
-    fn refines(&self, by_name: Product, _fs: &dyn Fs, store: &Path, log: Commands<'_>) -> bool {
-        match by_name {
-            Product::Vault => log.any(is_openbao_command),
-            Product::Hashicorp => parent_of(store).ends_with("raft") && self.wrote(log),
+    fn recognise(&self, clue: Clue<'_>) -> Option<Claim> {
+        let wrote = |log: Commands<'_>| log.all(is_vault_command) && log.any(is_openbao_command);
+        let is_own = match clue {
+            Clue::Contents(_, by_files, log) if by_files == VAULT => log.any(is_openbao_command),
+            Clue::Contents(site, by_files, log) => is_unclaimed(site, by_files) && wrote(log),
+            Clue::Commands(log) => wrote(log),
             _ => false,
-        }
-    }
-
-    fn wrote(&self, log: Commands<'_>) -> bool {
-        log.all(is_vault_command) && log.any(is_openbao_command)
-    }
-
-    fn mismatch(
-        &self,
-        fs: &dyn Fs,
-        description: &Description,
-        log: Commands<'_>,
-        remedies: &Remedies,
-    ) -> Option<Fault> {
-        lost_state_fault(fs, description, log, remedies)
-    }
-
-    fn writes_own_first_entry(&self) -> bool {
-        true
-    }
-
-    fn has_current_state(&self) -> bool {
-        true
-    }
-
-    fn id_file(&self, store: &Path) -> Option<PathBuf> {
-        node_id::path(store)
-    }
-
-    fn reserved_bytes(&self) -> u64 {
-        RESERVED_BYTES
-    }
-
-    fn after_start(&self) -> Option<&'static str> {
-        Some(
-            "Unseal every node that you start. A node with an empty directory first needs \
-             retry_join, or `bao operator raft join` with the address of the leader",
-        )
-    }
-
-    fn snapshot_command(&self) -> Option<&'static str> {
-        Some("bao operator raft snapshot save backup.snap")
-    }
-
-    fn request_types(&self) -> &'static [RequestTypes] {
-        REQUESTS
+        };
+        is_own.then(by_commands)
     }
 }
 

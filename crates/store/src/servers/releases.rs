@@ -1,13 +1,12 @@
-//! Facts about each server product, by release: which log formats it opens, how it handles
+//! What differs between the releases of a server: which log formats it opens, how it handles
 //! `peers.json`, and which states of a data directory keep it from starting.
-//!
-//! Each server's file has its facts with their sources. [`Product::server`] returns them.
 
 use crate::api::Format;
-use crate::servers::Product;
+use crate::servers::{Facts, listed};
 use raftlog_model::TimeForm;
 
 pub use crate::api::release::{EVERY_PATCH, Refusal, Release, Releases, Trouble};
+pub use crate::compat::releases::*;
 pub use crate::formats::etcd_wal::etcd_restore;
 
 /// A log store that a server can open.
@@ -36,72 +35,18 @@ pub struct PeersFile {
     pub refuses_nonvoters: Option<&'static str>,
 }
 
-/// What one server does with its data directory.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Server {
-    /// The name that the server uses for itself.
-    pub name: &'static str,
-    /// The log stores that the server opens, the usual one first.
-    pub stores: &'static [LogStore],
-    /// The counterpart of [`LogStore::opened`] for all other formats: why they are not opened. The
-    /// text begins with "by nobody". Empty if that is not known.
-    pub otherwise: &'static str,
-    /// What the server does if there are two logs in different formats. Empty if that is not known.
-    pub both: &'static str,
-    /// How the server handles `peers.json`; `None` if it does not look for one.
-    pub peers: Option<PeersFile>,
-    /// The states of a data directory that keep some releases from starting.
-    pub refuses: &'static [Refusal],
-    /// How many seconds the server waits for its file lock before giving up; `None` if it waits
-    /// indefinitely.
-    pub lock_wait_s: Option<u32>,
-    /// The sources of these facts.
-    pub source: &'static str,
-}
-
-impl Server {
-    /// How the server opens a log of `format`; `None` if no release does.
-    pub fn store(&self, format: Format) -> Option<&'static LogStore> {
-        self.stores.iter().find(|store| store.format == format)
-    }
-
-    /// The reason for refusing to convert an OpenBao log to a `format` that only Vault can open;
-    /// `None` in all other cases. OpenBao is a fork of Vault, so operators may expect the same
-    /// formats.
-    pub fn missing_backend(&self, format: Format) -> Option<String> {
-        let name = self.name;
-        let own = Product::ALL.into_iter().find(|product| product.server() == self)?;
-        let original = own.rules().fork_of()?.server();
-        let is_missing = original.store(format).is_some() && self.store(format).is_none();
-        is_missing.then(|| {
-            format!(
-                "this log belongs to {name}, which has no backend for {format}: no server would \
-                 open the target"
-            )
-        })
-    }
-
-    /// The releases that `trouble` keeps from starting; `None` if no such release is known.
-    pub fn refusal(&self, trouble: Trouble) -> Option<&'static Refusal> {
-        self.refuses.iter().find(|refusal| refusal.trouble == trouble)
-    }
-
-    /// Describes a range of releases of this server, as in "Vault before 1.16". If the range covers
-    /// all releases, the result is only the name, as in "Dkron".
-    pub fn in_words(&self, releases: Releases) -> String {
-        match releases {
-            Releases::All => self.name.to_owned(),
-            some => format!("{} {some}", self.name),
-        }
+impl LogStore {
+    /// A store of every release, which needs no setting.
+    pub(super) const fn only(format: Format, opened: &'static str) -> LogStore {
+        LogStore { format, releases: Releases::All, opened, configure: "" }
     }
 }
 
 /// Lists the servers that can read append times (entry timestamps) in `form`, and those that
 /// cannot.
 pub fn readers_of_times(form: TimeForm) -> String {
-    use Product::{Consul, Dkron, Nomad, OpenBao, Vault};
     let (mut reading, mut others) = (Vec::new(), Vec::new());
-    for server in [Dkron, Consul, Nomad, Vault, OpenBao].map(Product::server) {
+    for server in listed(Facts::uses_raft_folder) {
         match server.refusal(Trouble::Times(form)).map(|refusal| refusal.releases) {
             None => reading.push(server.name.to_owned()),
             Some(Releases::Before(first)) => {
@@ -115,33 +60,6 @@ pub fn readers_of_times(form: TimeForm) -> String {
     format!("read by {}{exceptions}", reading.join(", "))
 }
 
-impl Product {
-    /// What the server of this product does with its data directory.
-    pub fn server(self) -> &'static Server {
-        self.rules().facts()
-    }
-
-    /// The command that saves the state of a running server into a file that raftlog can verify;
-    /// `None` if there is no such command.
-    pub fn snapshot_command(self) -> Option<&'static str> {
-        self.rules().snapshot_command()
-    }
-
-    /// Whether every release reads append times of this form; `None` if that is not known, or if
-    /// the product stores no append times.
-    pub fn reads_times(self, form: TimeForm) -> Option<bool> {
-        let is_known = self.rules().is_known() && self.server().peers.is_some();
-        is_known.then(|| self.server().refusal(Trouble::Times(form)).is_none())
-    }
-
-    /// The release that introduced this type of request. `None` if every known release has it, or if
-    /// raftlog does not know when it was introduced.
-    pub fn first_release_knowing(self, number: u64) -> Option<Release> {
-        let mut types = self.rules().request_types().iter();
-        types.find(|(numbers, _)| numbers.contains(&number)).map(|(_, release)| *release)
-    }
-}
-
 /// Records that `releases` fail to start on a log with append times in `form`.
 pub(super) const fn refuses_times(form: TimeForm, releases: Releases) -> Refusal {
     Refusal { trouble: Trouble::Times(form), releases, effect: "does not start on this log" }
@@ -150,6 +68,7 @@ pub(super) const fn refuses_times(form: TimeForm, releases: Releases) -> Refusal
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::servers::Product;
 
     #[test]
     fn release_ranges_are_compared_and_displayed() {

@@ -2,49 +2,43 @@
 //! `sessionStore/raft/PORT`.
 
 use crate::api::Format;
-use crate::servers::releases::{LogStore, Releases, Server as Facts};
-use crate::servers::start::{Effect, Symptom, for_sofa_jraft_alone, on_sofa_jraft};
-use crate::servers::{Recognition, Server, Site};
+use crate::servers::families::{for_sofa_jraft, on_sofa_jraft};
+use crate::servers::questions::{Checkup, Claim, Clue, Outlook, Plight};
+use crate::servers::releases::LogStore;
+use crate::servers::{Facts, Owner, Questions};
 use raftlog_model::remedy::Remedy;
 
 static FACTS: Facts = Facts {
+    id: "seata",
     name: "Seata",
-    stores: &[LogStore {
-        format: Format::RocksDb,
-        releases: Releases::All,
-        opened: "by Seata, one database for each Raft group",
-        configure: "",
-    }],
-    otherwise: "",
-    both: "",
-    peers: None,
-    refuses: &[],
+    stores: &[LogStore::only(Format::RocksDb, "by Seata, one database for each Raft group")],
     lock_wait_s: Some(0),
     source: "RaftServer.java of Seata; only SOFAJRaft was run",
+    unread: &["the contents of its snapshots, which have no checksums"],
+    ..Facts::NONE
 };
 
-pub(super) struct Seata;
+struct Seata;
 
-impl Server for Seata {
+pub(super) const SERVERS: &[Owner] = &[Owner(&Seata)];
+
+impl Questions for Seata {
     fn facts(&self) -> &'static Facts {
         &FACTS
     }
 
-    fn recognise(&self, site: Site<'_>) -> Option<Recognition> {
+    fn recognise(&self, clue: Clue<'_>) -> Option<Claim> {
+        let Clue::Directory(site) = clue else { return None };
         let is_own = site.store.ancestors().take(4).any(|dir| dir.ends_with("sessionStore/raft"));
         (site.format == Format::RocksDb && is_own)
-            .then(|| Recognition::by("the log is in sessionStore/raft"))
+            .then(|| Claim::by("the log is in sessionStore/raft"))
     }
 
-    fn effect(&self, symptom: Symptom<'_>) -> Option<Effect> {
-        Some(on_sofa_jraft(symptom))
+    fn start(&self, node: &Checkup<'_>) -> Outlook {
+        node.outlook(on_sofa_jraft)
     }
 
-    fn remedy_alone(&self, symptom: Symptom<'_>) -> Option<Remedy> {
-        for_sofa_jraft_alone(symptom)
-    }
-
-    fn unread(&self) -> &'static [&'static str] {
-        &["the contents of its snapshots, which have no checksums"]
+    fn remedy(&self, plight: &Plight<'_>) -> Option<Remedy> {
+        for_sofa_jraft(plight)
     }
 }

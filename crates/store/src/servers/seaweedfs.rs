@@ -1,97 +1,83 @@
 //! A master of SeaweedFS. It keeps its log in `mPORT`: with `-raftHashicorp` in `logs.dat` and
 //! `stable.dat`, and otherwise in the format of goraft.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use crate::api::{Format, fault_with_message, place_of};
-use crate::servers::releases::{LogStore, Releases, Server as Facts};
-use crate::servers::start::{Effect, Symptom, on_library};
-use crate::servers::unknown::{OnHashicorpRaft, TWO_FILES};
-use crate::servers::{Commands, Description, Recognition, Server, Site};
-use raftlog_model::remedy::{Remedies, Remedy};
-use raftlog_model::{Code, Fault, Severity};
-use raftlog_vfs::{Fs, parent_of};
+use crate::api::{Format, place_of};
+use crate::servers::families::on_library;
+use crate::servers::questions::{Checkup, Claim, Clue, Outlook};
+use crate::servers::releases::LogStore;
+use crate::servers::unknown::TWO_FILES;
+use crate::servers::{Commands, Facts, Owner, Questions, Recognised};
+use raftlog_model::remedy::{Precaution, Remedy};
+use raftlog_model::{Finding, Rule, Severity};
+use raftlog_vfs::Fs;
 
 static FACTS: Facts = Facts {
+    id: "seaweedfs",
     name: "SeaweedFS",
-    stores: &[LogStore {
-        format: Format::BoltDb,
-        releases: Releases::All,
-        opened: "by a master of SeaweedFS with -raftHashicorp",
-        configure: "",
-    }],
-    otherwise: "",
-    both: "",
-    peers: None,
-    refuses: &[],
-    lock_wait_s: None,
+    stores: &[LogStore::only(Format::BoltDb, "by a master of SeaweedFS with -raftHashicorp")],
     source: "weed/server/raft_hashicorp.go",
+    process: Some("weed"),
+    two_files: Some(TWO_FILES),
+    checks: &[missing_file],
+    port_folder: Some("m"),
+    ..Facts::NONE
 };
 
-pub(super) struct SeaweedFs;
+struct SeaweedFs;
 
-/// The port in the name of the directory of `file`.
-fn port_of(file: &Path) -> Option<u16> {
-    let absolute = std::path::absolute(parent_of(file)).ok()?;
-    absolute.file_name()?.to_str()?.strip_prefix('m')?.parse().ok().filter(|port| *port >= 1024)
-}
+pub(super) const SERVERS: &[Owner] = &[Owner(&SeaweedFs)];
 
-impl Server for SeaweedFs {
+impl Questions for SeaweedFs {
     fn facts(&self) -> &'static Facts {
         &FACTS
     }
 
-    fn process_name(&self) -> Option<&'static str> {
-        Some("weed")
+    fn recognise(&self, clue: Clue<'_>) -> Option<Claim> {
+        match clue {
+            // Many programs have taken the two file names from one example, so they alone prove nothing.
+            Clue::Directory(site) => {
+                let has_name = TWO_FILES.iter().any(|name| site.store.ends_with(name));
+                (site.format == Format::BoltDb && has_name && FACTS.port_of(site.store).is_some())
+                    .then(|| Claim::by("logs.dat or stable.dat in mPORT"))
+            }
+            Clue::UnreadLog(fs, file) => {
+                let is_own = file.ends_with("log")
+                    && FACTS.port_of(file).is_some()
+                    && fs.metadata(&file.with_file_name("conf")).is_ok();
+                is_own.then(|| {
+                    Claim::by("goraft, which a master of SeaweedFS uses without -raftHashicorp")
+                })
+            }
+            _ => None,
+        }
     }
 
-    /// Many programs have taken the two file names from one example, so they alone prove nothing.
-    fn recognise(&self, site: Site<'_>) -> Option<Recognition> {
-        let has_name = TWO_FILES.iter().any(|name| site.store.ends_with(name));
-        (site.format == Format::BoltDb && has_name && port_of(site.store).is_some())
-            .then(|| Recognition::by("logs.dat or stable.dat in mPORT"))
+    fn start(&self, node: &Checkup<'_>) -> Outlook {
+        node.outlook(on_library)
     }
+}
 
-    fn stable_file(&self, format: Format, store: &Path) -> Option<PathBuf> {
-        OnHashicorpRaft.stable_file(format, store)
-    }
-
-    fn mismatch(
-        &self,
-        fs: &dyn Fs,
-        description: &Description,
-        _log: Commands<'_>,
-        remedies: &Remedies,
-    ) -> Option<Fault> {
-        let Description { store, path, .. } = description;
-        let [entries, stable] = TWO_FILES.map(|name| store.with_file_name(name));
-        let is_missing = |file: &Path| store != path && fs.metadata(file).is_err();
-        let (code, file, message, remedy) = if is_missing(&entries) {
-            let message =
-                "the log is missing. Do not start the server: it would begin an empty one";
-            (Code::R119, entries, message, Remedy::KeepAndRejoin { survivor: None })
-        } else if is_missing(&stable) {
-            let message = "the file with term and vote is missing, so the server could vote twice";
-            (Code::R113, stable, message, Remedy::StartAfterLeader { has_other_voters: false })
-        } else {
-            return None;
-        };
-        let fault = fault_with_message(code, message).as_severity(Severity::Error);
-        Some(remedies.note(fault.at(place_of(&file)), remedy))
-    }
-
-    fn effect(&self, symptom: Symptom<'_>) -> Option<Effect> {
-        on_library(symptom)
-    }
-
-    fn id_ending(&self, store: &Path) -> Option<String> {
-        Some(format!(":{}", port_of(store)?))
-    }
-
-    fn unread_log(&self, fs: &dyn Fs, file: &Path) -> Option<&'static str> {
-        let is_own = file.ends_with("log")
-            && port_of(file).is_some()
-            && fs.metadata(&file.with_file_name("conf")).is_ok();
-        is_own.then_some("goraft, which a master of SeaweedFS uses without -raftHashicorp")
-    }
+/// The finding for a directory that has only one of its two files.
+fn missing_file(fs: &dyn Fs, node: &Recognised, log: Option<Commands<'_>>) -> Option<Finding> {
+    let [entries, stable] = TWO_FILES.map(|name| node.store.with_file_name(name));
+    let is_missing =
+        |file: &Path| log.is_some() && node.store != node.path && fs.metadata(file).is_err();
+    let finding = if is_missing(&entries) {
+        Finding::note(Rule::DAMAGED_DATABASE, "the log is missing")
+            .minding(Precaution::StayStopped {
+                server: "the server",
+                harm: "it would begin an empty one",
+            })
+            .at(place_of(&entries))
+            .with_remedy(Remedy::KeepAndRejoin { survivor: None })
+    } else if is_missing(&stable) {
+        let message = "the file with term and vote is missing, so the server could vote twice";
+        let remedy = Remedy::StartAfterLeader { has_other_voters: false };
+        Finding::note(Rule::MISSING_TERM, message).at(place_of(&stable)).with_remedy(remedy)
+    } else {
+        return None;
+    };
+    Some(finding.as_severity(Severity::Error))
 }

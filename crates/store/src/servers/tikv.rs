@@ -1,19 +1,20 @@
 //! TiKV. It keeps its log in `raft-engine`, or through 6.0 in `raft`, and its data beside it.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use crate::api::Format;
-use crate::api::{fault_with_expected, fault_with_message, place_of};
+use crate::api::{Format, place_of};
 use crate::formats::raft_engine::{DIRECTORY, missing_log};
 use crate::io::files::bytes_at;
-use crate::servers::releases::{LogStore, Release, Releases, Server as Facts};
-use crate::servers::start::{Effect, Symptom};
-use crate::servers::{Description, Recognition, Server, Site};
-use raftlog_model::remedy::{Rejoin, Remedy};
-use raftlog_model::{Code, Fault, Severity};
+use crate::servers::facts::{Expected, Spot};
+use crate::servers::questions::{Checkup, Claim, Clue, Effect, Need, Outlook, Plight};
+use crate::servers::releases::{LogStore, Release, Releases};
+use crate::servers::{Commands, Facts, Owner, Questions, Recognised, Site};
+use raftlog_model::remedy::{Loss, Precaution, Procedure, Remedy};
+use raftlog_model::{Finding, Rule, Severity};
 use raftlog_vfs::{Fs, parent_of};
 
 static FACTS: Facts = Facts {
+    id: "tikv",
     name: "TiKV",
     stores: &[
         LogStore {
@@ -33,12 +34,21 @@ static FACTS: Facts = Facts {
     otherwise: "by nobody: TiKV has no backend for this format",
     both: "TiKV does not start (\"Found multiple raft data sets\"), unless MIGRATING-RAFT is \
            beside them: then it continues to copy one into the other",
-    peers: None,
-    refuses: &[],
-    lock_wait_s: None,
     source: "TiKV's components/raft_log_engine and raftstore; raft-engine 0.4.2 was run",
+    opens: LOGS,
+    homes: LOGS,
+    expects: &[Expected { dir: None, has: &[&[CONFIGURATION], &["db"]], log: DIRECTORY }],
+    // A TiKV without its data is not recognised, but its log's format implies it.
+    usual_format: Some(Format::RaftEngine),
+    state_database: Some("db"),
+    checked_with_log: &DATA,
+    checks: &[panic_mark, missing_data],
+    unread: &["the data in its database", "what PD knows of this store"],
+    has_regions: true,
+    ..Facts::NONE
 };
 
+const LOGS: &[Spot] = &[Spot::of(Format::RaftEngine, DIRECTORY), Spot::of(Format::RocksDb, "raft")];
 /// Where its data is: `tablets` with `partitioned-raft-kv`, and otherwise `db`.
 const DATA: [&str; 2] = ["db", "tablets"];
 /// The configuration of its last start.
@@ -49,116 +59,120 @@ const PANIC_MARK: &str = "panic_mark_file";
 const MIGRATING: &str = "MIGRATING-RAFT";
 const MARKER_BYTES_MAX: usize = 8 << 10;
 
-pub(super) struct Tikv;
+struct Tikv;
 
-impl Server for Tikv {
+pub(super) const SERVERS: &[Owner] = &[Owner(&Tikv)];
+
+impl Questions for Tikv {
     fn facts(&self) -> &'static Facts {
         &FACTS
     }
 
-    fn opens(&self, format: Format, store: &Path) -> bool {
-        match format {
-            Format::RaftEngine => store.ends_with(DIRECTORY),
-            Format::RocksDb => store.ends_with("raft"),
-            _ => false,
+    fn recognise(&self, clue: Clue<'_>) -> Option<Claim> {
+        match clue {
+            Clue::Directory(site) => own_directory(site),
+            Clue::HalfCopy(fs, other) => half_copy(fs, other).map(Claim::by),
+            Clue::MissingLog(log) if log.ends_with(DIRECTORY) => {
+                let finding = Finding::from(missing_log(log))
+                    .minding(Precaution::Mount(". If the log is on a disk of its own"))
+                    .minding(Precaution::LookAt("raft-engine.dir in last_tikv.toml"));
+                Some(Claim {
+                    finding: Some(finding.with_remedy(remove_store())),
+                    ..Claim::default()
+                })
+            }
+            _ => None,
         }
-    }
-
-    fn data_dir(&self, format: Format, store: &Path) -> Option<PathBuf> {
-        store.parent().filter(|_| self.opens(format, store)).map(Path::to_owned)
-    }
-
-    fn recognise(&self, site: Site<'_>) -> Option<Recognition> {
-        let has = |name: &str| site.exists(&site.store.with_file_name(name));
-        let is_in_place = self.opens(site.format, site.store);
-        let (is_own, evidence) = match site.format {
-            Format::RaftEngine => (
-                is_in_place && site.store.parent() == Some(site.root) && DATA.into_iter().any(has),
-                "db or tablets beside raft-engine",
-            ),
-            Format::RocksDb => (is_in_place && has("db/CURRENT"), "the database db beside raft"),
-            // A log that was converted by mistake.
-            _ => (
-                site.store.ends_with(DIRECTORY) && has(CONFIGURATION),
-                "last_tikv.toml beside raft-engine",
-            ),
-        };
-        is_own.then(|| Recognition::by(evidence))
-    }
-
-    fn expected_log(&self, _own_name: &str, has: &dyn Fn(&str) -> bool) -> Option<&'static str> {
-        (has(CONFIGURATION) && has("db")).then_some(DIRECTORY)
-    }
-
-    fn state_database(&self) -> Option<&'static str> {
-        Some("db")
-    }
-
-    fn check_also_covers(&self, format: Format, store: &Path, path: &Path) -> bool {
-        format == Format::RaftEngine
-            && self.opens(format, store)
-            && DATA.into_iter().any(|name| path == store.with_file_name(name))
-    }
-
-    fn start_faults(&self, fs: &dyn Fs, description: &Description) -> Vec<Fault> {
-        let Description { store, format, .. } = description;
-        let has = |name: &str| fs.symlink_metadata(&store.with_file_name(name)).is_ok();
-        let mut faults = Vec::new();
-        if self.opens(*format, store) && has(PANIC_MARK) {
-            let found = format!(
-                "TiKV ends at once while {PANIC_MARK} is there: it wrote the file when it found its \
-                 database damaged. Do not remove it. Replace this store, or ask TiKV's makers"
-            );
-            let fault = fault_with_message(Code::R121, found).as_severity(Severity::Error);
-            faults.push(fault.at(place_of(&store.with_file_name(PANIC_MARK))));
-        }
-        let is_in_place = *format == Format::RaftEngine && self.opens(*format, store);
-        if is_in_place && has(CONFIGURATION) && !DATA.into_iter().any(has) {
-            let message = "this TiKV's database (db) is missing, and TiKV does not start without it \
-                           (\"Found raft data set when it should not exist\"). If it is on a disk of \
-                           its own, mount it";
-            let fault = fault_with_expected(Code::R118, message, "TiKV's database", None);
-            faults.push(fault.at(place_of(&parent_of(store).join("db"))));
-        }
-        faults
     }
 
     /// From its source: no drill runs TiKV.
-    fn effect(&self, symptom: Symptom<'_>) -> Option<Effect> {
-        // R118 about a region is the outcome of the checks with which TiKV opens that region.
-        let Fault { code, group, severity, .. } = symptom.fault;
-        let stops_at_region =
-            (*code, *severity) == (Code::R118, Severity::Error) && group.is_some();
-        (stops_at_region || symptom.file_name() == PANIC_MARK).then_some(Effect::Refuses)
+    fn start(&self, node: &Checkup<'_>) -> Outlook {
+        node.outlook(|case| {
+            // This is the outcome of the checks with which TiKV opens a region.
+            let stops_at_region =
+                case.code() == (Rule::STATE_MISMATCH, true) && case.finding.group.is_some();
+            match stops_at_region || case.file_name() == PANIC_MARK {
+                true => Effect::Refuses,
+                false => Effect::Unknown,
+            }
+        })
     }
 
-    /// A store has many regions, each with its own voters.
-    fn may_be_only_voter(&self) -> bool {
-        false
+    fn remedy(&self, plight: &Plight<'_>) -> Option<Remedy> {
+        let is_own_format = plight.description.format == Format::RaftEngine;
+        match plight.need {
+            Need::NewLog(_) => Some(new_replica()),
+            Need::Entries => is_own_format.then(new_replica),
+            _ => None,
+        }
     }
+}
 
-    fn unread(&self) -> &'static [&'static str] {
-        &["the data in its database", "what PD knows of this store"]
-    }
+pub(crate) fn new_replica() -> Remedy {
+    let text = "TiKV may fail to start with a region that lacks entries. Its other replicas have them: \
+                let PD create a new replica elsewhere, and remove this one with `tikv-ctl tombstone`";
+    Procedure::sentence("new-replica", Loss::OwnCopy, text).released_as(Remedy::NewReplica)
+}
 
-    /// The marker holds the path of the source, and then `//` (`raft_engine_switch.rs`).
-    fn half_copy(&self, fs: &dyn Fs, other: &Path) -> Option<&'static str> {
-        let marker = bytes_at(fs, &other.with_file_name(MIGRATING), 0, MARKER_BYTES_MAX).ok()??;
-        let name = Path::new(std::str::from_utf8(&marker).ok()?.strip_suffix("//")?).file_name()?;
-        let is_copy = [DIRECTORY, "raft"].into_iter().any(|log| other.ends_with(log))
-            && !other.ends_with(name)
-            && fs.metadata(&other.with_file_name(name)).is_ok();
-        is_copy.then_some(
-            "a half copy from a switch of engines, as MIGRATING-RAFT shows. TiKV can start: it \
+pub(crate) fn remove_store() -> Remedy {
+    let text = "Only if the log is lost for good, remove this store from the cluster, one store at a \
+                time: PD then makes new replicas";
+    Procedure::sentence("remove-store", Loss::OwnCopy, text).released_as(Remedy::RemoveStore)
+}
+
+fn own_directory(site: Site<'_>) -> Option<Claim> {
+    let has = |name: &str| site.exists(&site.store.with_file_name(name));
+    let is_in_place = FACTS.opens(site.format, site.store);
+    let (is_own, evidence) = match site.format {
+        Format::RaftEngine => (
+            is_in_place && site.store.parent() == Some(site.root) && DATA.into_iter().any(has),
+            "db or tablets beside raft-engine",
+        ),
+        Format::RocksDb => (is_in_place && has("db/CURRENT"), "the database db beside raft"),
+        // A log that was converted by mistake.
+        _ => (
+            site.store.ends_with(DIRECTORY) && has(CONFIGURATION),
+            "last_tikv.toml beside raft-engine",
+        ),
+    };
+    is_own.then(|| Claim::by(evidence))
+}
+
+fn panic_mark(fs: &dyn Fs, node: &Recognised, _: Option<Commands<'_>>) -> Option<Finding> {
+    let mark = node.store.with_file_name(PANIC_MARK);
+    (FACTS.opens(node.format, &node.store) && fs.symlink_metadata(&mark).is_ok()).then(|| {
+        let found = format!(
+            "TiKV ends at once while {PANIC_MARK} is there: it wrote the file when it found its \
+             database damaged"
+        );
+        let text = "Do not remove it. Replace this store, or ask TiKV's makers";
+        let remedy = Remedy::from(Procedure::sentence("remove-store", Loss::OwnCopy, text));
+        let finding = Finding::note(Rule::REFUSED_DATA, found).as_severity(Severity::Error);
+        finding.at(place_of(&mark)).with_remedy(remedy)
+    })
+}
+
+fn missing_data(fs: &dyn Fs, node: &Recognised, _: Option<Commands<'_>>) -> Option<Finding> {
+    let has = |name: &str| fs.symlink_metadata(&node.store.with_file_name(name)).is_ok();
+    let is_in_place = node.format == Format::RaftEngine && FACTS.opens(node.format, &node.store);
+    (is_in_place && has(CONFIGURATION) && !DATA.into_iter().any(has)).then(|| {
+        let message = "this TiKV's database (db) is missing, and TiKV does not start without it \
+                       (\"Found raft data set when it should not exist\")";
+        Finding::expecting(Rule::STATE_MISMATCH, message, "TiKV's database", None)
+            .minding(Precaution::Mount(". If it is on a disk of its own"))
+            .at(place_of(&parent_of(&node.store).join("db")))
+    })
+}
+
+/// The marker holds the path of the source, and then `//` (`raft_engine_switch.rs`).
+fn half_copy(fs: &dyn Fs, other: &Path) -> Option<&'static str> {
+    let marker = bytes_at(fs, &other.with_file_name(MIGRATING), 0, MARKER_BYTES_MAX).ok()??;
+    let name = Path::new(std::str::from_utf8(&marker).ok()?.strip_suffix("//")?).file_name()?;
+    let is_copy = [DIRECTORY, "raft"].into_iter().any(|log| other.ends_with(log))
+        && !other.ends_with(name)
+        && fs.metadata(&other.with_file_name(name)).is_ok();
+    is_copy.then_some(
+        "a half copy from a switch of engines, as MIGRATING-RAFT shows. TiKV can start: it \
              deletes this copy and, if it is still to switch, copies again",
-        )
-    }
-
-    fn missing_log(&self, log: &Path) -> Option<(Fault, Remedy)> {
-        log.ends_with(DIRECTORY).then(|| (missing_log(log), Remedy::RemoveStore))
-    }
-
-    fn rejoin(&self, _rejoin: Rejoin) -> Remedy {
-        Remedy::NewReplica
-    }
+    )
 }

@@ -1,13 +1,16 @@
 //! Programs of which raftlog knows only the library: hashicorp/raft, or FastLog.
 
-use std::path::{Path, PathBuf};
-
 use crate::api::Format;
-use crate::servers::nomad::Nomad;
-use crate::servers::releases::{LogStore, PeersFile, Releases, Server as Facts};
-use crate::servers::{Recognition, Recovery, Server, Site};
+use crate::servers::dkron::NOT_FASTLOG;
+use crate::servers::facts::{Expected, Spot};
+use crate::servers::families::raft_dir;
+use crate::servers::nomad::WAL_BESIDE_OTHER;
+use crate::servers::questions::{Claim, Clue};
+use crate::servers::releases::{LogStore, PeersFile, Releases};
+use crate::servers::{Facts, Owner, Questions};
 
 static FACTS: Facts = Facts {
+    id: "hashicorp",
     name: "hashicorp/raft",
     stores: &[
         LogStore {
@@ -29,118 +32,89 @@ static FACTS: Facts = Facts {
             configure: "to select raft-fastlog as the log store",
         },
     ],
-    otherwise: "",
     both: "Consul, Vault and Dkron open raft.db, and so does Nomad unless raft_logstore is wal: \
            then it does not start while both are there",
     peers: Some(PeersFile { needs_info: false, refuses_addresses: None, refuses_nonvoters: None }),
-    refuses: &[],
-    lock_wait_s: None,
     source: "the libraries raft, raft-boltdb, raft-wal and raft-fastlog",
+    is_known: false,
+    not_fastlog: Some(NOT_FASTLOG),
+    beside_other: &[WAL_BESIDE_OTHER],
+    opens: &[
+        Spot::of(Format::BoltDb, "raft.db"),
+        Spot::of(Format::BoltDb, TWO_FILES[0]),
+        Spot::of(Format::RaftFastlog, "raft.db"),
+        Spot::of(Format::RaftWal, "wal"),
+    ],
+    homes: &[
+        Spot::any("server/raft/raft.db"),
+        Spot::any("server/raft/wal"),
+        Spot::any("raft/raft.db"),
+        Spot::any("raft/wal"),
+    ],
+    expects: &[Expected {
+        dir: Some("raft"),
+        has: &[&["snapshots", "peers.info", "peers.json", "version", "wal"]],
+        log: "raft.db",
+    }],
+    two_files: Some(TWO_FILES),
+    // It has no `recovers`: the library leaves it to each program whether it reads a `peers.json`.
+    ..Facts::NONE
 };
 
 static FASTLOG: Facts = Facts {
-    name: "raftlog",
-    stores: &[],
-    otherwise: "",
-    both: "",
-    peers: None,
-    refuses: &[],
-    lock_wait_s: None,
+    id: "raftlog",
+    name: "FastLog",
     source: "crates/fastlog",
+    is_known: false,
+    ..Facts::NONE
 };
 
 /// The names of programs that keep their entries and their vote in two files.
 pub(super) const TWO_FILES: [&str; 2] = ["logs.dat", "stable.dat"];
 
-pub(super) struct OnHashicorpRaft;
+/// The best known of the programs whose log is `raft/raft.db`.
+pub(crate) const IN_RAFT_FOLDER: &str = "Consul, Nomad, Vault and Dkron";
 
-impl Server for OnHashicorpRaft {
+/// Any program on hashicorp/raft. Its commands or the operator may show more.
+pub const UNKNOWN_PROGRAM: Owner = Owner(&OnHashicorpRaft);
+pub(super) const SERVERS: &[Owner] = &[Owner(&OnFastLog), UNKNOWN_PROGRAM];
+
+struct OnHashicorpRaft;
+
+impl Questions for OnHashicorpRaft {
     fn facts(&self) -> &'static Facts {
         &FACTS
     }
 
-    fn is_known(&self) -> bool {
-        false
-    }
-
-    fn opens(&self, format: Format, store: &Path) -> bool {
-        match format {
-            Format::BoltDb => store.ends_with("raft.db") || store.ends_with(TWO_FILES[0]),
-            Format::RaftFastlog => store.ends_with("raft.db"),
-            Format::RaftWal => store.ends_with("wal"),
-            _ => false,
-        }
-    }
-
-    /// `ROOT/raft` and `ROOT/server/raft`, whatever the format: a log that was converted by mistake
-    /// may be there.
-    fn data_dir(&self, _format: Format, store: &Path) -> Option<PathBuf> {
-        let is_in_place = store.ends_with("raft/raft.db") || store.ends_with("raft/wal");
-        let node = store.parent()?.parent().filter(|_| is_in_place)?;
-        Some(if node.ends_with("server") { node.parent()? } else { node }.to_owned())
-    }
-
-    fn recognise(&self, site: Site<'_>) -> Option<Recognition> {
+    fn recognise(&self, clue: Clue<'_>) -> Option<Claim> {
+        let Clue::Directory(site) = clue else { return None };
         if raft_dir(site).is_some() {
-            return Some(Recognition::by("the log is in a directory raft"));
+            return Some(Claim::weakly("the log is in a directory raft"));
         }
         let has_snapshots = site.exists(&site.store.with_file_name("snapshots"));
-        (self.opens(site.format, site.store) && has_snapshots)
-            .then(|| Recognition::by("snapshots beside the log"))
-    }
-
-    fn expected_log(&self, own_name: &str, has: &dyn Fn(&str) -> bool) -> Option<&'static str> {
-        let signs = ["snapshots", "peers.info", "peers.json", "version", "wal"];
-        (own_name == "raft" && signs.into_iter().any(has)).then_some("raft.db")
-    }
-
-    fn stable_file(&self, format: Format, store: &Path) -> Option<PathBuf> {
-        let [entries, stable] = TWO_FILES;
-        (format == Format::BoltDb && store.ends_with(entries)).then(|| store.with_file_name(stable))
-    }
-
-    fn check_also_covers(&self, format: Format, store: &Path, path: &Path) -> bool {
-        self.stable_file(format, store).is_some_and(|stable| stable == path)
-    }
-
-    /// The library leaves it to each program whether it reads a `peers.json`.
-    fn recovery(&self) -> Option<Recovery> {
-        None
-    }
-
-    fn opens_beside_other(&self, format: Format) -> &'static str {
-        match format {
-            Format::RaftWal => Nomad.opens_beside_other(format),
-            _ => FACTS.both,
-        }
+        (FACTS.opens(site.format, site.store) && has_snapshots)
+            .then(|| Claim::weakly("snapshots beside the log"))
     }
 }
 
-/// The directory `raft`, if the log lies where servers on hashicorp/raft keep it.
-pub(super) fn raft_dir(site: Site<'_>) -> Option<&Path> {
-    let root = OnHashicorpRaft.data_dir(site.format, site.store)?;
-    site.store.parent().filter(|_| root == site.root && site.format != Format::EtcdWal)
-}
+struct OnFastLog;
 
-pub(super) struct OnFastLog;
-
-impl Server for OnFastLog {
+impl Questions for OnFastLog {
     fn facts(&self) -> &'static Facts {
         &FASTLOG
     }
 
-    fn is_known(&self) -> bool {
-        false
-    }
-
-    fn recognise(&self, site: Site<'_>) -> Option<Recognition> {
+    fn recognise(&self, clue: Clue<'_>) -> Option<Claim> {
+        let Clue::Directory(site) = clue else { return None };
         let is_own = site.format == Format::FastLog && raft_dir(site).is_none();
-        is_own.then(|| Recognition::by("the log is a FastLog"))
+        is_own.then(|| Claim::weakly("the log is a FastLog"))
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::path::Path;
+
     use super::*;
 
     #[test]

@@ -1,23 +1,24 @@
 //! Vault with integrated storage. It keeps its log in `raft`, and its state in `vault.db`.
 
-use std::path::{Path, PathBuf};
-
-use crate::api::{Format, fault_with_expected, place_of};
-use crate::servers::node_id::{self, node_id};
+use crate::api::{Format, place_of};
+use crate::servers::facts::StateFile;
+use crate::servers::families::{by_commands, is_unclaimed, on_hashicorp_raft, raft_dir};
+use crate::servers::node_id::node_id;
 use crate::servers::openbao::is_openbao_command;
+use crate::servers::questions::{Checkup, Claim, Clue, Effect, Outlook};
 use crate::servers::releases::{
-    LogStore, PeersFile, Refusal, Release, Releases, Server as Facts, Trouble, refuses_times,
+    LogStore, PeersFile, Refusal, Release, Releases, Trouble, refuses_times,
 };
 use crate::servers::snapshots::vault::{STATE, snapshot};
-use crate::servers::start::{Effect, Symptom, on_hashicorp_raft};
-use crate::servers::unknown::raft_dir;
-use crate::servers::{Commands, Description, Product, Recognition, Server, Site};
+use crate::servers::{Commands, Facts, IdFile, Owner, Questions, Recognised, Recovers, decoders};
+use crate::servers::{Saved, SavedForm};
 use raftlog_model::bytes::{Field, fields};
-use raftlog_model::remedy::{Rejoin, Remedies, Remedy};
-use raftlog_model::{Code, Fault, TimeForm};
-use raftlog_vfs::{Fs, parent_of};
+use raftlog_model::remedy::{Precaution, Rejoin, Remedy};
+use raftlog_model::{Finding, Rule, TimeForm};
+use raftlog_vfs::Fs;
 
 static FACTS: Facts = Facts {
+    id: "vault",
     name: "Vault",
     stores: &[
         LogStore {
@@ -51,127 +52,112 @@ static FACTS: Facts = Facts {
     lock_wait_s: Some(1),
     source: "physical/raft/raft.go; go.mod (the version of go-msgpack; Vault through 2.0.1 uses \
              raft-wal 0.4.0); Vault's change log",
+    position_in_lists: Some(4),
+    process: Some("vault"),
+    // Only the commands in a log tell OpenBao from Vault, so these phrases cover both.
+    beside_other: &[
+        (Format::RaftWal, "Vault opens it only when raft.db is gone; OpenBao never does"),
+        (Format::BoltDb, BOTH_OPEN_BOLTDB),
+        (Format::RaftFastlog, BOTH_OPEN_BOLTDB),
+    ],
+    raft_state: &["raft/raft.db", STATE, "node-id"],
+    unread: &[],
+    harmless: &["the values in vault.db, which are encrypted and have no checksums"],
+    decoder: Some(&decoders::VAULT),
+    reserved_bytes: RESERVED_BYTES,
+    state_file: Some(STATE_FILE),
+    checks: &[lost_state],
+    id_file: Some(IdFile { needs_uuid: false, can_be_configured: true }),
+    writes_own_first_entry: true,
+    recovers: Recovers::BySteps,
+    after_start: Some(
+        "Unseal every node that you start. A node with an empty directory first needs \
+         retry_join, or `vault operator raft join` with the address of the leader",
+    ),
+    saved: Some(Saved {
+        form: SavedForm::Sealed,
+        restore: |file, _| format!("vault operator raft snapshot restore {file}"),
+    }),
+    snapshot_command: Some("vault operator raft snapshot save backup.snap"),
+    ..Facts::NONE
+};
+
+const BOTH_OPEN_BOLTDB: &str = "Vault and OpenBao open raft.db, whatever the raft_wal setting says";
+
+pub(super) const STATE_FILE: StateFile = StateFile {
+    name: STATE,
+    buckets: &[b"data", b"config"],
+    log: "raft/raft.db",
+    words: "the state machine of Vault or OpenBao",
+    format: "vault-state",
 };
 
 /// BoltDB grows a file by this much once its map is larger, and Vault maps 100 GiB.
 pub(super) const RESERVED_BYTES: u64 = 16 << 20;
 
-pub(super) struct Vault;
+struct Vault;
 
-impl Server for Vault {
+pub(super) const VAULT: Owner = Owner(&Vault);
+pub(super) const SERVERS: &[Owner] = &[VAULT];
+
+impl Questions for Vault {
     fn facts(&self) -> &'static Facts {
         &FACTS
     }
 
-    fn process_name(&self) -> Option<&'static str> {
-        Some("vault")
-    }
-
-    fn raft_state(&self) -> &'static [&'static str] {
-        &["raft/raft.db", STATE, "node-id"]
-    }
-
-    fn recognise(&self, site: Site<'_>) -> Option<Recognition> {
-        // The name is enough: if the file is damaged, its content may not show what it is.
-        site.exists(&raft_dir(site)?.with_file_name("vault.db")).then(|| Recognition {
-            evidence: "vault.db beside the directory raft",
-            node: node_id(site.fs, site.store, self),
-        })
-    }
-
-    fn refines(&self, by_name: Product, _fs: &dyn Fs, store: &Path, log: Commands<'_>) -> bool {
-        by_name == Product::Hashicorp && parent_of(store).ends_with("raft") && self.wrote(log)
-    }
-
-    fn effect(&self, symptom: Symptom<'_>) -> Option<Effect> {
-        Some(match (symptom.fault.code, symptom.remedy) {
-            (_, Some(Remedy::Start(_))) => Effect::Harmless,
-            (Code::R109 | Code::R118, _) if symptom.file_name() == STATE => Effect::Refuses,
-            // Its files have no list of free pages, so it reads every page when it opens them.
-            (Code::R119, _) if symptom.is_log_damaged && !symptom.is_log_gone() => Effect::Fails,
-            _ => on_hashicorp_raft(symptom),
-        })
-    }
-
-    fn unread(&self) -> &'static [&'static str] {
-        &[]
-    }
-
-    fn harmless(&self) -> &'static [&'static str] {
-        &["the values in vault.db, which are encrypted and have no checksums"]
-    }
-
-    fn wrote(&self, log: Commands<'_>) -> bool {
-        log.all(is_vault_command) && !log.any(is_openbao_command)
-    }
-
-    /// Only the commands in a log tell OpenBao from Vault, so these phrases cover both.
-    fn opens_beside_other(&self, format: Format) -> &'static str {
-        match format {
-            Format::RaftWal => "Vault opens it only when raft.db is gone; OpenBao never does",
-            _ => "Vault and OpenBao open raft.db, whatever the raft_wal setting says",
+    fn recognise(&self, clue: Clue<'_>) -> Option<Claim> {
+        let wrote = |log: Commands<'_>| log.all(is_vault_command) && !log.any(is_openbao_command);
+        match clue {
+            // The name is enough: if the file is damaged, its content may not show what it is.
+            Clue::Directory(site) => {
+                site.exists(&raft_dir(site)?.with_file_name(STATE)).then(|| {
+                    let node = node_id(site.fs, site.store, &FACTS);
+                    Claim::of_node("vault.db beside the directory raft", node)
+                })
+            }
+            Clue::Contents(site, by_files, log) => {
+                (is_unclaimed(site, by_files) && wrote(log)).then(by_commands)
+            }
+            Clue::Commands(log) => wrote(log).then(by_commands),
+            _ => None,
         }
     }
 
-    fn mismatch(
-        &self,
-        fs: &dyn Fs,
-        description: &Description,
-        log: Commands<'_>,
-        remedies: &Remedies,
-    ) -> Option<Fault> {
-        lost_state_fault(fs, description, log, remedies)
-    }
-
-    fn writes_own_first_entry(&self) -> bool {
-        true
-    }
-
-    fn has_current_state(&self) -> bool {
-        true
-    }
-
-    fn id_file(&self, store: &Path) -> Option<PathBuf> {
-        node_id::path(store)
-    }
-
-    fn reserved_bytes(&self) -> u64 {
-        RESERVED_BYTES
-    }
-
-    fn after_start(&self) -> Option<&'static str> {
-        Some(
-            "Unseal every node that you start. A node with an empty directory first needs \
-             retry_join, or `vault operator raft join` with the address of the leader",
-        )
-    }
-
-    fn snapshot_command(&self) -> Option<&'static str> {
-        Some("vault operator raft snapshot save backup.snap")
+    fn start(&self, node: &Checkup<'_>) -> Outlook {
+        node.outlook(|case| match (case.finding.code, case.finding.remedy()) {
+            (_, Some(Remedy::Start(_))) => Effect::Harmless,
+            (Rule::BROKEN_SNAPSHOT | Rule::STATE_MISMATCH, _) if case.file_name() == STATE => {
+                Effect::Refuses
+            }
+            // Its files have no list of free pages, so it reads every page when it opens them.
+            (Rule::DAMAGED_DATABASE, _) if case.is_log_damaged && !case.is_log_gone() => {
+                Effect::Fails
+            }
+            _ => on_hashicorp_raft(case),
+        })
     }
 }
 
-/// The fault for a directory whose log has commands, but whose `vault.db` has applied none.
-pub(super) fn lost_state_fault(
+/// The finding for a directory whose log has commands, but whose `vault.db` has applied none.
+pub(super) fn lost_state(
     fs: &dyn Fs,
-    description: &Description,
-    log: Commands<'_>,
-    remedies: &Remedies,
-) -> Option<Fault> {
+    node: &Recognised,
+    log: Option<Commands<'_>>,
+) -> Option<Finding> {
     // The file says nothing about a log that is named alone.
-    let dir = description.data_dir.as_ref().filter(|_| description.store != description.path)?;
-    if !matches!(snapshot(fs, dir), Ok(None)) || !log.all(is_vault_command) {
+    let dir = node.data_dir.as_ref().filter(|_| node.store != node.path)?;
+    if !matches!(snapshot(fs, dir), Ok(None)) || !log?.all(is_vault_command) {
         return None;
     }
     let path = dir.join(STATE);
     let what = if fs.metadata(&path).is_ok() { "is empty" } else { "is missing" };
     let message = format!(
         "{STATE} {what}, although the log has entries. It holds the keys, so the server cannot be \
-         unsealed (\"not initialized\") and never reads its log. Do not initialize it"
+         unsealed (\"not initialized\") and never reads its log"
     );
-    let fault = fault_with_expected(Code::R118, message, "the server's state", None);
-    let remedy = Remedy::Rejoin(Rejoin::new(None, &description.other_logs));
-    Some(remedies.note(fault.at(place_of(&path)), remedy))
+    let finding = Finding::expecting(Rule::STATE_MISMATCH, message, "the server's state", None);
+    let finding = finding.minding(Precaution::Refrain("initialize it")).at(place_of(&path));
+    Some(finding.with_remedy(Remedy::Rejoin(Rejoin::new(None, &node.other_logs))))
 }
 
 /// Whether this is a Vault or OpenBao command: either a protobuf message that lists key operations,

@@ -1,59 +1,44 @@
 //! Weaviate. It keeps the log of its schema in `raft`, beside its objects.
 
 use crate::api::Format;
-use crate::servers::releases::{LogStore, Releases, Server as Facts};
-use crate::servers::start::{Effect, Symptom, on_library};
-use crate::servers::unknown::raft_dir;
-use crate::servers::{Recognition, Server, Site};
+use crate::servers::families::{on_library, raft_dir};
+use crate::servers::questions::{Checkup, Claim, Clue, Outlook};
+use crate::servers::releases::LogStore;
+use crate::servers::{Facts, Owner, Questions, Recovers};
 
 static FACTS: Facts = Facts {
+    id: "weaviate",
     name: "Weaviate",
-    stores: &[LogStore {
-        format: Format::BoltDb,
-        releases: Releases::All,
-        opened: "by Weaviate",
-        configure: "",
-    }],
-    otherwise: "",
-    both: "",
-    peers: None,
-    refuses: &[],
-    lock_wait_s: None,
+    stores: &[LogStore::only(Format::BoltDb, "by Weaviate")],
     source: "cluster/store.go; no Weaviate was run",
+    process: Some("weaviate"),
+    unread: &["its objects and indexes, and its databases beside the directory raft"],
+    recovers: Recovers::OwnWay(
+        "Weaviate does not read peers.json. It recovers one node with its settings \
+         RAFT_ENABLE_ONE_NODE_RECOVERY and RAFT_FORCE_ONE_NODE_RECOVERY: see its manual",
+    ),
+    ..Facts::NONE
 };
 
 const DATABASES: [&str; 3] = ["classifications.db", "modules.db", "schema.db"];
 
-pub(super) struct Weaviate;
+struct Weaviate;
 
-impl Server for Weaviate {
+pub(super) const SERVERS: &[Owner] = &[Owner(&Weaviate)];
+
+impl Questions for Weaviate {
     fn facts(&self) -> &'static Facts {
         &FACTS
     }
 
-    fn process_name(&self) -> Option<&'static str> {
-        Some("weaviate")
-    }
-
-    fn recognise(&self, site: Site<'_>) -> Option<Recognition> {
+    fn recognise(&self, clue: Clue<'_>) -> Option<Claim> {
+        let Clue::Directory(site) = clue else { return None };
         let raft = raft_dir(site)?;
         let found = DATABASES.into_iter().filter(|name| site.exists(&raft.with_file_name(name)));
-        (found.count() > 1)
-            .then(|| Recognition::by("Weaviate's databases beside the directory raft"))
+        (found.count() > 1).then(|| Claim::by("Weaviate's databases beside the directory raft"))
     }
 
-    fn effect(&self, symptom: Symptom<'_>) -> Option<Effect> {
-        on_library(symptom)
-    }
-
-    fn unread(&self) -> &'static [&'static str] {
-        &["its objects and indexes, and its databases beside the directory raft"]
-    }
-
-    fn own_recovery(&self) -> Option<&'static str> {
-        Some(
-            "Weaviate does not read peers.json. It recovers one node with its settings \
-             RAFT_ENABLE_ONE_NODE_RECOVERY and RAFT_FORCE_ONE_NODE_RECOVERY: see its manual",
-        )
+    fn start(&self, node: &Checkup<'_>) -> Outlook {
+        node.outlook(on_library)
     }
 }

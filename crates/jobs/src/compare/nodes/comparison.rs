@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::compare::Error;
-use crate::compare::nodes::subject::{Input, Subject};
+use crate::compare::nodes::subject::{Compared, Entrant};
 use crate::compare::nodes::twins::twins;
 use crate::compare::nodes::{
     Conflict, ConflictKind, GroupVerdict, JointGroups, LeftOutKind, NodeView, Outcome, Untold,
@@ -13,7 +13,6 @@ use crate::compare::recover::{self, Refusal};
 use crate::event::Observer;
 use crate::model::remedy::Wording;
 use crate::model::{Fault, GroupId, Severity};
-use crate::store::Opened;
 use crate::vfs::Fs;
 
 /// For the path of a node and a group, the error that keeps its server from starting.
@@ -50,39 +49,24 @@ pub enum Standing {
 }
 
 impl Comparison {
-    /// Compares `nodes`: each has a name, and a store or the reason why it cannot be opened.
+    /// Compares `nodes`: each has a name, and a store, a summary or the reason why it cannot be opened.
     ///
     /// # Errors
     /// When no node can be read, no node has `group`, or the observer cancels the comparison.
-    pub fn of(
+    pub fn of_nodes(
         fs: &dyn Fs,
-        nodes: &[(&str, Result<&Opened, &str>)],
+        nodes: &[(&str, Result<Compared<'_>, &str>)],
         group: Option<&GroupId>,
         wording: Wording,
         observer: &mut dyn Observer,
     ) -> Result<Comparison, Error> {
-        let nodes: Vec<_> =
-            nodes.iter().map(|(path, opened)| (*path, opened.map(Subject::Opened))).collect();
-        Comparison::of_subjects(fs, &nodes, group, wording, observer)
-    }
-
-    /// Like [`Comparison::of`], for stores and summaries in any mix.
-    ///
-    /// # Errors
-    /// As [`Comparison::of`].
-    pub fn of_subjects(
-        fs: &dyn Fs,
-        nodes: &[(&str, Result<Subject<'_>, &str>)],
-        group: Option<&GroupId>,
-        wording: Wording,
-        observer: &mut dyn Observer,
-    ) -> Result<Comparison, Error> {
-        let subjects: Vec<_> = nodes.iter().map(|(_, subject)| subject.ok()).collect();
-        let inputs = nodes.iter().zip(twins(fs, &subjects)).map(|((path, subject), twin)| Input {
+        let origins: Vec<_> =
+            nodes.iter().map(|(_, node)| node.and_then(Compared::origin).ok()).collect();
+        let inputs = nodes.iter().zip(twins(fs, &origins)).map(|((path, subject), twin)| Entrant {
             path,
-            opened: subject.and_then(Subject::origin),
-            same_as: twin.map(|(at, _)| at),
-            is_clone: twin.is_some_and(|(_, is_clone)| is_clone),
+            opened: subject.and_then(Compared::origin),
+            same_as: twin.map(|twin| twin.position),
+            is_clone: twin.is_some_and(|twin| twin.is_clone),
         });
         compare_nodes(&inputs.collect::<Vec<_>>(), group, wording, observer)
     }

@@ -4,17 +4,17 @@
 use std::cmp::Reverse;
 
 use crate::compare::Error;
-use crate::compare::nodes::subject::Input;
+use crate::compare::nodes::subject::Entrant;
 use crate::compare::nodes::{LeftOut, LeftOutKind};
 use crate::model::{LogIndex, Server, Term};
-use crate::node::{Evidence, Identity, Log, Membership, Node};
-use crate::store::{Format, MemberAndCluster, Product};
+use crate::node::{Evidence, Identity, Log, Membership, NodeState};
+use crate::store::{Format, MemberAndCluster};
 
 /// For each node, the reason why it is left out of the comparison; `None` if it is compared. A node
 /// is left out if it belongs to a different cluster from most nodes, or if it is a copy of another
 /// node, because a copy must not count towards a majority. Most logs do not record their node's id.
 /// Such a log counts as a copy if it contains a membership and has the same bytes as another log.
-pub(super) fn left_out(nodes: &[Option<Node>], given: &[Input<'_>]) -> Vec<Option<LeftOut>> {
+pub(super) fn left_out(nodes: &[Option<NodeState>], given: &[Entrant<'_>]) -> Vec<Option<LeftOut>> {
     let mut clusters: Vec<Vec<usize>> = Vec::new();
     for (at, node) in nodes.iter().enumerate() {
         let Some(node) = node else { continue };
@@ -61,7 +61,7 @@ pub(super) fn left_out(nodes: &[Option<Node>], given: &[Input<'_>]) -> Vec<Optio
         let are_two_nodes = have_different_ids(node, twin);
         // Two followers that voted for a third can have the same bytes, unless the format records
         // when its files were made.
-        let is_follower = |node: &Node| {
+        let is_follower = |node: &NodeState| {
             node.identity.as_ref().is_some_and(|identity| identity.evidence == Evidence::Directory)
         };
         let are_followers = is_follower(node)
@@ -87,30 +87,35 @@ pub(super) fn left_out(nodes: &[Option<Node>], given: &[Input<'_>]) -> Vec<Optio
 /// Of several copies of a node, the one with the highest rank is kept. The newest copy ranks first.
 /// Among equally new copies, one without errors ranks higher, and then the one that was given
 /// first.
-fn rank(node: &Node, at: usize) -> impl Ord + use<> {
+fn rank(node: &NodeState, at: usize) -> impl Ord + use<> {
     let is_sound = node.logs.iter().all(|log| node.obstacle(&log.group).is_none());
     (term_and_log_end(node), is_sound, Reverse(at))
 }
 
 /// A node's current term, and the term and index at which its log ends. If there are two copies of
 /// a node, the result is higher for the more recent copy.
-fn term_and_log_end(node: &Node) -> (Option<Term>, Option<(Term, LogIndex)>) {
+fn term_and_log_end(node: &NodeState) -> (Option<Term>, Option<(Term, LogIndex)>) {
     node.logs.iter().map(|log| (log.state.hard.term, log.recency())).max().unwrap_or_default()
 }
 
 /// The id of a node, if its files or the name of its directory reveal it.
-fn member_id(node: &Node) -> Option<&str> {
+fn member_id(node: &NodeState) -> Option<&str> {
     let identity = node.identity.as_ref()?;
     (identity.evidence != Evidence::OnlyMember).then_some(&identity.id)
 }
 
 /// The message for a `node` that is left out as a copy of `known`, which is at `path`. `why` is the
 /// evidence, and `is_equal` is set if both logs have the same bytes.
-fn copy_reason((node, is_equal): (&Node, bool), known: &Node, path: &str, why: &str) -> String {
+fn copy_reason(
+    (node, is_equal): (&NodeState, bool),
+    known: &NodeState,
+    path: &str,
+    why: &str,
+) -> String {
     if is_equal {
         return format!("a copy of node {path}");
     }
-    let end = |node: &Node| match node.logs.iter().filter_map(Log::recency).max() {
+    let end = |node: &NodeState| match node.logs.iter().filter_map(Log::recency).max() {
         Some((term, index)) => format!("ends with entry {index} of term {term}"),
         None => "is empty".to_owned(),
     };
@@ -125,7 +130,9 @@ fn copy_reason((node, is_equal): (&Node, bool), known: &Node, path: &str, why: &
 
 /// Describes the evidence, if any, that `a` and `b` are the same node: their ids, or the paths of
 /// their logs.
-fn same_node_evidence([(a, given_a), (b, given_b)]: [(&Node, &Input<'_>); 2]) -> Option<String> {
+fn same_node_evidence(
+    [(a, given_a), (b, given_b)]: [(&NodeState, &Entrant<'_>); 2],
+) -> Option<String> {
     if let Some((id, _)) = member_id(a).zip(member_id(b)).filter(|(a, b)| a == b) {
         let is_proven = a.identity.as_ref().is_some_and(Identity::is_proven);
         let who = if is_proven { "both are" } else { "both directories are named" };
@@ -135,12 +142,12 @@ fn same_node_evidence([(a, given_a), (b, given_b)]: [(&Node, &Input<'_>); 2]) ->
     why.filter(|_| !have_different_ids(a, b)).map(ToOwned::to_owned)
 }
 
-fn have_different_ids(a: &Node, b: &Node) -> bool {
+fn have_different_ids(a: &NodeState, b: &NodeState) -> bool {
     member_id(a).zip(member_id(b)).is_some_and(|(a, b)| a != b)
 }
 
 /// Whether two nodes cannot belong to one cluster.
-fn are_in_different_clusters(a: &Node, b: &Node) -> bool {
+fn are_in_different_clusters(a: &NodeState, b: &NodeState) -> bool {
     if incompatible_products(a, b).is_some() {
         return true;
     }
@@ -194,16 +201,13 @@ fn is_same_server(a: &Server, b: &Server) -> bool {
 }
 
 /// The names of the programs that two nodes run, if those programs cannot share a cluster.
-fn incompatible_products(a: &Node, b: &Node) -> Option<[&'static str; 2]> {
-    let is_known = |product: &Product| product.rules().is_known();
-    let (product_a, product_b) = (a.product.filter(is_known)?, b.product.filter(is_known)?);
+fn incompatible_products(a: &NodeState, b: &NodeState) -> Option<[&'static str; 2]> {
+    let (a, b) = (a.server.filter(|it| it.is_known)?, b.server.filter(|it| it.is_known)?);
     // A cluster can be migrated to a fork of its server node by node.
-    let origin = |product: Product| product.rules().fork_of().unwrap_or(product);
-    let can_share_cluster = origin(product_a) == origin(product_b);
-    (!can_share_cluster).then(|| [product_a, product_b].map(|product| product.server().name))
+    (a.fork_of.unwrap_or(a) != b.fork_of.unwrap_or(b)).then_some([a.name, b.name])
 }
 
-fn other_cluster_reason(node: &Node, chosen: &Node, chosen_path: &str) -> String {
+fn other_cluster_reason(node: &NodeState, chosen: &NodeState, chosen_path: &str) -> String {
     if let Some([own, other]) = incompatible_products(node, chosen) {
         return format!("a node of {own}, but {chosen_path} belongs to {other}");
     }
@@ -212,7 +216,7 @@ fn other_cluster_reason(node: &Node, chosen: &Node, chosen_path: &str) -> String
             "a node of cluster {own:x}, but {chosen_path} belongs to cluster {other:x}"
         );
     }
-    let members = |node: &Node| {
+    let members = |node: &NodeState| {
         let membership = node.logs.iter().find_map(|log| log.membership.as_ref());
         let ids = membership.map(|known| known.servers.iter().map(|one| one.id.as_str()).collect());
         let ids: Vec<&str> = ids.unwrap_or_default();

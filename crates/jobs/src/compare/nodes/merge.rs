@@ -11,6 +11,7 @@ use crate::model::{
 };
 use crate::node::Log;
 use crate::store::open::memberships;
+use crate::store::servers::questions::Parting;
 
 /// The entry fields that are compared.
 #[derive(Clone, Copy, Debug)]
@@ -73,18 +74,6 @@ pub(super) struct Lane<'n> {
     pub(super) first_difference: Option<LogId>,
     /// The last entry that is followed by one of a lower term.
     pub(super) before_fall: Option<LogId>,
-}
-
-/// Where the logs of two nodes first differ.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Parting {
-    /// The index. It is only known to lie in a range if a node is a summary.
-    pub(super) within: IndexRange,
-    /// The position of each node, and the term of its entry.
-    pub(super) sides: [(usize, Term); 2],
-    /// Whether the log with the lower term has entries of the higher one later. One leader would
-    /// then have begun its term at two indexes.
-    pub(super) has_term_later: bool,
 }
 
 impl<'n> Lane<'n> {

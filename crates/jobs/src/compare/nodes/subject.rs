@@ -2,49 +2,46 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::compare::nodes::Given;
 use crate::compare::summary::{Summarized, Summary, Traits};
 use crate::event::Observer;
-use crate::node::{Node, Source};
-use crate::store::{Description, Level, Opened, StoreError};
+use crate::node::NodeState;
+use crate::store::{Input, Level, Recognised, StoreError};
 
 /// A node to compare.
 #[derive(Clone, Copy)]
-pub enum Subject<'s> {
+#[non_exhaustive]
+pub enum Compared<'s> {
     /// Its store.
-    Opened(&'s Opened),
+    Store(Input<'s>),
     /// Its summary.
     Summary(&'s Summary),
 }
 
 /// A node that can be read.
 #[derive(Clone, Copy)]
-pub(super) enum Origin<'s> {
-    Store(Source<'s>),
+pub(crate) enum Origin<'s> {
+    Store(Input<'s>),
     /// With the name of its host.
     Summary(&'s str, &'s Summarized),
 }
 
-/// As [`Given`], for summaries too.
+/// A node named by the operator.
 #[derive(Clone, Copy)]
-pub(super) struct Input<'s> {
+pub(crate) struct Entrant<'s> {
     pub path: &'s str,
+    /// The node, or why it cannot be read.
     pub opened: Result<Origin<'s>, &'s str>,
+    /// The position of an earlier node whose store has the same bytes.
     pub same_as: Option<usize>,
+    /// Whether this node is certainly a copy of that one.
     pub is_clone: bool,
 }
 
-impl<'s> From<Given<'s>> for Input<'s> {
-    fn from(Given { path, opened, same_as, is_clone }: Given<'s>) -> Input<'s> {
-        Input { path, opened: opened.map(Origin::Store), same_as, is_clone }
-    }
-}
-
-impl<'s> Subject<'s> {
+impl<'s> Compared<'s> {
     pub(super) fn origin(self) -> Result<Origin<'s>, &'s str> {
         match self {
-            Subject::Opened(opened) => Ok(Origin::Store(opened.into())),
-            Subject::Summary(summary) => match &summary.read {
+            Compared::Store(source) => Ok(Origin::Store(source)),
+            Compared::Summary(summary) => match &summary.read {
                 Ok(read) => Ok(Origin::Summary(&summary.host, read)),
                 Err(why) => Err(why),
             },
@@ -53,7 +50,7 @@ impl<'s> Subject<'s> {
 }
 
 impl<'s> Origin<'s> {
-    pub fn store(self) -> Option<Source<'s>> {
+    pub fn store(self) -> Option<Input<'s>> {
         match self {
             Origin::Store(source) => Some(source),
             Origin::Summary(..) => None,
@@ -67,9 +64,9 @@ impl<'s> Origin<'s> {
         }
     }
 
-    pub fn read(self, observer: &mut dyn Observer) -> Result<Node, StoreError> {
+    pub fn read(self, observer: &mut dyn Observer) -> Result<NodeState, StoreError> {
         match self {
-            Origin::Store(source) => Node::read(source, (Level::Full, None), None, observer),
+            Origin::Store(source) => NodeState::read(source, Level::Full, None, None, observer),
             Origin::Summary(_, read) => Ok(read.node.clone()),
         }
     }
@@ -77,11 +74,12 @@ impl<'s> Origin<'s> {
     /// What the paths say for the two being one node.
     pub fn why_same_node_as(self, other: Origin<'_>) -> Option<&'static str> {
         let either_way =
-            |a: &Description, b: &Description| a.why_same_node_as(b).or(b.why_same_node_as(a));
+            |a: &Recognised, b: &Recognised| a.why_same_node_as(b).or(b.why_same_node_as(a));
         let absolute = |path: &Path| std::path::absolute(path).unwrap_or_else(|_| PathBuf::new());
         let (a, b) = match (self, other) {
             (Origin::Store(a), Origin::Store(b)) => {
-                return either_way(a.description?, b.description?);
+                return either_way(a.description, b.description)
+                    .filter(|_| a.description.has_path());
             }
             (Origin::Summary(host_a, a), Origin::Summary(host_b, b)) if host_a == host_b => {
                 (a.description.clone(), &b.description)
@@ -89,8 +87,9 @@ impl<'s> Origin<'s> {
             (Origin::Summary(..), Origin::Summary(..)) => return None,
             (Origin::Store(here), Origin::Summary(_, read))
             | (Origin::Summary(_, read), Origin::Store(here)) => {
-                let here = here.description?;
-                (Description { store: absolute(&here.store), ..here.clone() }, &read.description)
+                let mut here = here.description.clone();
+                here.store = absolute(&here.store);
+                (here, &read.description)
             }
         };
         // Machines often have the same paths, and containers even the same name.

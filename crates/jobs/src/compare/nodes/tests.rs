@@ -250,7 +250,7 @@ fn damage_is_a_finding_and_ends_the_agreement() {
     let node = log(&[(1..=5, 1)]);
     let mut damaged = node.clone();
     // Any error-level code would do.
-    let fault = Fault::new(Code::R122, FaultKind::Note { found: "x".to_owned() });
+    let fault = Fault::new(Code::UNDECODABLE, FaultKind::Note { found: "x".to_owned() });
     damaged.group(&GroupId::Unnamed).1[2] = Err(Box::new(fault));
     let found = outcome(&[&node, &damaged, &node]);
     assert!(found.unreadable);

@@ -2,66 +2,84 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::compare::nodes::Subject;
-use crate::compare::summary::{Likeness, Traits};
-use crate::store::{Format, Opened, StoreFile};
+use crate::compare::nodes::subject::Origin;
+use crate::compare::summary::Likeness;
+use crate::store::{Format, Recognised, StoreFile};
 use crate::vfs::{FileKind, Fs, OpenMode, have_same_bytes};
 
-/// For each node, the position of an earlier one whose store has the same bytes, and whether one
-/// [must be a copy](is_clone) of the other.
-pub(super) fn twins(fs: &dyn Fs, nodes: &[Option<Subject<'_>>]) -> Vec<Option<(usize, bool)>> {
-    let has_summary = nodes.iter().any(|node| matches!(node, Some(Subject::Summary(_))));
-    let likeness = |node: &Option<Subject<'_>>| match node.filter(|_| has_summary)? {
-        Subject::Opened(it) => {
-            Some((Traits::of(it.store.as_ref()), Likeness::of(fs, &it.description)))
-        }
-        Subject::Summary(it) => {
-            it.read.as_ref().ok().map(|read| (read.traits, read.likeness.clone()))
-        }
-    };
-    let nodes: Vec<_> = nodes.iter().map(|node| (*node, likeness(node))).collect();
-    type Node<'n> = (Option<Subject<'n>>, Option<(Traits, Likeness)>);
-    let twin = |this: &Node<'_>, other: &Node<'_>| match (this, other) {
-        ((Some(Subject::Opened(a)), _), (Some(Subject::Opened(b)), _)) => {
-            are_equal_stores(fs, b, a).then(|| is_clone(fs, a, b))
-        }
-        ((_, Some((traits, a))), (_, Some((_, b)))) if a.log.is_some() && a.log == b.log => Some(
-            traits.format == Format::RaftWal || traits.is_in_use && a.directory.is_some() && a == b,
-        ),
-        _ => None,
-    };
-    let earlier_twin = |(position, this)| {
-        nodes
-            .iter()
-            .take(position)
-            .enumerate()
-            .find_map(|(at, other)| Some((at, twin(this, other)?)))
-    };
-    nodes.iter().enumerate().map(earlier_twin).collect()
+/// An earlier node whose store has the same bytes.
+#[derive(Clone, Copy)]
+pub(super) struct Twin {
+    pub position: usize,
+    /// Whether one must be a copy of the other.
+    pub is_clone: bool,
 }
 
-/// Whether one of two stores with the same bytes must be a copy of the other.
-///
-/// raft-wal records file creation times, so the logs of two real nodes always differ, and identical
-/// logs must be copies. In other formats, two real nodes can have identical logs as long as no
-/// server has written to them, because raftlog writes the same bytes for equal logs. In these
-/// formats, identical logs count as copies only if a server has written to them and the two data
-/// directories are identical too.
-fn is_clone(fs: &dyn Fs, a: &Opened, b: &Opened) -> bool {
-    let dirs = a.description.data_dir.as_ref().zip(b.description.data_dir.as_ref());
-    let depth = 0;
-    a.description.format == Format::RaftWal
-        || a.store.is_in_use() && dirs.is_some_and(|(a, b)| have_same_files(fs, a, b, depth))
+/// The twin of each node. A node that cannot be read has none.
+pub(super) fn twins(fs: &dyn Fs, nodes: &[Option<Origin<'_>>]) -> Vec<Option<Twin>> {
+    let has_summary = nodes.iter().any(|node| matches!(node, Some(Origin::Summary(..))));
+    let bytes: Vec<_> =
+        nodes.iter().map(|node| node.map(|it| Bytes::of(fs, it, has_summary))).collect();
+    let twin = |(at, (node, own)): (usize, (&Option<Origin<'_>>, &Option<Bytes<'_>>))| {
+        let (traits, own) = (node.as_ref()?.traits(), own.as_ref()?);
+        let mut earlier =
+            bytes.iter().take(at).enumerate().filter_map(|(at, it)| Some((at, it.as_ref()?)));
+        let (position, other) = earlier.find(|(_, other)| own.has_log_of(fs, other))?;
+        // raft-wal records when its files were created, so the logs of two real nodes always differ. In
+        // other formats raftlog writes the same bytes for equal logs. Those count as copies only if a
+        // server has written to them, and the two data directories are identical too.
+        let is_clone =
+            traits.format == Format::RaftWal || traits.is_in_use && own.has_directory_of(fs, other);
+        Some(Twin { position, is_clone })
+    };
+    nodes.iter().zip(&bytes).enumerate().map(twin).collect()
 }
 
-fn are_equal_stores(fs: &dyn Fs, a: &Opened, b: &Opened) -> bool {
-    let (a, b) = (&a.description, &b.description);
-    let is_same = |(a, b): (&StoreFile, &StoreFile)| {
-        a.size_bytes == b.size_bytes && have_same_contents(fs, &a.path, &b.path)
-    };
-    a.format == b.format
-        && a.files.len() == b.files.len()
-        && a.files.iter().zip(&b.files).all(is_same)
+/// The bytes of a node. Files are compared directly, which ends at the first difference. A summary has
+/// only digests, so all nodes get them if there is one.
+enum Bytes<'s> {
+    Files(&'s Recognised),
+    Digests(Likeness),
+}
+
+impl<'s> Bytes<'s> {
+    fn of(fs: &dyn Fs, node: Origin<'s>, needs_digests: bool) -> Bytes<'s> {
+        match node {
+            Origin::Store(source) if needs_digests => {
+                Bytes::Digests(Likeness::of(fs, source.description))
+            }
+            Origin::Store(source) => Bytes::Files(source.description),
+            Origin::Summary(_, read) => Bytes::Digests(read.likeness.clone()),
+        }
+    }
+
+    fn has_log_of(&self, fs: &dyn Fs, other: &Bytes<'_>) -> bool {
+        let is_same = |(a, b): (&StoreFile, &StoreFile)| {
+            a.size_bytes == b.size_bytes && have_same_contents(fs, &a.path, &b.path)
+        };
+        match (self, other) {
+            (Bytes::Files(a), Bytes::Files(b)) => {
+                a.format == b.format
+                    && a.files.len() == b.files.len()
+                    && a.files.iter().zip(&b.files).all(is_same)
+            }
+            (Bytes::Digests(a), Bytes::Digests(b)) => a.log.is_some() && a.log == b.log,
+            _ => false,
+        }
+    }
+
+    fn has_directory_of(&self, fs: &dyn Fs, other: &Bytes<'_>) -> bool {
+        match (self, other) {
+            (Bytes::Files(a), Bytes::Files(b)) => {
+                let (dirs, depth) = (a.data_dir.as_ref().zip(b.data_dir.as_ref()), 0);
+                dirs.is_some_and(|(a, b)| have_same_files(fs, a, b, depth))
+            }
+            (Bytes::Digests(a), Bytes::Digests(b)) => {
+                a.directory.is_some() && a.directory == b.directory
+            }
+            _ => false,
+        }
+    }
 }
 
 /// Whether two directories hold the same files. `depth` counts the levels below the data

@@ -4,14 +4,12 @@
 //! same order, so one position selects both.
 
 use crate::compare::nodes::merge::{Lane, LogMerge};
-use crate::compare::nodes::subject::Input;
+use crate::compare::nodes::subject::Entrant;
 use crate::compare::nodes::{
     ComparedNode, ConflictKind, GroupVerdict, Joint, LeftOut, NodeView, WhyNot, WhyNotKind,
 };
 use crate::model::{GroupId, HardStateView, IndexRange, LogIndex, SnapshotView, Term};
 use crate::node::{self, Cluster, Hindrance, Log};
-use crate::store::Product;
-use crate::store::detect::product_of;
 
 /// Maximum number of ranges of missing entries that a message lists.
 const RANGES_LISTED_MAX: usize = 4;
@@ -26,7 +24,7 @@ pub(super) fn judge(
     group: &GroupId,
     merge: LogMerge<'_>,
 ) -> (Vec<NodeView>, GroupVerdict, Option<Joint>) {
-    let cluster = Cluster::of(nodes.iter().map(|node| node.content), group);
+    let cluster = Cluster::of_nodes(nodes.iter().map(|node| node.content), group);
     let committed_through = cluster.committed();
     let lanes = &merge.lanes;
     let has_terms = merge.has_terms();
@@ -265,7 +263,7 @@ fn missing_entries(
 
 impl NodeView {
     /// A node's report row, without the results of the comparison.
-    fn of(path: &str, content: &node::Node, group: &GroupId) -> NodeView {
+    fn of(path: &str, content: &node::NodeState, group: &GroupId) -> NodeView {
         let log = content.log(group);
         let state = log.map(|log| &log.state);
         let snapshot = log.and_then(|log| {
@@ -282,7 +280,7 @@ impl NodeView {
             last_term: log.and_then(|log| Some(log.last?.term)),
             hard_state: state.map(|state| HardStateView::from(&state.hard)).unwrap_or_default(),
             // Whether this is an etcd log.
-            is_etcds: state.and_then(product_of) == Some(Product::Etcd),
+            is_etcds: state.is_some() && content.keys.has_hex_votes,
             snapshot,
             other_logs: content.other_logs.clone(),
             recovery: content.recovery.as_ref().map(|recovery| recovery.told.clone()),
@@ -292,11 +290,11 @@ impl NodeView {
 
     /// The row of a node that was excluded from the comparison.
     pub(super) fn left_out(
-        node: &Input<'_>,
-        content: Option<&node::Node>,
+        node: &Entrant<'_>,
+        content: Option<&node::NodeState>,
         reason: LeftOut,
     ) -> NodeView {
-        let empty = node::Node::default();
+        let empty = node::NodeState::default();
         let content = content.unwrap_or(&empty);
         let group = content.logs.first().map(|log| log.group.clone()).unwrap_or_default();
         let mut view = NodeView::of(node.path, content, &group);

@@ -10,12 +10,11 @@ use serde::{Deserialize, Serialize};
 use crate::compare::outline::Outline;
 use crate::compare::summary::{Likeness, Summarized, Summary, Traits};
 use crate::model::{
-    Candidate, Code, EntryKind, Fault, FaultKind, Findings, GroupId, HardState, IndexRange, LogId,
-    LogIndex, LogState, Place, Server, Severity, SnapshotNote, StableValue, Suffrage, Term, Vote,
+    Candidate, EntryKind, FaultKind, Finding, Findings, GroupId, HardState, IndexRange, LogId,
+    LogIndex, LogState, Place, Rule, Server, SnapshotNote, StoredFinding, Suffrage, Term, Vote,
 };
-use crate::node::{Evidence, Identity, Log, Membership, Node, Recovery};
-use crate::store::etcd_wal::CLUSTER_ID_KEY;
-use crate::store::{Description, Format, Product};
+use crate::node::{Evidence, Identity, Keys, Log, Membership, NodeState, Recovery};
+use crate::store::{Format, Owner, Recognised};
 
 const VERSION: u64 = 1;
 /// The first field.
@@ -309,11 +308,15 @@ impl NodeNote {
             ]
         };
         let log = |log: &Log| {
-            LogNote::of(log, read.outlines.get(&log.group).unwrap_or(&Outline::default()))
+            LogNote::of(
+                log,
+                &node.keys,
+                read.outlines.get(&log.group).unwrap_or(&Outline::default()),
+            )
         };
         NodeNote {
             format: traits.format.as_str().to_owned(),
-            server: node.product.map(|product| product.as_str().to_owned()),
+            server: node.server.map(|server| server.id.to_owned()),
             store: lossy(&description.store),
             data_dir: description.data_dir.as_deref().map(lossy),
             other_logs: node.other_logs.iter().map(|path| lossy(path)).collect(),
@@ -349,31 +352,39 @@ impl NodeNote {
                 is_obstacle,
             })
         };
+        let with_keys = self.logs.iter().filter(|log| log.has_keys);
+        let keys = Keys {
+            groups: with_keys
+                .map(|log| log.group.as_deref().map_or(GroupId::Unnamed, GroupId::named))
+                .collect(),
+            has_hex_votes: self.logs.iter().any(|log| log.is_etcds),
+        };
         let logs: Vec<(Log, Outline)> =
             self.logs.into_iter().map(LogNote::read).collect::<Result<_, _>>()?;
         let outlines =
             logs.iter().map(|(log, outline)| (log.group.clone(), outline.clone())).collect();
-        let node = Node {
-            product: self
-                .server
-                .map(|name| named(&Product::ALL, Product::as_str, &name))
-                .transpose()?,
+        let server = |name: String| {
+            Owner::with_id(&name).ok_or_else(|| NoSummary::Newer(format!("{name:?}")))
+        };
+        let node = NodeState {
+            server: self.server.map(server).transpose()?,
+            keys,
             identity: self.member.map(identity).transpose()?,
             cluster: self.cluster.as_deref().map(number_of).transpose()?,
             logs: logs.into_iter().map(|(log, _)| log).collect(),
             other_logs: self.other_logs,
             recovery: self.peers_json.map(recovery).transpose()?,
             container: Default::default(),
-            damage: FindingNote::read_all(self.damage, host)?,
-            broken: FindingNote::read_all(self.broken, host)?,
+            damage: FindingNote::read_all(self.damage, host),
+            broken: FindingNote::read_all(self.broken, host),
         };
         let (holds_terms, holds_extensions) = (self.holds_terms, self.holds_extensions);
+        let mut description = Recognised::of(&self.store, format);
+        description.data_dir = self.data_dir;
         Ok(Summarized {
+            view: Default::default(),
             node,
-            description: Description {
-                data_dir: self.data_dir,
-                ..Description::of(&self.store, format)
-            },
+            description,
             traits: Traits {
                 format,
                 holds_terms,
@@ -382,15 +393,15 @@ impl NodeNote {
             },
             likeness: Likeness { log: self.log_digest, directory: self.directory_digest },
             outlines,
-            met: FindingNote::read_all(self.met, host)?,
+            met: FindingNote::read_all(self.met, host),
             has_unreadable: self.has_unreadable_entries,
         })
     }
 }
 
 impl LogNote {
-    fn of(log: &Log, outline: &Outline) -> LogNote {
-        let LogState { hard, snapshot, stable, .. } = &log.state;
+    fn of(log: &Log, keys: &Keys, outline: &Outline) -> LogNote {
+        let LogState { hard, snapshot, .. } = &log.state;
         let mut positions = BTreeMap::new();
         let mut servers = Vec::new();
         let mut members = |membership: &Membership| {
@@ -438,8 +449,8 @@ impl LogNote {
             snapshot_name: snapshot.as_ref().and_then(|snapshot| snapshot.id.clone()),
             snapshot_bytes: log.snapshot_bytes,
             snapshots_in_view: log.snapshots_in_view,
-            has_keys: !stable.is_empty(),
-            is_etcds: stable.contains_key(CLUSTER_ID_KEY),
+            has_keys: keys.groups.contains(&log.group),
+            is_etcds: keys.has_hex_votes,
             is_damaged: log.is_damaged,
             holes: log.holes.iter().map(|hole| [hole.first().0, hole.last().0]).collect(),
             holes_total: log.holes_total,
@@ -498,8 +509,6 @@ impl LogNote {
             .into_iter()
             .zip(digests.as_chunks().0.iter().copied().map(u32::from_le_bytes))
             .collect();
-        // A comparison asks only whether there are keys, and whether they are etcd's.
-        let key = if self.is_etcds { CLUSTER_ID_KEY } else { b"" };
         let snapshot = |LogId { index, term }| SnapshotNote {
             index,
             term,
@@ -512,11 +521,6 @@ impl LogNote {
                 vote: self.vote.map(vote).transpose()?,
                 commit: self.commit.map(LogIndex),
             },
-            stable: self
-                .has_keys
-                .then(|| (key.to_vec(), StableValue::bytes(b"")))
-                .into_iter()
-                .collect(),
             compacted: self.compacted.map(id_of),
             snapshot: self.snapshot.map(id_of).map(snapshot),
             ..LogState::default()
@@ -555,60 +559,47 @@ impl LogNote {
 impl FindingNote {
     fn all(findings: &Findings) -> Vec<FindingNote> {
         let mut counts = BTreeMap::new();
-        let is_among_first = |fault: &&Fault| {
+        let is_among_first = |finding: &&Finding| {
             let count =
-                counts.entry((fault.code, fault.severity, fault.group.clone())).or_insert(0);
+                counts.entry((finding.code, finding.severity, finding.group.clone())).or_insert(0);
             *count += 1;
             *count <= FINDINGS_PER_CODE
         };
-        findings.kept().filter(is_among_first).map(FindingNote::of).collect()
+        findings.iter().filter(is_among_first).map(FindingNote::of).collect()
     }
 
-    fn of(fault: &Fault) -> FindingNote {
+    fn of(finding: &Finding) -> FindingNote {
+        let StoredFinding { code, severity, message, group, index, place } = finding.stored();
         FindingNote {
-            code: fault.code.as_str().to_owned(),
-            severity: fault.severity.as_str().to_owned(),
-            message: match (fault.code, &fault.kind) {
+            code,
+            severity,
+            message: match (finding.code, &finding.facts) {
                 // A decoder may quote what it could not read, and a damaged key may hold any bytes.
-                (Code::R122, _) => "a record does not decode".to_owned(),
+                (Rule::UNDECODABLE, _) => "a record does not decode".to_owned(),
                 (_, FaultKind::Field { what, found, .. }) if found.len() > 24 => {
                     format!("{what} is invalid")
                 }
-                (_, kind) => kind.to_string(),
+                _ => message,
             },
-            group: fault
-                .group
-                .as_ref()
-                .map(|group| group.name().map(str::to_owned).into_iter().collect()),
-            index: fault.index.map(|index| index.0),
-            place: fault
-                .place
-                .as_ref()
-                .map(|place| (lossy(&place.file), place.offset_bytes, place.len_bytes)),
+            group: group.map(|group| group.name().map(str::to_owned).into_iter().collect()),
+            index: index.map(|index| index.0),
+            place: place.map(|place| (lossy(&place.file), place.offset_bytes, place.len_bytes)),
         }
     }
 
-    fn read_all(notes: Vec<FindingNote>, host: &str) -> Result<Findings, NoSummary> {
-        let mut findings = Findings::default();
-        for note in notes {
-            let severity = named(
-                &[Severity::Error, Severity::Warning, Severity::Info],
-                Severity::as_str,
-                &note.severity,
-            )?;
-            let kind = FaultKind::Note { found: note.message };
-            let mut fault =
-                Fault::new(named(Code::ALL, Code::as_str, &note.code)?, kind).as_severity(severity);
-            fault.group = note
-                .group
-                .map(|name| name.first().map_or(GroupId::Unnamed, |name| GroupId::named(name)));
-            fault.index = note.index.map(LogIndex);
-            fault.place = note.place.map(|(file, offset_bytes, len_bytes)| {
+    fn read_all(notes: Vec<FindingNote>, host: &str) -> Findings {
+        let stored = |FindingNote { code, severity, message, group, index, place }| StoredFinding {
+            code,
+            severity,
+            message,
+            group: group
+                .map(|name| name.first().map_or(GroupId::Unnamed, |name| GroupId::named(name))),
+            index: index.map(LogIndex),
+            place: place.map(|(file, offset_bytes, len_bytes)| {
                 let file = Path::new(&format!("{host}:{}", file.display())).into();
                 Place { file, offset_bytes, len_bytes }
-            });
-            findings.add(fault);
-        }
-        Ok(findings)
+            }),
+        };
+        notes.into_iter().map(stored).map(StoredFinding::read).collect()
     }
 }

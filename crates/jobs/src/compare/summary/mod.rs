@@ -15,11 +15,12 @@ use crate::compare::outline::{Outline, Outliner, marks};
 use crate::event::{EntryCount, Meter, Observer, Phase};
 use crate::model::remedy::Wording;
 use crate::model::{Findings, GroupId, IndexRange};
-use crate::node::{Log, Node};
+use crate::node::{Log, NodeState};
 use crate::store::open::memberships;
-use crate::store::{Description, Format, Level, Opened, Store};
+use crate::store::{Format, Input, Level, Recognised, Store};
 use crate::vfs::{FileKind, Fs, OpenMode};
 
+#[doc(hidden)]
 pub use file::{BYTES_MAX, NoSummary, SummaryFile};
 
 /// The summary of a node.
@@ -34,18 +35,20 @@ pub struct Summary {
     /// Whether the server may have been running.
     pub is_live: bool,
     /// The error says why the log could not be opened.
-    pub(super) read: Result<Box<Summarized>, String>,
+    pub(crate) read: Result<Box<Summarized>, String>,
 }
 
 /// What was read of a node.
 #[derive(Clone, Debug)]
-pub(super) struct Summarized {
-    pub node: Node,
+pub(crate) struct Summarized {
+    /// What the released [`Summary::node`] lends out.
+    pub view: crate::compat::node::LentNode,
+    pub node: NodeState,
     /// Only its paths and its format.
-    pub description: Description,
+    pub description: Recognised,
     pub traits: Traits,
     pub likeness: Likeness,
-    pub outlines: BTreeMap<GroupId, Outline>,
+    pub(super) outlines: BTreeMap<GroupId, Outline>,
     /// The damage that reading the entries met.
     pub met: Findings,
     /// Whether that has hidden entries.
@@ -54,7 +57,7 @@ pub(super) struct Summarized {
 
 /// What a comparison asks of a store besides its entries.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Traits {
+pub(crate) struct Traits {
     pub format: Format,
     pub holds_terms: bool,
     pub holds_extensions: bool,
@@ -75,7 +78,7 @@ impl Traits {
 
 /// Digests that show whether one node is a copy of another.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Likeness {
+pub(crate) struct Likeness {
     /// Of the bytes of the store.
     pub log: Option<String>,
     /// Of the names and sizes in the data directory, and the bytes of its small files.
@@ -83,7 +86,7 @@ pub(super) struct Likeness {
 }
 
 impl Likeness {
-    pub fn of(fs: &dyn Fs, description: &Description) -> Likeness {
+    pub fn of(fs: &dyn Fs, description: &Recognised) -> Likeness {
         const SMALL_BYTES: u64 = 64 << 10;
         const NAMES_MAX: usize = 20_000;
         let mut buffer = vec![0; 1 << 20];
@@ -124,17 +127,20 @@ impl Summary {
     ///
     /// # Errors
     /// If the store cannot be read, or the observer cancels. Damage is recorded.
-    pub fn of(
-        (fs, opened): (&dyn Fs, &Opened),
-        (host, path, made_unix_s): (String, PathBuf, u64),
+    pub fn of_store(
+        fs: &dyn Fs,
+        source: Input<'_>,
+        host: String,
+        path: PathBuf,
+        made_unix_s: u64,
         wording: Wording,
         observer: &mut dyn Observer,
     ) -> Result<Summary, Error> {
-        let mut node = Node::read(opened.into(), (Level::Full, None), None, observer)?;
+        let mut node = NodeState::read(source, Level::Full, None, None, observer)?;
         (node.damage, node.broken) = (node.damage.worded(wording), node.broken.worded(wording));
         let total = node.logs.iter().map(|log| log.entries).fold(0, u64::saturating_add);
         let mut meter = Meter::start(Phase::Reading, None, Some(EntryCount(total)), observer)?;
-        let (mut side, mut outlines) = (Side::new(opened.store.as_ref()), BTreeMap::new());
+        let (mut side, mut outlines) = (Side::new(source.store), BTreeMap::new());
         for log in &node.logs {
             let mut outline = outline_of(&mut side, log, &marks_of(log), &mut meter, observer)?;
             // Damage may have taken an entry at one end, on which the marks depend.
@@ -146,17 +152,24 @@ impl Summary {
             outlines.insert(log.group.clone(), outline);
         }
         meter.finish(observer)?;
-        let given = &opened.description;
+        let given = source.description;
         let at_home = |inside: &Path| relocated(inside, &given.path, &path);
         node.other_logs = node.other_logs.iter().map(|other| at_home(other)).collect();
-        let description = Description {
-            data_dir: given.data_dir.as_deref().map(at_home),
-            ..Description::of(&at_home(&given.store), given.format)
-        };
+        let mut description = Recognised::of(&at_home(&given.store), given.format);
+        description.data_dir = given.data_dir.as_deref().map(at_home);
         let (traits, likeness) = (Traits::of(side.store), Likeness::of(fs, given));
-        let (met, has_unreadable) = (side.findings, side.unreadable);
-        let read =
-            Summarized { node, description, traits, likeness, outlines, met, has_unreadable };
+        let (mut met, has_unreadable) = (side.findings, side.unreadable);
+        met.update(|finding| *finding = finding.clone().without_remedy(wording));
+        let read = Summarized {
+            view: Default::default(),
+            node,
+            description,
+            traits,
+            likeness,
+            outlines,
+            met,
+            has_unreadable,
+        };
         Ok(Summary { host, path, made_unix_s, is_live: false, read: Ok(Box::new(read)) })
     }
 
@@ -164,12 +177,13 @@ impl Summary {
     ///
     /// # Errors
     /// The reason that the summary records.
-    pub fn node(&self) -> Result<(&Node, &Description), &str> {
+    pub fn node_state(&self) -> Result<(&NodeState, &Recognised), &str> {
         self.read.as_ref().map(|read| (&read.node, &read.description)).map_err(String::as_str)
     }
 }
 
 /// Where `inside` is if `here` is at `there`. It may also lie beside or above `here`.
+#[doc(hidden)]
 pub fn relocated(inside: &Path, here: &Path, there: &Path) -> PathBuf {
     let [inside, here] =
         [inside, here].map(|path| std::path::absolute(path).unwrap_or_else(|_| path.to_owned()));

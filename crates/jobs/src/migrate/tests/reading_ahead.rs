@@ -41,13 +41,14 @@ fn a_source_that_fails_in_the_middle_leaves_nothing_behind() {
 fn all_damage_in_a_long_log_is_reported() {
     let test = test_migration(&EVERYTHING);
     let mut store = long_log();
-    let fault = Fault::new(Code::R122, FaultKind::Note { found: "x".to_owned() }).at(place(3));
+    let fault =
+        Fault::new(Code::UNDECODABLE, FaultKind::Note { found: "x".to_owned() }).at(place(3));
     for at in [10_000, 20_000] {
         store.group(&GroupId::Unnamed).1[at] = Err(Box::new(fault.clone()));
     }
     match test.run(&store) {
         Err(Error::Findings { outcome }) => {
-            assert_eq!(outcome.findings.count(Code::R122), 2);
+            assert_eq!(outcome.findings.count(Code::UNDECODABLE), 2);
             assert_eq!(
                 outcome.migration.plan.groups[0].entries,
                 ENTRIES - 2,

@@ -2,8 +2,8 @@
 //! (the directory `wal`). A setting selects the format. The programs differ in what they do if both
 //! logs exist.
 
-use super::program::{CONSUL, NOMAD, VAULT};
 use super::{Procedure, ServerLog};
+use crate::store::servers::services::{CONSUL, NOMAD, VAULT};
 
 const LOSSES: &str = "\
 nothing, unless a restored snapshot has left a hole in the log. raft-wal cannot store holes, so the

@@ -39,7 +39,7 @@ pub struct Pair<'f> {
     pub copy: &'f dyn VfsFile,
 }
 
-/// See the [module](self).
+/// See the documentation of this module.
 pub trait Catch {
     /// Brings the changing pages of the commit in `head` into the copy. False if one was not there.
     fn follow(&mut self, files: Pair<'_>, head: &[u8]) -> io::Result<bool>;

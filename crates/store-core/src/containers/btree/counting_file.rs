@@ -19,7 +19,7 @@ impl VfsFile for CountingFile {
         let rest = usize::try_from(offset).ok().and_then(|offset| self.bytes.get(offset..));
         let rest = rest.unwrap_or_default();
         let len = rest.len().min(buf.len());
-        buf[..len].copy_from_slice(&rest[..len]);
+        buf.split_at_mut(len).0.copy_from_slice(rest.split_at(len).0);
         self.read_bytes.fetch_add(len as u64, Ordering::Relaxed);
         Ok(len)
     }

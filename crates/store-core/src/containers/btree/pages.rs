@@ -163,7 +163,7 @@ impl<Geometry> Pages<Geometry> {
             > self.size_bytes.saturating_mul(buffer.reads_max)
         {
             let found = "too many pages claim the same space, so this one was not read".to_owned();
-            let fault = Fault::new(Code::R119, FaultKind::Note { found });
+            let fault = Fault::new(Code::DAMAGED_DATABASE, FaultKind::Note { found });
             return Err(fault.at(self.place(offset, len)).into());
         }
         let bytes = self.read_page_unlimited((offset, len), buffer, read_ahead_bytes, used)?;

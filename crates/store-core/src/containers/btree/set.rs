@@ -53,4 +53,9 @@ impl PageSet {
     pub fn len(&self) -> u64 {
         self.len
     }
+
+    /// Whether it has no page.
+    pub fn is_empty(&self) -> bool {
+        self.len == 0
+    }
 }

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use crate::api::{Format, Profile, SinkOptions, Store, StoreError};
 use crate::formats::content::Content;
-use crate::formats::driver::{Driver, FileStart, Opening, Writing};
+use crate::formats::driver::{Driver, FileStart, Opening, UsualPlace, Writing};
 use crate::formats::fastlog::recognise::evidence_in;
 use crate::formats::fastlog::{
     ANCHOR_FILE, FastLogSalvage, FastLogSink, FastLogStore, PROFILE, is_part,
@@ -54,6 +54,7 @@ impl Driver for FastLogDriver {
         fs: &dyn Fs,
         dir: &Path,
         names: &[PathBuf],
+        _is_usual_place: UsualPlace,
     ) -> Result<Option<Vec<String>>, StoreError> {
         evidence_in(fs, dir, names)
     }

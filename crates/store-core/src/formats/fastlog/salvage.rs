@@ -80,7 +80,7 @@ fn means_lost_records(fault: &Fault) -> bool {
     let is_missing_segment = matches!(fault.kind, FaultKind::Missing { .. })
         && fault.place.as_ref().is_some_and(|place| position_of(place).0 > SegmentNo(0));
     fault.severity == Severity::Error
-        && (is_missing_segment || matches!(fault.code, Code::R115 | Code::R122))
+        && (is_missing_segment || matches!(fault.code, Code::DAMAGE | Code::UNDECODABLE))
 }
 
 /// A damaged FastLog, opened for repair.
@@ -151,7 +151,8 @@ impl FastLogSalvage {
         }
         // Damage affects the whole log, so report it once, with the first group. R114 is an
         // interrupted write at the end.
-        let is_in_frames = |fault: &Fault| means_lost_records(fault) || fault.code == Code::R114;
+        let is_in_frames =
+            |fault: &Fault| means_lost_records(fault) || fault.code == Code::TORN_WRITE;
         let (in_frames, others): (Vec<Fault>, Vec<Fault>) =
             faults.into_iter().partition(is_in_frames);
         if let Some((_, first)) = groups.values_mut().next() {
@@ -317,7 +318,8 @@ fn damaged_batches(
 ) -> Result<Vec<Place>, StoreError> {
     let mut batches = Vec::new();
     // A missing segment (R116) has no frames.
-    let has_frames = |fault: &&Fault| means_lost_records(fault) && fault.code != Code::R116;
+    let has_frames =
+        |fault: &&Fault| means_lost_records(fault) && fault.code != Code::MISSING_FILES;
     let losses = store.opening_faults().iter().filter(has_frames);
     let regions = losses.filter_map(|fault| fault.place.as_ref());
     for region in regions.filter(|region| region.len_bytes > 0) {
@@ -383,8 +385,9 @@ fn find_state_records(
     store: &FastLogStore,
     faults: &[Fault],
 ) -> Result<(BTreeMap<GroupId, StateRecords>, Vec<Position>), StoreError> {
-    let headers =
-        faults.iter().filter(|fault| fault.code == Code::R116 && fault.severity == Severity::Error);
+    let headers = faults
+        .iter()
+        .filter(|fault| fault.code == Code::MISSING_FILES && fault.severity == Severity::Error);
     // Segments without a valid header. The scan removes those that have a readable record.
     let mut segments: Vec<&Place> = headers.filter_map(|fault| fault.place.as_ref()).collect();
     segments.retain(|place| position_of(place).0 > SegmentNo(0));

@@ -70,7 +70,7 @@ fn slot_fault(pages: &Pages, is_second: bool, slot: &Slot) -> Fault {
     let (expected, found) =
         (format!("{:032x}", slot.stored_checksum), format!("{:032x}", slot.computed_checksum));
     let place = pages.place(at as u64, SLOT_BYTES as u64);
-    Fault::new(Code::R119, FaultKind::Checksum { what, expected, found }).at(place)
+    Fault::new(Code::DAMAGED_DATABASE, FaultKind::Checksum { what, expected, found }).at(place)
 }
 
 /// Finds everything that is wrong with the header, the commit slots and the file size. The header
@@ -80,7 +80,8 @@ pub fn header_faults(header: &Header, pages: &Pages) -> Vec<Fault> {
     let mut faults = Vec::new();
     let mut field = |what, expected: String, found: String, at: usize, len: usize| {
         let kind = FaultKind::Field { what, expected, found };
-        faults.push(Fault::new(Code::R119, kind).at(pages.place(at as u64, len as u64)));
+        faults
+            .push(Fault::new(Code::DAMAGED_DATABASE, kind).at(pages.place(at as u64, len as u64)));
     };
     if header.magic != MAGIC {
         let escaped = |magic: &[u8]| magic.escape_ascii().to_string();
@@ -117,7 +118,8 @@ pub fn header_faults(header: &Header, pages: &Pages) -> Vec<Fault> {
             found: format!("the slot of transaction {}", primary.transaction),
         };
         // "God byte" is redb's name for the header byte that says which slot is the primary one.
-        faults.push(Fault::new(Code::R119, kind).at(pages.place(GOD_BYTE_AT as u64, 1)));
+        faults
+            .push(Fault::new(Code::DAMAGED_DATABASE, kind).at(pages.place(GOD_BYTE_AT as u64, 1)));
     }
     faults
 }
@@ -127,7 +129,9 @@ pub fn header_faults(header: &Header, pages: &Pages) -> Vec<Fault> {
 fn size_fault(header: &Header, pages: &Pages) -> Option<Fault> {
     let (found, recorded) = (pages.size_bytes(), header.geometry.recorded_bytes());
     let is_whole = found.is_multiple_of(PAGE_BYTES);
-    let fault = |kind, offset, len| Some(Fault::new(Code::R119, kind).at(pages.place(offset, len)));
+    let fault = |kind, offset, len| {
+        Some(Fault::new(Code::DAMAGED_DATABASE, kind).at(pages.place(offset, len)))
+    };
     let field = |expected| {
         let found = format!("{found} bytes");
         FaultKind::Field { what: "file size", expected, found }
@@ -196,7 +200,7 @@ fn no_sound_commit_fault(pages: &Pages, newer: &Slot, older: &Slot) -> Fault {
             newer.transaction, older.transaction
         ),
     };
-    Fault::new(Code::R119, kind).at(pages.place(0, HEADER_BYTES as u64))
+    Fault::new(Code::DAMAGED_DATABASE, kind).at(pages.place(0, HEADER_BYTES as u64))
 }
 
 /// The fault of the first damaged page that a commit uses; `None` if the commit is sound.

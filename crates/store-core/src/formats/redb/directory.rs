@@ -452,7 +452,7 @@ pub fn all_files_empty_error(files: &[StoreFile]) -> StoreError {
 fn empty_file(file: &StoreFile) -> Fault {
     let found = "an empty file: a group that has no entries yet".to_owned();
     let place = Place { file: Arc::from(file.path.as_path()), offset_bytes: 0, len_bytes: 0 };
-    let fault = fault_with_message(Code::R117, found).at(place);
+    let fault = fault_with_message(Code::STRAY_FILES, found).at(place);
     fault.as_severity(Severity::Info)
 }
 

@@ -19,7 +19,7 @@ use crate::formats::redb::{
 use crate::salvage::Salvage;
 use crate::target::{LogSink, Target, placeholder};
 use raftlog_model::rules::PurgeMark;
-use raftlog_model::{GroupId, LogState, Memberships, SharedBytes};
+use raftlog_model::{Fault, GroupId, LogState, Memberships, SharedBytes};
 use raftlog_vfs::{Clock, Fs, Held};
 
 pub struct RedbDriver;
@@ -194,7 +194,8 @@ fn is_only_group(opening: &Opening<'_>) -> bool {
 /// Removes the findings about unrelated files from the description, because the store reports them
 /// from now on.
 fn take_unrelated_files(opening: &mut Opening<'_>) -> Result<UnrelatedFiles, StoreError> {
-    let faults = std::mem::take(opening.faults);
+    let unrelated = opening.findings.extract_if(.., |finding| finding.advice.is_none());
+    let faults = unrelated.map(|finding| Fault::from(&finding)).collect();
     UnrelatedFiles::new(opening.fs.as_ref(), faults, &opening.options.redb)
 }
 

@@ -139,7 +139,7 @@ pub fn entry_at(
     let stored = value.clone().or_else(|| leaf.value_range(row)).unwrap_or_default();
     let place = pages.place_in(leaf, &stored);
     let fault = |kind| {
-        let fault = Fault::new(Code::R122, kind).at(place.clone()).in_group(group);
+        let fault = Fault::new(Code::UNDECODABLE, kind).at(place.clone()).in_group(group);
         StoreError::from(Fault { index, ..fault })
     };
     let wrong = |what, expected: &str, found| {
@@ -209,7 +209,7 @@ impl<'p> HeadWalk<'p> {
         let (expected, place) = self.recorded.take()?;
         let found = self.rows;
         let kind = FaultKind::Count { what: "rows of a table", expected, found };
-        let fault = Fault::new(Code::R119, kind).at(place).in_group(&self.walk.group);
+        let fault = Fault::new(Code::DAMAGED_DATABASE, kind).at(place).in_group(&self.walk.group);
         (found != expected).then(|| Err(fault.into()))
     }
 }
@@ -222,7 +222,7 @@ impl Iterator for HeadWalk<'_> {
         self.rows += 1;
         match &next {
             // This row cannot be decoded, but it is included in the row count.
-            Err(StoreError::Fault(fault)) if fault.code == Code::R122 => {}
+            Err(StoreError::Fault(fault)) if fault.code == Code::UNDECODABLE => {}
             // An unknown number of rows could not be read.
             Err(_) => self.recorded = None,
             Ok(_) => {}

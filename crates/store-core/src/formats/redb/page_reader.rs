@@ -70,7 +70,7 @@ impl Pages {
 
     /// The fault for a damaged page (R119).
     pub fn page_fault(&self, page: PageNumber, kind: FaultKind) -> Fault {
-        Fault::new(Code::R119, kind).at(self.page_place(page))
+        Fault::new(Code::DAMAGED_DATABASE, kind).at(self.page_place(page))
     }
 
     /// Divides the file after its first page into pages of the smallest size, [`PAGE_BYTES`]. Calls

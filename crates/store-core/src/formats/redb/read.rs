@@ -118,7 +118,9 @@ impl RedbStore {
                 needed_bytes: HEADER_BYTES as u64,
                 found_bytes: size_bytes,
             };
-            return Err(Fault::new(Code::R119, kind).at(pages.place(0, size_bytes)).into());
+            return Err(Fault::new(Code::DAMAGED_DATABASE, kind)
+                .at(pages.place(0, size_bytes))
+                .into());
         };
         ensure_supported_version(&header, &pages)?;
         let ChosenCommit { commit, mut faults, newer, close_status } =
@@ -339,7 +341,7 @@ fn fallback_fault(
             last.unwrap_or_default(),
         ),
     };
-    Ok(Fault { place: damage.place.clone(), ..Fault::new(Code::R123, kind) })
+    Ok(Fault { place: damage.place.clone(), ..Fault::new(Code::OLDER_COMMIT, kind) })
 }
 
 /// Counts the readable entries. Also returns the group and index of the last one.
@@ -457,7 +459,7 @@ impl Store for RedbStore {
         if found.unreported_damage > 0 {
             let found = format!("{} more pages are damaged", found.unreported_damage);
             let whole_file = self.pages.place(0, self.pages.size_bytes());
-            checked.faults.push(fault_with_message(Code::R119, found).at(whole_file));
+            checked.faults.push(fault_with_message(Code::DAMAGED_DATABASE, found).at(whole_file));
         }
         checked.checked_bytes = found.used_bytes + HEADER_BYTES as u64;
         checked.counts = vec![

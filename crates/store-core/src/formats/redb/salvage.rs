@@ -146,7 +146,8 @@ impl RedbSalvage {
         let place = pages.place(0, HEADER_BYTES as u64);
         let lost = |suffix: &str| {
             let message = format!("both commit slots are damaged{suffix}");
-            fault_with_expected(Code::R119, message, "a sound commit slot", None).at(place.clone())
+            fault_with_expected(Code::DAMAGED_DATABASE, message, "a sound commit slot", None)
+                .at(place.clone())
         };
         for geometry in [Geometry::OF_REDB_3, Geometry::OF_REDB_2] {
             pages.geometry = geometry;
@@ -449,7 +450,7 @@ impl Search<'_> {
             let (record_tables, buffer) = (&tables.record_tables, PageBuffer::default());
             let (read, faults) =
                 stable::read(self.pages, record_tables, (group, schema.codec), buffer)?;
-            let has_damaged_page = faults.iter().any(|fault| fault.code == Code::R119);
+            let has_damaged_page = faults.iter().any(|fault| fault.code == Code::DAMAGED_DATABASE);
             if !has_damaged_page {
                 salvaged.state =
                     if self.has_last_commit { taken } else { StateOrigin::CommitBefore };

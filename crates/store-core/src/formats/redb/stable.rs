@@ -205,7 +205,7 @@ fn fault_of(record: Option<StateRecord>, value: &[u8], codec: ValueCodec) -> Opt
         expected: format!("a record in {}", codec.as_str()),
         found: format!("{} bytes that raftlog cannot read", value.len()),
     };
-    Some(Fault::new(Code::R125, kind))
+    Some(Fault::new(Code::IMPOSSIBLE_STATE, kind))
 }
 
 /// Reads a term and vote stored as JSON under hashicorp/raft's key names. Terms are numbers. A

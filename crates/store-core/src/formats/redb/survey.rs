@@ -129,7 +129,7 @@ impl Surveyor<'_> {
         let (expected, found) = (root.map_or(0, |root| root.length), tables.len() as u64);
         if self.found.faults.len() == faults_before && expected != found {
             let kind = FaultKind::Count { what: "tables", expected, found };
-            self.found.faults.push(Fault::new(Code::R119, kind));
+            self.found.faults.push(Fault::new(Code::DAMAGED_DATABASE, kind));
         }
         Ok(tables)
     }
@@ -140,9 +140,9 @@ impl Surveyor<'_> {
         if table.definition.is_multimap {
             self.found.multimaps += 1;
             let found = format!("raftlog does not check the contents of {}", table.describe());
-            self.found
-                .faults
-                .push(fault_with_message(Code::R119, found).as_severity(Severity::Info));
+            self.found.faults.push(
+                fault_with_message(Code::DAMAGED_DATABASE, found).as_severity(Severity::Info),
+            );
             return Ok(());
         }
         let (role, name) = (self.roles.of(&table.name), table.name.escape_debug());
@@ -170,7 +170,7 @@ impl Surveyor<'_> {
         if faults.is_empty() && all_read && found != expected {
             let place = table.root().map(|root| self.pages.page_place(root.page));
             let kind = FaultKind::Count { what, expected, found };
-            faults.push(Fault { place, ..Fault::new(Code::R119, kind) });
+            faults.push(Fault { place, ..Fault::new(Code::DAMAGED_DATABASE, kind) });
         }
         let group = owner.role.as_ref().and_then(|role| role.group.as_ref());
         let in_group = |fault: Fault| match group {

@@ -85,7 +85,7 @@ pub fn tables_in(leaf: &Leaf, pages: &Pages) -> (Vec<Table>, Vec<Fault>) {
         let mut fault = |what, expected, found| {
             let place = pages.place_in(leaf, &leaf.value_range(row).unwrap_or_default());
             let kind = FaultKind::Field { what, expected, found };
-            faults.push(Fault::new(Code::R119, kind).at(place));
+            faults.push(Fault::new(Code::DAMAGED_DATABASE, kind).at(place));
         };
         let Ok(name) = std::str::from_utf8(leaf.key(row)) else {
             let found = leaf.key(row).escape_ascii().to_string();

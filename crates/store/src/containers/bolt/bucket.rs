@@ -26,7 +26,7 @@ impl Bucket {
     pub fn read(pages: &Pages, leaf: &Leaf, element: &Element) -> Result<Bucket, Fault> {
         let (value, place) = (leaf.slice(&element.value), pages.value_place(leaf, element));
         let offset = place.offset_bytes;
-        let fault = |kind| Fault::new(Code::R119, kind).at(place);
+        let fault = |kind| Fault::new(Code::DAMAGED_DATABASE, kind).at(place);
         let Some(root) = u64_at(value, 0).filter(|_| value.len() >= BUCKET_BYTES) else {
             let (needed_bytes, found_bytes) = (BUCKET_BYTES as u64, value.len() as u64);
             let what = "value of a bucket";
@@ -60,7 +60,7 @@ impl Bucket {
             expected: "a bucket".to_owned(),
             found: "a plain value".to_owned(),
         };
-        Err(Fault::new(Code::R119, kind).at(pages.value_place(leaf, element)))
+        Err(Fault::new(Code::DAMAGED_DATABASE, kind).at(pages.value_place(leaf, element)))
     }
 }
 

@@ -60,7 +60,7 @@ pub fn survey(
     let (value, limit) = (meta.end.0.saturating_mul(meta.page_bytes), pages.size_bytes());
     if value > limit {
         let kind = FaultKind::Bounds { what: "end of the pages in use", value, limit };
-        surveyor.add(Fault::new(Code::R119, kind).at(pages.place(0, limit)));
+        surveyor.add(Fault::new(Code::DAMAGED_DATABASE, kind).at(pages.place(0, limit)));
     }
     if surveyor.check_trees(meta.root)?.is_break() {
         return Ok(None);
@@ -146,7 +146,7 @@ impl Surveyor<'_> {
         if let Some(n) = leaf.first_gap {
             let found = format!("there is a gap before element {n}");
             let place = self.pages.place(leaf.offset_bytes, leaf.used_bytes());
-            let fault = Fault::new(Code::R119, FaultKind::Note { found }).at(place);
+            let fault = Fault::new(Code::DAMAGED_DATABASE, FaultKind::Note { found }).at(place);
             self.add(fault.as_severity(Severity::Warning));
         }
         let Some(page) = leaf.page else { return true };

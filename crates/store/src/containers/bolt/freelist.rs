@@ -86,7 +86,7 @@ impl Freelist {
                     continue;
                 };
                 let place = pages.place(at + n as u64 * NUMBER_BYTES, NUMBER_BYTES);
-                report(Fault::new(Code::R119, kind).at(place));
+                report(Fault::new(Code::DAMAGED_DATABASE, kind).at(place));
             }
         }
         Ok(())

@@ -295,7 +295,7 @@ fn no_meta(first: Slot) -> StoreError {
         SlotState::Sound(_) => "there is only one meta page".to_owned(),
     };
     let found = format!("{first_page}, and no sound meta page follows at any page size");
-    first.fault(Code::R119, FaultKind::Note { found }).into()
+    first.fault(Code::DAMAGED_DATABASE, FaultKind::Note { found }).into()
 }
 
 /// Chooses the newest sound commit, and collects the faults of both metas. The caller ensures that
@@ -323,7 +323,9 @@ fn choose(mut slots: [Slot; 2]) -> Metas {
         let severity = if slot == used { Severity::Error } else { Severity::Warning };
         // A damaged meta has its own finding.
         let kind = slot.header_fault(PageId(id)).filter(|_| slot.meta().is_some());
-        faults.extend(kind.map(|kind| slot.fault(Code::R119, kind).as_severity(severity)));
+        faults.extend(
+            kind.map(|kind| slot.fault(Code::DAMAGED_DATABASE, kind).as_severity(severity)),
+        );
     }
     Metas { used: meta, used_slot, slots, faults }
 }
@@ -333,7 +335,7 @@ fn choose(mut slots: [Slot; 2]) -> Metas {
 fn unused_meta_fault(used: &Meta, slot: &Slot) -> Option<Fault> {
     let transaction = used.transaction;
     let rule = |expected: &str, found| {
-        slot.fault(Code::R123, FaultKind::Rule { expected: expected.to_owned(), found })
+        slot.fault(Code::OLDER_COMMIT, FaultKind::Rule { expected: expected.to_owned(), found })
     };
     let other = match &slot.state {
         SlotState::Sound(newest) if newest.transaction > transaction => {
@@ -351,7 +353,7 @@ fn unused_meta_fault(used: &Meta, slot: &Slot) -> Option<Fault> {
                 "the older meta page is damaged ({kind}); the newest, of transaction \
                  {transaction}, is sound"
             );
-            let fault = slot.fault(Code::R119, FaultKind::Note { found });
+            let fault = slot.fault(Code::DAMAGED_DATABASE, FaultKind::Note { found });
             return Some(fault.as_severity(Severity::Warning));
         }
         SlotState::Broken(kind, newer) => {
@@ -371,7 +373,7 @@ fn unused_meta_fault(used: &Meta, slot: &Slot) -> Option<Fault> {
         return None;
     };
     let (expected, found) = (expected.to_string(), found.to_string());
-    Some(slot.fault(Code::R119, FaultKind::Field { what, expected, found }))
+    Some(slot.fault(Code::DAMAGED_DATABASE, FaultKind::Field { what, expected, found }))
 }
 
 /// Warnings about the meta that is used.
@@ -383,10 +385,11 @@ fn used_meta_faults(meta: &Meta, slot_number: usize, slot: &Slot) -> Vec<Fault> 
     if !meta.has_checksum {
         let found = "a meta page without a checksum, written by a very old library; bbolt refuses \
                      it from 1.3.7 on";
-        add(Code::R121, FaultKind::Note { found: found.to_owned() });
+        add(Code::REFUSED_DATA, FaultKind::Note { found: found.to_owned() });
     }
-    let mut field =
-        |what, expected, found| add(Code::R119, FaultKind::Field { what, expected, found });
+    let mut field = |what, expected, found| {
+        add(Code::DAMAGED_DATABASE, FaultKind::Field { what, expected, found })
+    };
     if meta.transaction % 2 != slot_number as u64 {
         let expected = format!("page {}", meta.transaction % 2);
         field("number of the newest meta page", expected, format!("page {slot_number}"));

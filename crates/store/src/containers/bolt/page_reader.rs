@@ -102,7 +102,7 @@ impl Pages {
 
     /// Builds an R119 fault (damaged database file) for `page`.
     pub fn page_fault(&self, page: PageId, kind: FaultKind) -> Fault {
-        Fault::new(Code::R119, kind).at(self.page_place(page))
+        Fault::new(Code::DAMAGED_DATABASE, kind).at(self.page_place(page))
     }
 
     /// Offset and length of `page` together with its `overflow` pages. Fails if any of them is
@@ -209,6 +209,6 @@ impl Tree for &Pages {
 
     fn fault(&self, child: &Root, kind: FaultKind) -> Fault {
         let (offset, len) = self.extent(child);
-        Fault::new(Code::R119, kind).at(self.place(offset, len))
+        Fault::new(Code::DAMAGED_DATABASE, kind).at(self.place(offset, len))
     }
 }

@@ -98,13 +98,15 @@ impl BlockFormat {
             return unsupported(&place, what, expected, found);
         }
         let (expected, found) = (expected.to_owned(), found.to_owned());
-        Fault::new(Code::R119, FaultKind::Field { what, expected, found }).at(place).into()
+        Fault::new(Code::DAMAGED_DATABASE, FaultKind::Field { what, expected, found })
+            .at(place)
+            .into()
     }
 
     /// Like [`BlockFormat::unknown_feature`], for a block that does not decode.
     pub fn undecodable(self, place: &Place, kind: FaultKind) -> StoreError {
         match self.checksum {
-            Checksum::None => Fault::new(Code::R119, kind).at(place.clone()).into(),
+            Checksum::None => Fault::new(Code::DAMAGED_DATABASE, kind).at(place.clone()).into(),
             _ => not_understood(place, &kind),
         }
     }
@@ -126,7 +128,8 @@ impl Block {
     /// `Io` when the file cannot be read.
     pub fn read(source: &Source, format: BlockFormat, handle: Handle) -> Result<Block, StoreError> {
         let place = handle.place(source);
-        let wrong = |kind| StoreError::from(Fault::new(Code::R119, kind).at(place.clone()));
+        let wrong =
+            |kind| StoreError::from(Fault::new(Code::DAMAGED_DATABASE, kind).at(place.clone()));
         let end = place.offset_bytes.saturating_add(place.len_bytes);
         if end > source.size_bytes {
             let what = "end of a block";

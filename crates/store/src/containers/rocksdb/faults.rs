@@ -10,6 +10,8 @@ use crate::containers::rocksdb::logs::Log;
 use crate::containers::rocksdb::manifest::{Family, Manifest};
 use crate::containers::rocksdb::records::{Ending, Stop};
 use crate::containers::rocksdb::table::Table;
+use raftlog_model::Finding;
+use raftlog_model::remedy::Precaution;
 use raftlog_model::{Code, Fault, FaultKind, Place, Severity};
 
 /// The faults of the logs, and whether RocksDB refuses to open the database because of them.
@@ -26,11 +28,11 @@ pub(super) fn log_faults(logs: &[Log], manifest: &Manifest) -> (Vec<Fault>, bool
         let loses_later_log = later.any(|log| log.sequences.is_none() && log.source.size_bytes > 0);
         // R114 is a torn write, which is normal after a crash. R115 is damage.
         let code = match &log.ending {
-            Ending::Torn(_) if !loses_later_log => Code::R114,
-            _ => Code::R115,
+            Ending::Torn(_) if !loses_later_log => Code::TORN_WRITE,
+            _ => Code::DAMAGE,
         };
         let kind = match code {
-            Code::R114 => stop.kind.clone(),
+            Code::TORN_WRITE => stop.kind.clone(),
             _ => describe_damage(stop),
         };
         faults.push(Fault::new(code, kind).at(stop.place.clone()));
@@ -46,17 +48,25 @@ pub(super) fn log_faults(logs: &[Log], manifest: &Manifest) -> (Vec<Fault>, bool
             family.name.escape_debug()
         );
         let expected = "no table that is newer than a damaged log".to_owned();
-        faults.push(Fault::new(Code::R115, FaultKind::Rule { expected, found }).at(place));
+        faults.push(Fault::new(Code::DAMAGE, FaultKind::Rule { expected, found }).at(place));
     }
     (faults, ahead.is_some())
+}
+
+/// A fault of a database as a finding. What RocksDB would drop in silence is lost at its next start.
+pub fn finding_of(fault: &Fault) -> Finding {
+    let is_in_log =
+        fault.place.as_ref().is_some_and(|it| it.file.extension().is_some_and(|end| end == "log"));
+    let is_dropped =
+        is_in_log && fault.code == Code::DAMAGE && matches!(fault.kind, FaultKind::Broken { .. });
+    Finding::from(fault.clone()).minding(is_dropped.then_some(Precaution::CopyFirst))
 }
 
 /// Describes damage to a log and how RocksDB reacts to it.
 fn describe_damage(stop: &Stop) -> FaultKind {
     FaultKind::Broken {
         message: format!(
-            "{}; RocksDB reads the log up to here, drops the next {} bytes and reports nothing: \
-             copy the directory before its server starts",
+            "{}; RocksDB reads the log up to here, drops the next {} bytes and reports nothing",
             stop.kind, stop.place.len_bytes
         ),
         expected: stop.kind.expected().unwrap_or_else(|| "a sound record".to_owned()),
@@ -83,7 +93,7 @@ pub(super) fn synced_log_faults(manifest: &Manifest, files: &Files) -> Vec<Fault
         let (expected, found) = (format!("{synced_bytes} bytes"), Some(is));
         let place =
             Place { file: Arc::from(path), offset_bytes: size_bytes.unwrap_or(0), len_bytes: 0 };
-        Some(fault_with_expected(Code::R116, message, expected, found).at(place))
+        Some(fault_with_expected(Code::MISSING_FILES, message, expected, found).at(place))
     };
     manifest.synced_logs.sizes.iter().filter_map(fault).collect()
 }
@@ -114,7 +124,7 @@ pub(super) fn missing_writes_fault(
             if logs.iter().any(|log| log.skips_sequences) {
                 let found = "this program also writes without the write-ahead log (disableWAL), \
                              so raftlog cannot tell whether a log before this one is missing";
-                return Some(fault_with_message(Code::R128, found).at(place));
+                return Some(fault_with_message(Code::UNCHECKED, found).at(place));
             }
             let (or, severity) = match logged {
                 Logged::Always => ("", Severity::Error),
@@ -128,7 +138,7 @@ pub(super) fn missing_writes_fault(
                  MANIFEST is older than the tables{or}"
             );
             let (expected, found) = (expected.to_string(), Some(first.to_string()));
-            let fault = fault_with_expected(Code::R116, message, expected, found);
+            let fault = fault_with_expected(Code::MISSING_FILES, message, expected, found);
             return Some(fault.at(place).as_severity(severity));
         }
         previous = previous.max(last);
@@ -144,7 +154,7 @@ pub(super) fn missing_logs_fault(manifest: &Manifest, files: &Files) -> Fault {
         (Some(LogDir::OtherDatabase(dir)), _) => format!(
             "the write-ahead log is missing: the OPTIONS file says that it is in {}, but that is \
              another database, probably the original of this copy. The newest entries are \
-             missing: copy the directory again, with its *.log files",
+             missing: the copy lacks the *.log files",
             dir.display()
         ),
         (Some(LogDir::Empty(dir)), _) => format!(
@@ -157,17 +167,18 @@ pub(super) fn missing_logs_fault(manifest: &Manifest, files: &Files) -> Fault {
              otherwise the newest entries are missing"
                 .to_owned()
         }
-        (_, false) => "no write-ahead log (*.log) and no table: all entries are missing. If the \
-                       files are on another disk, mount it before the server starts. If somebody \
-                       deleted the .log files, restore them from a copy: they contain the entries, \
-                       not diagnostic messages"
+        (_, false) => "no write-ahead log (*.log) and no table: all entries are missing. Its \
+                       files may be on a disk that is not mounted, or somebody may have deleted them: \
+                       they contain the entries, not diagnostic messages"
             .to_owned(),
     };
     let expected = "a write-ahead log".to_owned();
     let severity =
         if has_tables && named_dir.is_none() { Severity::Warning } else { Severity::Error };
     let place = Place { file: Arc::clone(&manifest.path), offset_bytes: 0, len_bytes: 0 };
-    Fault::new(Code::R116, FaultKind::Rule { expected, found }).as_severity(severity).at(place)
+    Fault::new(Code::MISSING_FILES, FaultKind::Rule { expected, found })
+        .as_severity(severity)
+        .at(place)
 }
 
 /// The warning for a database in `dir` whose logs were read from `log_dir`. If only `dir` is
@@ -182,7 +193,7 @@ pub(super) fn logs_elsewhere_fault(dir: &Path, log_dir: &Path) -> Fault {
         log_dir.display()
     );
     let place = Place { file: Arc::from(log_dir), offset_bytes: 0, len_bytes: 0 };
-    fault_with_message(Code::R128, found).at(place).as_severity(Severity::Warning)
+    fault_with_message(Code::UNCHECKED, found).at(place).as_severity(Severity::Warning)
 }
 
 /// The fault for a table whose size differs from the one in the MANIFEST. RocksDB refuses to open
@@ -191,7 +202,7 @@ pub(super) fn size_fault(table: &Table) -> Option<Fault> {
     let (expected, found) = (table.file.size_bytes, table.size_bytes);
     let kind = FaultKind::Count { what: "bytes of a table", expected, found };
     let place = Place { file: Arc::from(&*table.path), offset_bytes: 0, len_bytes: found };
-    (expected != found).then(|| Fault::new(Code::R119, kind).at(place))
+    (expected != found).then(|| Fault::new(Code::DAMAGED_DATABASE, kind).at(place))
 }
 
 pub(super) fn unsupported_key_order(dir: &Path, family: &Family) -> StoreError {

@@ -51,7 +51,8 @@ impl Footer {
                 way_out: "read this database with the program that wrote it".to_owned(),
             });
         }
-        let wrong = |kind| StoreError::from(Fault::new(Code::R119, kind).at(place.clone()));
+        let wrong =
+            |kind| StoreError::from(Fault::new(Code::DAMAGED_DATABASE, kind).at(place.clone()));
         let (format, mut rest) = check(bytes, magic, at).map_err(wrong)?;
         if format.version > VERSION_MAX {
             let (what, found) = ("table format version", format.version.to_string());

@@ -48,7 +48,7 @@ use crate::containers::tikv_encryption::Encrypted;
 use raftlog_model::{Code, Fault, FaultKind, Place};
 use raftlog_vfs::Fs;
 
-pub use self::faults::Logged;
+pub use self::faults::{Logged, finding_of};
 pub use self::manifest::{CURRENT, MANIFEST};
 pub use self::row::Row;
 pub use self::rows::Rows;
@@ -102,7 +102,7 @@ fn check_families(fs: &dyn Fs, files: &Files, manifest: Manifest) -> Result<Mani
     let kind = FaultKind::Missing { what: "column family", name: name.escape_debug().to_string() };
     let place =
         Place { file: Arc::clone(&manifest.path), offset_bytes: manifest.size_bytes, len_bytes: 0 };
-    Err(Fault::new(Code::R119, kind).at(place).into())
+    Err(Fault::new(Code::DAMAGED_DATABASE, kind).at(place).into())
 }
 
 impl Database {
@@ -359,7 +359,7 @@ fn open_table(
             };
             let place = Place { file: Arc::from(path), offset_bytes: 0, len_bytes: 0 };
             let kind = FaultKind::Missing { what: "table", name };
-            Err(Fault::new(Code::R119, kind).at(place).into())
+            Err(Fault::new(Code::DAMAGED_DATABASE, kind).at(place).into())
         }
         opened => opened,
     }

@@ -152,7 +152,7 @@ fn number_families(
 fn replacement_note(fault: &Fault, found: String) -> Fault {
     let found =
         format!("RocksDB does not start on this database, or loses rows when it does; {found}");
-    let note = crate::api::fault_with_message(Code::R121, found);
+    let note = crate::api::fault_with_message(Code::REFUSED_DATA, found);
     match &fault.place {
         Some(place) => note.at(place.clone()),
         None => note,

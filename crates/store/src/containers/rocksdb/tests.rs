@@ -166,12 +166,12 @@ fn a_damaged_log_ends_at_the_damage_and_prevents_a_start_if_a_table_is_newer() {
     let mut recycled = sound.clone();
     recycled[6] = 7;
     fs::write(second, &recycled).unwrap();
-    assert_eq!(open(&path).faults().first().map(|fault| fault.code), Some(Code::R115));
+    assert_eq!(open(&path).faults().first().map(|fault| fault.code), Some(Code::DAMAGE));
     fs::write(second, &sound).unwrap();
     damage(second);
     let database = open(&path);
     let codes: Vec<Code> = database.faults().iter().map(|fault| fault.code).collect();
-    assert_eq!((codes, database.is_refused()), (vec![Code::R115], false));
+    assert_eq!((codes, database.is_refused()), (vec![Code::DAMAGE], false));
     let rows = database.rows("logs", b"", None).count();
     // Each of the two logs has 200 rows.
     assert!((201..400).contains(&rows), "{rows}");

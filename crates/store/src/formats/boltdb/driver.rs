@@ -69,20 +69,8 @@ impl Driver for BoltDbDriver {
     }
 }
 
-/// Recognises a BoltDB file. A damaged file is treated as a Raft log, so that raftlog opens it and
-/// reports the damage. The exception is Vault's state file, which is recognised by its name and by
-/// the `raft` directory next to it.
-fn recognise(start: &FileStart<'_>) -> Result<Option<Content>, StoreError> {
-    let is_vault_state = start.path.ends_with("vault.db")
-        && start.fs.metadata(&start.path.with_file_name("raft")).is_ok();
-    Ok(match recognise_by_buckets(start)? {
-        Some(Content::Store(..)) if is_vault_state => Some(Content::VaultState),
-        found => found,
-    })
-}
-
 /// Recognises a BoltDB file by its bucket names. A damaged file is treated as a Raft log.
-fn recognise_by_buckets(start: &FileStart<'_>) -> Result<Option<Content>, StoreError> {
+fn recognise(start: &FileStart<'_>) -> Result<Option<Content>, StoreError> {
     let FileStart { fs, path, size_bytes, head, .. } = *start;
     let is_little_endian = is_little_endian(head);
     if is_little_endian == Some(false) {
@@ -110,8 +98,6 @@ fn recognise_by_buckets(start: &FileStart<'_>) -> Result<Option<Content>, StoreE
     let words = format!("BoltDB meta with page size {}, {}", meta.page_bytes, bucket_names(&list));
     Ok(Some(if has(b"wal-meta") && has(b"stable") {
         Content::Part(Format::RaftWal, words)
-    } else if has(b"data") && has(b"config") {
-        Content::VaultState
     } else if has_similar_bucket(&list, LOGS) && has_similar_bucket(&list, CONF) {
         Content::Store(Format::BoltDb, words)
     } else if is_etcd_database(&pages, &list)? {
@@ -129,4 +115,22 @@ fn bucket_names(buckets: &[Bucket]) -> String {
     }
     let names = buckets.iter().take(NAMES_MAX).map(|one| one.name.escape_ascii().to_string());
     format!("buckets {}", names.collect::<Vec<_>>().join(", "))
+}
+
+/// Whether `file` is a BoltDB file with all these buckets.
+pub(crate) fn has_buckets(file: &FileStart<'_>, names: &[&[u8]]) -> Result<bool, StoreError> {
+    let FileStart { fs, path, size_bytes, head } = *file;
+    // Either meta page is enough, so the first may lack its magic number.
+    if is_little_endian(head) == Some(false) {
+        return Ok(false);
+    }
+    let file = fs.open(path, OpenMode::Read).map_err(io_error("open", path))?;
+    let meta = match read_metas(file.as_ref(), &Arc::from(path), size_bytes) {
+        Ok(metas) => metas.used,
+        Err(StoreError::Fault(_)) => return Ok(false),
+        Err(error) => return Err(error),
+    };
+    let pages = Pages::new(file, Arc::from(path), size_bytes, &meta);
+    let (list, _) = buckets_including(&pages, Root::Page(meta.root), &[LOGS, CONF])?;
+    Ok(names.iter().all(|name| list.iter().any(|bucket| bucket.name == *name)))
 }

@@ -88,7 +88,7 @@ pub(super) fn entry_at(
     // R120: entry stored under a wrong index.
     let no_entry = |what, expected: &str, found: String| {
         let kind = FaultKind::Field { what, expected: expected.to_owned(), found };
-        Err(Fault::new(Code::R120, kind).at(place.clone()).in_group(&GROUP).into())
+        Err(Fault::new(Code::WRONG_INDEX, kind).at(place.clone()).in_group(&GROUP).into())
     };
     let Some(index) = index else {
         let found = format!("{} bytes", element.key.len());
@@ -104,9 +104,11 @@ pub(super) fn entry_at(
             Ok(Located { entry: decoded.entry, place: Some(place), faults })
         }
         // R122: entry that cannot be decoded.
-        Err(kind) => {
-            Err(Fault::new(Code::R122, kind).at(place).in_group(&GROUP).at_index(index).into())
-        }
+        Err(kind) => Err(Fault::new(Code::UNDECODABLE, kind)
+            .at(place)
+            .in_group(&GROUP)
+            .at_index(index)
+            .into()),
     }
 }
 
@@ -143,7 +145,7 @@ pub fn zeroed_sectors(pages: &Pages, leaf: &Leaf) -> Vec<Fault> {
             zeros.len()
         );
         let place = pages.place(offset.saturating_add(zeros.start as u64), zeros.len() as u64);
-        let fault = fault_with_message(Code::R119, found)
+        let fault = fault_with_message(Code::DAMAGED_DATABASE, found)
             .as_severity(Severity::Info)
             .at(place)
             .in_group(&GROUP);

@@ -16,7 +16,7 @@ use crate::api::{Format, HASHICORP_MEMBERSHIPS, Holds, Profile, VoteForm};
 use crate::codec::{HASHICORP_KINDS, INDEX_USUAL_MIN};
 use crate::containers::bolt::Bucket;
 
-pub(crate) use driver::BoltDbDriver;
+pub(crate) use driver::{BoltDbDriver, has_buckets};
 pub use read::BoltDbStore;
 pub(crate) use read::read_stable;
 pub use salvage::BoltDbSalvage;

@@ -109,7 +109,7 @@ impl BoltDbStore {
                 }
             };
             // R123 reports that an older commit is used. Append the loss to its message.
-            for fault in faults.iter_mut().filter(|fault| fault.code == Code::R123) {
+            for fault in faults.iter_mut().filter(|fault| fault.code == Code::OLDER_COMMIT) {
                 if let FaultKind::Rule { found, .. } = &mut fault.kind {
                     found.push_str(&loss);
                 }
@@ -136,7 +136,7 @@ impl BoltDbStore {
         store.faults.extend(mended.places().iter().map(|place| {
             let found = "one byte of a meta page is wrong. Its checksum proves the right value, so \
                          the newest entries are used; a server would use the previous commit";
-            fault_with_message(Code::R123, found).at(place.clone())
+            fault_with_message(Code::OLDER_COMMIT, found).at(place.clone())
         }));
         Ok(store)
     }
@@ -246,7 +246,9 @@ pub(crate) fn read_stable(
                     expected: "a value".to_owned(),
                     found: format!("a bucket {}", key.escape_ascii()),
                 };
-                faults.push(Fault::new(Code::R125, kind).at(place).in_group(&GroupId::Unnamed));
+                faults.push(
+                    Fault::new(Code::IMPOSSIBLE_STATE, kind).at(place).in_group(&GroupId::Unnamed),
+                );
                 continue;
             }
             let value = leaf.shared(element.value.clone());
@@ -307,13 +309,13 @@ impl RecordScan for BoltDbStore {
 impl Store for BoltDbStore {
     fn remedy(&self, fault: &Fault) -> Option<Remedy> {
         match (fault.code, fault.severity, fault.index) {
-            (Code::R123, ..) => self
+            (Code::OLDER_COMMIT, ..) => self
                 .metas
                 .ignored_transaction()
                 .map(RepairEffect::KeepsTransaction)
                 .map(Remedy::Repair),
             // Zeroed sectors in an entry: the only damage that is a mere suspicion.
-            (Code::R119, Severity::Info, Some(_)) => Some(Remedy::Compare),
+            (Code::DAMAGED_DATABASE, Severity::Info, Some(_)) => Some(Remedy::Compare),
             _ => None,
         }
     }
@@ -350,7 +352,9 @@ impl Store for BoltDbStore {
         if found.unreported_faults > 0 {
             let found = format!("{} more faults in the page structure", found.unreported_faults);
             let all = self.pages.place(0, self.pages.size_bytes());
-            checked.faults.push(Fault::new(Code::R119, FaultKind::Note { found }).at(all));
+            checked
+                .faults
+                .push(Fault::new(Code::DAMAGED_DATABASE, FaultKind::Note { found }).at(all));
         }
         checked.checked_bytes = found.used_bytes;
         checked.counts = vec![

@@ -319,7 +319,7 @@ fn walk_log(pages: &Pages, logs: &Root, salvaged: &mut Salvaged) -> Result<Recov
                     continue;
                 }
                 // R120: entry stored under a wrong index.
-                Ok(located) => located.faults.into_iter().find(|one| one.code == Code::R120),
+                Ok(located) => located.faults.into_iter().find(|one| one.code == Code::WRONG_INDEX),
                 Err(StoreError::Fault(fault)) => Some(*fault),
                 Err(error) => return Err(error),
             };

@@ -69,7 +69,7 @@ impl BoltDbSink {
         put.map_err(|error| match error {
             PutError::Io(error) => self.write_error(error),
             PutError::Entry(kind) => {
-                let fault = Fault::new(Code::R122, kind).at_index(entry.index);
+                let fault = Fault::new(Code::UNDECODABLE, kind).at_index(entry.index);
                 fault.at_term(entry.term).in_group(&GroupId::Unnamed).into()
             }
         })

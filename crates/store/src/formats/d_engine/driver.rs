@@ -6,7 +6,7 @@ use crate::api::{Format, Profile, SinkOptions, Store, StoreError};
 use crate::codec::d_engine::{HEAD_BYTES, Head, SavedState};
 use crate::formats::content::Content;
 use crate::formats::d_engine::{DEngineStore, LOG_FILE, PROFILE, STATE_FILE, read};
-use crate::formats::driver::{Driver, FileStart, Opening};
+use crate::formats::driver::{Driver, FileStart, Opening, UsualPlace};
 use crate::io::files::bytes_at;
 use crate::io::lock::wait_for_writers;
 use raftlog_vfs::Fs;
@@ -39,6 +39,7 @@ impl Driver for DEngineDriver {
         fs: &dyn Fs,
         dir: &Path,
         _names: &[PathBuf],
+        _is_usual_place: UsualPlace,
     ) -> Result<Option<Vec<String>>, StoreError> {
         let Some(start) = bytes_at(fs, &dir.join(LOG_FILE), 0, 8 + HEAD_BYTES)? else {
             return Ok(None);

@@ -11,15 +11,17 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use crate::api::{StoreError, fault_with_expected, fault_with_message};
+use crate::api::{StoreError, fault_with_expected};
 use crate::codec::d_engine::{HEAD_BYTES, Head, LENGTH_BYTES, PAYLOAD_BYTES_MAX};
 use crate::io::sparse_index::{
     Builder, EntryReader, FilePosition, Piece, Pieces, StoredEntry, Walk,
 };
 use crate::io::window::{Source, Window};
 use raftlog_model::bytes::first_nonzero;
-use raftlog_model::remedy::{Remedies, Remedy};
-use raftlog_model::{Code, Fault, FaultKind, IndexRange, LogIndex, Place, Severity, SharedBytes};
+use raftlog_model::remedy::Remedy;
+use raftlog_model::{
+    Code, Fault, FaultKind, Finding, IndexRange, LogIndex, Place, Rule, Severity, SharedBytes,
+};
 
 /// Maximum number of skipped or replaced entries that are reported.
 const FAULTS_MAX: usize = 100;
@@ -37,7 +39,8 @@ pub struct Log {
     pub end: u64,
     /// Faults that do not belong to a single entry.
     pub faults: Vec<Fault>,
-    pub remedies: Remedies,
+    /// Why d-engine stops reading before the end of the file.
+    pub stop: Option<Finding>,
 }
 
 impl Log {
@@ -51,7 +54,7 @@ impl Log {
                 let message = "this is not an entry as d-engine writes it. If d-engine cannot \
                                decode it either, it leaves it out and reads on";
                 log.add_fault(
-                    fault_with_expected(Code::R115, message, "an entry", None).at(skipped),
+                    fault_with_expected(Code::DAMAGE, message, "an entry", None).at(skipped),
                 );
                 log.put(pieces.end());
                 continue;
@@ -73,7 +76,8 @@ impl Log {
                      d-engine uses this one"
                 );
                 let expected = "an index above the previous one".to_owned();
-                let fault = Fault::new(Code::R103, FaultKind::Rule { expected, found });
+                let fault =
+                    Fault::new(Code::CONFLICTING_ENTRIES, FaultKind::Rule { expected, found });
                 log.add_fault(fault.at(place).as_severity(Severity::Warning));
             }
             highest = highest.max(index);
@@ -82,7 +86,7 @@ impl Log {
         }
         log.put(pieces.end());
         log.end = entries.at;
-        log.faults.extend(log.stop_fault(&mut entries.window)?);
+        log.stop = log.stop_finding(&mut entries.window)?;
         Ok(log)
     }
 
@@ -115,7 +119,7 @@ impl Log {
     /// Explains why d-engine stops reading early; `None` if it reads the whole file. The fault is
     /// R114 if the unread bytes are an incomplete write, and R115 if they are damaged or contain
     /// further entries.
-    fn stop_fault(&self, window: &mut Window<'_>) -> Result<Option<Fault>, StoreError> {
+    fn stop_finding(&self, window: &mut Window<'_>) -> Result<Option<Finding>, StoreError> {
         let (end, size) = (self.end, window.source().size_bytes);
         if end == size {
             return Ok(None);
@@ -128,7 +132,7 @@ impl Log {
                     "d-engine stops reading at byte {end} and does not see the entries after it, \
                      from {next} on"
                 );
-                fault_with_expected(Code::R115, message, format!("entry {missing}"), None)
+                Finding::expecting(Rule::DAMAGE, message, format!("entry {missing}"), None)
                     .at_index(LogIndex(missing))
             }
             None if !is_incomplete_write(window, end)? => {
@@ -137,8 +141,8 @@ impl Log {
                      acknowledged entries may be damaged"
                 );
                 let expected = "an entry, or the end of the file";
-                let fault = fault_with_expected(Code::R115, message, expected, None);
-                self.remedies.note(fault.at(rest.clone()), Remedy::SaveAndStop)
+                Finding::expecting(Rule::DAMAGE, message, expected, None)
+                    .with_remedy(Remedy::SaveAndStop)
             }
             None => {
                 let found = format!(
@@ -147,7 +151,7 @@ impl Log {
                     size - end
                 );
                 let remedy = Remedy::CutTail(rest.file.to_path_buf(), end);
-                self.remedies.note(fault_with_message(Code::R114, found).at(rest.clone()), remedy)
+                Finding::note(Rule::TORN_WRITE, found).with_remedy(remedy)
             }
         };
         Ok(Some(fault.at(rest)))

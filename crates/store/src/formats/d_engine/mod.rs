@@ -64,7 +64,7 @@ pub(crate) fn old_state_fault(saved: Option<Term>, newest: Term) -> Fault {
          stop. raftlog uses term {newest}. It is not known whom the node voted for, so the node \
          may vote twice in that term"
     );
-    fault_with_message(Code::R106, found).as_severity(Severity::Warning)
+    fault_with_message(Code::LOW_TERM, found).as_severity(Severity::Warning)
 }
 
 #[cfg(test)]

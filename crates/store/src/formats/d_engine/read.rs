@@ -5,8 +5,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::api::{
-    Checked, Entries, Format, Heads, Level, Located, LocatedHead, LogSource, Profile, Record,
-    RecordScan, RecordStatus, Space, Store, StoreError, StoreFile, fault_with_expected,
+    Checked, Entries, Examined, Format, Heads, Level, Located, LocatedHead, LogSource, Profile,
+    Record, RecordScan, RecordStatus, Space, Store, StoreError, StoreFile, fault_with_expected,
     fault_with_message, reject_named_group,
 };
 use crate::codec::d_engine::SavedState;
@@ -22,8 +22,8 @@ use crate::io::sparse_index::Walk;
 use crate::io::window::Source;
 use raftlog_model::remedy::Remedy;
 use raftlog_model::{
-    Code, Fault, GroupId, HardState, IndexRange, LogIndex, LogState, Place, StableMap, StableValue,
-    Term,
+    Code, Fault, Finding, GroupId, HardState, IndexRange, LogIndex, LogState, Place, StableMap,
+    StableValue, Term,
 };
 use raftlog_vfs::{Fs, Writers, parent_of};
 
@@ -39,6 +39,8 @@ pub struct DEngineStore {
     saved: Option<Vec<u8>>,
     /// The last index that the node's state machine has applied.
     applied: Option<u64>,
+    findings: Vec<Finding>,
+    /// The released view of `findings`.
     faults: Vec<Fault>,
     files: Vec<StoreFile>,
     /// A message about whether a process may be writing the store.
@@ -89,12 +91,15 @@ impl DEngineStore {
         let applied = last_applied(fs, dir);
         let needs_no_entries = applied.is_some_and(|applied| is_at_snapshot(fs, dir, applied));
         let applied = applied.map(|(index, _)| index);
-        let faults = Vec::new();
-        let mut store = DEngineStore { source, log, saved, applied, faults, files, writers_note };
-        let faults = std::mem::take(&mut store.log.faults).into_iter();
+        let (findings, faults) = Default::default();
+        let mut store =
+            DEngineStore { source, log, saved, applied, findings, faults, files, writers_note };
+        let faults = std::mem::take(&mut store.log.faults).into_iter().map(Finding::from);
         let lost = store.lost_entries_fault().filter(|_| !needs_no_entries);
-        let faults = faults.chain(store.state_fault(dir)).chain(lost);
-        store.faults = faults.map(|fault| fault.in_group(&GroupId::Unnamed)).collect();
+        let of_state = store.state_fault(dir).into_iter().chain(lost).map(Finding::from);
+        let findings = faults.chain(store.log.stop.take()).chain(of_state);
+        store.findings = findings.map(|finding| finding.in_group(&GroupId::Unnamed)).collect();
+        store.faults = store.findings.iter().map(Fault::from).collect();
         Ok(store)
     }
 
@@ -121,7 +126,7 @@ impl DEngineStore {
                 let found = format!("{} bytes", bytes.len());
                 let expected = "9 bytes, or 22 with a vote";
                 fault_with_expected(
-                    Code::R125,
+                    Code::IMPOSSIBLE_STATE,
                     "term and vote cannot be read",
                     expected,
                     Some(found),
@@ -149,7 +154,7 @@ impl DEngineStore {
              lost, unless the node has just installed a snapshot that ends at {applied}"
         );
         let expected = format!("entries up to {applied}");
-        Some(fault_with_expected(Code::R118, message, expected, Some(last.to_string())))
+        Some(fault_with_expected(Code::STATE_MISMATCH, message, expected, Some(last.to_string())))
     }
 
     /// Notes about data that cannot be verified.
@@ -161,7 +166,7 @@ impl DEngineStore {
         let notes = [no_checksums.to_owned(), old_state.to_owned(), self.writers_note.clone()];
         notes
             .into_iter()
-            .map(|found| fault_with_message(Code::R128, found).in_group(&GroupId::Unnamed))
+            .map(|found| fault_with_message(Code::UNCHECKED, found).in_group(&GroupId::Unnamed))
     }
 
     fn walk(
@@ -184,7 +189,7 @@ impl DEngineStore {
                  are wrong, and those entries are lost"
             );
             let fault =
-                fault_with_expected(Code::R115, message, "one entry", None).at(place.clone());
+                fault_with_expected(Code::DAMAGE, message, "one entry", None).at(place.clone());
             fault.at_index(index).in_group(&GroupId::Unnamed)
         };
         place.filter(is_overwritten).map(fault).into_iter().collect()
@@ -259,7 +264,7 @@ impl RecordScan for DEngineStore {
         let unread_bytes = self.source.size_bytes - self.log.end;
         if unread_bytes > 0 {
             // R114 means that the unread bytes are only an incomplete write.
-            let is_damaged = !self.faults.iter().any(|fault| fault.code == Code::R114);
+            let is_damaged = !self.faults.iter().any(|fault| fault.code == Code::TORN_WRITE);
             let status = if is_damaged { RecordStatus::Damaged } else { RecordStatus::Torn };
             let place = self.source.place(self.log.end, unread_bytes);
             let _nothing_left_to_stop = visit(Record { status, ..Record::new(place, "torn tail") });
@@ -270,7 +275,7 @@ impl RecordScan for DEngineStore {
 
 impl Store for DEngineStore {
     fn remedy(&self, fault: &Fault) -> Option<Remedy> {
-        self.log.remedies.of(fault)
+        Finding::remedy_among(&self.findings, fault)
     }
 
     fn format(&self) -> Format {
@@ -285,19 +290,32 @@ impl Store for DEngineStore {
         &self.faults
     }
 
+    fn opening_findings(&self) -> Vec<Finding> {
+        self.findings.clone()
+    }
+
+    fn check(
+        &self,
+        level: Level,
+        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
+    ) -> Result<Checked, StoreError> {
+        self.examine(level, progress).map(Checked::from)
+    }
+
     /// The level makes no difference, because every entry was already read when the store was
     /// opened.
-    fn check(
+    fn examine(
         &self,
         _level: Level,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
-    ) -> Result<Checked, StoreError> {
+    ) -> Result<Examined, StoreError> {
         let _nothing_left_to_stop = progress(self.source.size_bytes);
         // R114 means that the last write is incomplete.
-        let is_torn = self.faults.iter().any(|fault| fault.code == Code::R114);
+        let is_torn = self.faults.iter().any(|fault| fault.code == Code::TORN_WRITE);
         let torn_bytes = if is_torn { self.source.size_bytes - self.log.end } else { 0 };
-        Ok(Checked {
-            faults: self.faults.iter().cloned().chain(self.unverifiable_notes()).collect(),
+        let notes = self.unverifiable_notes().map(Finding::from);
+        Ok(Examined {
+            findings: self.findings.iter().cloned().chain(notes).collect(),
             checked_bytes: self.log.end,
             torn_bytes,
             counts: vec![("stored entries", self.log.entries.entry_count())],

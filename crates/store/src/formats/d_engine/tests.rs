@@ -56,7 +56,8 @@ fn read(log: &[u8], saved: Option<&[u8]>) -> Contents {
     if let Some(saved) = saved {
         fs::write(dir.path().join(STATE_FILE), saved).unwrap();
     }
-    let evidence = DEngineDriver.recognise_directory(&OsFs as &dyn Fs, dir.path(), &[]).unwrap();
+    let evidence =
+        DEngineDriver.recognise_directory(&OsFs as &dyn Fs, dir.path(), &[], |_, _| false).unwrap();
     assert!(evidence.is_some(), "recognised");
     let store = DEngineStore::open(&OsFs, dir.path(), &Writers::Unknown).unwrap();
     let checked = store.check(Level::Full, &mut |_| ControlFlow::Continue(())).unwrap();
@@ -87,23 +88,23 @@ fn a_store_after_a_clean_stop_is_sound() {
 fn a_stale_state_gets_the_term_of_the_log_and_loses_its_vote() {
     for saved in [Some(saved(1)), None] {
         let found = read(&log(9), saved.as_deref());
-        assert_eq!(found.codes, [Code::R106]);
+        assert_eq!(found.codes, [Code::LOW_TERM]);
         assert_eq!((found.term, found.has_vote), (Some(2), false));
     }
-    assert_eq!(read(&log(9), Some(&[1, 2, 3])).codes, [Code::R125]);
+    assert_eq!(read(&log(9), Some(&[1, 2, 3])).codes, [Code::IMPOSSIBLE_STATE]);
 }
 
 #[test]
 fn a_torn_tail_is_distinguished_from_damage_in_the_middle() {
     let whole = log(9);
     let torn = read(&whole[..whole.len() - 3], Some(&saved(2)));
-    assert_eq!((torn.codes, torn.indexes), (vec![Code::R114], (1..9).collect()));
+    assert_eq!((torn.codes, torn.indexes), (vec![Code::TORN_WRITE], (1..9).collect()));
     let mut damaged = whole;
     let entry_5 = log(4).len();
     // The last byte of entry 5's length prefix.
     damaged[entry_5 + 7] ^= 0x40;
     let found = read(&damaged, Some(&saved(2)));
-    assert_eq!((found.codes, found.indexes), (vec![Code::R115], (1..5).collect()));
+    assert_eq!((found.codes, found.indexes), (vec![Code::DAMAGE], (1..5).collect()));
 }
 
 #[test]
@@ -115,7 +116,7 @@ fn entries_appended_after_a_torn_tail_are_reported_as_missing() {
     assert_eq!(found.indexes, (1..11).collect::<Vec<u64>>());
     // One finding is about the lost entries. The other is about the torn entry 10, whose payload
     // now contains some of the entries that were appended later.
-    assert_eq!(found.codes, [Code::R115; 2]);
+    assert_eq!(found.codes, [Code::DAMAGE; 2]);
 }
 
 #[test]
@@ -128,7 +129,7 @@ fn a_log_that_ends_before_the_last_applied_entry_is_reported() {
     fs::write(dir.path().join(APPLIED_FILE), applied).unwrap();
     let storage = dir.path().join("storage");
     fs::write(storage.join(STATE_FILE), saved(2)).unwrap();
-    for (last, codes) in [(9, vec![]), (8, vec![Code::R118])] {
+    for (last, codes) in [(9, vec![]), (8, vec![Code::STATE_MISMATCH])] {
         fs::write(storage.join(LOG_FILE), log(last)).unwrap();
         let store = DEngineStore::open(&OsFs, &storage, &Writers::Unknown).unwrap();
         let found: Vec<Code> = store.opening_faults().iter().map(|fault| fault.code).collect();
@@ -153,21 +154,25 @@ fn a_write_counts_as_incomplete_only_if_the_entry_is_cut_off_or_ends_in_zeros() 
     let last = entry(4, 2, 2, &[b'x'; 200]);
     let head_bytes = last.len() - 200;
     for len in (1..=head_bytes).chain([100, last.len() - 1]) {
-        assert_eq!(codes(&last[..len]), [Code::R114], "cut at {len}");
+        assert_eq!(codes(&last[..len]), [Code::TORN_WRITE], "cut at {len}");
     }
     // After a power cut, the file may have its new size without all of its new bytes.
     for len in 0..head_bytes {
-        assert_eq!(codes(&[&last[..len], &[0; 300]].concat()), [Code::R114], "zeros from {len}");
+        assert_eq!(
+            codes(&[&last[..len], &[0; 300]].concat()),
+            [Code::TORN_WRITE],
+            "zeros from {len}"
+        );
     }
     // Skip the index (byte 9) and the term (byte 11), which may have any value.
     for at in (0..head_bytes).filter(|at| ![9, 11].contains(at)) {
         let mut flipped = last.clone();
         flipped[at] ^= 1;
-        assert_eq!(codes(&flipped), [Code::R115], "flipped at {at}");
+        assert_eq!(codes(&flipped), [Code::DAMAGE], "flipped at {at}");
     }
     // No valid length begins with these bytes.
     for tail in [&[0xaa][..], &[0xaa; 7], &[0, 0, 0, 1], &[0xaa, 0, 0, 0, 0, 0, 0, 0, 0]] {
-        assert_eq!(codes(tail), [Code::R115], "{tail:?}");
+        assert_eq!(codes(tail), [Code::DAMAGE], "{tail:?}");
     }
-    assert_eq!(codes(&[&[0; 100_000][..], &[1]].concat()), [Code::R115]);
+    assert_eq!(codes(&[&[0; 100_000][..], &[1]].concat()), [Code::DAMAGE]);
 }

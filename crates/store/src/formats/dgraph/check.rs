@@ -10,8 +10,10 @@ use crate::formats::dgraph::format::{
     CHECKPOINT_PLACE, HARD_STATE_PLACE, InvalidValue, KEY_REGISTRY, SUFFIX, is_numbered,
 };
 use crate::formats::dgraph::log::{EntryInfo, EntryState, emptied_by_tool};
+use crate::formats::dgraph::procedures::{mount_or_rebuild, rebuild_replica};
 use crate::formats::dgraph::read::is_meta_size;
-use raftlog_model::{Code, Fault, GroupId, LogIndex, Place, Severity, Term};
+use raftlog_model::remedy::{Obstacle, Remedy};
+use raftlog_model::{Code, Fault, Finding, GroupId, LogIndex, Place, Rule, Severity, Term};
 use raftlog_vfs::{FileKind, Fs, Metadata};
 
 /// Maximum number of files and directories below the log directory that are checked.
@@ -19,35 +21,36 @@ const NAMES_MAX: usize = 10_000;
 
 impl DgraphStore {
     /// The faults of `wal.meta`.
-    pub(super) fn state_faults(&self) -> Vec<Fault> {
-        let mut faults = Vec::new();
+    pub(super) fn state_findings(&self) -> Vec<Finding> {
+        let others = self.state_faults().into_iter().map(Finding::from);
+        self.lost_state().into_iter().chain(others).collect()
+    }
+
+    fn lost_state(&self) -> Option<Finding> {
         let has_entries = !self.log.entries.is_empty() || self.log.covered_entries > 0;
         // A node that has entries also has an id and a state.
         let is_emptied = has_entries && self.meta.raft_id == 0 && self.meta.hard.is_none();
-        if self.meta_file.is_none() || is_emptied {
-            let message = match has_entries {
-                true => {
-                    "wal.meta is lost: Dgraph creates a new one, and the node forgets its id, its \
-                     vote and its snapshot. Let this replica be rebuilt from the others"
-                }
-                false => {
-                    "the log is not here. If it is on a disk of its own, mount it before Dgraph \
-                     starts: otherwise Dgraph begins an empty log, and the node forgets its id, \
-                     its vote and its snapshot. Only if the log is lost for good, let this replica \
-                     be rebuilt from the others"
-                }
-            };
-            let expected = "the state of the log";
-            faults.push(
-                fault_with_expected(Code::R115, message, expected, None).at(self.meta_place(0..0)),
-            );
-        }
+        let lost =
+            |message| Finding::expecting(Rule::DAMAGE, message, "the state of the log", None);
+        let finding = match has_entries {
+            true => lost(
+                "wal.meta is lost: Dgraph creates a new one, and the node forgets its id, its \
+                 vote and its snapshot",
+            )
+            .with_remedy(rebuild_replica()),
+            false => lost("the log is not here").with_remedy(mount_or_rebuild()),
+        };
+        (self.meta_file.is_none() || is_emptied).then(|| finding.at(self.meta_place(0..0)))
+    }
+
+    fn state_faults(&self) -> Vec<Fault> {
+        let mut faults = Vec::new();
         let size_bytes = self.meta_file.as_ref().map_or(0, |source| source.size_bytes);
         if size_bytes > 0 && !is_meta_size(size_bytes) {
             let message = format!("wal.meta ends after {size_bytes} bytes: the rest of it is lost");
             let expected = "a size of 1 MiB, 2 MiB, 4 MiB and so on";
             faults.push(
-                fault_with_expected(Code::R115, message, expected, None)
+                fault_with_expected(Code::DAMAGE, message, expected, None)
                     .at(self.meta_place(0..size_bytes)),
             );
         }
@@ -55,7 +58,7 @@ impl DgraphStore {
             let message = format!("{what} in wal.meta: {found}; Dgraph does not start on it");
             let (expected, found) = (expected.clone(), Some(found.clone()));
             faults.push(
-                fault_with_expected(Code::R125, message, expected, found)
+                fault_with_expected(Code::IMPOSSIBLE_STATE, message, expected, found)
                     .at(self.meta_place(place.clone())),
             );
         }
@@ -68,7 +71,7 @@ impl DgraphStore {
             let expected = format!("at most {commit}");
             let found = Some(self.meta.checkpoint.to_string());
             faults.push(
-                fault_with_expected(Code::R118, message, expected, found)
+                fault_with_expected(Code::STATE_MISMATCH, message, expected, found)
                     .at(self.meta_place(CHECKPOINT_PLACE)),
             );
         }
@@ -80,7 +83,8 @@ impl DgraphStore {
             );
             let expected = format!("a snapshot up to {}", first - 1);
             faults.push(
-                fault_with_expected(Code::R107, message, expected, None).at_index(LogIndex(first)),
+                fault_with_expected(Code::GAP_AFTER_SNAPSHOT, message, expected, None)
+                    .at_index(LogIndex(first)),
             );
         }
         faults.extend(self.log.emptied_through.map(emptied_by_tool));
@@ -99,7 +103,7 @@ impl DgraphStore {
                 "the next start runs this restore again, because it applies the entries from \
                  {from} on. A restore drops all data first, so its backup must still be there"
             );
-            fault_with_message(Code::R130, found).at_index(LogIndex(info.index))
+            fault_with_message(Code::HARMFUL_START, found).at_index(LogIndex(info.index))
         })
     }
 
@@ -115,7 +119,7 @@ impl DgraphStore {
              {} on",
             first.index
         );
-        let fault = fault_with_message(Code::R114, found);
+        let fault = fault_with_message(Code::TORN_WRITE, found);
         Some(fault.at_index(LogIndex(first.index)).at_term(Term(first.term)))
     }
 
@@ -134,8 +138,12 @@ impl DgraphStore {
             hard.commit
         );
         let expected = format!("a commit index from {first} to {last}");
-        let fault =
-            fault_with_expected(Code::R121, message, expected, Some(hard.commit.to_string()));
+        let fault = fault_with_expected(
+            Code::REFUSED_DATA,
+            message,
+            expected,
+            Some(hard.commit.to_string()),
+        );
         let fault = fault.as_severity(Severity::Error);
         Some(fault.at(self.meta_place(HARD_STATE_PLACE)))
     }
@@ -154,7 +162,7 @@ impl DgraphStore {
             encrypted_contents(undecodable as u64)
         );
         let expected = "the id of the data key";
-        Some(fault_with_expected(Code::R115, message, expected, None))
+        Some(fault_with_expected(Code::DAMAGE, message, expected, None))
     }
 
     /// Notes about data that cannot be verified, and about data that is not shown.
@@ -178,7 +186,7 @@ impl DgraphStore {
         let notes = [no_checksums.to_owned(), self.writers_note.clone()].into_iter();
         let notes = notes.chain(encrypted).map(|found| (found, None));
         let fault = |(found, index): (String, Option<LogIndex>)| {
-            let fault = fault_with_message(Code::R128, found);
+            let fault = fault_with_message(Code::UNCHECKED, found);
             Fault { index, ..fault.in_group(&GroupId::Unnamed) }
         };
         notes.chain(restores).map(fault).collect()
@@ -208,7 +216,7 @@ pub(super) fn encrypted_contents(count: u64) -> String {
 
 /// Reports files below `dir` that Dgraph would mistake for part of its log, or that prevent it from
 /// starting.
-pub(super) fn stray_file_faults(fs: &dyn Fs, dir: &Path) -> Vec<Fault> {
+pub(super) fn stray_file_findings(fs: &dyn Fs, dir: &Path) -> Vec<Finding> {
     // An incomplete listing is enough for this warning.
     let names = fs.walk(dir, NAMES_MAX).unwrap_or_default();
     let fault = |(path, found): (PathBuf, Metadata)| {
@@ -221,10 +229,11 @@ pub(super) fn stray_file_faults(fs: &dyn Fs, dir: &Path) -> Vec<Fault> {
             (true, false) => "Dgraph treats it as part of the log, or does not start",
             (false, _) => "Dgraph does not start with a .wal file whose name is not a number",
         };
-        let message = format!("{}: {effect}; move it away", path.display());
+        let message = format!("{}: {effect}", path.display());
         let place = Place { file: Arc::from(&*path), offset_bytes: 0, len_bytes: found.size_bytes };
-        let fault = fault_with_message(Code::R117, message).at(place);
-        Some(fault.as_severity(Severity::Error))
+        let finding =
+            Finding::note(Rule::STRAY_FILES, message).at(place).as_severity(Severity::Error);
+        Some(finding.with_remedy(Remedy::MoveAway(Obstacle::Stray, vec![path])))
     };
     names.into_iter().filter_map(fault).collect()
 }

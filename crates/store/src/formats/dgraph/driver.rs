@@ -7,7 +7,7 @@ use crate::api::{Format, Profile, SinkOptions, Store, StoreError, io_error};
 use crate::formats::content::{Content, SEGMENTS_PROBED};
 use crate::formats::dgraph::format::{META_FILE, SLOT_BYTES, Slot, is_numbered};
 use crate::formats::dgraph::{DgraphStore, LOG_OF_ALPHA, PROFILE, read};
-use crate::formats::driver::{Driver, FileStart, Opening};
+use crate::formats::driver::{Driver, FileStart, Opening, UsualPlace};
 use crate::io::files::bytes_at;
 use crate::io::lock::wait_for_writers;
 use raftlog_vfs::{Fs, Writers, parent_of};
@@ -42,6 +42,7 @@ impl Driver for DgraphDriver {
         fs: &dyn Fs,
         dir: &Path,
         names: &[PathBuf],
+        _is_usual_place: UsualPlace,
     ) -> Result<Option<Vec<String>>, StoreError> {
         let meta = names.iter().find(|path| path.ends_with(META_FILE));
         // Several files are checked, because the first may be damaged.

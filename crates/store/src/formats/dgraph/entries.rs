@@ -27,7 +27,7 @@ impl HeadWalk<'_> {
         let fault = self.log.fault(info, (self.files, self.commit_index));
         let faults: Vec<Fault> = match fault {
             // R122 means that only the contents are undecodable, so the head is still valid.
-            Some(fault) if fault.code != Code::R122 => return Some(Err(fault.into())),
+            Some(fault) if fault.code != Code::UNDECODABLE => return Some(Err(fault.into())),
             fault => fault.into_iter().collect(),
         };
         let len = u64::from(info.len);

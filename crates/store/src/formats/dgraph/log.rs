@@ -202,8 +202,8 @@ impl Log {
                 let expected = "each index once, ascending from file to file".to_owned();
                 let kind = FaultKind::Rule { expected, found };
                 // A file that is out of order is reported only once.
-                if self.faults.last().is_none_or(|fault| fault.code != Code::R103) {
-                    let fault = Fault::new(Code::R103, kind).at(place);
+                if self.faults.last().is_none_or(|fault| fault.code != Code::CONFLICTING_ENTRIES) {
+                    let fault = Fault::new(Code::CONFLICTING_ENTRIES, kind).at(place);
                     self.faults.push(fault.at_index(LogIndex(info.index)));
                 }
             }
@@ -229,7 +229,7 @@ impl Log {
             EntryState::Sound | EntryState::Restore | EntryState::Encrypted => return None,
             EntryState::ZeroLengthPrefix if self.emptied_through.is_some() => return None,
             EntryState::ZeroLengthPrefix => rule(
-                Code::R115,
+                Code::DAMAGE,
                 "the length of its contents",
                 format!(
                     "the contents of entry {index} are lost: their length is zero. Dgraph skips \
@@ -237,7 +237,7 @@ impl Log {
                 ),
             ),
             EntryState::Misplaced if is_beyond_end(info, files) => rule(
-                Code::R115,
+                Code::DAMAGE,
                 "a file with the contents of all its entries",
                 format!(
                     "the contents of entry {index} extend past the end of the file: Dgraph stops \
@@ -245,25 +245,27 @@ impl Log {
                 ),
             ),
             EntryState::Misplaced => rule(
-                Code::R115,
+                Code::DAMAGE,
                 "contents that end where those of the next entry begin",
                 format!("position or length of entry {index} is damaged"),
             ),
             EntryState::Misnumbered => rule(
-                Code::R115,
+                Code::DAMAGE,
                 "the index that follows",
                 format!("the slot where entry {index} should be has a different index"),
             ),
-            EntryState::UnknownKind => {
-                rule(Code::R115, "kind 0, 1 or 2", format!("the kind of entry {index} is damaged"))
-            }
+            EntryState::UnknownKind => rule(
+                Code::DAMAGE,
+                "kind 0, 1 or 2",
+                format!("the kind of entry {index} is damaged"),
+            ),
             EntryState::Zeroed => rule(
-                Code::R115,
+                Code::DAMAGE,
                 "a Dgraph message",
                 format!("the contents of entry {index} are lost: there are zeros in their place"),
             ),
             EntryState::UndecodableLong => rule(
-                Code::R122,
+                Code::UNDECODABLE,
                 "a Dgraph message",
                 format!(
                     "the contents of entry {index} are not a Dgraph message: another program \
@@ -272,7 +274,7 @@ impl Log {
             )
             .as_severity(Severity::Info),
             EntryState::Undecodable => rule(
-                Code::R122,
+                Code::UNDECODABLE,
                 "a Dgraph message",
                 format!("the contents of entry {index} do not decode, and are not shown"),
             ),
@@ -284,7 +286,7 @@ impl Log {
             EntryState::ZeroLengthPrefix | EntryState::Misplaced | EntryState::Zeroed
         );
         let fault = match is_last && index > commit && may_be_interrupted {
-            true => Fault::new(Code::R114, fault.kind),
+            true => Fault::new(Code::TORN_WRITE, fault.kind),
             false => fault,
         };
         let fault = fault.in_group(&GroupId::Unnamed).at_index(LogIndex(index));
@@ -337,7 +339,7 @@ fn empty_slot_fault(file: &File, slots: usize, unread_entries: usize) -> Fault {
          (entries ignored: {unread_entries})"
     );
     let expected = "no empty slot between entries";
-    let fault = fault_with_expected(Code::R115, message, expected, None);
+    let fault = fault_with_expected(Code::DAMAGE, message, expected, None);
     let fault = fault.in_group(&GroupId::Unnamed);
     fault.at(file.source.place((slots * SLOT_BYTES) as u64, SLOT_BYTES as u64))
 }
@@ -464,5 +466,5 @@ pub fn emptied_by_tool(last: u64) -> Fault {
     let found = format!(
         "the contents of all entries up to {last} were removed with `dgraph debug --truncate`"
     );
-    fault_with_message(Code::R128, found).in_group(&GroupId::Unnamed)
+    fault_with_message(Code::UNCHECKED, found).in_group(&GroupId::Unnamed)
 }

@@ -11,6 +11,7 @@ mod driver;
 mod entries;
 mod format;
 mod log;
+pub(crate) mod procedures;
 mod read;
 
 use crate::api::{Format, Holds, Profile, VoteForm};

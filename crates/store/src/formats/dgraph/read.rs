@@ -5,19 +5,20 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::api::{
-    Checked, ENCRYPTED_PAYLOADS, Entries, Format, Heads, Level, LogSource, Profile, Record,
-    RecordRaftState, RecordScan, RecordStatus, SUPERSEDED_RECORDS, Space, Store, StoreError,
-    StoreFile, io_error, reject_named_group,
+    Checked, ENCRYPTED_PAYLOADS, Entries, Examined, Format, Heads, Level, LogSource, Profile,
+    Record, RecordRaftState, RecordScan, RecordStatus, SUPERSEDED_RECORDS, Space, Store,
+    StoreError, StoreFile, io_error, reject_named_group,
 };
 use crate::codec::raft_hard_state;
 use crate::containers::etcd_snap as etcd;
-use crate::formats::dgraph::check::{encrypted_contents, stray_file_faults};
+use crate::formats::dgraph::check::{encrypted_contents, stray_file_findings};
 use crate::formats::dgraph::entries::{EntryWalk, HeadWalk};
 use crate::formats::dgraph::format::{
     DATA_AT, HARD_STATE_PLACE, LENGTH_BYTES, META_FILE, Meta, NORMAL, SLOT_BYTES,
     SNAPSHOT_INDEX_AT, length_at,
 };
 use crate::formats::dgraph::log::{EntryState, File, Log, open_files, slots};
+use crate::formats::dgraph::procedures::rebuild_replica;
 use crate::formats::dgraph::{
     CHECKPOINT_KEY, ENCRYPTED, GROUP_ID_KEY, NODE_ID_KEY, PROFILE, SNAPSHOT_KEY,
 };
@@ -25,8 +26,8 @@ use crate::io::lock::describe_writers;
 use crate::io::window::{Source, Window};
 use raftlog_model::remedy::Remedy;
 use raftlog_model::{
-    ByteOrder, Fault, GroupId, HardState, IndexRange, LogId, LogIndex, LogState, Place, Server,
-    SharedBytes, SnapshotNote, StableMap, StableValue, Term,
+    ByteOrder, Fault, Finding, GroupId, HardState, IndexRange, LogId, LogIndex, LogState, Place,
+    Server, SharedBytes, SnapshotNote, StableMap, StableValue, Term,
 };
 use raftlog_vfs::{Fs, Writers};
 
@@ -46,6 +47,8 @@ pub struct DgraphStore {
     /// Number of entries with encrypted contents.
     pub(super) encrypted_entries: u64,
     /// The faults found while opening.
+    findings: Vec<Finding>,
+    /// The released view of `findings`.
     faults: Vec<Fault>,
     /// `wal.meta` and the entry files.
     store_files: Vec<StoreFile>,
@@ -108,17 +111,20 @@ impl DgraphStore {
             files,
             log,
             encrypted_entries: 0,
+            findings: Vec::new(),
             faults: Vec::new(),
             store_files,
             writers_note: describe_writers(writers),
         };
         store.encrypted_entries = store.count(EntryState::Encrypted);
-        let mut faults = store.state_faults();
-        faults.append(&mut store.log.faults);
-        faults.extend(store.start_fault());
-        faults.extend(store.lost_key_fault(fs.as_ref()));
-        faults.extend(stray_file_faults(fs.as_ref(), dir));
-        store.faults = faults.into_iter().map(|one| one.in_group(&GroupId::Unnamed)).collect();
+        let mut findings = store.state_findings();
+        findings.extend(store.log.faults.drain(..).map(Finding::from));
+        findings
+            .extend(store.start_fault().map(|it| Finding::from(it).with_remedy(rebuild_replica())));
+        findings.extend(store.lost_key_fault(fs.as_ref()).map(Finding::from));
+        findings.extend(stray_file_findings(fs.as_ref(), dir));
+        store.findings = findings.into_iter().map(|one| one.in_group(&GroupId::Unnamed)).collect();
+        store.faults = store.findings.iter().map(Fault::from).collect();
         Ok(store)
     }
 
@@ -300,9 +306,7 @@ impl RecordScan for DgraphStore {
 
 impl Store for DgraphStore {
     fn remedy(&self, fault: &Fault) -> Option<Remedy> {
-        self.start_fault()
-            .is_some_and(|own| own.kind == fault.kind)
-            .then_some(Remedy::RebuildReplica)
+        Finding::remedy_among(&self.findings, fault)
     }
 
     fn format(&self) -> Format {
@@ -317,19 +321,32 @@ impl Store for DgraphStore {
         &self.faults
     }
 
+    fn opening_findings(&self) -> Vec<Finding> {
+        self.findings.clone()
+    }
+
+    fn check(
+        &self,
+        level: Level,
+        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
+    ) -> Result<Checked, StoreError> {
+        self.examine(level, progress).map(Checked::from)
+    }
+
     /// The level makes no difference: every slot (entry header) and every length was already
     /// checked when the log was opened, and the format has no checksums.
-    fn check(
+    fn examine(
         &self,
         _level: Level,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
-    ) -> Result<Checked, StoreError> {
+    ) -> Result<Examined, StoreError> {
         let live = self.log.entries.len() as u64;
         let stored = live.saturating_add(self.log.covered_entries);
         let checked_bytes = stored.saturating_mul(SLOT_BYTES as u64 + LENGTH_BYTES);
         let _too_late_to_stop = progress(checked_bytes);
-        Ok(Checked {
-            faults: self.faults.iter().cloned().chain(self.unverifiable_notes()).collect(),
+        let notes = self.unverifiable_notes().into_iter().map(Finding::from);
+        Ok(Examined {
+            findings: self.findings.iter().cloned().chain(notes).collect(),
             checked_bytes,
             torn_bytes: 0,
             counts: vec![

@@ -117,7 +117,8 @@ impl TestLog {
     fn open(&self) -> DgraphStore {
         let fs: Arc<dyn Fs> = Arc::new(OsFs);
         let names = fs.list(self.dir.path()).unwrap();
-        let found = DgraphDriver.recognise_directory(fs.as_ref(), self.dir.path(), &names);
+        let found =
+            DgraphDriver.recognise_directory(fs.as_ref(), self.dir.path(), &names, |_, _| false);
         assert!(found.unwrap().is_some(), "recognised");
         DgraphStore::open(&fs, self.dir.path(), &Writers::NoneSeen { hidden: 0 }).unwrap()
     }
@@ -183,7 +184,7 @@ fn files_are_sorted_by_their_first_index() {
     assert_eq!(codes(&log.store()), (vec![], (1..9).collect()));
     // Without the first file, earlier entries are missing and no snapshot covers them.
     fs::remove_file(log.path("00002.wal")).unwrap();
-    assert_eq!(codes(&log.open()), (vec![Code::R107], (6..9).collect()));
+    assert_eq!(codes(&log.open()), (vec![Code::GAP_AFTER_SNAPSHOT], (6..9).collect()));
 }
 
 #[test]
@@ -206,18 +207,18 @@ fn damage_to_one_entry_is_reported_only_for_that_entry() {
     // the proposal, and then the message.
     let length = be_u64_at(&intact, slot(6, 16)) as usize;
     let cases = [
-        ("length", length + 3, Code::R115, 6),
-        ("length above 64 MiB", length, Code::R115, 6),
-        ("position", slot(6, 23), Code::R115, 6),
-        ("index", slot(6, 15), Code::R115, 6),
-        ("first index", slot(1, 15), Code::R115, 1),
-        ("highest byte of the kind", slot(6, 24), Code::R115, 6),
-        ("lowest byte of the kind", slot(6, 31), Code::R115, 6),
-        ("contents", length + 12, Code::R122, 6),
+        ("length", length + 3, Code::DAMAGE, 6),
+        ("length above 64 MiB", length, Code::DAMAGE, 6),
+        ("position", slot(6, 23), Code::DAMAGE, 6),
+        ("index", slot(6, 15), Code::DAMAGE, 6),
+        ("first index", slot(1, 15), Code::DAMAGE, 1),
+        ("highest byte of the kind", slot(6, 24), Code::DAMAGE, 6),
+        ("lowest byte of the kind", slot(6, 31), Code::DAMAGE, 6),
+        ("contents", length + 12, Code::UNDECODABLE, 6),
     ];
     let mut lost = TestLog::through(12);
     put(&mut lost.files[0], 0, &[0; SLOT_BYTES]);
-    assert!(codes(&lost.store()).0.contains(&Code::R115), "after an empty slot");
+    assert!(codes(&lost.store()).0.contains(&Code::DAMAGE), "after an empty slot");
     for (what, at, code, index) in cases {
         let mut bytes = intact.clone();
         bytes[at] ^= 4;
@@ -245,15 +246,19 @@ fn reasons_why_dgraph_does_not_start_are_reported() {
     log.set_snapshot(4, 1);
     let last_byte_of_index = 1031;
     log.meta[last_byte_of_index] = 3;
-    assert_eq!(codes(&log.store()).0, [Code::R125], "the snapshot's two indexes differ");
+    assert_eq!(
+        codes(&log.store()).0,
+        [Code::IMPOSSIBLE_STATE],
+        "the snapshot's two indexes differ"
+    );
     let log = TestLog::through(8);
     let _written = log.store();
     fs::write(log.path("copy.wal"), "").unwrap();
     fs::create_dir(log.path("old")).unwrap();
     fs::write(log.path("old/00001.wal"), "").unwrap();
-    assert_eq!(codes(&log.open()), (vec![Code::R117; 2], (1..9).collect()));
+    assert_eq!(codes(&log.open()), (vec![Code::STRAY_FILES; 2], (1..9).collect()));
     fs::remove_file(log.path("wal.meta")).unwrap();
-    assert!(codes(&log.open()).0.contains(&Code::R115), "without its state");
+    assert!(codes(&log.open()).0.contains(&Code::DAMAGE), "without its state");
 }
 
 #[test]
@@ -261,7 +266,7 @@ fn the_place_of_a_hard_state_fault_covers_even_the_longest_hard_state() {
     let mut log = TestLog::through(8);
     log.set_state(u64::MAX, u64::MAX, u64::MAX);
     let (faults, _) = read_all(&log.store());
-    let fault = faults.iter().find(|fault| fault.code == Code::R121).unwrap();
+    let fault = faults.iter().find(|fault| fault.code == Code::REFUSED_DATA).unwrap();
     let place = fault.place.as_ref().unwrap();
     // The state begins at offset 512 with a 4-byte length prefix.
     let len_bytes = 4 + message(&[(1, u64::MAX), (2, u64::MAX), (3, u64::MAX)]).len() as u64;
@@ -277,7 +282,7 @@ fn credentials_never_leave_the_store() {
     log.set_state(1, 1, 6);
     let store = log.store();
     let (faults, entries) = read_all(&store);
-    assert_eq!(faults.iter().map(|fault| fault.code).collect::<Vec<_>>(), [Code::R130]);
+    assert_eq!(faults.iter().map(|fault| fault.code).collect::<Vec<_>>(), [Code::HARMFUL_START]);
     assert_eq!(entries[4].payload_bytes(), proposal(12, b""), "a restore without its fields");
     let heads = store.heads(&GroupId::Unnamed, IndexRange::ALL).unwrap();
     let lengths: Vec<u64> = heads.map(|head| head.unwrap().head.payload_len_bytes).collect();
@@ -323,7 +328,7 @@ fn emptied_entries_are_damage_unless_dgraph_debug_truncate_emptied_them() {
     assert_eq!(codes(&log.store()), (vec![], (1..13).collect()));
     remove_contents(&mut log, 10);
     let others = [1, 2, 8, 9, 11, 12].to_vec();
-    assert_eq!(codes(&log.store()), (vec![Code::R115; 6], others));
+    assert_eq!(codes(&log.store()), (vec![Code::DAMAGE; 6], others));
 }
 
 #[test]
@@ -359,7 +364,7 @@ fn a_damaged_entry_among_readable_ones_is_not_blamed_on_a_lost_key() {
         log.set_state(1, 1, 9);
         fs::write(log.path("KEYREGISTRY"), [1; 28]).unwrap();
         let (faults, _) = read_all(&log.store());
-        assert!(faults.iter().any(|fault| fault.code == Code::R122), "{faults:?}");
+        assert!(faults.iter().any(|fault| fault.code == Code::UNDECODABLE), "{faults:?}");
         faults.iter().any(|fault| fault.to_string().contains("no longer records the key"))
     };
     assert!(is_key_lost(1..=9));
@@ -373,9 +378,9 @@ fn an_unacknowledged_write_at_the_end_is_not_damage() {
     log.set_state(1, 1, 7);
     let end = log.files[0].len() - 2;
     log.files[0].truncate(end);
-    assert_eq!(codes(&log.store()), (vec![Code::R114], (1..8).collect()));
+    assert_eq!(codes(&log.store()), (vec![Code::TORN_WRITE], (1..8).collect()));
     // Dgraph writes the state after the entries. Here the state does not record term 2 yet.
     let mut log = TestLog::through(8);
     log.add_entry(2, 9, 0, &[]);
-    assert_eq!(codes(&log.store()), (vec![Code::R114], (1..10).collect()));
+    assert_eq!(codes(&log.store()), (vec![Code::TORN_WRITE], (1..10).collect()));
 }

@@ -7,15 +7,16 @@ use crate::api::{fault_with_expected, fault_with_message, place_of};
 use crate::formats::dqlite::directory::Directory;
 use crate::formats::dqlite::format::{Checksum, METADATA_FILES, VERSION};
 use crate::formats::dqlite::layout::{Layout, Spot};
+use crate::formats::dqlite::procedures::refill;
 use crate::formats::dqlite::segment::{End, Segment};
 use crate::formats::dqlite::snapshot::State;
 use crate::formats::dqlite::start::{Loaded, Start};
-use raftlog_model::remedy::{Obstacle, Rejoin, Remedy, RepairEffect};
-use raftlog_model::{Code, Fault, GroupId, IndexRange, LogIndex, Severity, Term};
+use raftlog_model::remedy::{Obstacle, Precaution, Rejoin, Remedy, RepairEffect};
+use raftlog_model::{Code, Fault, Finding, GroupId, IndexRange, LogIndex, Rule, Severity, Term};
 
 pub struct Diagnosis {
     /// What is wrong with the files.
-    pub damage: Vec<Fault>,
+    pub damage: Vec<Finding>,
     /// What the server does about it (R121, R130).
     pub verdict: Option<Fault>,
     /// The one remedy for all errors.
@@ -30,7 +31,7 @@ pub fn batch_fault(spot: &Spot) -> Fault {
         _ => "its checksum is wrong",
     };
     let fault =
-        fault_with_message(Code::R115, format!("the batch with {entries} is damaged: {how}"));
+        fault_with_message(Code::DAMAGE, format!("the batch with {entries} is damaged: {how}"));
     fault
         .at(spot.segment.place(&spot.batch().bytes))
         .at_index(LogIndex(spot.first))
@@ -44,7 +45,7 @@ fn at_file(code: Code, file: &Path, message: impl Into<String>) -> Fault {
 /// Collects faults, and the files without which the server has all that is left.
 #[derive(Default)]
 struct Found {
-    faults: Vec<Fault>,
+    faults: Vec<Finding>,
     unneeded: Vec<PathBuf>,
     /// Whether moving files away does not mend everything.
     needs_more: bool,
@@ -52,7 +53,8 @@ struct Found {
 
 impl Found {
     /// `unneeded` are the files whose removal mends the fault, if there are such.
-    fn add(&mut self, fault: Fault, unneeded: &[PathBuf]) {
+    fn add(&mut self, fault: impl Into<Finding>, unneeded: &[PathBuf]) {
+        let fault = fault.into();
         self.needs_more |= unneeded.is_empty() && fault.severity == Severity::Error;
         let new: Vec<_> =
             unneeded.iter().filter(|file| !self.unneeded.contains(file)).cloned().collect();
@@ -73,7 +75,7 @@ impl Diagnosis {
         let Found { faults: damage, unneeded, needs_more } = found;
         let verdict = match Start::of(dir) {
             Start::Refuses(file, why) => {
-                Some(at_file(Code::R121, &file, format!("dqlite does not start: {why}")))
+                Some(at_file(Code::REFUSED_DATA, &file, format!("dqlite does not start: {why}")))
             }
             Start::Starts(loaded) => silent_loss(dir, layout, &loaded),
         };
@@ -91,9 +93,7 @@ impl Diagnosis {
                     unneeded,
                 )
             }
-            Some(false) if !is_whole || has_lost_vote => {
-                Remedy::Refill { dir: dir.path.clone(), metadata }
-            }
+            Some(false) if !is_whole || has_lost_vote => refill(&dir.path, metadata),
             _ if is_whole => Remedy::Repair(RepairEffect::Completes),
             _ if reached > 0 && has_only_snapshots && damage.len() == 1 => {
                 Remedy::Start(LogIndex(reached))
@@ -103,6 +103,17 @@ impl Diagnosis {
         };
         let verdict = verdict.map(|fault| fault.in_group(&GroupId::Unnamed));
         Diagnosis { damage, verdict, remedy }
+    }
+
+    /// Only the verdict has the remedy if there is one, so that it is told once.
+    pub fn findings(&self) -> impl Iterator<Item = Finding> {
+        let damage = self.damage.iter().cloned().map(|fault| {
+            let is_serious = fault.severity == Severity::Error || fault.code == Rule::MISSING_TERM;
+            let remedy = (is_serious && self.verdict.is_none()).then(|| self.remedy.clone());
+            fault.with_remedy(remedy)
+        });
+        let verdict = self.verdict.clone().map(Finding::from);
+        damage.chain(verdict.map(|verdict| verdict.with_remedy(self.remedy.clone())))
     }
 }
 
@@ -119,9 +130,13 @@ fn silent_loss(dir: &Directory, layout: &Layout, loaded: &Loaded) -> Option<Faul
         (_, dropped) => format!("has no entries from {first} on: it drops {}", dropped?.words()),
     };
     Some(
-        at_file(Code::R130, &dir.path, format!("dqlite starts without a message, but {what}"))
-            .as_severity(Severity::Error)
-            .at_index(first),
+        at_file(
+            Code::HARMFUL_START,
+            &dir.path,
+            format!("dqlite starts without a message, but {what}"),
+        )
+        .as_severity(Severity::Error)
+        .at_index(first),
     )
 }
 
@@ -129,7 +144,12 @@ fn check_metadata(dir: &Directory, found: &mut Found) {
     for file in &dir.bad_metadata {
         let expected =
             "32 bytes: version 1, and a counter that differs from 0 and from the other file's";
-        let fault = fault_with_expected(Code::R125, "term and vote cannot be read", expected, None);
+        let fault = fault_with_expected(
+            Code::IMPOSSIBLE_STATE,
+            "term and vote cannot be read",
+            expected,
+            None,
+        );
         let is_other_current = dir.metadata == Some(dir.best_metadata());
         found
             .add(fault.at(place_of(file)), &Vec::from_iter(is_other_current.then(|| file.clone())));
@@ -146,7 +166,7 @@ fn check_metadata(dir: &Directory, found: &mut Found) {
             dir.closed.first().and_then(|it| it.range()).is_some_and(|it| it.first().0 > 2);
         let is_harmless = has_gap && dir.is_alone() == Some(true);
         let severity = if is_harmless { Severity::Warning } else { Severity::Error };
-        found.add(at_file(Code::R113, &first, message).as_severity(severity), &[]);
+        found.add(at_file(Code::MISSING_TERM, &first, message).as_severity(severity), &[]);
     }
 }
 
@@ -160,7 +180,7 @@ fn check_snapshots(dir: &Directory, is_whole: bool, found: &mut Found) {
             State::Incomplete => {
                 let file = snapshot.files.first().unwrap_or(&dir.path);
                 let fault = at_file(
-                    Code::R109,
+                    Code::BROKEN_SNAPSHOT,
                     file,
                     format!("{name} or its .meta is missing or empty, so dqlite ignores it"),
                 );
@@ -171,7 +191,7 @@ fn check_snapshots(dir: &Directory, is_whole: bool, found: &mut Found) {
             State::Damaged(file, why) => {
                 let severity = if has_newer { Severity::Warning } else { Severity::Error };
                 found.add(
-                    at_file(Code::R109, file, format!("{name} is damaged: {why}"))
+                    at_file(Code::BROKEN_SNAPSHOT, file, format!("{name} is damaged: {why}"))
                         .as_severity(severity),
                     unneeded,
                 );
@@ -196,7 +216,7 @@ fn check_segments(dir: &Directory, layout: &Layout, found: &mut Found) {
         if layout.overlapping.iter().any(is) {
             let is_inside = segment.range().is_some_and(|range| range.last().0 < layout.open_from);
             let fault = at_file(
-                Code::R116,
+                Code::MISSING_FILES,
                 &segment.path,
                 "this segment overlaps a longer or an earlier one",
             );
@@ -204,7 +224,7 @@ fn check_segments(dir: &Directory, layout: &Layout, found: &mut Found) {
         } else if layout.torn.as_ref().is_some_and(is) {
             let last = segment.batches.last().filter(|batch| batch.checksum == Checksum::Wrong);
             let fault = fault_with_message(
-                Code::R114,
+                Code::TORN_WRITE,
                 "the last batch is incomplete. dqlite cuts it off when it starts",
             );
             found.add(
@@ -218,23 +238,23 @@ fn check_segments(dir: &Directory, layout: &Layout, found: &mut Found) {
     if dir.has_forgotten_others() {
         let message = "cluster.yaml lists other nodes, but the entries in which they joined are missing. \
                        This node would lead alone";
-        found.add(at_file(Code::R116, &dir.path, message), &[]);
+        found.add(at_file(Code::MISSING_FILES, &dir.path, message), &[]);
     }
     if dir.has_lost_only_log() {
         let message = "all segments and snapshots are missing, and cluster.yaml lists no other node. If that list \
                        is out of date, start the others first: their leader fills this node again";
-        found.add(at_file(Code::R116, &dir.path, message), &[]);
+        found.add(at_file(Code::MISSING_FILES, &dir.path, message), &[]);
     }
     if let Some(why) = layout.lost_before_open {
         let message =
             format!("the closed segments from index {} on are missing: {why}", layout.open_from);
-        found.add(at_file(Code::R116, &dir.path, message), &[]);
+        found.add(at_file(Code::MISSING_FILES, &dir.path, message), &[]);
     }
     let first = layout.spots.first().filter(|spot| spot.first > 1 && dir.snapshot().is_none());
     if let Some(Spot { first, segment, .. }) = first {
         let message =
             format!("the log begins at {first}, and no sound snapshot covers the earlier entries");
-        found.add(at_file(Code::R107, &segment.path, message), &[]);
+        found.add(at_file(Code::GAP_AFTER_SNAPSHOT, &segment.path, message), &[]);
     }
 }
 
@@ -242,7 +262,7 @@ fn check_segments(dir: &Directory, layout: &Layout, found: &mut Found) {
 fn faults_of(segment: &Segment) -> impl Iterator<Item = Fault> {
     let version = segment.has_wrong_version.then(|| {
         let fault = fault_with_expected(
-            Code::R115,
+            Code::DAMAGE,
             "the beginning of the segment is damaged",
             "version 1",
             None,
@@ -264,7 +284,7 @@ fn faults_of(segment: &Segment) -> impl Iterator<Item = Fault> {
     };
     version
         .into_iter()
-        .chain(end.map(|found| fault_with_message(Code::R115, found).at(segment.rest())))
+        .chain(end.map(|found| fault_with_message(Code::DAMAGE, found).at(segment.rest())))
 }
 
 fn check_aside(dir: &Directory, layout: &Layout, found: &mut Found) {
@@ -272,10 +292,7 @@ fn check_aside(dir: &Directory, layout: &Layout, found: &mut Found) {
         let continues = layout.aside.iter().any(|spot| Arc::ptr_eq(&spot.segment, segment));
         let behind = if let End::Garbage(entries) = segment.end { entries } else { 0 };
         let (severity, what) = match continues {
-            true => (
-                Severity::Error,
-                "They continue the log. Do not start the server: it would write others in their place",
-            ),
+            true => (Severity::Error, "They continue the log"),
             false => (
                 Severity::Warning,
                 "Nothing proves that they still continue the log, so they are not used",
@@ -285,6 +302,10 @@ fn check_aside(dir: &Directory, layout: &Layout, found: &mut Found) {
         let message = format!(
             "dqlite has put this segment aside with {entries} entries, and never reads it again. {what}"
         );
-        found.add(at_file(Code::R117, &segment.path, message).as_severity(severity), &[]);
+        let harm = "it would write others in their place";
+        let precaution =
+            continues.then_some(Precaution::StayStopped { server: "the server", harm });
+        let fault = at_file(Code::STRAY_FILES, &segment.path, message).as_severity(severity);
+        found.add(Finding::from(fault).minding(precaution), &[]);
     }
 }

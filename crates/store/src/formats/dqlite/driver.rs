@@ -12,7 +12,7 @@ use crate::formats::dqlite::format::{
 };
 use crate::formats::dqlite::read::DqliteStore;
 use crate::formats::dqlite::salvage::DqliteSalvage;
-use crate::formats::driver::{Driver, FileStart, LogRules, Opening};
+use crate::formats::driver::{Driver, FileStart, LogRules, Opening, UsualPlace};
 use crate::io::files::{bytes_at, metadata};
 use crate::io::lock::wait_for_writers;
 use crate::salvage::Salvage;
@@ -86,6 +86,7 @@ impl Driver for DqliteDriver {
         fs: &dyn Fs,
         _dir: &Path,
         names: &[PathBuf],
+        _is_usual_place: UsualPlace,
     ) -> Result<Option<Vec<String>>, StoreError> {
         for path in names.iter().filter(|path| name_of(path).is_some() || is_metadata(path)) {
             if metadata(fs, path)?.is_none_or(|found| found.kind != FileKind::File) {

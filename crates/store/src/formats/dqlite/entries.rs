@@ -64,7 +64,7 @@ fn of_batch(segment: &SharedBytes, spot: &Spot) -> Vec<Result<Located, StoreErro
         |it: &Header<'_>| it.check() == Checksum::Right && it.check_data(&batch) == Checksum::Right;
     let Some(header) = Header::read(&batch).ok().filter(is_right) else {
         let fault =
-            fault_with_message(Code::R115, "the batch has changed since the file was opened");
+            fault_with_message(Code::DAMAGE, "the batch has changed since the file was opened");
         return vec![Err(fault.at(spot.segment.place(&at)).into())];
     };
     let heads = header.heads().zip(spot.first..=spot.last);

@@ -10,6 +10,7 @@ mod driver;
 mod entries;
 mod format;
 mod layout;
+pub(crate) mod procedures;
 mod read;
 mod salvage;
 mod segment;

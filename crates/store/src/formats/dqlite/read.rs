@@ -4,8 +4,8 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use crate::api::{
-    Checked, Entries, Format, GroupSnapshot, Heads, Level, Located, LogSource, Profile, Record,
-    RecordChecksum, RecordScan, RecordStatus, Space, Store, StoreError, StoreFile,
+    Checked, Entries, Examined, Format, GroupSnapshot, Heads, Level, Located, LogSource, Profile,
+    Record, RecordChecksum, RecordScan, RecordStatus, Space, Store, StoreError, StoreFile,
     fault_with_message, place_of, reject_named_group,
 };
 use crate::codec::raft_hard_state;
@@ -15,10 +15,11 @@ use crate::formats::dqlite::directory::Directory;
 use crate::formats::dqlite::entries::{Flipped, entries};
 use crate::formats::dqlite::format::{Checksum, Metadata};
 use crate::formats::dqlite::layout::{Layout, Spot};
+use crate::formats::dqlite::procedures::write_yaml;
 use crate::formats::dqlite::segment::End;
 use crate::formats::dqlite::yaml;
 use raftlog_model::remedy::Remedy;
-use raftlog_model::{Code, Fault, GroupId, IndexRange, LogIndex, LogState, Severity, Term};
+use raftlog_model::{Code, Fault, Finding, GroupId, IndexRange, LogIndex, LogState, Term};
 use raftlog_vfs::{Fs, Held};
 
 pub struct DqliteStore {
@@ -26,6 +27,8 @@ pub struct DqliteStore {
     pub(super) dir: Directory,
     pub(super) layout: Layout,
     pub(super) diagnosis: Diagnosis,
+    findings: Vec<Finding>,
+    /// The released view of `findings`.
     faults: Vec<Fault>,
     _lock: Option<Box<dyn Held>>,
 }
@@ -34,9 +37,13 @@ impl DqliteStore {
     pub fn new(fs: Arc<dyn Fs>, dir: Directory, lock: Option<Box<dyn Held>>) -> DqliteStore {
         let layout = Layout::of(&dir);
         let diagnosis = Diagnosis::of(&dir, &layout);
-        let mut faults = yaml::faults(&dir.path, &dir.info, &dir.cluster);
-        faults.extend(diagnosis.damage.iter().chain(&diagnosis.verdict).cloned());
-        DqliteStore { fs, dir, layout, diagnosis, faults, _lock: lock }
+        let of_yaml = yaml::faults(&dir.path, &dir.info, &dir.cluster).into_iter().map(|fault| {
+            let remedy = fault.place.as_ref().map(|place| write_yaml(&place.file));
+            Finding::from(fault).with_remedy(remedy)
+        });
+        let findings: Vec<Finding> = of_yaml.chain(diagnosis.findings()).collect();
+        let faults = findings.iter().map(Fault::from).collect();
+        DqliteStore { fs, dir, layout, diagnosis, findings, faults, _lock: lock }
     }
 
     pub(super) fn state_of(&self, spots: &[Spot], metadata: Option<Metadata>) -> LogState {
@@ -57,13 +64,13 @@ impl DqliteStore {
         if !self.dir.has_log() && self.dir.metadata.is_some() && !self.dir.has_lost_only_log() {
             let message = "it has neither entries nor a snapshot. That is right for a spare. Any other node gets \
                            them from a leader, and only another node can show that there is one";
-            let fault = fault_with_message(Code::R128, message).at(place_of(&self.dir.path));
+            let fault = fault_with_message(Code::UNCHECKED, message).at(place_of(&self.dir.path));
             return Some(fault.in_group(&GroupId::Unnamed));
         }
         let message = "the server was killed, and open segments store no index. If one of them, or \
                        the closed segment before them, was deleted, only another node can show that";
         let fault =
-            fault_with_message(Code::R128, message).at(place_of(&self.dir.open.first()?.path));
+            fault_with_message(Code::UNCHECKED, message).at(place_of(&self.dir.open.first()?.path));
         let first = self.layout.spots.iter().find(|spot| spot.segment.range().is_none());
         Some(Fault {
             index: first.map(|spot| LogIndex(spot.first)),
@@ -136,21 +143,38 @@ impl Store for DqliteStore {
         &self.faults
     }
 
-    /// The level makes no difference, because every file was read when the store was opened.
+    fn opening_findings(&self) -> Vec<Finding> {
+        self.findings.clone()
+    }
+
     fn check(
+        &self,
+        level: Level,
+        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
+    ) -> Result<Checked, StoreError> {
+        self.examine(level, progress).map(Checked::from)
+    }
+
+    /// The level makes no difference, because every file was read when the store was opened.
+    fn examine(
         &self,
         _level: Level,
         _progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
-    ) -> Result<Checked, StoreError> {
+    ) -> Result<Examined, StoreError> {
         let Directory { closed, open, snapshots, .. } = &self.dir;
         let counts = [
             ("closed segments", closed.len()),
             ("open segments", open.len()),
             ("snapshots", snapshots.len()),
         ];
-        let torn = self.faults.iter().filter(|fault| fault.code == Code::R114);
-        Ok(Checked {
-            faults: self.faults.iter().cloned().chain(self.open_note()).collect(),
+        let torn = self.faults.iter().filter(|fault| fault.code == Code::TORN_WRITE);
+        Ok(Examined {
+            findings: self
+                .findings
+                .iter()
+                .cloned()
+                .chain(self.open_note().map(Finding::from))
+                .collect(),
             checked_bytes: self.space()?.live_bytes,
             torn_bytes: torn.filter_map(|fault| Some(fault.place.as_ref()?.len_bytes)).sum(),
             counts: counts.map(|(name, count)| (name, count as u64)).into(),
@@ -168,22 +192,15 @@ impl Store for DqliteStore {
         self.dir.snapshot().filter(|_| *group == GroupId::Unnamed)
     }
 
-    /// Only the verdict has the remedy if there is one, so that it is told once.
     fn remedy(&self, fault: &Fault) -> Option<Remedy> {
-        let file = fault.place.as_ref().map(|place| &place.file);
-        if let Some(file) =
-            file.filter(|it| it.ends_with(yaml::INFO) || it.ends_with(yaml::CLUSTER))
-        {
-            return Some(Remedy::WriteYaml(file.to_path_buf()));
-        }
-        let has_verdict = self.diagnosis.verdict.is_some();
-        let is_verdict = matches!(fault.code, Code::R121 | Code::R130);
-        let is_own = self.faults.contains(fault)
-            && (fault.severity == Severity::Error || fault.code == Code::R113);
-        (is_verdict || is_own && !has_verdict).then(|| self.diagnosis.remedy.clone())
+        Finding::remedy_among(&self.findings, fault)
+    }
+
+    fn remedy_of_errors(&self) -> Option<Remedy> {
+        self.diagnosis.verdict.as_ref().map(|_| self.diagnosis.remedy.clone())
     }
 
     fn usual_remedy(&self) -> Option<Remedy> {
-        self.diagnosis.verdict.as_ref().map(|_| self.diagnosis.remedy.clone())
+        self.remedy_of_errors().map(Remedy::released)
     }
 }

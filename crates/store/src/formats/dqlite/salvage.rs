@@ -51,11 +51,12 @@ impl DqliteSalvage {
         let (mut renewed, mut left_out) = (Vec::new(), Vec::new());
         for fault in diagnosis.damage.iter().filter(|it| !it.place.as_ref().is_some_and(is_mended))
         {
+            let fault = Fault::from(fault);
             match fault.code {
-                Code::R113 | Code::R125 => renewed.push(fault.clone()),
-                Code::R117 if fault.place.as_ref().is_some_and(|it| is_taken(&spots, &it.file)) => {
-                }
-                _ => salvaged.add_dropped(fault.clone()),
+                Code::MISSING_TERM | Code::IMPOSSIBLE_STATE => renewed.push(fault),
+                Code::STRAY_FILES
+                    if fault.place.as_ref().is_some_and(|it| is_taken(&spots, &it.file)) => {}
+                _ => salvaged.add_dropped(fault),
             }
         }
         salvaged.from_orphans = layout

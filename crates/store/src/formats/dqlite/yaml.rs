@@ -58,8 +58,9 @@ fn ids(text: &str) -> Option<Vec<u64>> {
 
 /// Programs such as LXD have neither file.
 pub fn faults(dir: &Path, info: &Yaml, cluster: &Yaml) -> Vec<Fault> {
-    let refuses = |why| (Code::R121, Severity::Error, format!("dqlite does not start: {why}"));
-    let doubts = |severity, what: &str| (Code::R110, severity, what.to_owned());
+    let refuses =
+        |why| (Code::REFUSED_DATA, Severity::Error, format!("dqlite does not start: {why}"));
+    let doubts = |severity, what: &str| (Code::DOUBTFUL_MEMBERS, severity, what.to_owned());
     let fault = |(name, own, other): (&str, &Yaml, &Yaml)| {
         let (code, severity, message) = match own {
             Yaml::Nodes(_) => return None,

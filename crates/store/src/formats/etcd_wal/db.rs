@@ -288,7 +288,8 @@ impl Database {
             let found =
                 format!("{} more faults in the references between pages", found.unreported_faults);
             faults.push(
-                fault_with_message(Code::R119, found).at(self.pages.place(0, self.size_bytes())),
+                fault_with_message(Code::DAMAGED_DATABASE, found)
+                    .at(self.pages.place(0, self.size_bytes())),
             );
         }
         Ok(Some(found.used_bytes))
@@ -332,8 +333,12 @@ impl Database {
              was never part of it",
             self.path().display()
         );
-        let fault =
-            fault_with_expected(Code::R110, message, format!("member {id}"), Some(ids.join(", ")));
+        let fault = fault_with_expected(
+            Code::DOUBTFUL_MEMBERS,
+            message,
+            format!("member {id}"),
+            Some(ids.join(", ")),
+        );
         let fault = fault.at(self.pages.place(0, self.size_bytes()));
         Ok(Some(fault.as_severity(Severity::Error)))
     }
@@ -363,7 +368,8 @@ impl Database {
             }
         };
         let found = Some(applied.to_string());
-        let fault = fault_with_expected(Code::R118, message, format!("at most {limit}"), found);
+        let fault =
+            fault_with_expected(Code::STATE_MISMATCH, message, format!("at most {limit}"), found);
         let fault = fault.at_index(LogIndex(applied)).as_severity(severity);
         Some(fault.at(self.pages.place(0, self.size_bytes())))
     }

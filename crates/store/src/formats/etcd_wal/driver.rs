@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use crate::api::{Format, Profile, SinkOptions, Store, StoreError};
 use crate::formats::content::{Content, SEGMENTS_PROBED, content};
-use crate::formats::driver::{Driver, FileStart, Opening, Writing};
+use crate::formats::driver::{Driver, FileStart, Opening, UsualPlace, Writing};
 use crate::formats::etcd_wal::format::SegmentName;
 use crate::formats::etcd_wal::{EtcdWalSalvage, EtcdWalStore, PROFILE, is_segment, segment_paths};
 use crate::salvage::Salvage;
@@ -38,6 +38,7 @@ impl Driver for EtcdWalDriver {
         fs: &dyn Fs,
         dir: &Path,
         _names: &[PathBuf],
+        _is_usual_place: UsualPlace,
     ) -> Result<Option<Vec<String>>, StoreError> {
         // Several segments are checked, because the first may be damaged.
         let mut has_data = false;

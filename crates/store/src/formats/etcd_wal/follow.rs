@@ -275,7 +275,7 @@ impl EtcdWalFollower {
                 expected: "a valid record of type 1 to 5".to_owned(),
                 found: format!("invalid data of type {}", frame.kind),
             };
-            return Ok(visit_fault(Fault::new(Code::R115, kind).at(place()), visit));
+            return Ok(visit_fault(Fault::new(Code::DAMAGE, kind).at(place()), visit));
         };
         if parts.index <= self.position.start {
             return Ok(Continue(()));
@@ -301,7 +301,7 @@ impl EtcdWalFollower {
             "the log lacks {missing}, which a snapshot up to {} covers",
             self.snapshot_index
         );
-        fault_with_message(Code::R101, found).at_index(LogIndex(first)).as_severity(Severity::Info)
+        fault_with_message(Code::HOLE, found).at_index(LogIndex(first)).as_severity(Severity::Info)
     }
 
     /// Moves to the next segment, if its first record continues the log.

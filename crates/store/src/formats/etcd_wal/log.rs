@@ -106,7 +106,8 @@ impl Log {
                 "the marker of the snapshot up to {index} has term {term}, but {contradiction}"
             );
             let found = entry.map(|found| format!("term {found}"));
-            let fault = fault_with_expected(Code::R108, message, format!("term {term}"), found);
+            let fault =
+                fault_with_expected(Code::TERM_MISMATCH, message, format!("term {term}"), found);
             let fault = fault.at_index(LogIndex(index)).at_term(Term(term));
             faults.push(Fault { place: self.place(marker.position), ..fault });
         }
@@ -152,5 +153,5 @@ pub fn missing_entries_fault(first: u64, last: u64) -> Fault {
     let message = format!("the log lacks {missing}, and no marker names a snapshot up to {last}");
     let expected = format!("entry {first}, or the marker of a snapshot up to {last}");
     let found = format!("entry {}", last.saturating_add(1));
-    fault_with_expected(Code::R115, message, expected, Some(found)).at_index(LogIndex(first))
+    fault_with_expected(Code::DAMAGE, message, expected, Some(found)).at_index(LogIndex(first))
 }

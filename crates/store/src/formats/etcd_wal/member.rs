@@ -8,9 +8,9 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use crate::api::StoreError;
 use crate::api::place_of;
 use crate::api::release::{Refusal, Release, Releases, Trouble};
-use crate::api::{StoreError, fault_with_expected, fault_with_message};
 use crate::containers::etcd_snap as etcd;
 use crate::formats::etcd_wal::db::{self, Database};
 use crate::formats::etcd_wal::format::{ENTRY, FIELD_1_VARINT, FIELD_2_VARINT};
@@ -20,8 +20,8 @@ use crate::formats::etcd_wal::segments::Segment;
 use crate::formats::etcd_wal::start::{self, Start};
 use crate::formats::etcd_wal::tail::has_zero_sector;
 use crate::io::files::metadata;
-use raftlog_model::remedy::{LostFile, Obstacle, Remedies, Remedy, WithoutBackup};
-use raftlog_model::{Code, Fault, LogIndex, Place, Severity};
+use raftlog_model::remedy::{LostFile, Obstacle, Rejoin, Remedy, RepairEffect, WithoutBackup};
+use raftlog_model::{Finding, LogIndex, Place, Rule, Severity};
 use raftlog_vfs::{Fs, parent_of};
 
 /// etcd's message if the key-value store is older than the snapshot.
@@ -62,8 +62,7 @@ pub struct MemberFiles {
     pub database: Option<Database>,
     pub start: Start,
     /// Faults in these files, and reasons why a server would not start.
-    pub faults: Vec<Fault>,
-    pub remedies: Remedies,
+    pub findings: Vec<Finding>,
     /// What helps if a check finds a damaged page in the key-value store.
     pub for_damaged_store: Remedy,
 }
@@ -80,7 +79,6 @@ impl MemberFiles {
     ) -> Result<MemberFiles, StoreError> {
         let opened =
             snap.filter(|_| with_database).map(|snap| db::open(fs, snap)).transpose()?.flatten();
-        let remedies = Remedies::default();
         let (database, mut faults) = match opened {
             Some(Ok(database)) => match database.fault_if_foreign(log)? {
                 Some(fault) => {
@@ -89,18 +87,18 @@ impl MemberFiles {
                         database.path(),
                         WithoutBackup::MoveAway,
                     );
-                    (None, vec![remedies.note(fault, remedy)])
+                    (None, vec![Finding::from(fault).with_remedy(remedy)])
                 }
                 None => {
-                    let faults = database.faults.clone();
+                    let faults = database.faults.iter().cloned().map(Finding::from).collect();
                     (Some(database), faults)
                 }
             },
-            Some(Err(fault)) => (None, vec![*fault]),
+            Some(Err(fault)) => (None, vec![Finding::from(*fault)]),
             None => (None, Vec::new()),
         };
         let applied = database.as_ref().and_then(|database| database.applied);
-        let is_foreign = faults.iter().any(|fault| fault.code == Code::R110);
+        let is_foreign = faults.iter().any(|fault| fault.code == Rule::DOUBTFUL_MEMBERS);
         let is_damaged = !faults.is_empty() && !is_foreign && applied.is_none();
         let uses_markers = match &database {
             Some(database) => !refuses(database.release, Trouble::NoSnapFile),
@@ -114,7 +112,6 @@ impl MemberFiles {
             is_damaged,
             log,
             uses_markers,
-            remedies: &remedies,
         };
         let from_marker =
             database.is_some() && uses_markers && member.has_state(member.newest_marker())?;
@@ -130,16 +127,16 @@ impl MemberFiles {
         if start.has_no_snap_file() {
             let is_examined = with_database && (snap.is_some() || is_in_member);
             start.is_state_lost = is_examined && !member.has_state(start.index())?;
-            faults.extend((!is_examined).then(|| start.unseen_snapshot_fault()));
+            faults.extend((!is_examined).then(|| start.unseen_snapshot_fault().into()));
         }
         let without_store = Member { database: None, is_damaged: true, ..member };
         let for_damaged_store =
             match member.newest_marker() == 0 && without_store.has_all_entries(false)? {
                 true => Remedy::MoveAway(Obstacle::EtcdStore, vec![member.snap.join(db::NAME)]),
                 false if database.is_some() => without_store.remedy(&start)?,
-                false => Remedy::AddMemberAgain,
+                false => Remedy::Rejoin(Rejoin::default()),
             };
-        Ok(MemberFiles { database, start, faults, remedies, for_damaged_store })
+        Ok(MemberFiles { database, start, findings: faults, for_damaged_store })
     }
 }
 
@@ -171,7 +168,7 @@ fn refuses(release: Release, trouble: Trouble) -> bool {
 
 /// Warns (R121) if the torn last record at `at` is of a kind that some releases reject at startup
 /// instead of removing.
-pub fn torn_record_warning(newest: &Segment, at: u64) -> Result<Option<Fault>, StoreError> {
+pub fn torn_record_warning(newest: &Segment, at: u64) -> Result<Option<Finding>, StoreError> {
     let trouble = match Frames::new(&newest.source, at).step()? {
         Err(Stop::PastEnd { .. }) => Trouble::RecordPastEnd,
         Err(Stop::NoRecord { length, .. }) => {
@@ -190,7 +187,9 @@ pub fn torn_record_warning(newest: &Segment, at: u64) -> Result<Option<Fault>, S
              the record when they start",
             refusal.releases, refusal.effect
         );
-        fault_with_message(Code::R121, found).at(newest.source.rest(at))
+        Finding::note(Rule::REFUSED_DATA, found)
+            .at(newest.source.rest(at))
+            .with_remedy(Remedy::Repair(RepairEffect::DropsRecord))
     }))
 }
 
@@ -205,7 +204,6 @@ struct Member<'m> {
     log: &'m Log,
     /// Whether the release that wrote the directory starts after the newest marker.
     uses_markers: bool,
-    remedies: &'m Remedies,
 }
 
 impl Member<'_> {
@@ -250,7 +248,7 @@ impl Member<'_> {
     /// The fault for a directory that at least one etcd release refuses to start from. The severity
     /// is `Error` if the release that wrote the directory is affected. Returns `None` if all
     /// releases can start, or if the fault would only repeat another one.
-    fn refusal(&self, start: &Start) -> Result<Option<Fault>, StoreError> {
+    fn refusal(&self, start: &Start) -> Result<Option<Finding>, StoreError> {
         let can_start_from_marker = self.has_state(self.newest_marker())?;
         let can_start_from_file = match start.index() == 0 || start.has_no_snap_file() {
             // Without a `.snap` file, the server needs all entries.
@@ -266,25 +264,23 @@ impl Member<'_> {
             (false, true) if !self.uses_markers => {
                 Some(self.outdated_store_fault(" from 3.7 on")?.as_severity(Severity::Info))
             }
-            (false, _) => {
-                Some(self.remedies.note(self.outdated_store_fault("")?, self.remedy(start)?))
-            }
+            (false, _) => Some(self.outdated_store_fault("")?.with_remedy(self.remedy(start)?)),
         })
     }
 
     /// The fault for a damaged key-value store that etcd can rebuild from the log (R118).
-    fn rebuildable_store_fault(&self) -> Fault {
+    fn rebuildable_store_fault(&self) -> Finding {
         let path = self.snap.join(db::NAME);
         let message = format!("the key-value store {} is damaged", path.display());
-        let fault = fault_with_expected(Code::R118, message, "a sound store, or none", None);
-        self.remedies
-            .note(fault.at(place_of(&path)), Remedy::MoveAway(Obstacle::EtcdStore, vec![path]))
+        let fault =
+            Finding::expecting(Rule::STATE_MISMATCH, message, "a sound store, or none", None);
+        fault.at(place_of(&path)).with_remedy(Remedy::MoveAway(Obstacle::EtcdStore, vec![path]))
     }
 
     /// The fault for a key-value store that lacks entries from before the beginning of the log
     /// (R118). `releases` names the affected releases with a phrase such as " from 3.7 on", and is
     /// empty if all are affected.
-    fn outdated_store_fault(&self, releases: &str) -> Result<Fault, StoreError> {
+    fn outdated_store_fault(&self, releases: &str) -> Result<Finding, StoreError> {
         let path = self.snap.join(db::NAME);
         let (what, found) = match self.applied() {
             0 if self.is_damaged => {
@@ -304,7 +300,8 @@ impl Member<'_> {
             "{what}, but the newest snapshot that the log names ends at {newest}: etcd{releases} \
              does not start with such a store (\"{STATE_TOO_OLD}\")"
         );
-        let fault = fault_with_expected(Code::R118, message, format!("{newest} or more"), found);
+        let fault =
+            Finding::expecting(Rule::STATE_MISMATCH, message, format!("{newest} or more"), found);
         let place = Place { file: Arc::from(path), offset_bytes: 0, len_bytes: 0 };
         Ok(fault.at(place).at_index(LogIndex(newest)))
     }
@@ -348,7 +345,7 @@ impl Member<'_> {
     /// The fault for a log that begins after a marker whose `.snap` file is missing or damaged
     /// (R109). `None` if there is no marker, or if the fault would only repeat the damage that the
     /// snapshot check reports.
-    fn snap_file_fault(&self, start: &Start) -> Result<Option<Fault>, StoreError> {
+    fn snap_file_fault(&self, start: &Start) -> Result<Option<Finding>, StoreError> {
         let Some(newest) = self.log.committed_snapshot_markers().next_back() else {
             return Ok(None);
         };
@@ -381,8 +378,9 @@ impl Member<'_> {
         let found = format!(
             "the log begins after a snapshot up to {marker}, whose .snap file is {what}: {words}"
         );
-        let fault =
-            fault_with_message(Code::R109, found).at_index(LogIndex(marker)).as_severity(severity);
+        let fault = Finding::note(Rule::BROKEN_SNAPSHOT, found)
+            .at_index(LogIndex(marker))
+            .as_severity(severity);
         let fault = match damaged {
             // Use the same byte range as the snapshot check does, so that the damage is listed only
             // once.
@@ -394,10 +392,6 @@ impl Member<'_> {
             None => fault,
         };
         let remedy = Remedy::RestoreFile(LostFile::Snapshot, path, self.without_backup(start));
-        Ok(Some(if severity == Severity::Error {
-            self.remedies.note(fault, remedy)
-        } else {
-            fault
-        }))
+        Ok(Some(fault.with_remedy((severity == Severity::Error).then_some(remedy))))
     }
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use crate::api::follow::Follow;
 use crate::api::{
-    Checked, Entries, Format, HeadPiece, HeadRuns, Heads, Level, LocatedHead, LogSource,
+    Checked, Entries, Examined, Format, HeadPiece, HeadRuns, Heads, Level, LocatedHead, LogSource,
     OpeningWatch, Profile, Record, RecordScan, SUPERSEDED_RECORDS, Space, Store, StoreError,
     StoreFile, fault_with_message, reject_named_group,
 };
@@ -24,10 +24,10 @@ use crate::formats::etcd_wal::segments::{
 use crate::formats::etcd_wal::start::{self, Start};
 use crate::formats::etcd_wal::{CLUSTER_ID_KEY, NODE_ID_KEY, PROFILE};
 use crate::io::sparse_index::FilePosition;
-use raftlog_model::remedy::{Remedies, Remedy, RepairEffect};
+use raftlog_model::remedy::{Obstacle, Remedy, RepairEffect};
 use raftlog_model::{
-    ByteOrder, Candidate, Code, Fault, FaultKind, GroupId, HardState, IndexRange, LogId, LogIndex,
-    LogState, Server, Severity, SharedBytes, StableMap, StableValue, Term, Vote,
+    ByteOrder, Candidate, Code, Fault, FaultKind, Finding, GroupId, HardState, IndexRange, LogId,
+    LogIndex, LogState, Server, Severity, SharedBytes, StableMap, StableValue, Term, Vote,
 };
 use raftlog_vfs::{Fs, Held};
 
@@ -55,10 +55,10 @@ pub struct EtcdWalStore {
     log: Log,
     start: Start,
     database: Option<Database>,
-    /// All faults. Those found while reading the records come first, because `log.entries` refers
-    /// to them by position.
+    findings: Vec<Finding>,
+    /// The same as faults. Those found while reading the records come first, because `log.entries`
+    /// refers to them by position.
     faults: Vec<Fault>,
-    remedies: Remedies,
     for_damaged_store: Remedy,
     files: Vec<StoreFile>,
     /// Keeps the server from writing while the log is read.
@@ -123,14 +123,17 @@ impl EtcdWalStore {
     ) -> Result<EtcdWalStore, StoreError> {
         let (segments, foreign) = open_segments(fs, dir)?;
         let mut store = EtcdWalStore::from_segments(fs, dir, (segments, other_files), lock, watch)?;
-        store.faults.extend(foreign);
+        for finding in foreign.into_iter().map(Finding::from) {
+            let files = finding.file().map(Path::to_owned).into_iter().collect();
+            store.add(finding.with_remedy(Remedy::MoveAway(Obstacle::ForeignSegment, files)));
+        }
         Ok(store)
     }
 
     /// Whether the newest segment is damaged (R115).
     fn has_damage_in_newest_segment(&self) -> bool {
         let newest = self.end().file;
-        let damage = self.faults.iter().filter(|fault| fault.code == Code::R115);
+        let damage = self.faults.iter().filter(|fault| fault.code == Code::DAMAGE);
         damage
             .filter_map(|fault| self.position_of_fault(fault))
             .any(|position| position.file == newest)
@@ -148,11 +151,15 @@ impl EtcdWalStore {
         let mut log = Log::read(segments, watch)?;
         let snap = start::snap_dir(fs.as_ref(), dir).filter(|_| other_files != OtherFiles::Nothing);
         let reads_all = other_files == OtherFiles::All;
-        let MemberFiles { database, start, faults: member_faults, remedies, for_damaged_store } =
+        let MemberFiles { database, start, findings: of_member, for_damaged_store } =
             MemberFiles::of(fs.as_ref(), dir, snap.as_deref(), &log, reads_all)?;
         let snapshot_index = start.index();
         let mut faults = std::mem::take(&mut log.replay.faults);
-        faults.extend(log_faults(&log, &faults, snapshot_index, &remedies)?);
+        let is_torn = faults.last().is_some_and(|fault| fault.code == Code::TORN_WRITE);
+        let torn = log.segments.last().zip(log.replay.ends.last()).filter(|_| is_torn);
+        let torn = torn.map(|(newest, end)| torn_record_warning(newest, end.at)).transpose()?;
+        let of_records = faults.len();
+        faults.extend(log_faults(&log, &faults, snapshot_index)?);
         let first = log.first_segment(snapshot_index);
         log.entries = log.replay.entries_after(snapshot_index, first.unwrap_or_default());
         if first.is_none() && snapshot_index > 0 {
@@ -162,23 +169,26 @@ impl EtcdWalStore {
                 "the log begins after a snapshot up to {snapshot_index}. etcd then needs a segment \
                  whose name contains this index or a lower one, and there is none"
             );
-            faults.push(fault_with_message(Code::R121, found).as_severity(Severity::Error));
+            faults.push(fault_with_message(Code::REFUSED_DATA, found).as_severity(Severity::Error));
         }
         let covered = log.segments.get(..first.unwrap_or_default()).unwrap_or_default();
         faults
             .iter_mut()
             .filter(|fault| is_damage(fault))
             .for_each(|fault| mention_snapshot(fault, covered));
-        faults.extend(member_faults);
+        let mut findings: Vec<Finding> = faults.into_iter().map(Finding::from).collect();
+        findings.splice(of_records..of_records, torn.flatten());
+        findings.extend(of_member);
         if reads_all {
-            faults.extend(leftovers(fs.as_ref(), dir, snap.as_deref())?);
+            findings.extend(
+                leftovers(fs.as_ref(), dir, snap.as_deref())?.into_iter().map(Finding::from),
+            );
         }
         let files = log.segments.iter().map(|segment| StoreFile {
             path: segment.source.path.to_path_buf(),
             size_bytes: segment.source.size_bytes,
         });
         let files = files.collect();
-        let faults = faults.into_iter().map(|fault| fault.in_group(&GroupId::Unnamed)).collect();
         let (fs, dir) = (Arc::clone(fs), dir.to_owned());
         let mut store = EtcdWalStore {
             fs,
@@ -186,16 +196,29 @@ impl EtcdWalStore {
             log,
             start,
             database,
-            faults,
-            remedies,
+            findings: Vec::new(),
+            faults: Vec::new(),
             for_damaged_store,
             files,
             _lock: lock,
         };
-        let database_fault =
-            store.database.as_ref().and_then(|database| store.database_ahead_fault(database));
-        store.faults.extend(database_fault);
+        findings.extend(store.database.as_ref().and_then(|it| store.database_ahead_finding(it)));
+        findings.into_iter().for_each(|finding| store.add(finding.in_group(&GroupId::Unnamed)));
         Ok(store)
+    }
+
+    fn add(&mut self, finding: Finding) {
+        let finding = self.with_store_remedy(finding);
+        self.faults.push(Fault::from(&finding));
+        self.findings.push(finding);
+    }
+
+    /// Gives an error in the key-value store its remedy, unless it has one.
+    fn with_store_remedy(&self, finding: Finding) -> Finding {
+        let is_in_store =
+            self.database.as_ref().is_some_and(|it| finding.file() == Some(&it.path()));
+        let needs_one = is_in_store && finding.is_error() && finding.advice.is_none();
+        finding.with_remedy(needs_one.then(|| self.for_damaged_store.clone()))
     }
 
     /// Where the log begins, and which index the key-value store has applied, one line each.
@@ -213,13 +236,11 @@ impl EtcdWalStore {
 
     /// The fault for a key-value store that has applied more entries than the log holds or marks as
     /// committed.
-    pub(super) fn database_ahead_fault(&self, database: &Database) -> Option<Fault> {
-        let fault = database.fault_if_ahead(self.log.commit_index(), self.last().0);
-        let fault = fault?.in_group(&GroupId::Unnamed);
-        Some(match fault.severity {
-            Severity::Error => self.remedies.note(fault, Remedy::Repair(RepairEffect::Decides)),
-            Severity::Warning | Severity::Info => fault,
-        })
+    pub(super) fn database_ahead_finding(&self, database: &Database) -> Option<Finding> {
+        let finding =
+            Finding::from(database.fault_if_ahead(self.log.commit_index(), self.last().0)?);
+        let remedy = finding.is_error().then_some(Remedy::Repair(RepairEffect::Decides));
+        Some(finding.in_group(&GroupId::Unnamed).with_remedy(remedy))
     }
 
     /// The snapshots from which the log can begin, newest first. Each has an intact `.snap` file
@@ -283,7 +304,8 @@ impl EtcdWalStore {
         let found = "the newest segment is full, and etcd begins a new segment whenever one is \
                      full. So a newer segment, with later entries and perhaps another vote, may \
                      have been removed";
-        let fault = fault_with_message(Code::R116, found).at(newest.source.place(size_bytes, 0));
+        let fault =
+            fault_with_message(Code::MISSING_FILES, found).at(newest.source.place(size_bytes, 0));
         Some(fault.in_group(&GroupId::Unnamed).as_severity(Severity::Warning))
     }
 
@@ -323,7 +345,7 @@ impl EtcdWalStore {
         };
         let entries = IndexRange::new(first, last).map(IndexRange::words).unwrap_or_default();
         let found = format!("the last write is incomplete: it did not save the term of {entries}");
-        let fault = fault_with_message(Code::R114, found)
+        let fault = fault_with_message(Code::TORN_WRITE, found)
             .at_index(first)
             .at(place)
             .in_group(&GroupId::Unnamed);
@@ -349,20 +371,9 @@ impl EtcdWalStore {
 
 /// Finds the faults that reading the records did not reveal, such as misnamed segments and holes.
 /// `known` holds the faults found while reading the records.
-fn log_faults(
-    log: &Log,
-    known: &[Fault],
-    snapshot_index: u64,
-    remedies: &Remedies,
-) -> Result<Vec<Fault>, StoreError> {
+fn log_faults(log: &Log, known: &[Fault], snapshot_index: u64) -> Result<Vec<Fault>, StoreError> {
     let (segments, ends) = (&log.segments, &log.replay.ends);
     let mut faults = Vec::new();
-    let is_torn = known.last().is_some_and(|fault| fault.code == Code::R114);
-    if let (Some(newest), Some(end), true) = (segments.last(), ends.last(), is_torn) {
-        let remedy = Remedy::Repair(RepairEffect::DropsRecord);
-        faults
-            .extend(torn_record_warning(newest, end.at)?.map(|fault| remedies.note(fault, remedy)));
-    }
     let misnumbered = number_faults(segments, ends);
     // If records are damaged, the expected name of the next segment is unknown.
     if misnumbered.is_empty() && !known.iter().any(is_damage) {
@@ -373,7 +384,8 @@ fn log_faults(
     faults.extend(log.holes(Some(snapshot_index)));
     let more = log.replay.counts.more_faults;
     faults.extend(
-        (more > 0).then(|| fault_with_message(Code::R115, format!("{more} more damaged records"))),
+        (more > 0)
+            .then(|| fault_with_message(Code::DAMAGE, format!("{more} more damaged records"))),
     );
     Ok(faults)
 }
@@ -459,11 +471,8 @@ impl RecordScan for EtcdWalStore {
 
 impl Store for EtcdWalStore {
     fn remedy(&self, fault: &Fault) -> Option<Remedy> {
-        self.remedies.of(fault).or_else(|| {
-            let file = fault.place.as_ref().filter(|_| fault.severity == Severity::Error)?;
-            let is_in_store = self.database.as_ref().is_some_and(|it| it.path() == *file.file);
-            is_in_store.then(|| self.for_damaged_store.clone())
-        })
+        let of_check = || self.with_store_remedy(fault.clone().into()).remedy().cloned();
+        Finding::remedy_among(&self.findings, fault).or_else(of_check)
     }
 
     fn format(&self) -> Format {
@@ -478,14 +487,26 @@ impl Store for EtcdWalStore {
         &self.faults
     }
 
-    /// Opening the store has checked every record, so both levels report the same log faults. The
-    /// full level also checks the key-value store; the quick level does so only if that store is
-    /// small.
+    fn opening_findings(&self) -> Vec<Finding> {
+        self.findings.clone()
+    }
+
     fn check(
         &self,
         level: Level,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<Checked, StoreError> {
+        self.examine(level, progress).map(Checked::from)
+    }
+
+    /// Opening the store has checked every record, so both levels report the same log faults. The
+    /// full level also checks the key-value store; the quick level does so only if that store is
+    /// small.
+    fn examine(
+        &self,
+        level: Level,
+        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
+    ) -> Result<Examined, StoreError> {
         let counts = self.log.replay.counts;
         let mut faults = self.faults.clone();
         faults.extend(self.unfinished_write_fault()?);
@@ -498,8 +519,9 @@ impl Store for EtcdWalStore {
             checked_bytes = checked_bytes.saturating_add(read.unwrap_or_default());
         }
         let _too_late_to_stop = progress(checked_bytes);
-        Ok(Checked {
-            faults,
+        let later = faults.drain(self.findings.len()..).map(|it| self.with_store_remedy(it.into()));
+        Ok(Examined {
+            findings: self.findings.iter().cloned().chain(later).collect(),
             checked_bytes,
             torn_bytes: self.bytes_after_records(|end| end.rest == SegmentTail::Torn),
             counts: vec![

@@ -247,7 +247,7 @@ fn join(
 
 /// Whether a fault means that records have changed (R115) or are missing (R116).
 pub fn is_damage(fault: &Fault) -> bool {
-    matches!(fault.code, Code::R115 | Code::R116) && fault.severity == Severity::Error
+    matches!(fault.code, Code::DAMAGE | Code::MISSING_FILES) && fault.severity == Severity::Error
 }
 
 /// Reads all records and reports progress to `watch`. Damage is returned in the result, not as an
@@ -372,7 +372,7 @@ impl Replayer {
             // This fault is always kept, even if the list of faults is full.
             self.replay
                 .faults
-                .push(fault_with_message(Code::R115, found).at(segment.source.rest(at)));
+                .push(fault_with_message(Code::DAMAGE, found).at(segment.source.rest(at)));
         }
         self.end_segment(at, SegmentTail::Damaged, self.checksum);
     }
@@ -417,7 +417,7 @@ impl Replayer {
         self.count(frame);
         let (before, had_metadata) = (self.replay.state.unwrap_or_default(), self.has_metadata);
         if let Some(kind) = mistyped::harmless_wrong_type(frame, data, &self.replay) {
-            let fault = Fault::new(Code::R115, kind).at(place());
+            let fault = Fault::new(Code::DAMAGE, kind).at(place());
             self.add_fault(fault.as_severity(Severity::Warning));
         } else if let Err(kind) =
             self.process_record(FilePosition { file: segment, offset_bytes: frame.at }, frame, data)
@@ -425,11 +425,13 @@ impl Replayer {
             if found.is_some() && had_metadata && !mistyped::may_be_known_record(data) {
                 return Err(not_understood(&place(), &kind));
             }
-            self.add_damage(Fault::new(Code::R115, kind).at(place()));
+            self.add_damage(Fault::new(Code::DAMAGE, kind).at(place()));
         } else if frame.kind == STATE {
             let now = self.replay.state.unwrap_or_default();
             if let Some(kind) = contradiction(&before, &now) {
-                self.add_fault(Fault::new(Code::R106, kind).at(place()).at_term(Term(now.term)));
+                self.add_fault(
+                    Fault::new(Code::LOW_TERM, kind).at(place()).at_term(Term(now.term)),
+                );
             }
         }
         Ok(true)
@@ -454,7 +456,7 @@ impl Replayer {
                 expected: format!("crc32c {:08x}", frame.crc),
                 found: Some(format!("crc32c {found:08x}")),
             };
-            self.add_damage(Fault::new(Code::R116, kind).at(place()));
+            self.add_damage(Fault::new(Code::MISSING_FILES, kind).at(place()));
         }
         self.checksum = Some(frame.crc);
     }
@@ -584,7 +586,7 @@ impl Replayer {
         if ends_cleanly && self.replay.faults.is_empty() && !is_empty && !self.has_metadata {
             let kind =
                 FaultKind::Missing { what: "metadata in", name: source.path.display().to_string() };
-            self.add_fault(Fault::new(Code::R115, kind).at(source.place(0, at)));
+            self.add_fault(Fault::new(Code::DAMAGE, kind).at(source.place(0, at)));
         }
         let rest = match fault {
             Some(fault) if is_damage(&fault) => {
@@ -622,7 +624,7 @@ impl Replayer {
         let found = "the newest segment lacks the records with which every segment begins. etcd \
                      never leaves a segment like this, so its records are lost: entries, perhaps a \
                      vote. etcd would open the log and continue without them";
-        let fault = fault_with_message(Code::R116, found).at(segment.source.rest(at));
+        let fault = fault_with_message(Code::MISSING_FILES, found).at(segment.source.rest(at));
         self.add_fault(fault.as_severity(Severity::Warning));
     }
 

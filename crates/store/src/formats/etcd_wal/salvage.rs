@@ -33,9 +33,8 @@ use crate::io::sparse_index::FilePosition;
 use crate::io::window::{Source, Window};
 use crate::salvage::{CorrectedView, DatabaseAheadOfLog, Salvage, Salvaged, StateOrigin};
 use crate::target::{Sealed, Target, remove_tree};
-use raftlog_model::remedy::Remedy;
 use raftlog_model::{
-    Code, Fault, FaultKind, GroupId, IndexRange, LogIndex, LogState, Place, Severity,
+    Code, Fault, FaultKind, Finding, GroupId, IndexRange, LogIndex, LogState, Place, Severity,
 };
 use raftlog_vfs::{Fs, Held, OpenMode, VfsFile, parent_of};
 
@@ -44,6 +43,7 @@ const COPY_BYTES: usize = 1 << 20;
 
 /// A damaged log, opened to copy its sound part.
 pub struct EtcdWalSalvage {
+    inherited: Vec<Finding>,
     files: Vec<StoreFile>,
     /// The undamaged part, opened as a separate log; `None` if nothing is left.
     sound: Option<EtcdWalStore>,
@@ -124,16 +124,16 @@ impl EtcdWalSalvage {
             Some(sound) => reader.too_new_snapshots(sound, applied)?,
             None => Vec::new(),
         };
-        let mut salvaged = reader.salvaged;
+        let (mut salvaged, mut inherited) = (reader.salvaged, Vec::new());
         salvaged.missing.extend(last.next().and_then(|next| indexes(next.0, reached)));
         if let Some(sound) = &sound {
             // `open_begin` means that entries before the first copied one may be lost.
             salvaged.open_begin = first_entries_are_lost(fs.as_ref(), dir, sound, applied)?;
-            let ahead = database.and_then(|database| sound.database_ahead_fault(&database));
-            let own = sound.opening_faults().iter().filter(|fault| !is_damage(fault)).cloned();
+            let ahead = database.and_then(|database| sound.database_ahead_finding(&database));
+            let own = sound.opening_findings().into_iter().filter(|it| !is_damage(&it.into()));
             // These errors are not caused by damage, so the copy has them too.
-            let inherited = ahead.into_iter().chain(own);
-            salvaged.odd.extend(inherited.filter(|fault| fault.severity == Severity::Error));
+            inherited.extend(ahead.into_iter().chain(own).filter(Finding::is_error));
+            salvaged.odd.extend(inherited.iter().map(Fault::from));
         }
         let last_entry = sound.as_ref().and_then(EtcdWalStore::bounds).map(IndexRange::last);
         if damaged.is_some() || end_may_be_lost || outrun.is_some() {
@@ -147,7 +147,17 @@ impl EtcdWalSalvage {
         }
         let mended = mended.places().to_vec();
         let _lock = lock;
-        Ok(EtcdWalSalvage { files, sound, salvaged, left_out, mended, set_aside, outrun, _lock })
+        Ok(EtcdWalSalvage {
+            inherited,
+            files,
+            sound,
+            salvaged,
+            left_out,
+            mended,
+            set_aside,
+            outrun,
+            _lock,
+        })
     }
 
     /// Copies the sound part to the directory `partial`. Returns the file count and byte count.
@@ -227,8 +237,11 @@ impl AfterSnapshot {
              segment when it starts, and fails with \"crc mismatch\" while a damaged one is there",
             self.start
         );
-        let fault =
-            fault_with_message(Code::R117, found).at(Place { file, offset_bytes: 0, len_bytes: 0 });
+        let fault = fault_with_message(Code::STRAY_FILES, found).at(Place {
+            file,
+            offset_bytes: 0,
+            len_bytes: 0,
+        });
         Some(fault.as_severity(Severity::Info))
     }
 }
@@ -254,12 +267,12 @@ impl Reader<'_, '_> {
         // Warnings about the end of the log mean that later records may be lost. They do not prove
         // a loss.
         let warns_of_loss = |fault: &Fault| {
-            matches!(fault.code, Code::R115 | Code::R116)
+            matches!(fault.code, Code::DAMAGE | Code::MISSING_FILES)
                 && fault.severity == Severity::Warning
                 && whole.position_of_fault(fault).is_some_and(|position| position >= end)
         };
         let faults = whole.opening_faults().iter().cloned().chain(whole.log().holes(None));
-        let is_interrupted_write = |fault: &Fault| fault.code == Code::R114;
+        let is_interrupted_write = |fault: &Fault| fault.code == Code::TORN_WRITE;
         let faults: Vec<Fault> = faults
             .filter(|fault| is_interrupted_write(fault) || is_damage(fault) || warns_of_loss(fault))
             .collect();
@@ -312,7 +325,7 @@ impl Reader<'_, '_> {
                 false => "a segment after the damage",
             };
             self.salvaged
-                .add_dropped(fault_with_message(Code::R115, found).at(segment.source.rest(0)));
+                .add_dropped(fault_with_message(Code::DAMAGE, found).at(segment.source.rest(0)));
         }
         Ok(())
     }
@@ -351,7 +364,7 @@ impl Reader<'_, '_> {
                 "the snapshot up to {start} does not help: etcd only starts from a snapshot that \
                  the log names, and the log is damaged before the record that names this one"
             );
-            self.salvaged.add_dropped(fault_with_message(Code::R115, found));
+            self.salvaged.add_dropped(fault_with_message(Code::DAMAGE, found));
         }
         Ok(None)
     }
@@ -540,8 +553,8 @@ fn copy(source: &Source, len_bytes: u64, to: &dyn VfsFile, path: &Path) -> Resul
 }
 
 impl Salvage for EtcdWalSalvage {
-    fn remedy(&self, fault: &Fault) -> Option<Remedy> {
-        self.sound.as_ref()?.remedy(fault)
+    fn inherited(&self) -> &[Finding] {
+        &self.inherited
     }
 
     fn format(&self) -> Format {

@@ -116,13 +116,12 @@ fn foreign_segment_fault(segment: &Segment, owner: Metadata, own: Metadata) -> F
         false => "another cluster",
     };
     let message = format!(
-        "{} belongs to {origin} and was left out. etcd does not start while it is there: move it \
-         away. If the other segments are the wrong ones, move those away instead",
+        "{} belongs to {origin} and was left out. etcd does not start while it is there",
         segment.source.path.display()
     );
     let words =
         |owner: Metadata| format!("member {:016x} of cluster {:016x}", owner.node, owner.cluster);
-    let fault = fault_with_expected(Code::R116, message, words(own), Some(words(owner)));
+    let fault = fault_with_expected(Code::MISSING_FILES, message, words(own), Some(words(owner)));
     fault.at(segment.source.rest(0)).in_group(&GroupId::Unnamed)
 }
 
@@ -149,7 +148,7 @@ pub fn number_faults(segments: &[Segment], ends: &[SegmentEnd]) -> Vec<Fault> {
         };
         let words = |number: u64| format!("segment {number:016x}");
         let expected = expected.map_or("none".to_owned(), words);
-        let fault = fault_with_expected(Code::R116, message, expected, Some(words(found)));
+        let fault = fault_with_expected(Code::MISSING_FILES, message, expected, Some(words(found)));
         faults.push(fault.at(next.source.place(0, 0)));
     }
     faults
@@ -187,7 +186,7 @@ pub fn index_faults(segments: &[Segment], ends: &[SegmentEnd]) -> Vec<Fault> {
              {first}: {harm}"
         );
         let expected = format!("{:016x}-{first:016x}{SEGMENT_SUFFIX}", segment.name.sequence);
-        let fault = fault_with_expected(Code::R121, message, expected, None);
+        let fault = fault_with_expected(Code::REFUSED_DATA, message, expected, None);
         faults.push(fault.at(segment.source.place(0, 0)));
     }
     faults
@@ -217,7 +216,7 @@ fn leftovers_in(
         if metadata.kind == FileKind::Dir {
             continue;
         }
-        let fault = fault_with_message(Code::R117, format!("{}: {words}", path.display()));
+        let fault = fault_with_message(Code::STRAY_FILES, format!("{}: {words}", path.display()));
         let file = Arc::from(path);
         let place = Place { file, offset_bytes: 0, len_bytes: metadata.size_bytes };
         faults.push(fault.at(place).as_severity(severity));

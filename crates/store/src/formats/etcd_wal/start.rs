@@ -57,7 +57,7 @@ impl Start {
              etcd through 3.6 needs, nor a key-value store",
             self.index()
         );
-        fault_with_message(Code::R121, found)
+        fault_with_message(Code::REFUSED_DATA, found)
             .at_index(LogIndex(self.index()))
             .as_severity(Severity::Info)
     }

@@ -63,8 +63,10 @@ pub fn examine_mismatch(
     }
     let checksum = if is_data_intact { found } else { frame.crc };
     if looks_torn && !records_follow {
-        let fault =
-            fault_with_message(Code::R114, "the last record is torn: part of it was never written");
+        let fault = fault_with_message(
+            Code::TORN_WRITE,
+            "the last record is torn: part of it was never written",
+        );
         return Ok((fault.at(source.rest(frame.at)), checksum));
     }
     let (expected, found) = (format!("crc32c {:08x}", frame.crc), format!("crc32c {found:08x}"));
@@ -72,9 +74,11 @@ pub fn examine_mismatch(
         true => {
             let message =
                 format!("checksum mismatch in a record that is not the last one; {ETCD_WOULD_CUT}");
-            fault_with_expected(Code::R115, message, expected, Some(found))
+            fault_with_expected(Code::DAMAGE, message, expected, Some(found))
         }
-        false => Fault::new(Code::R115, FaultKind::Checksum { what: "a record", expected, found }),
+        false => {
+            Fault::new(Code::DAMAGE, FaultKind::Checksum { what: "a record", expected, found })
+        }
     };
     Ok((fault.at(source.place(frame.at, frame.length.frame_bytes())), checksum))
 }
@@ -118,11 +122,11 @@ pub fn examine_end(
             // The zeros alone are only a warning. If they had replaced records, that would be
             // noticed in the next segment, which would not continue the checksum.
             let found = "zeros after the last record of an older segment; etcd ignores them";
-            fault_with_message(Code::R115, found).as_severity(Severity::Warning)
+            fault_with_message(Code::DAMAGE, found).as_severity(Severity::Warning)
         }
         false => {
             let message = format!("an older segment {}", describe(stop));
-            fault_with_expected(Code::R115, message, "records up to its end", None)
+            fault_with_expected(Code::DAMAGE, message, "records up to its end", None)
         }
         true if is_reserved_space => return Ok(None),
         true => match records_after_end(source, (at, stop), checksum, progress)? {
@@ -148,7 +152,7 @@ fn records_after_end(
     };
     let lost = |rest: String, expected: &str| {
         fault_with_expected(
-            Code::R115,
+            Code::DAMAGE,
             format!("{what}, but {rest}; {ETCD_WOULD_CUT}"),
             expected,
             None,
@@ -167,7 +171,7 @@ fn records_after_end(
                 "{what}, and a possible record follows at {at}: either the last write is \
                  incomplete, or entries or a vote are lost; {ETCD_WOULD_CUT}"
             );
-            Some(fault_with_message(Code::R115, found).as_severity(Severity::Warning))
+            Some(fault_with_message(Code::DAMAGE, found).as_severity(Severity::Warning))
         }
         Candidate::Likely(_) | Candidate::No => None,
     })
@@ -199,11 +203,11 @@ fn incomplete_end(
                  record, and etcd erases them",
                 nonzero_at.unwrap_or(at)
             );
-            return Ok(fault_with_message(Code::R114, found));
+            return Ok(fault_with_message(Code::TORN_WRITE, found));
         }
         Stop::PastEnd { needed_bytes } => {
             let found = format!("the last record is torn: it would need {needed_bytes} bytes");
-            return Ok(fault_with_message(Code::R114, found));
+            return Ok(fault_with_message(Code::TORN_WRITE, found));
         }
         Stop::TooLarge { record_bytes } => FaultKind::Bounds {
             what: "length of a record",
@@ -214,7 +218,7 @@ fn incomplete_end(
             let frame = Frame { at, length, kind: 0, crc: 0, data: at..at };
             if why == Malformed::Truncated || has_zero_sector(source, &frame)? {
                 return Ok(fault_with_message(
-                    Code::R114,
+                    Code::TORN_WRITE,
                     "the last record is torn: it is not a complete message",
                 ));
             }
@@ -225,7 +229,7 @@ fn incomplete_end(
             }
         }
     };
-    Ok(Fault::new(Code::R115, kind))
+    Ok(Fault::new(Code::DAMAGE, kind))
 }
 
 fn describe(stop: Stop) -> String {

@@ -207,8 +207,8 @@ fn faults(store: &EtcdWalStore) -> Vec<(Code, Severity)> {
     store.opening_faults().iter().map(|fault| (fault.code, fault.severity)).collect()
 }
 
-const TORN: (Code, Severity) = (Code::R114, Severity::Warning);
-const DAMAGE: (Code, Severity) = (Code::R115, Severity::Error);
+const TORN: (Code, Severity) = (Code::TORN_WRITE, Severity::Warning);
+const DAMAGE: (Code, Severity) = (Code::DAMAGE, Severity::Error);
 
 #[test]
 fn an_entry_replaces_all_older_ones_with_the_same_or_a_higher_index() {
@@ -281,7 +281,7 @@ fn a_snapshot_from_a_leader_explains_missing_entries() {
     );
     assert_eq!(
         faults(&store),
-        [(Code::R121, Severity::Info)],
+        [(Code::REFUSED_DATA, Severity::Info)],
         "there is no directory for snapshots"
     );
     wal.snap(3, 1);
@@ -353,7 +353,7 @@ fn a_hole_without_a_snapshot_is_damage_even_before_the_start_of_the_log() {
     let whole = build(ENTRY, &[20]);
     assert_eq!((faults(&whole.open()), log(&whole.open()).len()), (vec![], 30));
     let changed = build(STATE, &[20]);
-    let unseen_snapshot = (Code::R121, Severity::Info);
+    let unseen_snapshot = (Code::REFUSED_DATA, Severity::Info);
     assert_eq!(
         (faults(&changed.open()), log(&changed.open())),
         (vec![DAMAGE, unseen_snapshot], later)
@@ -453,7 +453,7 @@ fn a_corrupt_type_on_an_empty_record_is_only_a_warning() {
             assert!(wal.bytes()[at - 1] == 8 && [4, 5].contains(&wal.bytes()[at]));
             wal.bytes()[at] = if wal.bytes()[at] == kind { continue } else { kind };
             let store = wal.open();
-            assert_eq!(faults(&store), [(Code::R115, Severity::Warning)], "{kind} at {at}");
+            assert_eq!(faults(&store), [(Code::DAMAGE, Severity::Warning)], "{kind} at {at}");
             assert_eq!(log(&store).len(), 4);
             let salvage = EtcdWalSalvage::open(&os(), &wal.dir(), None, &mut unwatched).unwrap();
             assert_eq!(salvage.entries(&GroupId::Unnamed).unwrap().count(), 4);
@@ -494,7 +494,7 @@ fn a_repair_drops_entries_whose_state_was_not_written() {
     assert_eq!((faults(&store), log(&store).len()), (vec![], 9));
     let salvage = EtcdWalSalvage::open(&os(), &wal.dir(), None, &mut unwatched).unwrap();
     let dropped = &salvage.salvaged(&GroupId::Unnamed).dropped;
-    assert_eq!((dropped.len(), dropped[0].code), (1, Code::R114));
+    assert_eq!((dropped.len(), dropped[0].code), (1, Code::TORN_WRITE));
     assert_eq!(dropped[0].place.as_ref().unwrap().offset_bytes, whole as u64);
     assert_eq!(salvage.salvaged(&GroupId::Unnamed).open_end, None);
     let entries = salvage.entries(&GroupId::Unnamed).unwrap();
@@ -570,7 +570,7 @@ fn a_marker_that_contradicts_its_entry_is_reported() {
     wal.entries(1..=9, 3);
     wal.marker(5, 2);
     wal.state(3, 9);
-    assert_eq!(faults(&wal.open()), [(Code::R108, Severity::Error)]);
+    assert_eq!(faults(&wal.open()), [(Code::TERM_MISMATCH, Severity::Error)]);
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use crate::api::{Format, Profile, SinkOptions, Store, StoreError};
 use crate::formats::content::{Content, SEGMENTS_PROBED, content};
-use crate::formats::driver::{Driver, FileStart, LogRules, Opening};
+use crate::formats::driver::{Driver, FileStart, LogRules, Opening, UsualPlace};
 use crate::formats::raft_engine::format::{FileName, MAGIC};
 use crate::formats::raft_engine::read::tikv_expects_log_in;
 use crate::formats::raft_engine::{
@@ -52,6 +52,7 @@ impl Driver for RaftEngineDriver {
         fs: &dyn Fs,
         dir: &Path,
         names: &[PathBuf],
+        _is_usual_place: UsualPlace,
     ) -> Result<Option<Vec<String>>, StoreError> {
         let has_log_name = |path: &&PathBuf| {
             path.file_name().is_some_and(|name| FileName::read(&name.to_string_lossy()).is_some())

@@ -247,18 +247,18 @@ impl<'s> Reader<'s> {
                 None => fault,
             })
         };
-        let bytes = bytes.map_err(|kind| to_error(Code::R115, kind))?;
+        let bytes = bytes.map_err(|kind| to_error(Code::DAMAGE, kind))?;
         let parts = EntryParts::read(&bytes).map_err(|_| {
             let (expected, found) = ("fields of an Entry", "not a protobuf message");
             checked_entry_error(to_error(
-                Code::R122,
+                Code::UNDECODABLE,
                 FaultKind::field("encoded entry", expected, found),
             ))
         })?;
         if parts.index != index {
             let (expected, found) = (index.to_string(), parts.index.to_string());
             let kind = FaultKind::field("index inside the entry", expected, found);
-            return Err(to_error(Code::R120, kind));
+            return Err(to_error(Code::WRONG_INDEX, kind));
         }
         let payload = parts.payload.clone();
         let numbers = (parts.code, parts.term, parts.index);

@@ -42,6 +42,6 @@ impl RaftEngineStore {
             names.join(", ")
         );
         (later + 1 >= FILES_MIN)
-            .then(|| fault_with_message(Code::R129, found).at(place_of(&file.source.path)))
+            .then(|| fault_with_message(Code::WASTED_SPACE, found).at(place_of(&file.source.path)))
     }
 }

@@ -85,7 +85,7 @@ fn select_valid(all_files: &[StoreFile]) -> (Vec<(FileName, PathBuf)>, Vec<Fault
              {before}. The missing file may be in the server's spill-dir"
         );
         let found = Some(FileName { queue, number: *after }.text());
-        let fault = fault_with_expected(Code::R116, message, missing, found);
+        let fault = fault_with_expected(Code::MISSING_FILES, message, missing, found);
         let first = files.iter().find(|(name, _)| (name.queue, name.number) == (queue, *after));
         let place = first.map(|(_, path)| Place {
             file: Arc::from(path.as_path()),
@@ -265,7 +265,7 @@ impl RaftEngineStore {
         if let Some((cluster, store)) = self.ident {
             evidence.push(format!("store {store} of TiKV cluster {cluster}"));
         }
-        let stopped = self.faults.iter().filter(|fault| fault.code == Code::R118);
+        let stopped = self.faults.iter().filter(|fault| fault.code == Code::STATE_MISMATCH);
         let stopped: Vec<&str> = stopped.filter_map(|fault| fault.group.as_ref()?.name()).collect();
         match stopped[..] {
             [] => {}
@@ -342,9 +342,8 @@ pub(super) fn tikv_expects_log_in(fs: &dyn Fs, dir: &Path) -> bool {
 /// The fault for a TiKV node whose log is missing from `dir` (R118).
 pub(crate) fn missing_log(dir: &Path) -> Fault {
     let message = "this TiKV's log is missing, and TiKV does not start without it (\"Cannot \
-                       find raft data set\"). If the log is on a disk of its own, mount it. Also look \
-                       at raft-engine.dir in last_tikv.toml";
-    let fault = fault_with_expected(Code::R118, message, "files of raft-engine", None);
+                       find raft data set\")";
+    let fault = fault_with_expected(Code::STATE_MISMATCH, message, "files of raft-engine", None);
     fault.at(place_of(dir))
 }
 
@@ -535,7 +534,7 @@ impl Store for RaftEngineStore {
         let counts = self.log.replay.counts;
         let live: u64 = self.log.replay.regions.values().map(|region| region.slots.count()).sum();
         let _too_late_to_stop = progress(counts.bytes);
-        let torn = self.faults.iter().filter(|fault| fault.code == Code::R114);
+        let torn = self.faults.iter().filter(|fault| fault.code == Code::TORN_WRITE);
         let torn = torn.filter_map(|fault| fault.place.as_ref()).map(|place| place.len_bytes);
         Ok(Checked {
             faults: self.faults.clone(),

@@ -73,8 +73,9 @@ impl RaftEngineSalvage {
         }
         // R125 means that a region's stored state has the wrong last index. That is not a loss in
         // itself: the repaired log gets a new state, and missing entries are reported separately.
-        let is_dropped =
-            |fault: &&Fault| fault.severity > Severity::Info && fault.code != Code::R125;
+        let is_dropped = |fault: &&Fault| {
+            fault.severity > Severity::Info && fault.code != Code::IMPOSSIBLE_STATE
+        };
         for fault in store.opening_faults().iter().filter(is_dropped) {
             let group = fault.group.as_ref().and_then(|group| groups.get_mut(group));
             match group {
@@ -86,7 +87,7 @@ impl RaftEngineSalvage {
         // even if no file is damaged. The fault goes into `odd`, the list for data that is readable
         // but inconsistent.
         let refusals = store.applied_states(mended.fs(), db)?.faults.into_iter();
-        for fault in refusals.filter(|fault| fault.code == Code::R118) {
+        for fault in refusals.filter(|fault| fault.code == Code::STATE_MISMATCH) {
             let group = fault.group.as_ref().and_then(|group| groups.get_mut(group));
             match group {
                 Some((_, salvaged)) => salvaged.odd.push(fault),
@@ -97,7 +98,7 @@ impl RaftEngineSalvage {
         // have held entries and votes of any region.
         let is_unread_file = |fault: &Fault| {
             let place = fault.place.as_ref();
-            fault.code == Code::R114 && place.is_some_and(|place| place.offset_bytes == 0)
+            fault.code == Code::TORN_WRITE && place.is_some_and(|place| place.offset_bytes == 0)
         };
         if dropped.iter().any(is_unread_file) {
             for (_, salvaged) in groups.values_mut() {
@@ -107,7 +108,8 @@ impl RaftEngineSalvage {
         // Damage to files affects all regions. It is reported once, with the first region. Missing
         // files (R116) and missing regions (R118) stay in `dropped`.
         if let Some((_, first)) = groups.values_mut().next() {
-            let is_lost = |fault: &Fault| matches!(fault.code, Code::R116 | Code::R118);
+            let is_lost =
+                |fault: &Fault| matches!(fault.code, Code::MISSING_FILES | Code::STATE_MISMATCH);
             let damage = dropped.iter().filter(|fault| !is_lost(fault));
             damage.for_each(|fault| first.add_dropped(fault.clone()));
             dropped.retain(is_lost);

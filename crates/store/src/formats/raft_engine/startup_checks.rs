@@ -147,7 +147,7 @@ impl TikvDatabase {
                     "{}: {what}. raftlog could not run all the startup checks of TiKV",
                     path.display()
                 );
-                fault_with_message(Code::R128, found).as_severity(Severity::Warning)
+                fault_with_message(Code::UNCHECKED, found).as_severity(Severity::Warning)
             }
             error => return Err(error),
         });
@@ -212,7 +212,8 @@ pub fn startup_fault(
         let message = "this region stops TiKV from starting: it was installing a snapshot, but the \
                        state of that snapshot is missing (\"failed to get raftstate from kv engine, \
                        when recover from applying state\")";
-        let fault = fault_with_expected(Code::R118, message, "the state of a snapshot", None);
+        let fault =
+            fault_with_expected(Code::STATE_MISMATCH, message, "the state of a snapshot", None);
         return Ok(Some(fault.in_group(group)));
     }
     let replacement = metadata.replacement(local.as_ref());
@@ -224,14 +225,15 @@ pub fn startup_fault(
              snapshot replaces this log, so raftlog has not compared the log with it",
             local.last
         );
-        return Ok(replacement.map(|_| fault_with_message(Code::R128, found).in_group(group)));
+        return Ok(replacement.map(|_| fault_with_message(Code::UNCHECKED, found).in_group(group)));
     };
     let ends = match last {
         Some(last) => format!("the log ends at {last}"),
         None => "the log is empty".to_owned(),
     };
     let message = format!("this region stops TiKV from starting: {why}; {ends}");
-    let fault = fault_with_expected(Code::R118, message, format!("entry {index}"), Some(ends));
+    let fault =
+        fault_with_expected(Code::STATE_MISMATCH, message, format!("entry {index}"), Some(ends));
     Ok(Some(fault.in_group(group).at_index(LogIndex(index))))
 }
 
@@ -316,6 +318,6 @@ pub fn wrong_last_entry(group: &GroupId, last: Option<u64>, recorded: u64) -> Op
         None => differs,
     };
     let (expected, found) = (format!("last entry {recorded}"), Some(last.to_string()));
-    let fault = fault_with_expected(Code::R125, message, expected, found);
+    let fault = fault_with_expected(Code::IMPOSSIBLE_STATE, message, expected, found);
     Some(fault.in_group(group).at_index(LogIndex(last)))
 }

@@ -43,7 +43,7 @@ pub fn end_fault(file: &LogFile, stop: &Stop, is_newest: bool) -> Result<Fault, 
             ),
             (_, 0) => (
                 "the newest file has only zeros: the power failed just after its creation, or its \
-                 batches are lost. Compare this node with the others before you start it",
+                 batches are lost. Only the other nodes can show which",
                 Severity::Warning,
             ),
             _ => (
@@ -52,13 +52,13 @@ pub fn end_fault(file: &LogFile, stop: &Stop, is_newest: bool) -> Result<Fault, 
                 Severity::Info,
             ),
         };
-        return Ok(fault_with_message(Code::R114, found).at(place).as_severity(severity));
+        return Ok(fault_with_message(Code::TORN_WRITE, found).at(place).as_severity(severity));
     }
     if !is_newest {
         let message = format!(
             "{kind}: the server refuses to start, and entries after this point are not shown"
         );
-        return Ok(fault(Code::R115, message));
+        return Ok(fault(Code::DAMAGE, message));
     }
     let next = match &file.header {
         Ok(header) => Batches::new(file, *header, stop.at).next_sound(stop.at)?,
@@ -70,7 +70,7 @@ pub fn end_fault(file: &LogFile, stop: &Stop, is_newest: bool) -> Result<Fault, 
                 "{kind}, and valid batches follow at byte {next}: damage. The server would cut the \
                  file here when it starts, and lose them"
             );
-            fault(Code::R115, message)
+            fault(Code::DAMAGE, message)
         }
         // The header is synced before any batch, so no crash leaves other bytes in its place.
         None if file.has_foreign_start()? => {
@@ -79,14 +79,14 @@ pub fn end_fault(file: &LogFile, stop: &Stop, is_newest: bool) -> Result<Fault, 
                  directory with its file.dict. Otherwise this is damage, and the server would empty \
                  the file when it starts"
             );
-            fault(Code::R115, message)
+            fault(Code::DAMAGE, message)
         }
         None => {
             let message = format!(
                 "{kind}: an incomplete write, or old data in a reused file. The server cuts the \
                  file here when it starts"
             );
-            fault(Code::R114, message)
+            fault(Code::TORN_WRITE, message)
         }
     })
 }
@@ -119,7 +119,8 @@ pub fn missing_rewrite_files(files: &[LogFile], written_by_tikv: bool) -> Option
         }
         _ => return None,
     };
-    let fault = fault_with_expected(Code::R116, message, "a .rewrite file with entries", None);
+    let fault =
+        fault_with_expected(Code::MISSING_FILES, message, "a .rewrite file with entries", None);
     Some(fault.at(file.source.place(0, 0)))
 }
 
@@ -139,7 +140,7 @@ pub fn lost_moved_entries(
     // move.
     let is_only = files.iter().filter(|file| file.name.queue == Queue::Rewrite).count() == 1;
     let is_empty = written_by_tikv && is_only && place.offset_bytes <= Header::BYTES_MAX as u64;
-    let is_truncated = end.code == Code::R114 && (is_empty || end.severity > Severity::Info);
+    let is_truncated = end.code == Code::TORN_WRITE && (is_empty || end.severity > Severity::Info);
     let first = first_after_purge(files)?.name.number;
     if file.name.queue != Queue::Rewrite || !is_truncated {
         return None;
@@ -150,5 +151,5 @@ pub fn lost_moved_entries(
          was interrupted while it was writing the file: compare this node with the others"
     );
     let severity = if is_empty { Severity::Error } else { Severity::Warning };
-    Some(fault_with_message(Code::R116, found).at(place).as_severity(severity))
+    Some(fault_with_message(Code::MISSING_FILES, found).at(place).as_severity(severity))
 }

@@ -242,7 +242,7 @@ fn unreadable_entries_are_reported_with_their_region() {
     let second_batch_at = batch().entries(3, 1..=4, 1).bytes(1).len() + MAGIC.len() + 16;
     dir.change("1.raftlog", |bytes| bytes[second_batch_at + 30] ^= 4);
     let store = dir.open();
-    assert_eq!(codes(&store), [(Code::R115, Severity::Error); 2]);
+    assert_eq!(codes(&store), [(Code::DAMAGE, Severity::Error); 2]);
     let reported = store.opening_faults()[0].to_string();
     assert!(
         reported.contains("entries 5 to 7 cannot be read") && reported.contains("broken entry"),
@@ -279,13 +279,13 @@ fn only_the_newest_file_may_end_in_a_torn_batch() {
     ]);
     dir.change("2.raftlog", |bytes| bytes.truncate(bytes.len() - 3));
     let store = dir.open();
-    assert_eq!(codes(&store), [(Code::R114, Severity::Warning)]);
+    assert_eq!(codes(&store), [(Code::TORN_WRITE, Severity::Warning)]);
     assert_eq!(entries(&store, "1"), indexes(1..=6, 1));
     dir.change("2.raftlog", |bytes| bytes.resize(4096, 0));
-    assert_eq!(codes(&dir.open()), [(Code::R114, Severity::Warning)]);
+    assert_eq!(codes(&dir.open()), [(Code::TORN_WRITE, Severity::Warning)]);
     dir.change("1.raftlog", |bytes| bytes.truncate(bytes.len() - 3));
     let store = dir.open();
-    assert_eq!(codes(&store), [(Code::R115, Severity::Error)]);
+    assert_eq!(codes(&store), [(Code::DAMAGE, Severity::Error)]);
     assert!(store.groups().unwrap().is_empty());
 }
 
@@ -296,7 +296,7 @@ fn a_damaged_batch_before_complete_ones_is_not_a_torn_write() {
     // Change the length of the first batch.
     dir.change("1.raftlog", |bytes| bytes[MAGIC.len() + 16 + 5] ^= 1);
     let store = dir.open();
-    assert_eq!(codes(&store), [(Code::R115, Severity::Error)]);
+    assert_eq!(codes(&store), [(Code::DAMAGE, Severity::Error)]);
     assert!(store.opening_faults()[0].to_string().contains("valid batches follow"));
 }
 
@@ -394,8 +394,10 @@ fn an_empty_rewrite_file_means_lost_entries_only_if_tikv_wrote_the_log() {
     // may have had nothing to move into the rewrite file.
     let entries = batch().entries(1, 3..=6, 1);
     let tikv_batch = entries.clone().put(1, b"R", &local_state(4));
-    let zeros = (Code::R114, Severity::Info);
-    for (batch, lost) in [(entries, vec![]), (tikv_batch, vec![(Code::R116, Severity::Error)])] {
+    let zeros = (Code::TORN_WRITE, Severity::Info);
+    for (batch, lost) in
+        [(entries, vec![]), (tikv_batch, vec![(Code::MISSING_FILES, Severity::Error)])]
+    {
         let dir = Dir::new(&[("1.rewrite", &[]), ("3.raftlog", &[batch])]);
         let store = dir.open();
         assert_eq!(codes(&store), lost, "{:?}", store.opening_faults());

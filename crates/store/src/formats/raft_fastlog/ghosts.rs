@@ -38,7 +38,7 @@ pub fn faults(
             "a deleted entry that reappears after a restart: {}",
             consequence(index, term, bounds, ghosts)
         );
-        let fault = fault_with_expected(Code::R104, message, expected.clone(), None);
+        let fault = fault_with_expected(Code::GHOST, message, expected.clone(), None);
         let fault = fault.in_group(&GroupId::Unnamed).at_index(index).at_term(term);
         let fault = fault.at(source.place(ghost.offset_bytes, ghost.len_bytes));
         faults.push(match is_harmless(index) {
@@ -49,7 +49,7 @@ pub fn faults(
     let unreported = ghosts.entry_count().saturating_sub(faults.len() as u64);
     if unreported > 0 {
         let found = format!("{unreported} more deleted entries that reappear after a restart");
-        let fault = fault_with_message(Code::R104, found).in_group(&GroupId::Unnamed);
+        let fault = fault_with_message(Code::GHOST, found).in_group(&GroupId::Unnamed);
         // The unreported ghosts have the highest indexes. If the last is harmless, all of them are.
         faults.push(match ghosts.bounds().is_some_and(|ghosts| is_harmless(ghosts.last())) {
             true => fault.as_severity(Severity::Warning),

@@ -154,7 +154,7 @@ impl RaftFastlogStore {
             self.unchecked_bytes()
         );
         let words = [unchecked, self.writers.clone()];
-        words.map(|found| fault_with_message(Code::R128, found).in_group(&GroupId::Unnamed))
+        words.map(|found| fault_with_message(Code::UNCHECKED, found).in_group(&GroupId::Unnamed))
     }
 }
 
@@ -195,7 +195,7 @@ impl LogSource for RaftFastlogStore {
 
 impl RecordScan for RaftFastlogStore {
     fn scan(&self, visit: &mut dyn FnMut(Record) -> ControlFlow<()>) -> Result<(), StoreError> {
-        let is_damaged = self.faults.iter().any(|fault| fault.code == Code::R115);
+        let is_damaged = self.faults.iter().any(|fault| fault.code == Code::DAMAGE);
         let tail_status = if is_damaged { RecordStatus::Damaged } else { RecordStatus::Torn };
         scan::scan(&self.source, &self.replay, &self.entries, tail_status, visit)
     }
@@ -204,7 +204,7 @@ impl RecordScan for RaftFastlogStore {
 impl Store for RaftFastlogStore {
     fn remedy(&self, fault: &Fault) -> Option<Remedy> {
         let has_intact_entries = self.replay.incomplete.as_ref()?.intact_entry_count() > 0;
-        (fault.code == Code::R114 && has_intact_entries)
+        (fault.code == Code::TORN_WRITE && has_intact_entries)
             .then_some(Remedy::Repair(RepairEffect::Saves))
     }
 
@@ -233,7 +233,7 @@ impl Store for RaftFastlogStore {
         let superseded = counts.entries.saturating_sub(live)
             + counts.keys.saturating_sub(self.stable.len() as u64)
             + counts.deletions;
-        let is_torn = self.faults.iter().any(|fault| fault.code == Code::R114);
+        let is_torn = self.faults.iter().any(|fault| fault.code == Code::TORN_WRITE);
         let torn_bytes = self.source.size_bytes.saturating_sub(self.replay.end);
         Ok(Checked {
             faults: [&self.faults[..], &self.ghost_faults, &self.unchecked_notes()].concat(),

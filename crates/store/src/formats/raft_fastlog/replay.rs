@@ -257,6 +257,7 @@ impl Replay {
         let expected = format!("at most {KEYS_MAX} keys of {STABLE_BYTES_MAX} bytes together");
         let kind = FaultKind::field("number or size of the state keys", expected, "higher");
         let place = source.place(record_at, end.saturating_sub(record_at));
-        self.faults.push(Fault::new(Code::R125, kind).at(place).in_group(&GroupId::Unnamed));
+        self.faults
+            .push(Fault::new(Code::IMPOSSIBLE_STATE, kind).at(place).in_group(&GroupId::Unnamed));
     }
 }

@@ -59,7 +59,7 @@ impl RaftFastlogSalvage {
         // Read the log as the server held it in memory, so that deleted entries stay deleted.
         let reading = Reading::Meant;
         let mut store = RaftFastlogStore::open_watched(fs.as_ref(), path, reading, writers, watch)?;
-        let is_damaged = store.opening_faults().iter().any(|fault| fault.code == Code::R115);
+        let is_damaged = store.opening_faults().iter().any(|fault| fault.code == Code::DAMAGE);
         // An entry with index 0 counts as damage: no server writes one, and the repaired log could
         // not hold it.
         let has_index_0 = store.entries.bounds().is_some_and(|all| all.first() == LogIndex(0));
@@ -93,25 +93,25 @@ impl RaftFastlogSalvage {
                 len_bytes: range.end - range.start,
             };
             salvaged.add_dropped(
-                fault_with_message(Code::R115, found).at(place).in_group(&GroupId::Unnamed),
+                fault_with_message(Code::DAMAGE, found).at(place).in_group(&GroupId::Unnamed),
             );
         }
         for fault in &store.faults {
             // A stable key with an impossible value is copied unchanged.
-            if fault.code == Code::R125 {
+            if fault.code == Code::IMPOSSIBLE_STATE {
                 salvaged.odd.push(fault.clone());
                 continue;
             }
             // This damage could not be replaced with no-op records, so entries after the last
             // readable one may be lost.
-            if fault.code == Code::R115 {
+            if fault.code == Code::DAMAGE {
                 salvaged.open_end.get_or_insert(store.entries.bounds().map(IndexRange::last));
             }
             salvaged.add_dropped(fault.clone());
         }
         let ghosts = store.replay.ghosts.entry_count();
         let found = format!("deleted entries that reappear after a restart: {ghosts}");
-        let fault = fault_with_message(Code::R104, found).as_severity(Severity::Warning);
+        let fault = fault_with_message(Code::GHOST, found).as_severity(Severity::Warning);
         let warnings =
             if ghosts > 0 { vec![fault.in_group(&GroupId::Unnamed)] } else { Vec::new() };
         Ok(RaftFastlogSalvage { store, salvaged, mended: mended_places, warnings })
@@ -225,7 +225,7 @@ fn keep_complete_entries(
     overlay: &mut CorrectedView,
     store: &RaftFastlogStore,
 ) -> Result<Option<Fault>, StoreError> {
-    let (source, is_torn) = (&store.source, |fault: &Fault| fault.code == Code::R114);
+    let (source, is_torn) = (&store.source, |fault: &Fault| fault.code == Code::TORN_WRITE);
     let Some(incomplete) = store.replay.incomplete.filter(|_| store.faults.iter().any(is_torn))
     else {
         return Ok(None);
@@ -254,7 +254,11 @@ fn keep_complete_entries(
          interrupted the server, no acknowledged entry is missing. If this is a copy that was cut \
          off, more entries are missing: take another copy"
     );
-    Ok(Some(fault_with_message(Code::R114, found).at(source.rest(end)).in_group(&GroupId::Unnamed)))
+    Ok(Some(
+        fault_with_message(Code::TORN_WRITE, found)
+            .at(source.rest(end))
+            .in_group(&GroupId::Unnamed),
+    ))
 }
 
 /// Rewrites the header of a record if its entry count is wrong.

@@ -33,7 +33,7 @@ pub fn tail_fault(
     let fault = match incomplete.stop {
         Stop::End => return Ok(None),
         Stop::TooLarge { what, value, limit } => {
-            Fault::new(Code::R115, FaultKind::Bounds { what, value, limit })
+            Fault::new(Code::DAMAGE, FaultKind::Bounds { what, value, limit })
         }
         Stop::Zeros { at } => zeros_fault(incomplete, source.size_bytes.saturating_sub(at)),
         Stop::NoRecord { byte } => {
@@ -43,7 +43,7 @@ pub fn tail_fault(
                 format!("no record begins here{next}; nothing from here on is read; {REFUSED}");
             let found = Some(format!("{byte:02x}"));
             fault_with_expected(
-                Code::R115,
+                Code::DAMAGE,
                 message,
                 "a record marker (hex 28, 29, 5b or 5d)",
                 found,
@@ -57,7 +57,12 @@ pub fn tail_fault(
                      begins at {at}: a length or a count was changed; nothing from here on is \
                      read; {REFUSED}"
                 );
-                fault_with_expected(Code::R115, message, format!("an end at {at} or before"), None)
+                fault_with_expected(
+                    Code::DAMAGE,
+                    message,
+                    format!("an end at {at} or before"),
+                    None,
+                )
             }
         },
     };
@@ -74,7 +79,7 @@ fn zeros_fault(incomplete: &Incomplete, zero_bytes: u64) -> Fault {
         None => "the record before them may be incomplete".to_owned(),
     };
     fault_with_message(
-        Code::R114,
+        Code::TORN_WRITE,
         format!("the file ends in {zero_bytes} zero bytes: {what}; {REFUSED}"),
     )
 }
@@ -94,7 +99,7 @@ fn torn_fault(incomplete: &Incomplete, needed_bytes: u64) -> Fault {
     };
     let left_out = left_out(incomplete);
     fault_with_message(
-        Code::R114,
+        Code::TORN_WRITE,
         format!("the last record is torn: {what}; {left_out}; {REFUSED}"),
     )
 }

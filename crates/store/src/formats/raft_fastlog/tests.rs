@@ -196,7 +196,7 @@ fn only_the_last_value_of_a_key_is_kept() {
     assert_eq!(found.hard.term, Some(Term(2)));
     assert_eq!(found.stable.len(), 2);
     let codes: Vec<Code> = store.opening_faults().iter().map(|fault| fault.code).collect();
-    assert_eq!(codes, [Code::R125], "a term of five bytes");
+    assert_eq!(codes, [Code::IMPOSSIBLE_STATE], "a term of five bytes");
     let mut statuses = Vec::new();
     let scanned = store.scan(&mut |record| {
         statuses.push((record.kind, record.status));
@@ -224,7 +224,11 @@ fn a_rewritten_file_is_read_in_index_order() {
     assert_eq!(found.len(), 5_000);
     let checked = store.check(Level::Full, &mut |_| ControlFlow::Continue(())).expect("checked");
     // R128 only notes that the format has no checksums.
-    assert!(checked.faults.iter().all(|fault| fault.code == Code::R128), "{:?}", checked.faults);
+    assert!(
+        checked.faults.iter().all(|fault| fault.code == Code::UNCHECKED),
+        "{:?}",
+        checked.faults
+    );
 }
 
 #[test]

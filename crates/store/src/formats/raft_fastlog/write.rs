@@ -64,7 +64,8 @@ impl RaftFastlogSink {
     fn add_entry(&mut self, entry: &Entry) -> Result<(), StoreError> {
         let data = entry.payload_bytes();
         let invalid = |kind| {
-            let fault = Fault::new(Code::R122, kind).at_index(entry.index).at_term(entry.term);
+            let fault =
+                Fault::new(Code::UNDECODABLE, kind).at_index(entry.index).at_term(entry.term);
             StoreError::from(fault.in_group(&GroupId::Unnamed))
         };
         if data.len() as u64 > DATA_BYTES_MAX {

@@ -4,11 +4,12 @@ use std::path::{Path, PathBuf};
 
 use crate::api::{Format, Profile, SinkOptions, Store, StoreError};
 use crate::formats::content::{Content, SEGMENTS_PROBED, content};
-use crate::formats::driver::{Driver, FileStart, Opening, Writing};
+use crate::formats::driver::{Driver, FileStart, Opening, UsualPlace, Writing};
 use crate::formats::raft_wal::format::MAGIC_AND_VERSION;
 use crate::formats::raft_wal::{META_FILE, PROFILE, RaftWalSalvage, RaftWalSink, RaftWalStore};
 use crate::salvage::Salvage;
 use crate::target::{LogSink, Target};
+use raftlog_model::{Fault, Finding};
 use raftlog_vfs::Fs;
 
 pub(crate) struct RaftWalDriver;
@@ -40,6 +41,7 @@ impl Driver for RaftWalDriver {
         fs: &dyn Fs,
         _dir: &Path,
         names: &[PathBuf],
+        _is_usual_place: UsualPlace,
     ) -> Result<Option<Vec<String>>, StoreError> {
         let is_part = |content: &Content| matches!(content, Content::Part(Format::RaftWal, _));
         let mut segment = None;
@@ -77,16 +79,23 @@ impl Driver for RaftWalDriver {
     }
 
     fn open(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Store>, StoreError> {
+        self.open_or_find(opening)?.map_err(|finding| Fault::from(&*finding).into())
+    }
+
+    fn open_or_find(
+        &self,
+        opening: &mut Opening<'_>,
+    ) -> Result<Result<Box<dyn Store>, Box<Finding>>, StoreError> {
         let (fs, path) = (opening.fs, opening.store);
         let store = match opening.options.live {
-            true => RaftWalStore::open_live(fs, path)?,
+            true => Ok(RaftWalStore::open_live(fs, path)?),
             false => {
                 let lock = opening.lock_if_there(&path.join(META_FILE))?;
-                RaftWalStore::open(fs, path, lock)?
+                RaftWalStore::open_unless_list_is_lost(fs, path, lock)?
             }
         };
-        opening.evidence.extend(store.evidence());
-        Ok(Box::new(store))
+        opening.evidence.extend(store.iter().flat_map(RaftWalStore::evidence));
+        Ok(store.map(|store| Box::new(store) as _))
     }
 
     fn salvage(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Salvage>, StoreError> {

@@ -193,13 +193,14 @@ impl<'s> SegmentReader<'s> {
         let Some(max) = self.segment.max else { return Ok(false) };
         let name = format!("{next} to {max}");
         let kind = FaultKind::Missing { what: "the range of entries", name };
-        Err(Fault::new(Code::R115, kind).at(self.file.rest(at)).at_index(LogIndex(next)).into())
+        Err(Fault::new(Code::DAMAGE, kind).at(self.file.rest(at)).at_index(LogIndex(next)).into())
     }
 
     /// Decodes the entry in `frame`, which should have the index `index`.
     fn entry(&mut self, frame: EntryFrame, index: LogIndex) -> Result<Located, StoreError> {
         let place = frame.place(self.file);
-        let undecodable = |kind| Fault::new(Code::R122, kind).at(place.clone()).at_index(index);
+        let undecodable =
+            |kind| Fault::new(Code::UNDECODABLE, kind).at(place.clone()).at_index(index);
         if u64::from(frame.payload_bytes) > PAYLOAD_BYTES_MAX {
             return Err(undecodable(too_large(frame.payload_bytes.into())).into());
         }

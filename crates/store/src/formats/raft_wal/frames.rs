@@ -95,7 +95,7 @@ impl Batch {
             found: format!("{:08x}", self.computed_checksum),
         };
         let place = file.place(self.start, self.end().saturating_sub(self.start));
-        Fault::new(Code::R115, kind).at(place)
+        Fault::new(Code::DAMAGE, kind).at(place)
     }
 }
 

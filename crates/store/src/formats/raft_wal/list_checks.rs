@@ -23,18 +23,21 @@ pub(super) fn list_faults(state: &SegmentList, place: Option<&Place>) -> Vec<Fau
     for (info, next) in infos.iter().zip(infos.iter().skip(1)) {
         if !info.is_sealed() {
             let words = format!("{} is not sealed, although {} follows", name(info), name(next));
-            found.push((Code::R116, format!("{words}: raft-wal refuses to open this log")));
+            found
+                .push((Code::MISSING_FILES, format!("{words}: raft-wal refuses to open this log")));
         } else if info.max_index.checked_add(1) != Some(next.base_index.max(next.min_index)) {
             let words = format!("{} ends at {}", name(info), info.max_index);
-            found
-                .push((Code::R116, format!("{words}, but {} does not continue there", name(next))));
+            found.push((
+                Code::MISSING_FILES,
+                format!("{words}, but {} does not continue there", name(next)),
+            ));
         }
     }
     for info in sealed().filter(|info| info.max_index < info.min_index) {
         let (min, max) = (info.min_index, info.max_index);
         let words = format!("{} is sealed without an entry", name(info));
         found.push((
-            Code::R116,
+            Code::MISSING_FILES,
             format!("{words}: the list says that its first index is {min} and its last one {max}"),
         ));
     }
@@ -47,12 +50,12 @@ pub(super) fn list_faults(state: &SegmentList, place: Option<&Place>) -> Vec<Fau
             name(info),
             entries.words()
         );
-        found.push((Code::R121, words));
+        found.push((Code::REFUSED_DATA, words));
     }
     if infos.last().is_some_and(SegmentInfo::is_sealed) {
         let words = "every segment is sealed: raft-wal begins a new segment at index 1, which \
                      overwrites the existing segment that begins at that index";
-        found.push((Code::R121, words.to_owned()));
+        found.push((Code::REFUSED_DATA, words.to_owned()));
     }
     let next = state.next_segment_id;
     if let Some(info) = infos.iter().find(|info| info.id >= next) {
@@ -61,7 +64,7 @@ pub(super) fn list_faults(state: &SegmentList, place: Option<&Place>) -> Vec<Fau
              one: raft-wal may remove the wrong file",
             name(info)
         );
-        found.push((Code::R121, words));
+        found.push((Code::REFUSED_DATA, words));
     }
     let fault = |(code, words)| Fault { place: place.cloned(), ..fault_with_message(code, words) };
     found.into_iter().map(fault).collect()
@@ -85,22 +88,24 @@ pub(super) fn stray_files(
         let (code, words) = match (SegmentName::parse(&name), &advice) {
             (Some(found), _) if segments.iter().any(|one| one.name == found) => continue,
             (Some(found), _) if newer.contains(&found) => continue,
-            (Some(_), _) => (Code::R117, "a segment that is not in the list; raft-wal removes it"),
-            (None, Some(advice)) => (Code::R117, advice.as_str()),
+            (Some(_), _) => {
+                (Code::STRAY_FILES, "a segment that is not in the list; raft-wal removes it")
+            }
+            (None, Some(advice)) => (Code::STRAY_FILES, advice.as_str()),
             (None, None) if name.ends_with(SUFFIX) => (
-                Code::R121,
+                Code::REFUSED_DATA,
                 "raft-wal treats this as a malformed segment name, and refuses to open the \
                  log",
             ),
             (None, None) if name == format!("{META_FILE}.tmp") => {
-                (Code::R117, "left by an interrupted first start")
+                (Code::STRAY_FILES, "left by an interrupted first start")
             }
             (None, None) => continue,
         };
         let size_bytes = fs.symlink_metadata(&path).map_or(0, |found| found.size_bytes);
         let file = Arc::from(path.as_path());
         let place = Place { file, offset_bytes: 0, len_bytes: size_bytes };
-        let severity = if code == Code::R121 { Severity::Error } else { code.severity() };
+        let severity = if code == Code::REFUSED_DATA { Severity::Error } else { code.severity() };
         faults.push(
             fault_with_message(code, format!("{name}: {words}")).at(place).as_severity(severity),
         );

@@ -250,7 +250,7 @@ impl MetaDb {
         let place = self.list_at.clone().unwrap_or_else(|| self.place());
         self.list_corrections.extend(wrong.into_iter().map(|wrong| {
             let found = format!("the segment list is damaged: it says that {wrong}");
-            fault_with_message(Code::R116, found).at(place.clone())
+            fault_with_message(Code::MISSING_FILES, found).at(place.clone())
         }));
         self.segment_list.segments = Some(infos);
         Ok(())
@@ -278,7 +278,7 @@ fn read_list(pages: &Pages, root: &Root) -> Result<Option<(SegmentList, Place)>,
                     expected: "JSON as raft-wal writes it".to_owned(),
                     found: format!("not valid: {error}"),
                 };
-                Err(Fault::new(Code::R119, kind).at(place).into())
+                Err(Fault::new(Code::DAMAGED_DATABASE, kind).at(place).into())
             }
         };
     }

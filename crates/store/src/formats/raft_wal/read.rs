@@ -7,6 +7,7 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
 
+use crate::api::Examined;
 use crate::api::follow::Follow;
 use crate::api::not_understood::checked_entry_error;
 use crate::api::{
@@ -28,6 +29,7 @@ use crate::formats::raft_wal::unlisted::{
 };
 use crate::formats::raft_wal::{META_FILE, PROFILE, scan};
 use crate::io::files::{OpenFiles, metadata};
+use raftlog_model::Finding;
 use raftlog_model::{
     Code, Fault, FaultKind, GroupId, IndexRange, KnownFaults, LogIndex, LogState, Place,
 };
@@ -42,6 +44,8 @@ pub struct RaftWalStore {
     /// Faults found in the segment list and in the tail.
     faults: Vec<Fault>,
     files: Vec<StoreFile>,
+    /// The one finding of this reader that has a remedy of its own. `faults` has its view.
+    unlisted: Option<Finding>,
     /// Device and inode of `wal-meta.db`; `None` if the file was replaced while it was read.
     pub(super) identity: Option<(u64, u64)>,
     /// Keeps the server from writing while the log is read.
@@ -65,10 +69,19 @@ impl RaftWalStore {
         dir: &Path,
         lock: Option<Box<dyn Held>>,
     ) -> Result<RaftWalStore, StoreError> {
+        RaftWalStore::open_unless_list_is_lost(fs, dir, lock)?
+            .map_err(|lost| Fault::from(&*lost).into())
+    }
+
+    pub(super) fn open_unless_list_is_lost(
+        fs: &Arc<dyn Fs>,
+        dir: &Path,
+        lock: Option<Box<dyn Held>>,
+    ) -> Result<Result<RaftWalStore, Box<Finding>>, StoreError> {
         let (meta, identity) = read_meta_with_identity(fs.as_ref(), dir)?;
         match lost_list_fault(fs.as_ref(), dir, &meta)? {
-            Some(fault) => Err(fault.into()),
-            None => RaftWalStore::open_listed(fs, dir, lock, (meta, identity)),
+            Some(finding) => Ok(Err(Box::new(finding))),
+            None => RaftWalStore::open_listed(fs, dir, lock, (meta, identity)).map(Ok),
         }
     }
 
@@ -86,20 +99,24 @@ impl RaftWalStore {
             Err(StoreError::Fault(fault)) => unreadable(*fault),
             // `wal-meta.db` lacks raft-wal's buckets.
             Err(StoreError::NotFound { reason, .. }) => {
-                unreadable(fault_with_message(Code::R119, reason))
+                unreadable(fault_with_message(Code::DAMAGED_DATABASE, reason))
             }
             found => found?,
         };
-        meta.list_fault = lost_list_fault(fs.as_ref(), dir, &meta)?;
+        meta.list_fault = lost_list_fault(fs.as_ref(), dir, &meta)?.as_ref().map(Fault::from);
         if meta.list_fault.is_some() {
             meta.segment_list = list_by_names(fs.as_ref(), dir)?;
         } else {
             meta.correct_list(fs.as_ref(), dir, snapshot)?;
             let newer = newer_segments(fs, dir, &meta)?;
             meta.segment_list = list_with_newer(fs.as_ref(), dir, &meta.segment_list, &newer.names);
-            meta.list_fault = newer.fault;
+            meta.list_fault = newer.fault.as_ref().map(Fault::from);
         }
         RaftWalStore::open_listed(fs, dir, None, (meta, identity))
+    }
+
+    fn finding_of(&self, fault: Fault) -> Finding {
+        self.unlisted.clone().filter(|it| it.is_shown_by(&fault)).unwrap_or_else(|| fault.into())
     }
 
     /// Opens the segments that `meta` lists. `identity` is the device and inode of `wal-meta.db`.
@@ -142,12 +159,13 @@ impl RaftWalStore {
             segments.push(segment);
         }
         let newer = newer_segments(fs, dir, &meta)?;
-        faults.extend(newer.fault);
+        faults.extend(newer.fault.as_ref().map(Fault::from));
+        let unlisted = newer.fault.map(|finding| finding.in_group(&GroupId::Unnamed));
         faults.extend(stray_files(fs.as_ref(), dir, &segments, &newer.names)?);
         faults.extend(tail_faults(&segments, &meta)?);
         let faults = faults.into_iter().map(|fault| fault.in_group(&GroupId::Unnamed)).collect();
         let (fs, _lock) = (Arc::clone(fs), lock);
-        Ok(RaftWalStore { fs, meta, segments, faults, files, identity, _lock })
+        Ok(RaftWalStore { fs, meta, segments, faults, unlisted, files, identity, _lock })
     }
 
     /// Like [`RaftWalStore::open`], for a log that another process is still writing. Retries if the
@@ -171,7 +189,8 @@ impl RaftWalStore {
                 // (R116) is not a fault.
                 let is_in_tail = |place: &Place| place.file == tail;
                 store.faults.retain(|fault| {
-                    fault.code != Code::R116 || !fault.place.as_ref().is_some_and(is_in_tail)
+                    fault.code != Code::MISSING_FILES
+                        || !fault.place.as_ref().is_some_and(is_in_tail)
                 });
             }
             reads += 1;
@@ -237,7 +256,7 @@ fn read_meta_with_identity(
     if is_missing(fs, &path) {
         let name = path.display().to_string();
         let kind = FaultKind::Missing { what: "list of segments", name };
-        return Ok((MetaDb::unreadable(&path, Fault::new(Code::R116, kind)), None));
+        return Ok((MetaDb::unreadable(&path, Fault::new(Code::MISSING_FILES, kind)), None));
     }
     let identity = || fs.metadata(&path).ok().map(|found| found.identity);
     let before = identity();
@@ -362,6 +381,20 @@ impl Store for RaftWalStore {
 
     fn opening_faults(&self) -> &[Fault] {
         &self.faults
+    }
+
+    fn opening_findings(&self) -> Vec<Finding> {
+        self.faults.iter().cloned().map(|fault| self.finding_of(fault)).collect()
+    }
+
+    fn examine(
+        &self,
+        level: Level,
+        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
+    ) -> Result<Examined, StoreError> {
+        let Checked { faults, checked_bytes, torn_bytes, counts } = self.check(level, progress)?;
+        let findings = faults.into_iter().map(|fault| self.finding_of(fault)).collect();
+        Ok(Examined { findings, checked_bytes, torn_bytes, counts })
     }
 
     /// Both levels read every segment completely, because no shorter check finds all damage.

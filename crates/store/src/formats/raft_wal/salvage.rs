@@ -30,8 +30,14 @@ use raftlog_vfs::{Fs, Held};
 
 /// Codes of faults that mean lost data: an incomplete write (R114), damage (R115, R119), missing
 /// files (R116), and entries that have a wrong index (R120) or cannot be decoded (R122).
-const LOSS_CODES: [Code; 6] =
-    [Code::R114, Code::R115, Code::R116, Code::R119, Code::R120, Code::R122];
+const LOSS_CODES: [Code; 6] = [
+    Code::TORN_WRITE,
+    Code::DAMAGE,
+    Code::MISSING_FILES,
+    Code::DAMAGED_DATABASE,
+    Code::WRONG_INDEX,
+    Code::UNDECODABLE,
+];
 
 /// A damaged raft-wal directory, opened for repair.
 pub struct RaftWalSalvage {
@@ -137,8 +143,8 @@ impl RaftWalSalvage {
         // The term and vote are in the same file as the segment list, so they are stale if the list
         // is older than a segment (R116), or if an older BoltDB commit was read (R123).
         let is_list_older =
-            store.meta.list_fault.as_ref().is_some_and(|fault| fault.code == Code::R116);
-        let is_commit_older = checked.faults.iter().any(|fault| fault.code == Code::R123);
+            store.meta.list_fault.as_ref().is_some_and(|fault| fault.code == Code::MISSING_FILES);
+        let is_commit_older = checked.faults.iter().any(|fault| fault.code == Code::OLDER_COMMIT);
         if !store.meta.is_stable_complete {
             salvaged.state = StateOrigin::Lost;
         } else if is_list_older || is_commit_older {
@@ -180,7 +186,7 @@ fn may_lose_end(store: &RaftWalStore, faults: &[Fault]) -> bool {
     let end = tail.survey.get().map_or(0, |survey| survey.end);
     let is_after_end = |fault: &Fault| {
         let place = fault.place.as_ref().filter(|place| place.file == tail.path);
-        fault.code == Code::R116 && place.is_some_and(|place| place.offset_bytes >= end)
+        fault.code == Code::MISSING_FILES && place.is_some_and(|place| place.offset_bytes >= end)
     };
     tail.file.is_none() || faults.iter().any(is_after_end)
 }

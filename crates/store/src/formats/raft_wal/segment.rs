@@ -116,13 +116,15 @@ impl Segment {
     pub fn missing_file_fault(&self) -> Fault {
         let (name, first) = (self.name.file_name(), self.first_live());
         let fault = match (self.max, self.may_never_have_been_created) {
-            (Some(_), _) => Fault::new(Code::R116, FaultKind::Missing { what: "segment", name }),
+            (Some(_), _) => {
+                Fault::new(Code::MISSING_FILES, FaultKind::Missing { what: "segment", name })
+            }
             (None, true) => {
                 let found = format!(
                     "the last segment {name} is missing, because of a crash before it was \
                      created; no entry is lost"
                 );
-                fault_with_message(Code::R116, found).as_severity(Severity::Warning)
+                fault_with_message(Code::MISSING_FILES, found).as_severity(Severity::Warning)
             }
             (None, false) => {
                 let found = format!(
@@ -130,7 +132,7 @@ impl Segment {
                      lost, unless the server crashed just before it created the file. raft-wal \
                      would begin an empty segment and report nothing"
                 );
-                fault_with_message(Code::R116, found)
+                fault_with_message(Code::MISSING_FILES, found)
             }
         };
         fault.at(self.place(0, 0)).at_index(LogIndex(first))
@@ -206,7 +208,7 @@ impl Segment {
             );
             (found, Severity::Warning)
         };
-        let fault = fault_with_message(Code::R116, found)
+        let fault = fault_with_message(Code::MISSING_FILES, found)
             .at(file.rest(survey.end))
             .at_index(LogIndex(first));
         Ok(Some(fault.as_severity(severity)))
@@ -236,24 +238,24 @@ impl Segment {
                             .to_owned(),
                     });
                 }
-                (Code::R115, HEXLOWER.encode(&MAGIC_AND_VERSION), HEXLOWER.encode(begin))
+                (Code::DAMAGE, HEXLOWER.encode(&MAGIC_AND_VERSION), HEXLOWER.encode(begin))
             }
             Some(header) if header.name != self.name => {
                 // The checksum of the first batch also covers the header. If that checksum is
                 // wrong, this may be the right segment with a damaged byte in its header.
                 let is_damaged = is_first_batch_sound(file)? == Some(false);
-                let code = if is_damaged { Code::R115 } else { Code::R116 };
+                let code = if is_damaged { Code::DAMAGE } else { Code::MISSING_FILES };
                 (code, self.name.file_name(), header.name.file_name())
             }
             Some(header) if header.codec != CODEC => {
-                (Code::R115, format!("codec {CODEC}"), format!("codec {}", header.codec))
+                (Code::DAMAGE, format!("codec {CODEC}"), format!("codec {}", header.codec))
             }
             Some(_) => return Ok(HeaderState::Valid),
         };
         let kind = FaultKind::Field { what: "header of a segment", expected, found };
         let fault = Box::new(Fault::new(code, kind).at(self.place(0, HEADER_BYTES)));
         Ok(match code {
-            Code::R116 => HeaderState::OtherSegment(fault),
+            Code::MISSING_FILES => HeaderState::OtherSegment(fault),
             _ => HeaderState::Damaged(fault),
         })
     }

@@ -150,7 +150,7 @@ pub fn survey(
             let words = format!("{more_faults} more damaged batches in this segment");
             found
                 .faults
-                .push(fault_with_message(Code::R115, words).at(segment.place(0, found.end)));
+                .push(fault_with_message(Code::DAMAGE, words).at(segment.place(0, found.end)));
         }
         return Ok(Some(found));
     }
@@ -290,7 +290,8 @@ impl Surveyor<'_> {
     /// Adds a fault for data that raft-wal refuses or misreads (R121).
     fn add_misread(&mut self, found: String, offset_bytes: u64, len_bytes: u64) {
         self.add_fault(
-            fault_with_message(Code::R121, found).at(self.segment.place(offset_bytes, len_bytes)),
+            fault_with_message(Code::REFUSED_DATA, found)
+                .at(self.segment.place(offset_bytes, len_bytes)),
         );
     }
 
@@ -365,7 +366,7 @@ impl Surveyor<'_> {
         let expected = lost.map_or("undamaged data".to_owned(), IndexRange::words);
         let from = before.offset.max(HEADER_BYTES);
         let place = segment.place(from, start.saturating_sub(from));
-        let mut fault = fault_with_expected(Code::R115, message, expected, None).at(place);
+        let mut fault = fault_with_expected(Code::DAMAGE, message, expected, None).at(place);
         if let Some(lost) = lost {
             fault = fault.at_index(lost.first());
             push(&mut self.found.pieces, Err(Box::new(fault.clone())));
@@ -394,7 +395,7 @@ impl Surveyor<'_> {
         let expected = format!("entries up to {max}");
         let found = last.map_or("no entry".to_owned(), |last| format!("entries up to {last}"));
         let at = end.map_or(self.found.end, |end| end.at);
-        fault_with_expected(Code::R115, message, expected, Some(found)).at(self.file.rest(at))
+        fault_with_expected(Code::DAMAGE, message, expected, Some(found)).at(self.file.rest(at))
     }
 
     /// Checks the end of the tail, keeping what raft-wal would keep at startup. If the tail is
@@ -467,7 +468,7 @@ fn decode_piece(
     index: LogIndex,
 ) -> Result<Piece, StoreError> {
     let damaged = |kind| {
-        let fault = Fault::new(Code::R122, kind).at(frame.place(file));
+        let fault = Fault::new(Code::UNDECODABLE, kind).at(frame.place(file));
         Ok(Err(Box::new(fault.at_index(index))))
     };
     let encoded_bytes = u64::from(frame.payload_bytes);
@@ -513,7 +514,7 @@ pub fn wrong_index(index: LogIndex, inside: LogIndex, file: &Source, frame: Entr
         expected: format!("{index}, because of its position"),
         found: inside.to_string(),
     };
-    Fault::new(Code::R120, kind).at(frame.place(file)).at_index(index)
+    Fault::new(Code::WRONG_INDEX, kind).at(frame.place(file)).at_index(index)
 }
 
 /// The fault for an entry that is too large for raft-wal to read.

@@ -152,9 +152,9 @@ pub fn torn_end_fault(
             // A write that is under way has no commit yet, so this one may have been acknowledged.
             Some(_) => {
                 let expected = "the checksum in the batch's commit".to_owned();
-                Fault::new(Code::R114, raftlog_model::FaultKind::Rule { expected, found })
+                Fault::new(Code::TORN_WRITE, raftlog_model::FaultKind::Rule { expected, found })
             }
-            None => fault_with_message(Code::R114, found),
+            None => fault_with_message(Code::TORN_WRITE, found),
         }
     };
     fault.at(segment.place(from, torn_bytes)).at_index(LogIndex(next))
@@ -183,5 +183,5 @@ fn incomplete_copy_fault(segment: &Segment, next: u64) -> Fault {
          file, a crash may have torn the last write.)"
     );
     let found = format!("{size_bytes} bytes");
-    fault_with_expected(Code::R116, message, format!("{recorded} bytes"), Some(found))
+    fault_with_expected(Code::MISSING_FILES, message, format!("{recorded} bytes"), Some(found))
 }

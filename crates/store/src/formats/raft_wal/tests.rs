@@ -358,7 +358,7 @@ fn a_later_version_of_the_format_is_unsupported_and_not_damage() {
     bytes[7] = 1;
     // Byte 7 is the version. As long as the checksum does not match, the changed byte counts as
     // damage. It counts as a later version only after the checksum has been corrected.
-    assert_eq!(codes(&open(&bytes).expect("opened")), [Code::R115, Code::R115]);
+    assert_eq!(codes(&open(&bytes).expect("opened")), [Code::DAMAGE, Code::DAMAGE]);
     let commit_at = tail.starts[1] - 8;
     let crc = crc32c_resumed(0, &bytes[..commit_at]);
     bytes[commit_at..commit_at + 8].copy_from_slice(&FrameHeader::Commit(crc).bytes());
@@ -395,7 +395,7 @@ fn an_empty_log_differs_from_a_log_that_lost_its_entries() {
     assert_eq!(fs.metadata(&path(tail)).expect("the tail").size_bytes, 64 << 20);
     let file = fs.open(&path(tail), OpenMode::ReadWrite).expect("opened");
     file.write_at(0, &[0; 64]).expect("written");
-    assert_eq!(faults(&opened(&fs)), [(Code::R116, Severity::Warning)]);
+    assert_eq!(faults(&opened(&fs)), [(Code::MISSING_FILES, Severity::Warning)]);
 }
 
 #[test]
@@ -423,7 +423,7 @@ fn raftlog_keeps_as_much_of_a_tail_as_raft_wal() {
     assert_eq!(faults(&whole), NO_FAULTS);
     // Preallocated zeros are not a torn write.
     assert_eq!(faults(&with_tail(|_, bytes| bytes.resize(1 << 20, 0))), NO_FAULTS);
-    let torn = [(Code::R114, Severity::Warning)];
+    let torn = [(Code::TORN_WRITE, Severity::Warning)];
     let cases: [(&str, Change, u64); 6] = [
         ("wrong bit in the last batch", Box::new(|raw, bytes| bytes[raw.starts[2] + 20] ^= 1), 55),
         ("last commit cut off", Box::new(|_, bytes| cut_bytes(bytes, 8)), 55),
@@ -468,23 +468,23 @@ fn damage_that_raft_wal_does_not_see_is_reported() {
     // A damaged batch in the middle: raft-wal returns it, and raftlog leaves it out.
     let readable = || [all(1..=40), all(56..=60)].concat();
     let store = with_tail(|raw, bytes| bytes[raw.starts[1] + 20] ^= 1);
-    assert_eq!(indexes_and_fault_codes(&store), (readable(), vec![Code::R115]));
-    assert_eq!(faults(&store), [(Code::R115, Severity::Error)]);
+    assert_eq!(indexes_and_fault_codes(&store), (readable(), vec![Code::DAMAGE]));
+    assert_eq!(faults(&store), [(Code::DAMAGE, Severity::Error)]);
     // Here the third batch is torn and the second is damaged. raft-wal does not notice the damage,
     // because it trusts the last committed batch if an entry follows that batch.
     let store = with_tail(|raw, bytes| {
         cut_from(bytes, raw.starts[2] + 100);
         bytes[raw.starts[1] + 20] ^= 1;
     });
-    assert_eq!(indexes_and_fault_codes(&store), (all(1..=40), vec![Code::R115]));
-    assert_eq!(codes(&store), [Code::R114, Code::R115]);
+    assert_eq!(indexes_and_fault_codes(&store), (all(1..=40), vec![Code::DAMAGE]));
+    assert_eq!(codes(&store), [Code::TORN_WRITE, Code::DAMAGE]);
     // raft-wal's recovery ends at a frame header of zeros or of an unknown type (9). This is not a
     // torn write if complete batches follow. raftlog also reads these batches.
     for byte in [0u8, 9] {
         let store = with_tail(|raw, bytes| bytes[raw.starts[1]..][..8].fill(byte));
-        assert_eq!(indexes_and_fault_codes(&store), (readable(), vec![Code::R115]), "{byte}");
+        assert_eq!(indexes_and_fault_codes(&store), (readable(), vec![Code::DAMAGE]), "{byte}");
         assert_eq!(read(&store, range(56, 60)).len(), 5);
-        assert_eq!(codes(&store), [Code::R115], "{byte}");
+        assert_eq!(codes(&store), [Code::DAMAGE], "{byte}");
         let messages = checked(&store).faults.iter().map(ToString::to_string).collect::<String>();
         assert!(messages.contains("entries 56 to 60 can be read"), "{messages}");
         let is_listed = |one: &Record| one.range == Some(range(60, 60));
@@ -497,9 +497,9 @@ fn damage_that_raft_wal_does_not_see_is_reported() {
             bytes.resize(1 << 20, 0);
             bytes[raw.starts[2] - 8..][..8].copy_from_slice(&[kind, 0, 0, 0, 0, 0, 8, 0]);
         });
-        assert_eq!(indexes_and_fault_codes(&store), (readable(), vec![Code::R115]));
+        assert_eq!(indexes_and_fault_codes(&store), (readable(), vec![Code::DAMAGE]));
         // Bytes that look like an index frame also prevent raft-wal from appending.
-        let wanted = [Code::R115, Code::R121];
+        let wanted = [Code::DAMAGE, Code::REFUSED_DATA];
         assert_eq!(codes(&store), wanted[..usize::from(kind)], "{kind}");
     }
 }
@@ -516,7 +516,7 @@ fn the_search_is_limited_if_damaged_lengths_overlap() {
         }
     });
     assert_eq!(indexes_and_fault_codes(&store), (all(1..=55), vec![]));
-    assert_eq!(codes(&store), [Code::R114]);
+    assert_eq!(codes(&store), [Code::TORN_WRITE]);
 }
 
 #[test]
@@ -549,12 +549,12 @@ fn a_sealed_segment_listed_as_unsealed_is_read_and_reported() {
         directory(&[(sealed.info(), Some(&sealed.bytes)), (info.clone(), Some(&tail.bytes))]);
     let store = opened(&whole);
     assert_eq!(indexes_and_fault_codes(&store), (all(1..=55), vec![]));
-    assert_eq!(faults(&store), [(Code::R121, Severity::Warning)]);
+    assert_eq!(faults(&store), [(Code::REFUSED_DATA, Severity::Warning)]);
     let mut torn = tail.bytes.clone();
     torn[tail.starts[1] + 20] ^= 1;
     let store = opened(&directory(&[(sealed.info(), Some(&sealed.bytes)), (info, Some(&torn))]));
     assert_eq!(indexes_and_fault_codes(&store), (all(1..=40), vec![]));
-    assert_eq!(codes(&store), [Code::R114, Code::R121]);
+    assert_eq!(codes(&store), [Code::TORN_WRITE, Code::REFUSED_DATA]);
 }
 
 #[test]
@@ -577,14 +577,14 @@ fn deleted_entries_are_in_the_files_and_not_in_the_log() {
 fn missing_swapped_and_leftover_segments_are_reported() {
     let (sealed, tail) = two_segments();
     let missing = opened(&directory(&[(sealed.info(), None), (tail.info(), Some(&tail.bytes))]));
-    assert_eq!(indexes_and_fault_codes(&missing), (all(31..=60), vec![Code::R116]));
-    assert_eq!(faults(&missing), [(Code::R116, Severity::Error)]);
+    assert_eq!(indexes_and_fault_codes(&missing), (all(31..=60), vec![Code::MISSING_FILES]));
+    assert_eq!(faults(&missing), [(Code::MISSING_FILES, Severity::Error)]);
     let without_tail =
         opened(&directory(&[(sealed.info(), Some(&sealed.bytes)), (tail.info(), None)]));
     assert_eq!(indexes_and_fault_codes(&without_tail), (all(1..=30), vec![]));
     assert_eq!(
         faults(&without_tail),
-        [(Code::R116, Severity::Error)],
+        [(Code::MISSING_FILES, Severity::Error)],
         "the missing segment held entries"
     );
     let renamed = directory(&[(sealed.info(), None), (tail.info(), Some(&tail.bytes))]);
@@ -596,18 +596,18 @@ fn missing_swapped_and_leftover_segments_are_reported() {
     let swapped =
         directory(&[(sealed.info(), Some(&tail.bytes)), (tail.info(), Some(&sealed.bytes))]);
     let swapped = opened(&swapped);
-    assert_eq!(indexes_and_fault_codes(&swapped), (vec![], vec![Code::R116]));
-    assert_eq!(codes(&swapped), [Code::R116, Code::R116]);
+    assert_eq!(indexes_and_fault_codes(&swapped), (vec![], vec![Code::MISSING_FILES]));
+    assert_eq!(codes(&swapped), [Code::MISSING_FILES, Code::MISSING_FILES]);
     let later = RawSegment::unsealed(35, 1, &[10]);
     let hole = opened(&directory(&segment_list(&sealed, &later)));
-    assert_eq!(codes(&hole), [Code::R116]);
+    assert_eq!(codes(&hole), [Code::MISSING_FILES]);
     assert_eq!(indexes_and_fault_codes(&hole).0, [all(1..=30), all(35..=44)].concat());
     // Two files that are not in the segment list. Only the first is named like a segment.
     let fs = directory(&segment_list(&sealed, &tail));
     put(fs.as_ref(), &path(SegmentName { base: 1, id: 9 }), &sealed.bytes);
     put(fs.as_ref(), &Path::new(DIR).join("copy.wal"), &sealed.bytes);
     let with_unlisted = opened(&fs);
-    assert_eq!(codes(&with_unlisted), [Code::R117, Code::R121]);
+    assert_eq!(codes(&with_unlisted), [Code::STRAY_FILES, Code::REFUSED_DATA]);
     assert_eq!(indexes_and_fault_codes(&with_unlisted), (all(1..=60), vec![]));
 }
 
@@ -619,7 +619,7 @@ fn a_sealed_segment_with_a_missing_or_wrong_index_is_readable_but_reported() {
         let segments = [(info, Some(&sealed.bytes[..])), (tail.info(), Some(&tail.bytes[..]))];
         let store = opened(&directory(&segments));
         assert_eq!(indexes_and_fault_codes(&store), (all(1..=60), vec![]), "{index_start}");
-        assert_eq!(faults(&store), [(Code::R121, Severity::Warning)], "{index_start}");
+        assert_eq!(faults(&store), [(Code::REFUSED_DATA, Severity::Warning)], "{index_start}");
     }
     // An index frame with a valid checksum and one wrong offset.
     let mut odd = RawSegment::unsealed(1, 0, &[10, 20]);
@@ -630,7 +630,7 @@ fn a_sealed_segment_with_a_missing_or_wrong_index_is_readable_but_reported() {
     odd.commit(start);
     let store = opened(&directory(&segment_list(&odd, &tail)));
     assert_eq!(indexes_and_fault_codes(&store), (all(1..=60), vec![]));
-    assert_eq!(codes(&store), [Code::R121]);
+    assert_eq!(codes(&store), [Code::REFUSED_DATA]);
     // The segment list records entry 33 as the end of the sealed segment, which really ends at 30.
     let short = SegmentInfo { max_index: 33, ..sealed.info() };
     let tail = RawSegment::unsealed(34, 1, &[2]);
@@ -638,9 +638,9 @@ fn a_sealed_segment_with_a_missing_or_wrong_index_is_readable_but_reported() {
     let store = opened(&directory(&segments));
     assert_eq!(
         indexes_and_fault_codes(&store),
-        ([all(1..=30), all(34..=35)].concat(), vec![Code::R115])
+        ([all(1..=30), all(34..=35)].concat(), vec![Code::DAMAGE])
     );
-    assert_eq!(codes(&store), [Code::R115]);
+    assert_eq!(codes(&store), [Code::DAMAGE]);
 }
 
 #[test]
@@ -692,5 +692,5 @@ fn an_unsealed_segment_in_the_middle_is_reported_and_read_up_to_the_next() {
     let store =
         opened(&directory(&[(unsealed, Some(&sealed.bytes)), (tail.info(), Some(&tail.bytes))]));
     assert_eq!(indexes_and_fault_codes(&store), (all(1..=60), vec![]));
-    assert_eq!(faults(&store), [(Code::R116, Severity::Error)]);
+    assert_eq!(faults(&store), [(Code::MISSING_FILES, Severity::Error)]);
 }

@@ -14,13 +14,14 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::api::{StoreError, fault_with_message, io_error};
+use crate::api::{StoreError, io_error};
 use crate::formats::raft_wal::META_FILE;
 use crate::formats::raft_wal::format::{HEADER_BYTES, Header, SEGMENT_BYTES_USUAL, SegmentName};
 use crate::formats::raft_wal::meta::{MetaDb, SegmentInfo, SegmentList};
 use crate::formats::raft_wal::read::{open_segment, survey_once};
 use crate::io::files::{OpenFiles, metadata};
-use raftlog_model::{Code, Fault, FaultKind, LogIndex};
+use raftlog_model::remedy::{Precaution, Remedy, RepairEffect};
+use raftlog_model::{Fault, FaultKind, Finding, LogIndex, Rule};
 use raftlog_vfs::{FileKind, Fs, OpenMode};
 
 /// How many bytes after a header are searched for the first frame.
@@ -28,19 +29,19 @@ const PROBE_BYTES: usize = 4 << 10;
 /// The id of the first segment that raft-wal creates in a directory.
 const FIRST_ID: u64 = 0;
 
-/// The fault (R119) for a segment list that is unreadable, or that is empty although the directory
+/// The finding (R119) for a segment list that is unreadable, or that is empty although the directory
 /// holds segments with entries.
 pub fn lost_list_fault(
     fs: &dyn Fs,
     dir: &Path,
     meta: &MetaDb,
-) -> Result<Option<Fault>, StoreError> {
+) -> Result<Option<Finding>, StoreError> {
     let lists_segments = meta.segment_list.segments.as_ref().is_some_and(|all| !all.is_empty());
     if meta.list_fault.is_none() && lists_segments {
         return Ok(None);
     }
     let contents = match segments_with_data(fs, dir, FIRST_ID)?.len() {
-        0 => return Ok(meta.list_fault.clone()),
+        0 => return Ok(meta.list_fault.clone().map(Finding::from)),
         1 => "the directory holds a segment with entries".to_owned(),
         count => format!("the directory holds {count} segments with entries"),
     };
@@ -49,15 +50,13 @@ pub fn lost_list_fault(
         Some(fault) => format!("is damaged ({})", fault.kind),
         None => "is empty".to_owned(),
     };
-    let found = format!(
-        "the segment list in {META_FILE} {why}, but {contents}. Do not start the server: \
-         raft-wal may begin an empty log and delete all entries. A repair recovers them. \
-         It recovers term and vote only if {META_FILE} still has them; otherwise take them from a \
-         backup of that file"
-    );
+    let found = format!("the segment list in {META_FILE} {why}, but {contents}");
     let place = meta.list_fault.as_ref().and_then(|fault| fault.place.clone());
     let place = place.or_else(|| meta.list_at.clone()).unwrap_or_else(|| meta.place());
-    Ok(Some(fault_with_message(Code::R119, found).at(place)))
+    let harm = "raft-wal may begin an empty log and delete all entries";
+    let finding = Finding::note(Rule::DAMAGED_DATABASE, found)
+        .minding(Precaution::StayStopped { server: "the server", harm });
+    Ok(Some(finding.at(place).with_remedy(Remedy::Repair(RepairEffect::RebuildsList(META_FILE)))))
 }
 
 /// Builds a segment list from the file names. The names do not show which entries were deleted at
@@ -89,7 +88,7 @@ pub struct NewerSegments {
     /// In creation order.
     pub names: Vec<SegmentName>,
     /// Reports that the list is too old (R116); `None` if `names` is empty.
-    pub fault: Option<Fault>,
+    pub fault: Option<Finding>,
 }
 
 /// Finds segments that were created after the list in `meta` was written.
@@ -125,11 +124,17 @@ pub fn newer_segments(
         };
         let found = format!(
             "{META_FILE} is older than the segment files. Entries {first} to {last} are in \
-             {segments}. Do not start the server: raft-wal deletes such segments. `raftlog \
-             repair` recovers their entries"
+             {segments}"
         );
         let place = meta.list_at.clone().unwrap_or_else(|| meta.place());
-        fault_with_message(Code::R116, found).at(place).at_index(LogIndex(first))
+        Finding::note(Rule::MISSING_FILES, found)
+            .minding(Precaution::StayStopped {
+                server: "the server",
+                harm: "raft-wal deletes such segments",
+            })
+            .with_remedy(Remedy::Repair(RepairEffect::FindsSegments))
+            .at(place)
+            .at_index(LogIndex(first))
     });
     Ok(NewerSegments { names, fault })
 }

@@ -215,7 +215,8 @@ impl RaftWalSink {
             None => self.begin_segment(entry.index.0)?,
         };
         let invalid = |kind| {
-            let fault = Fault::new(Code::R122, kind).at_index(entry.index).at_term(entry.term);
+            let fault =
+                Fault::new(Code::UNDECODABLE, kind).at_index(entry.index).at_term(entry.term);
             StoreError::from(fault)
         };
         let frame = &mut open.newest;

@@ -8,8 +8,9 @@ use std::path::{Path, PathBuf};
 use crate::api::{Format, Profile, SinkOptions, Store, StoreError};
 use crate::containers::rocksdb::{CURRENT, MANIFEST, sample};
 use crate::formats::content::Content;
-use crate::formats::driver::{Driver, FileStart, LogRules, Opening};
+use crate::formats::driver::{Driver, FileStart, LogRules, Opening, UsualPlace};
 use crate::formats::rocksdb::jraft::{VOTE, vote_file};
+use crate::formats::rocksdb::read::Around;
 use crate::formats::rocksdb::{RocksDbStore, layouts};
 use crate::formats::{GroupedStore, raft_engine};
 use crate::io::files::has_bytes_at;
@@ -19,10 +20,8 @@ use raftlog_vfs::Fs;
 
 /// The name of the database inside a group directory.
 const LOG: &str = "log";
-/// The directory in which Nacos keeps a group's term and vote.
+/// The usual directory for a group's term and vote.
 const META: &str = "meta-data";
-/// The parent of all group directories, relative to the Nacos data directory.
-const NACOS: &str = "protocol/raft";
 /// The file that RocksDB locks.
 const LOCK: &str = "LOCK";
 
@@ -43,17 +42,17 @@ fn is_database(names: &[PathBuf]) -> bool {
 
 /// The database path of each SOFAJRaft group, even if the database is missing. `names` lists the
 /// directory that contains the groups.
-fn groups_in(fs: &dyn Fs, names: &[PathBuf]) -> Vec<PathBuf> {
+fn groups_in(fs: &dyn Fs, names: &[PathBuf], is_usual: UsualPlace) -> Vec<PathBuf> {
     let exists = |path: &Path| fs.symlink_metadata(path).is_ok();
     let has_log = |dir: &Path| {
         let log = dir.join(LOG);
-        exists(&log.join(CURRENT)) || is_sofa_log(fs, &log)
+        exists(&log.join(CURRENT)) || is_sofa_log(fs, &log, is_usual)
     };
     let is_complete = |dir: &PathBuf| {
         (exists(&dir.join(META)) || vote_file(fs, &dir.join(LOG)).is_some()) && has_log(dir)
     };
-    let is_nacos_dir = names.first().is_some_and(|dir| is_nacos_log(&dir.join(LOG)));
-    if !is_nacos_dir && !names.iter().any(is_complete) {
+    let is_expected = names.first().is_some_and(|dir| is_usual(Format::RocksDb, &dir.join(LOG)));
+    if !is_expected && !names.iter().any(is_complete) {
         return Vec::new();
     }
     // Now that this is known to be a directory of groups, accept incomplete groups too. A group
@@ -65,33 +64,34 @@ fn groups_in(fs: &dyn Fs, names: &[PathBuf]) -> Vec<PathBuf> {
 }
 
 /// Whether `log` is the log directory of a SOFAJRaft group, even if it is empty or missing.
-fn is_sofa_log(fs: &dyn Fs, log: &Path) -> bool {
-    log.ends_with(LOG) && layouts::detect_layout_from_surroundings(fs, log).is_some()
+fn is_sofa_log(fs: &dyn Fs, log: &Path, is_usual: UsualPlace) -> bool {
+    log.ends_with(LOG)
+        && layouts::detect_layout_from_surroundings(fs, log, is_usual(Format::RocksDb, log))
+            .is_some()
 }
 
 /// The expected path of a group's missing log. `dir` is the group directory. `None` if the log
 /// exists, or if `dir` is not a SOFAJRaft group.
-fn missing_log(fs: &dyn Fs, dir: &Path, names: &[PathBuf]) -> Option<PathBuf> {
+fn missing_log(
+    fs: &dyn Fs,
+    dir: &Path,
+    names: &[PathBuf],
+    is_usual: UsualPlace,
+) -> Option<PathBuf> {
     let has = |wanted: &str| names.iter().any(|path| name_of(path) == wanted);
     let log = dir.join(LOG);
     ((has(META) || has(VOTE) && fs.metadata(&dir.join(VOTE).join(VOTE)).is_ok())
         && !has(LOG)
-        && is_sofa_log(fs, &log))
+        && is_sofa_log(fs, &log, is_usual))
     .then_some(log)
 }
 
-/// Whether `log` is a path at which Nacos keeps a group's log.
-pub(super) fn is_nacos_log(log: &Path) -> bool {
-    log.ends_with(LOG) && log.ancestors().nth(2).is_some_and(|groups| groups.ends_with(NACOS))
-}
-
-/// The Nacos data directory, if `store` is a log, a group directory or the parent of all groups.
-pub(crate) fn nacos_data_dir(store: &Path) -> Option<PathBuf> {
-    let groups = store.ancestors().take(3).find(|dir| dir.ends_with(NACOS))?;
-    groups.parent()?.parent().map(Path::to_owned)
-}
-
 impl Driver for RocksDbDriver {
+    fn snapshot_folders(&self, store: &Path, group: &raftlog_model::GroupId) -> Vec<PathBuf> {
+        let of_group = store.join(group.name().unwrap_or_default());
+        vec![of_group.join("snapshot"), raftlog_vfs::parent_of(store).join("snapshot")]
+    }
+
     fn format(&self) -> Format {
         Format::RocksDb
     }
@@ -137,13 +137,15 @@ impl Driver for RocksDbDriver {
         fs: &dyn Fs,
         dir: &Path,
         names: &[PathBuf],
+        is_usual: UsualPlace,
     ) -> Result<Option<Vec<String>>, StoreError> {
-        let groups = groups_in(fs, names);
+        let groups = groups_in(fs, names, is_usual);
         if groups.len() > 1 {
             return Ok(Some(vec![format!("{} SOFAJRaft groups", groups.len())]));
         }
         if !is_database(names) {
-            let is_lost = is_sofa_log(fs, dir) || missing_log(fs, dir, names).is_some();
+            let is_lost =
+                is_sofa_log(fs, dir, is_usual) || missing_log(fs, dir, names, is_usual).is_some();
             return Ok(is_lost.then(|| vec!["SOFAJRaft's meta-data, but no log".to_owned()]));
         }
         let found = match sample(fs, dir) {
@@ -162,7 +164,7 @@ impl Driver for RocksDbDriver {
             Some((layout, _)) => {
                 Some(vec![format!("a RocksDB database with a Raft log of {}", layout.project)])
             }
-            None => is_sofa_log(fs, dir)
+            None => is_sofa_log(fs, dir, is_usual)
                 .then(|| vec!["a RocksDB database next to SOFAJRaft's meta-data".to_owned()]),
         })
     }
@@ -170,15 +172,17 @@ impl Driver for RocksDbDriver {
     fn open(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Store>, StoreError> {
         let (fs, path) = (opening.fs, opening.store.to_owned());
         let names = fs.list(&path).map_err(crate::api::io_error("list", &path))?;
-        let groups = groups_in(fs.as_ref(), &names);
+        let is_usual = opening.is_usual_place;
+        let groups = groups_in(fs.as_ref(), &names, is_usual);
         let alone = opening.options.alone;
         let db = opening.state_database.clone();
         let open = |opening: &Opening<'_>, dir: &Path| {
             let lock = opening.lock_if_there(&dir.join(LOCK))?;
-            RocksDbStore::open(fs, dir, (alone, db.as_deref()), lock)
+            let is_expected = dir.ends_with(LOG) && is_usual(Format::RocksDb, dir);
+            RocksDbStore::open_in(fs, dir, Around { alone, is_expected, db: db.as_deref() }, lock)
         };
         if groups.is_empty() || is_database(&names) {
-            let missing = missing_log(fs.as_ref(), &path, &names);
+            let missing = missing_log(fs.as_ref(), &path, &names, is_usual);
             let store = open(opening, &missing.unwrap_or(path))?;
             opening.evidence.extend(store.evidence());
             opening.node = store.store_id().map(|id| id.to_string());

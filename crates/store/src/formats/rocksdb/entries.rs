@@ -93,7 +93,7 @@ impl<'d> EntryWalk<'d> {
             Err(error) => return Some(Err(error)),
         };
         let wrong = |kind| {
-            let fault = Fault::new(Code::R122, kind).at(row.place.clone());
+            let fault = Fault::new(Code::UNDECODABLE, kind).at(row.place.clone());
             fault.in_group(&self.group)
         };
         let Some(index) = self.log.layout.keys.index(&row.key) else {

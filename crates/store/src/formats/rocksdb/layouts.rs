@@ -6,7 +6,6 @@ use std::path::Path;
 use crate::api::{Format, Holds, Profile, VoteForm};
 use crate::codec::{Encoding, Flavor, LeaderIdForm, ValueCodec};
 use crate::containers::rocksdb::Sample;
-use crate::formats::rocksdb::driver::is_nacos_log;
 use crate::formats::rocksdb::jraft::vote_file;
 use raftlog_model::{EntryKind, LogIndex};
 use raftlog_vfs::Fs;
@@ -231,13 +230,14 @@ pub fn is_unsupported_log(sample: &Sample, has_tikv_name: bool) -> bool {
 }
 
 /// Recognises the layout of a missing or damaged database in `dir` by its surroundings. SOFAJRaft
-/// keeps a state file next to its database, and Nacos keeps its databases at known paths.
+/// keeps a state file next to its database, and a server may expect one at this path.
 pub fn detect_layout_from_surroundings(
     fs: &dyn Fs,
     dir: &Path,
+    is_expected: bool,
 ) -> Option<(&'static Layout, ValueCodec)> {
     let layout = ALL.iter().find(|layout| layout.state.contains(&StatePlace::VoteFile));
-    let layout = layout.filter(|_| is_nacos_log(dir) || vote_file(fs, dir).is_some())?;
+    let layout = layout.filter(|_| is_expected || vote_file(fs, dir).is_some())?;
     Some((layout, *layout.codecs.first()?))
 }
 

@@ -6,8 +6,10 @@ mod driver;
 mod entries;
 mod jraft;
 mod layouts;
+pub(crate) mod procedures;
 mod read;
 mod scan;
 
-pub(crate) use driver::{RocksDbDriver, nacos_data_dir};
+pub(crate) use driver::RocksDbDriver;
+pub(crate) use read::Around;
 pub use read::RocksDbStore;

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::api::{
-    Checked, Entries, Format, GroupSnapshot, Heads, Level, LogSource, Profile, Record, RecordScan,
-    Space, Store, StoreError, StoreFile, describe_group, fault_with_message,
+    Checked, Entries, Examined, Format, GroupSnapshot, Heads, Level, LogSource, Profile, Record,
+    RecordScan, Space, Store, StoreError, StoreFile, describe_group, fault_with_message,
 };
 use crate::codec::ValueCodec;
 use crate::containers::rocksdb::{CURRENT, Database, Logged, MANIFEST, Row, Rows, sample};
@@ -23,12 +23,13 @@ use crate::formats::rocksdb::jraft::{self, SnapshotFolder};
 use crate::formats::rocksdb::layouts::{
     self, Keys, Layout, RegionKey, StatePlace, region_key, region_state,
 };
+use crate::formats::rocksdb::procedures::write_current;
 use crate::formats::rocksdb::scan;
 use crate::io::files::bytes_at;
-use raftlog_model::remedy::{Remedies, Remedy};
+use raftlog_model::remedy::{Precaution, Remedy};
 use raftlog_model::{
-    Code, Fault, FaultKind, GroupId, HardState, IndexRange, LogIndex, LogState, Place, Server,
-    Severity, SharedBytes, StableValue,
+    Code, Fault, FaultKind, Finding, GroupId, HardState, IndexRange, LogIndex, LogState, Place,
+    Rule, Server, Severity, SharedBytes, StableValue,
 };
 use raftlog_vfs::{Fs, Held};
 
@@ -65,14 +66,26 @@ impl RegionCursor<'_> {
     }
 }
 
+/// What is known of the place of a database.
+#[derive(Clone, Copy)]
+pub(crate) struct Around<'a> {
+    /// Whether the files next to the database are ignored.
+    pub alone: bool,
+    /// Whether a known server keeps the log of a group at this path.
+    pub is_expected: bool,
+    /// The state machine database of a log with regions.
+    pub db: Option<&'a Path>,
+}
+
 /// A database with Raft logs, opened read-only.
 pub struct RocksDbStore {
     database: Database,
     layout: &'static Layout,
     codec: ValueCodec,
     groups: BTreeMap<GroupId, Group>,
+    findings: Vec<Finding>,
+    /// The released view of `findings`.
     faults: Vec<Fault>,
-    remedies: Remedies,
     /// SOFAJRaft's snapshots.
     snapshots: Option<SnapshotFolder>,
     /// TiKV's cluster id and store id, if known.
@@ -96,53 +109,74 @@ struct Group {
 
 impl RocksDbStore {
     /// Opens the database in `dir`. The caller must hold its `LOCK` if the file system supports
-    /// locking. If `alone` is set, files next to the database are ignored. For a TiKV log, `db` is
-    /// the path of TiKV's state machine database.
+    /// locking.
     ///
     /// # Errors
     /// `NotFound` if the database does not contain a Raft log in a known layout, and the errors of
     /// `Database::open`.
-    pub fn open(
+    pub(crate) fn open_in(
         fs: &Arc<dyn Fs>,
         dir: &Path,
-        (alone, db): (bool, Option<&Path>),
+        around: Around<'_>,
         lock: Option<Box<dyn Held>>,
     ) -> Result<RocksDbStore, StoreError> {
         refuse_hybrid_storage(fs.as_ref(), dir)?;
-        let (layout, codec) = layout_in(fs.as_ref(), dir)?;
+        let (layout, codec) = layout_in(fs.as_ref(), dir, around.is_expected)?;
         // All column families, with all of their keys.
         let database = Database::open(fs, dir, &|_| Some(&[]))?;
-        let faults = database.faults().to_vec();
+        let findings =
+            database.faults().iter().map(crate::containers::rocksdb::finding_of).collect();
         let groups = BTreeMap::new();
         let mut store = RocksDbStore {
             database,
             layout,
             codec,
             groups,
-            faults,
-            remedies: Remedies::default(),
+            findings,
+            faults: Vec::new(),
             snapshots: None,
             cluster_and_store_id: None,
             _lock: lock,
         };
         match layout.keys {
-            Keys::Index => store.read_log(fs, dir, alone)?,
+            Keys::Index => store.read_log(fs, dir, around)?,
             Keys::Regions => {
                 store.read_regions()?;
-                if let Some(db) = db {
+                if let Some(db) = around.db {
                     store.read_applied(TikvDatabase::read(fs, db)?)?;
                 }
             }
         }
         // Missing tables are reported both on opening and on reading rows. Drop the duplicates.
         let known = store.database.faults();
-        let from_rows = store.faults.split_off(known.len());
-        store.faults.extend(from_rows.into_iter().filter(|fault| !known.contains(fault)));
+        let from_rows = store.findings.split_off(known.len());
+        store.findings.extend(from_rows.into_iter().filter(|it| !known.contains(&it.into())));
         let logged = if layout.may_have_more { Logged::Unknown } else { Logged::Always };
-        store.faults.extend(store.database.missing_writes(logged));
-        store.faults.extend(leftover_files_fault(&store.database));
-        store.faults.extend(store.deletion_warning());
+        store.add(store.database.missing_writes(logged));
+        store.add(leftover_files_fault(&store.database));
+        store.add(store.deletion_warning());
+        store.offer_new_current();
+        store.faults = store.findings.iter().map(Fault::from).collect();
         Ok(store)
+    }
+
+    fn add<F: Into<Finding>>(&mut self, findings: impl IntoIterator<Item = F>) {
+        self.findings.extend(findings.into_iter().map(F::into));
+    }
+
+    /// Gives a broken `CURRENT` its remedy. With any other damage, RocksDB might delete the files
+    /// that the MANIFEST lacks.
+    fn offer_new_current(&mut self) {
+        let is_manifest = |file: &&StoreFile| {
+            file.path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(MANIFEST))
+        };
+        let manifests: Vec<_> = self.database.files().iter().filter(is_manifest).collect();
+        let errors = self.findings.iter().filter(|it| it.is_error()).count();
+        let ([only], 1) = (manifests.as_slice(), errors) else { return };
+        let current = only.path.with_file_name(CURRENT);
+        for finding in self.findings.iter_mut().filter(|it| it.file() == Some(&current)) {
+            *finding = finding.clone().with_remedy(write_current(&only.path));
+        }
     }
 
     /// Facts about the database, one line each.
@@ -162,7 +196,7 @@ impl RocksDbStore {
     /// Warns about deleting the directory of a log that SOFAJRaft cannot use. Operators are often
     /// advised to delete it, so the warning lists what they would lose. `None` for the logs of
     /// other programs, and for a database that has its files and that RocksDB would open.
-    fn deletion_warning(&self) -> Option<Fault> {
+    fn deletion_warning(&self) -> Option<Finding> {
         let state = &self.groups.get(&GroupId::Unnamed)?.state;
         let behaviour = match (self.database.is_refused(), self.database.is_gone()) {
             _ if self.codec != ValueCodec::Sofa => return None,
@@ -176,11 +210,14 @@ impl RocksDbStore {
             .map(|it| format!("the snapshot up to {}", it.note.index));
         let lost: Vec<String> = entries.into_iter().chain(snapshot).collect();
         if lost.is_empty() && !self.database.is_refused() {
-            let found = format!(
-                "a SOFAJRaft server, such as Nacos, {behaviour}. Do not start it or delete \
-                 anything before you know that the log is lost for good"
+            let found = format!("a SOFAJRaft server, such as Nacos, {behaviour}");
+            let wait = "it or delete anything before you know that the log is lost for good";
+            let precaution = Precaution::StayStopped { server: wait, harm: "" };
+            return Some(
+                Finding::note(Rule::REFUSED_DATA, found)
+                    .minding(precaution)
+                    .in_group(&GroupId::Unnamed),
             );
-            return Some(fault_with_message(Code::R121, found).in_group(&GroupId::Unnamed));
         }
         let lost = match lost.is_empty() {
             true => "no entry that raftlog can read".to_owned(),
@@ -189,11 +226,10 @@ impl RocksDbStore {
         let found = format!(
             "a SOFAJRaft server, such as Nacos, {behaviour}. Deleting the directory, as is \
              often advised, loses {lost}. If the folder meta-data is deleted with it, the node \
-             also forgets its vote and may vote twice. Back the directory up first, and delete it \
-             only if other members have the whole log"
+             also forgets its vote and may vote twice"
         );
-        let fault = fault_with_message(Code::R121, found);
-        Some(fault.in_group(&GroupId::Unnamed))
+        let finding = Finding::note(Rule::REFUSED_DATA, found).minding(Precaution::BackUpFirst);
+        Some(finding.in_group(&GroupId::Unnamed))
     }
 
     /// The Raft log of a region, or the only log if the database has no regions.
@@ -211,7 +247,12 @@ impl RocksDbStore {
     }
 
     /// Reads the state and the bounds of the only log.
-    fn read_log(&mut self, fs: &Arc<dyn Fs>, dir: &Path, alone: bool) -> Result<(), StoreError> {
+    fn read_log(
+        &mut self,
+        fs: &Arc<dyn Fs>,
+        dir: &Path,
+        around: Around<'_>,
+    ) -> Result<(), StoreError> {
         let mut state = LogState { schema: Some(self.schema()), ..LogState::default() };
         let (mut first, mut faults) = (LogIndex(0), Vec::new());
         let mut add = |key: &[u8], value: SharedBytes, place: Place| {
@@ -232,7 +273,7 @@ impl RocksDbStore {
                                 }
                                 add(&row.key, SharedBytes::from(row.value()), row.place);
                             }
-                            Err(StoreError::Fault(fault)) => self.faults.push(*fault),
+                            Err(StoreError::Fault(fault)) => self.findings.push((*fault).into()),
                             Err(error) => return Err(error),
                         }
                     }
@@ -241,11 +282,11 @@ impl RocksDbStore {
                     let row = self.database.row(family, key.as_bytes());
                     match row {
                         Ok(row) => first = row.as_ref().and_then(index_in).unwrap_or(first),
-                        Err(StoreError::Fault(fault)) => self.faults.push(*fault),
+                        Err(StoreError::Fault(fault)) => self.findings.push((*fault).into()),
                         Err(error) => return Err(error),
                     }
                 }
-                StatePlace::VoteFile if !alone => {
+                StatePlace::VoteFile if !around.alone => {
                     if let Some((bytes, place)) = read_vote_file(fs.as_ref(), dir)? {
                         add(jraft::VOTE.as_bytes(), bytes, place);
                     }
@@ -253,7 +294,7 @@ impl RocksDbStore {
                 StatePlace::VoteFile => {}
             }
         }
-        self.faults.extend(faults);
+        self.add(faults);
         interpret(&mut state, self.codec, &[]);
         state.bounds = match self.log(NO_REGION).first_from(first)? {
             Some(first) => IndexRange::new(first, self.log(NO_REGION).last(first)?),
@@ -262,18 +303,19 @@ impl RocksDbStore {
         if self.codec == ValueCodec::DEngine {
             self.use_term_of_log(&mut state)?;
         }
-        if self.codec == ValueCodec::Sofa && !alone {
+        if self.codec == ValueCodec::Sofa && !around.alone {
             // Entries that damage has taken are not the snapshot's to cover.
             let first_entry =
-                state.bounds.map(IndexRange::first).filter(|_| self.faults.is_empty());
+                state.bounds.map(IndexRange::first).filter(|_| self.findings.is_empty());
             let first = if first.0 > 0 { first } else { first_entry.unwrap_or(first) };
-            let begin = (first, state.bounds.is_some());
-            self.snapshots = SnapshotFolder::beside(fs, dir, begin, &self.remedies)?;
+            let has_entries = state.bounds.is_some();
+            self.snapshots =
+                SnapshotFolder::beside(fs, dir, first, has_entries, around.is_expected)?;
             let has_snapshot = self.snapshot_of(&GroupId::Unnamed).is_some();
             if state.stable.is_empty() && (state.bounds.is_some() || first.0 > 1 || has_snapshot) {
-                self.faults.extend(jraft::missing_vote_fault(fs.as_ref(), dir));
+                self.add(jraft::missing_vote_fault(fs.as_ref(), dir, around.is_expected));
             }
-            self.faults.extend(self.snapshots.iter().flat_map(|it| &it.faults).cloned());
+            self.findings.extend(self.snapshots.iter().flat_map(|it| &it.faults).cloned());
         }
         let group = Group { recorded_first: first.0, state, ..Group::default() };
         self.groups.insert(GroupId::Unnamed, group);
@@ -294,7 +336,7 @@ impl RocksDbStore {
             return Ok(());
         }
         let fault = old_state_fault(state.hard.term, term).at(row.place);
-        self.faults.push(fault.in_group(&GroupId::Unnamed));
+        self.findings.push(fault.in_group(&GroupId::Unnamed).into());
         state.hard = HardState { term: Some(term), vote: None, commit: state.hard.commit };
         Ok(())
     }
@@ -307,7 +349,7 @@ impl RocksDbStore {
             let row = match row {
                 Ok(row) => row,
                 Err(StoreError::Fault(fault)) => {
-                    self.faults.push(*fault);
+                    self.findings.push((*fault).into());
                     continue;
                 }
                 Err(error) => return Err(error),
@@ -336,9 +378,10 @@ impl RocksDbStore {
                                     row.value().len()
                                 ),
                             };
-                            let fault = Fault::new(Code::R125, kind).at(row.place.clone());
+                            let fault =
+                                Fault::new(Code::IMPOSSIBLE_STATE, kind).at(row.place.clone());
                             match row.undecodable(fault.in_group(&group)) {
-                                StoreError::Fault(fault) => self.faults.push(*fault),
+                                StoreError::Fault(fault) => self.findings.push((*fault).into()),
                                 error => return Err(error),
                             }
                         }
@@ -375,7 +418,10 @@ impl RocksDbStore {
             };
             let group = GroupId::named(&region.to_string());
             let end = state.bounds.map(|bounds| bounds.last().0);
-            self.faults.extend(wrong_last_entry(&group, end, recorded_last.unwrap_or_default().0));
+            self.findings.extend(
+                wrong_last_entry(&group, end, recorded_last.unwrap_or_default().0)
+                    .map(Finding::from),
+            );
             self.groups.insert(group, Group { region, state, local, ..Group::default() });
         }
         Ok(())
@@ -385,7 +431,7 @@ impl RocksDbStore {
     /// starting.
     fn read_applied(&mut self, tikv: TikvDatabase) -> Result<(), StoreError> {
         self.cluster_and_store_id = tikv.ident;
-        self.faults.extend(tikv.faults);
+        self.add(tikv.faults);
         let nothing = Group::default();
         for (region, applied) in tikv.regions {
             let name = GroupId::named(&region.to_string());
@@ -408,7 +454,7 @@ impl RocksDbStore {
             };
             let last = bounds.map(|bounds| bounds.last().0);
             let local = group.local.clone();
-            self.faults.extend(startup_fault(&name, (local.clone(), last), &applied, &look_up)?);
+            self.add(startup_fault(&name, (local.clone(), last), &applied, &look_up)?);
             let applied = applied.for_log(local.as_ref());
             if let Some(group) = self.groups.get_mut(&name) {
                 group.state.snapshot = applied.apply.as_ref().and_then(snapshot_of);
@@ -475,7 +521,7 @@ fn leftover_files_fault(database: &Database) -> Option<Fault> {
     };
     let path = Arc::from(&*first.path);
     let place = Place { file: path, offset_bytes: 0, len_bytes: first.size_bytes };
-    let fault = fault_with_message(Code::R117, found).at(place);
+    let fault = fault_with_message(Code::STRAY_FILES, found).at(place);
     Some(fault.as_severity(Severity::Info))
 }
 
@@ -499,10 +545,16 @@ fn refuse_hybrid_storage(fs: &dyn Fs, dir: &Path) -> Result<(), StoreError> {
 ///
 /// # Errors
 /// `NotFound` if the layout is unknown.
-fn layout_in(fs: &dyn Fs, dir: &Path) -> Result<(&'static Layout, ValueCodec), StoreError> {
+fn layout_in(
+    fs: &dyn Fs,
+    dir: &Path,
+    is_expected: bool,
+) -> Result<(&'static Layout, ValueCodec), StoreError> {
     let sample = sample(fs, dir);
     let found = sample.as_ref().ok().and_then(layouts::detect_layout);
-    if let Some(found) = found.or_else(|| layouts::detect_layout_from_surroundings(fs, dir)) {
+    if let Some(found) =
+        found.or_else(|| layouts::detect_layout_from_surroundings(fs, dir, is_expected))
+    {
         return Ok(found);
     }
     let sample = sample?;
@@ -577,29 +629,43 @@ impl Store for RocksDbStore {
         self.groups.get(group)?.region_metadata.region.joint.clone()
     }
 
-    /// Opening the store has already checked the write-ahead logs, the MANIFEST and the table
-    /// footers.
+    fn opening_findings(&self) -> Vec<Finding> {
+        self.findings.clone()
+    }
+
     fn check(
         &self,
         level: Level,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<Checked, StoreError> {
-        let mut checked = Checked { faults: self.faults.clone(), ..Checked::default() };
+        self.examine(level, progress).map(Checked::from)
+    }
+
+    /// Opening the store has already checked the write-ahead logs, the MANIFEST and the table
+    /// footers.
+    fn examine(
+        &self,
+        level: Level,
+        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
+    ) -> Result<Examined, StoreError> {
+        let mut checked = Examined { findings: self.findings.clone(), ..Examined::default() };
         checked.torn_bytes = self.database.torn_bytes();
         let (tables, logs) = self.database.file_counts();
         checked.counts = vec![("tables", tables as u64), ("write-ahead logs", logs as u64)];
         if level == Level::Full {
             let (faults, bytes, blocks) = self.database.check(progress)?;
             let known = raftlog_model::KnownFaults::of(&self.faults);
-            checked.faults.extend(faults.into_iter().filter(|fault| !known.has(fault)));
+            checked
+                .findings
+                .extend(faults.into_iter().filter(|it| !known.has(it)).map(Finding::from));
             checked.checked_bytes = bytes;
             checked.counts.push(("blocks", blocks));
         }
         if let Some(snapshots) = &self.snapshots {
             let before = checked.checked_bytes;
             let mut progress = |bytes: u64| progress(before.saturating_add(bytes));
-            let (faults, bytes) = snapshots.check(level, &self.remedies, &mut progress)?;
-            checked.faults.extend(faults);
+            let (faults, bytes) = snapshots.check(level, &mut progress)?;
+            checked.findings.extend(faults);
             checked.checked_bytes = before.saturating_add(bytes);
         }
         Ok(checked)
@@ -614,8 +680,12 @@ impl Store for RocksDbStore {
         Ok(Space { file_bytes, live_bytes, free_bytes: Some(free) })
     }
 
+    fn space_findings(&self) -> Vec<Finding> {
+        jraft::text_log_note(self.database.files()).into_iter().collect()
+    }
+
     fn space_notes(&self) -> Vec<Fault> {
-        jraft::text_log_note(self.database.files(), &self.remedies).into_iter().collect()
+        self.space_findings().iter().map(Fault::from).collect()
     }
 
     fn snapshot_of(&self, _group: &GroupId) -> Option<&GroupSnapshot> {
@@ -623,21 +693,10 @@ impl Store for RocksDbStore {
     }
 
     fn remedy(&self, fault: &Fault) -> Option<Remedy> {
-        self.remedies.of(fault).or_else(|| {
-            let current = &fault.place.as_ref().filter(|it| it.file.ends_with(CURRENT))?.file;
-            let is_manifest = |file: &&StoreFile| {
-                file.path
-                    .file_name()
-                    .is_some_and(|name| name.to_string_lossy().starts_with(MANIFEST))
-            };
-            let mut manifests = self.database.files().iter().filter(is_manifest);
-            let only = manifests.next().filter(|_| manifests.next().is_none())?;
-            // With any other damage, RocksDB might delete the files that the MANIFEST lacks.
-            let is_alone =
-                self.faults.iter().filter(|it| it.severity == Severity::Error).count() == 1;
-            (is_alone && only.path.parent() == current.parent())
-                .then(|| Remedy::WriteCurrent(only.path.clone()))
-        })
+        let snapshots = self.snapshots.as_ref().filter(|_| fault.code == Code::BROKEN_SNAPSHOT);
+        Finding::remedy_among(&self.findings, fault)
+            .or_else(|| Finding::remedy_among(&self.space_findings(), fault))
+            .or_else(|| snapshots.map(|snapshots| snapshots.remedy.clone()))
     }
 
     fn other_contents(&self) -> Vec<(String, u64)> {

@@ -4,7 +4,7 @@ use std::mem;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::api::leftover_fault;
+use crate::api::leftover;
 use crate::api::{Choice, Format, OpenOptions, RedbSchema, StoreError};
 use crate::formats::etcd_wal::{DERIVED_NAMES_MAX, needed_names};
 use crate::open::detect::missing::{
@@ -21,12 +21,13 @@ use crate::open::detect::redb_files::{
 };
 use crate::open::detect::walk::{Candidate, DirectoryContents, OtherFile, directory_store};
 use crate::open::detect::{
-    NAMES_LOST, RENAMED, another_format, describe, is_named_like_log, not_found, not_found_noting,
+    NAMES_LOST, RENAMED, another_format, describe, is_named_like_log, not_found,
 };
-use crate::open::reads;
-use crate::servers::{self, Description, Product, Site, is_in_copied_folder, lost_alpha_log};
-use raftlog_model::remedy::{Remedies, Remedy};
-use raftlog_model::{Fault, Severity};
+use crate::open::{OpenError, reads};
+use crate::servers::questions::{Claim, Clue};
+use crate::servers::{self, Owner, Recognised, Site, is_in_copied_folder};
+use raftlog_model::remedy::Remedy;
+use raftlog_model::{Finding, Severity};
 use raftlog_vfs::{Fs, parent_of};
 
 /// Recognises the log in the directory `path`.
@@ -34,8 +35,7 @@ pub(super) fn detect_directory(
     shared: &Arc<dyn Fs>,
     path: &Path,
     options: &OpenOptions,
-    remedies: &Remedies,
-) -> Result<Description, StoreError> {
+) -> Result<Recognised, OpenError> {
     let fs = shared.as_ref();
     if let Some(store) = directory_store(fs, path)? {
         if let Some(requested) = options.format.filter(|format| *format != store.format) {
@@ -43,13 +43,13 @@ pub(super) fn detect_directory(
         }
         let faults =
             if options.alone { Vec::new() } else { faults_for_interrupted_runs(fs, path)? };
-        return describe(fs, path, store, faults, options, remedies);
+        return Ok(describe(fs, path, store, faults, options)?);
     }
     let mut contents = DirectoryContents::below(fs, path)?;
     // A running server may be in the middle of creating its log.
     let missing_at = place_without_log(&contents).filter(|_| !options.live);
     let mut candidates = mem::take(&mut contents.candidates);
-    let old_logs = take_old_logs(fs, &mut candidates, &contents.placeholders, remedies)?;
+    let old_logs = take_old_logs(fs, &mut candidates, &contents.placeholders)?;
     if let Some(requested) = options.format {
         let (matching, others): (Vec<_>, Vec<_>) =
             candidates.into_iter().partition(|one| one.format == requested);
@@ -60,68 +60,77 @@ pub(super) fn detect_directory(
     }
     let mut half_copies = Vec::new();
     candidates.retain(|one| {
-        let why = servers::all().find_map(|server| server.half_copy(fs, &one.path));
-        let fault = |why| leftover_fault(&one.path, total_bytes(&one.files), why);
+        let why = Owner::of(Clue::HalfCopy(fs, &one.path)).map(|(_, claim)| claim.evidence);
+        let fault = |why| leftover(&one.path, total_bytes(&one.files), why);
         half_copies.extend(why.map(|why| fault(why).as_severity(Severity::Info)));
         why.is_none()
     });
-    // A Dgraph Alpha keeps its data in a Badger database next to its log.
-    let mut databases = candidates.iter().filter(|one| one.format == Format::Badger);
-    let lost_alpha_log = databases.find_map(|data| lost_alpha_log(fs, &data.path));
+    let lost_log = candidates.iter().find_map(|data| log_lost_beside(fs, data));
     let (mut candidates, mut unsupported): (Vec<_>, Vec<_>) =
         candidates.into_iter().partition(|one| reads(one.format));
     if candidates.is_empty() {
-        if let Some(log) = lost_alpha_log {
-            return Err(missing_log_fault(shared, &log, remedies).into());
+        if let Some((_, log)) = lost_log {
+            return Err(missing_log_fault(shared, &log).into());
         }
         // None of the logs is in a supported format, so at least identify the first one.
         unsupported.truncate(1);
         candidates = unsupported;
     }
     let Chosen { log, mut other_logs, mut unrelated } =
-        choose_log(fs, path, candidates, &mut contents, options, remedies)?;
+        choose_log(fs, path, candidates, &mut contents, options)?;
     let Some(mut log) = log else {
-        return Err(no_log_error(shared, path, contents, missing_at, &unrelated, remedies));
+        return Err(no_log_error(shared, path, contents, missing_at, &unrelated));
     };
     other_logs.extend(old_logs.copies);
     unrelated.extend(old_logs.imported.into_iter().map(|old| (old, Unrelated::Imported)));
     log.evidence.extend(describe_unrelated(&unrelated));
-    // An Alpha that is started with the Dgraph flag `--wal` keeps its log elsewhere. So if there is
-    // another Dgraph log here, it may be the log that the Alpha seems to have lost.
-    let has_other = other_logs.iter().any(|one| one.format == Format::Dgraph);
-    let lost_alpha_log = lost_alpha_log.filter(|_| !options.alone && !has_other);
+    // A setting can put a log elsewhere, so another log in its format may be the one that seems lost.
+    let is_elsewhere =
+        |server: &Owner| other_logs.iter().any(|one| server.store(one.format).is_some());
+    let lost_log = lost_log.filter(|(server, _)| !options.alone && !is_elsewhere(server));
     let (mut faults, mut server_place, mut move_back) = (Vec::new(), None, None);
     if !options.alone {
         let renamed = || place_before_rename(&log.path).filter(|place| place.starts_with(path));
         let site = Site { fs, root: path, store: &log.path, format: log.format };
         let has_own_layout = log.data_dir().is_none()
             && matches!(log.format, Format::BoltDb)
-            && site.layout().is_some_and(|layout| layout.product.rules().is_known());
+            && site.ownership().is_some_and(|ownership| ownership.server.is_known);
         let place = missing_at.or_else(renamed).filter(|_| !has_own_layout);
-        let place_fault =
-            match place.and_then(|place| misplaced_log_fault(shared, &log, &place, remedies)) {
-                Some((fault, command)) => {
-                    server_place = fault.place.as_ref().map(|place| place.file.to_path_buf());
-                    move_back = command;
-                    Some(fault)
-                }
-                None => nested_folder_fault(fs, path, &log, remedies),
-            };
-        let place_faults = empty_raft_db_fault(&log, &contents.other_files, remedies)
+        let place_fault = match place.and_then(|place| misplaced_log_fault(shared, &log, &place)) {
+            Some((fault, changes)) => {
+                server_place = fault.place.as_ref().map(|place| place.file.to_path_buf());
+                move_back = changes;
+                Some(fault)
+            }
+            None => nested_folder_fault(fs, path, &log),
+        };
+        let place_faults = empty_raft_db_fault(&log, &contents.other_files)
             .into_iter()
             .chain(place_fault)
             .chain(half_copies)
             .collect();
         faults = faults_beside(&log, place_faults, contents, other_logs, unrelated, &options.redb);
     }
-    let mut description = describe(fs, path, log, faults, options, remedies)?;
+    let mut description = describe(fs, path, log, faults, options)?;
     (description.server_place, description.move_back) = (server_place, move_back);
-    // Even if the Zero's log is intact, an Alpha in the same directory may have lost its log.
-    if description.product() == Some(Product::DgraphZero) {
-        let fault = lost_alpha_log.map(|log| missing_log_fault(shared, &log, remedies));
-        description.faults.extend(fault.map(|fault| fault.as_severity(Severity::Warning)));
-    }
+    // Two kinds of server of one program may share a directory, and only one may have lost its log.
+    let is_of_sibling = |(server, _): &(Owner, PathBuf)| {
+        server.store(description.format).is_some()
+            && description.server().is_some_and(|it| it != *server)
+    };
+    let lost = lost_log.filter(is_of_sibling).map(|(_, log)| missing_log_fault(shared, &log));
+    description.findings.extend(lost.map(|finding| finding.as_severity(Severity::Warning)));
     Ok(description)
+}
+
+/// The server that keeps its `data` in this database, and its log, if that is missing.
+fn log_lost_beside(fs: &dyn Fs, data: &Candidate) -> Option<(Owner, PathBuf)> {
+    servers::all().find_map(|server| {
+        let (format, name, log) = server.data_beside_log?;
+        let log = data.path.with_file_name(log);
+        let is_own = data.format == format && data.path.ends_with(name);
+        (is_own && fs.metadata(&log).is_err()).then_some((server, log))
+    })
 }
 
 /// The first path where a server looks for its log and finds none.
@@ -155,8 +164,7 @@ fn choose_log(
     mut candidates: Vec<Candidate>,
     contents: &mut DirectoryContents,
     options: &OpenOptions,
-    remedies: &Remedies,
-) -> Result<Chosen, StoreError> {
+) -> Result<Chosen, OpenError> {
     // Logs at the path where a server expects them.
     let is_in_place = |one: &&Candidate| one.has_usual_name() && one.data_dir().is_some();
     let in_place: Vec<Candidate> = candidates.iter().filter(is_in_place).cloned().collect();
@@ -165,7 +173,7 @@ fn choose_log(
     if in_place.is_empty()
         && let Some((_, error)) = contents.unreadable_path.take()
     {
-        return Err(error);
+        return Err(error.into());
     }
     let mut databases = take_databases(fs, &mut candidates, &options.redb)?;
     let (copies, candidates): (Vec<_>, Vec<_>) = candidates
@@ -188,13 +196,7 @@ fn choose_log(
     }
     unrelated.extend(databases.into_iter().map(|database| (database, Unrelated::Database)));
     if logs.len() > 1 {
-        return Err(ambiguous_error(
-            fs,
-            path,
-            (&logs, &contents.other_files),
-            &options.redb,
-            remedies,
-        ));
+        return Err(ambiguous_error(fs, path, (&logs, &contents.other_files), &options.redb));
     }
     Ok(Chosen { log: logs.pop(), other_logs, unrelated })
 }
@@ -226,8 +228,7 @@ fn ambiguous_error(
     path: &Path,
     (candidates, other_files): (&[Candidate], &[OtherFile]),
     schema: &RedbSchema,
-    remedies: &Remedies,
-) -> StoreError {
+) -> OpenError {
     let first = candidates.first();
     let parent = first.and_then(|first| first.path.parent());
     let are_in_place =
@@ -243,7 +244,7 @@ fn ambiguous_error(
     };
     let by = match pattern {
         Ok(pattern) => pattern.map_or(Choice::Path, Choice::Files),
-        Err(error) => return error,
+        Err(error) => return error.into(),
     };
     let what = match &by {
         _ if is_same_node => "this data directory holds two logs; name the one you want",
@@ -265,9 +266,14 @@ fn ambiguous_error(
         }
     };
     let logs = candidates.iter().map(|candidate| candidate.path.clone()).collect();
-    remedies.note(super::as_fault(path, what), Remedy::NameOne(logs));
     let (path, what) = (path.to_owned(), what.to_owned());
-    StoreError::Ambiguous { path, what, candidates: candidates.iter().map(line).collect(), by }
+    OpenError::from(StoreError::Ambiguous {
+        path,
+        what,
+        candidates: candidates.iter().map(line).collect(),
+        by,
+    })
+    .with_remedy(Remedy::NameOne(logs))
 }
 
 /// The error for a directory without a log. `missing_at` is the path where a server looks for its
@@ -278,17 +284,16 @@ fn no_log_error(
     contents: DirectoryContents,
     missing_at: Option<PathBuf>,
     unrelated: &[(Candidate, Unrelated)],
-    remedies: &Remedies,
-) -> StoreError {
+) -> OpenError {
     let fs = shared.as_ref();
     if !contents.renamed_segments.is_empty() {
-        return renamed_segments_error(fs, path, &contents.renamed_segments, remedies);
+        return renamed_segments_error(fs, path, &contents.renamed_segments);
     }
     for OtherFile { path, .. } in &contents.other_files {
-        if let Some(format) = servers::all().find_map(|server| server.unread_log(fs, path)) {
+        if let Some((_, Claim { evidence: format, .. })) = Owner::of(Clue::UnreadLog(fs, path)) {
             let what = format!("a log of {format}; raftlog does not read this format");
             let way_out = "nothing is wrong with it as far as raftlog knows: leave it".to_owned();
-            return StoreError::Unsupported { path: path.clone(), what, way_out };
+            return StoreError::Unsupported { path: path.clone(), what, way_out }.into();
         }
     }
     let is_empty_log = |file: &&OtherFile| {
@@ -303,7 +308,7 @@ fn no_log_error(
             && fs.deleted_file(place).is_none()
     };
     if let Some(log) = empty_log.or(missing_at.filter(|place| !is_listed_instead(place))) {
-        return missing_log_fault(shared, &log, remedies).into();
+        return missing_log_fault(shared, &log).into();
     }
     let unrelated = unrelated
         .iter()
@@ -313,12 +318,7 @@ fn no_log_error(
 }
 
 /// The error for renamed etcd WAL segments. It lists the name that each segment should have.
-fn renamed_segments_error(
-    fs: &dyn Fs,
-    path: &Path,
-    segments: &[PathBuf],
-    remedies: &Remedies,
-) -> StoreError {
+fn renamed_segments_error(fs: &dyn Fs, path: &Path, segments: &[PathBuf]) -> OpenError {
     let names = match needed_names(fs, segments) {
         Ok(Some(names)) => names,
         Ok(None) => {
@@ -326,9 +326,9 @@ fn renamed_segments_error(
                 "{} segments, but raftlog can recover the names of at most {DERIVED_NAMES_MAX}",
                 segments.len()
             );
-            return not_found_noting(path, NAMES_LOST, vec![line], (remedies, Remedy::FindNames));
+            return not_found(path, NAMES_LOST, vec![line]).with_remedy(Remedy::FindNames);
         }
-        Err(error) => return error,
+        Err(error) => return error.into(),
     };
     let (mut lines, mut previous) = (Vec::new(), String::new());
     for (path, name) in names {
@@ -340,25 +340,25 @@ fn renamed_segments_error(
         });
         previous = name;
     }
-    not_found_noting(path, RENAMED, lines, (remedies, Remedy::RenameSegments))
+    not_found(path, RENAMED, lines).with_remedy(Remedy::RenameSegments)
 }
 
 /// The faults for everything in the directory other than `log` itself. `place_faults` report that
 /// a server would not open it.
 fn faults_beside(
     log: &Candidate,
-    place_faults: Vec<Fault>,
+    place_faults: Vec<Finding>,
     contents: DirectoryContents,
     other_logs: Vec<Candidate>,
     unrelated: Vec<(Candidate, Unrelated)>,
     schema: &RedbSchema,
-) -> Vec<Fault> {
+) -> Vec<Finding> {
     let mut faults = Vec::new();
     // With one file for each group the whole directory is the log, and a copy of the log lacks the
     // databases in it. `UnrelatedFiles` turns their findings into a list of tables.
     let is_whole_directory = log.format == Format::Redb && log.files.len() > 1;
     for (file, kind) in unrelated {
-        let fault = leftover_fault(&file.path, total_bytes(&file.files), kind.describe());
+        let fault = leftover(&file.path, total_bytes(&file.files), kind.describe());
         match kind {
             Unrelated::Copy | Unrelated::OtherName => faults.push(fault),
             Unrelated::Database if is_whole_directory && file.path.starts_with(&log.path) => {

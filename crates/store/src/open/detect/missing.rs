@@ -6,110 +6,110 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::api::{Format, Level, leftover_fault};
-use crate::formats::content::content;
+use crate::api::{Format, Level, leftover};
 use crate::io::files::has_bytes_at;
-use crate::io::shell::{shell_command, unused_name, with_suffix};
+use crate::io::shell::{unused_name, with_suffix};
 use crate::open::detect::is_named_like_log;
 use crate::open::detect::walk::{Candidate, OtherFile};
+use crate::servers::content::content;
+use crate::servers::questions::Clue;
 use crate::servers::snapshots::Snapshots;
-use crate::servers::{self, Description, Product, has_usual_name, is_in_copied_folder};
-use raftlog_model::remedy::{Disorder, FileChange, Obstacle, Remedies, Remedy};
-use raftlog_model::{Code, Fault, FaultKind, Place, Severity};
+use crate::servers::{self, Owner, Recognised, has_usual_name, is_in_copied_folder};
+use raftlog_model::remedy::{Disorder, FileChange, Obstacle, Precaution, Remedy};
+use raftlog_model::{FaultKind, Finding, Place, Rule, Severity};
 use raftlog_vfs::{FileKind, Fs, parent_of};
 
+const FORGETS_VOTE: &str = "it would begin an empty log and forget its vote";
+
 /// The fault for a path at which a server finds no usable log.
-pub(super) fn no_log_fault(log: &Path, found: String) -> Fault {
+pub(super) fn no_log_fault(log: &Path, found: String) -> Finding {
     let kind = FaultKind::Rule { expected: "a Raft log".to_owned(), found };
-    Fault::new(Code::R119, kind).at(Place { file: Arc::from(log), offset_bytes: 0, len_bytes: 0 })
+    Finding::new(Rule::DAMAGED_DATABASE, kind).at(Place {
+        file: Arc::from(log),
+        offset_bytes: 0,
+        len_bytes: 0,
+    })
 }
 
 /// The fault for an empty or missing log.
-pub(super) fn missing_log_fault(fs: &Arc<dyn Fs>, log: &Path, remedies: &Remedies) -> Fault {
-    let (fault, remedy) = missing_log(fs, log);
-    remedies.note(fault, remedy)
-}
-
-fn missing_log(fs: &Arc<dyn Fs>, log: &Path) -> (Fault, Remedy) {
+pub(super) fn missing_log_fault(fs: &Arc<dyn Fs>, log: &Path) -> Finding {
     if let Some(changes) = unpacking(fs.as_ref(), log) {
-        let fault = no_log_fault(log, "the log is compressed".to_owned());
-        return (fault, Remedy::Rearrange(Disorder::Compressed, changes));
+        let finding = no_log_fault(log, "the log is compressed".to_owned());
+        return finding.with_remedy(Remedy::Rearrange(Disorder::Compressed, changes));
     }
-    let by_server = || servers::all().find_map(|server| server.missing_log(log));
-    if let Some(found) = deleted_log(fs.as_ref(), log).or_else(by_server) {
-        return found;
+    let by_server = || Owner::of(Clue::MissingLog(log))?.1.finding;
+    if let Some(finding) = deleted_log(fs.as_ref(), log).or_else(by_server) {
+        return finding;
     }
     // A server without a `raft.db` may have a `wal` directory instead.
     let wal = log.with_file_name("wal");
     let has_only_wal = fs.metadata(log).is_err() && fs.metadata(&wal).is_ok();
     let log = if has_only_wal { wal.as_path() } else { log };
-    let reason = reason_for_missing_log(fs.as_ref(), log);
-    let description = Description::around(fs.as_ref(), log);
-    let rules = description.product().map(Product::rules).filter(|rules| rules.is_known());
-    let snapshots = Snapshots::beside(fs, &description).ok().flatten();
-    let check = |all: Snapshots| all.check(Level::Quick, &mut |_| ControlFlow::Continue(())).ok();
+    let finding = in_place_of_log(fs.as_ref(), log);
+    let description = Recognised::around(fs.as_ref(), log);
+    let server = description.server().filter(|server| server.is_known);
+    let state_file = server.and_then(|server| server.state_file).map(|file| file.name);
+    let snapshots = Snapshots::of(fs, &description).ok().flatten();
+    let check = |all: Snapshots| all.prove(Level::Quick, &mut |_| ControlFlow::Continue(())).ok();
     let newest = snapshots.and_then(check).and_then(|checked| checked.newest);
     // The files that are left, so that nobody deletes them.
-    let survivor = match (rules.is_some_and(|rules| rules.has_current_state()), &newest) {
-        (true, Some(it)) => {
-            Some(format!("vault.db next to it holds the state up to entry {}", it.index))
+    let survivor = match (state_file, &newest) {
+        (Some(file), Some(it)) => {
+            Some(format!("{file} next to it holds the state up to entry {}", it.index))
         }
-        (true, None) => Some("vault.db next to it holds the server's state".to_owned()),
-        (false, newest) => {
+        (Some(file), None) => Some(format!("{file} next to it holds the server's state")),
+        (None, newest) => {
             newest.as_ref().map(|it| format!("the snapshots next to it reach index {}", it.index))
         }
     };
     // Anything else in its place would keep the server from beginning a new log.
     let in_place = fs.symlink_metadata(log).ok().map(|found| (found.kind, found.size_bytes));
     let is_free = matches!(in_place, None | Some((FileKind::File, 0)));
-    match (newest.filter(|it| it.servers.len() == 1 && rules.is_some()), survivor) {
+    let alone = |survivor| format!(" {survivor}, where this node is the only voter");
+    match (newest.filter(|it| it.servers.len() == 1 && server.is_some()), survivor) {
         (Some(newest), Some(survivor)) if matches!(in_place, Some((FileKind::File, 1..))) => {
-            let found = format!("{reason}; {survivor}, where this node is the only voter");
-            (no_log_fault(log, found), Remedy::StartOnSnapshot(log.to_owned(), newest.index))
+            let remedy = Remedy::StartOnSnapshot(log.to_owned(), newest.index);
+            finding.and(";").and(&alone(survivor)).with_remedy(remedy)
         }
         (Some(newest), Some(survivor)) if is_free => {
-            let warning = match rules.is_some_and(|rules| rules.has_current_state()) {
-                true => ";",
-                false => ". Do not start the server yet: it would begin an empty log. But",
-            };
-            let found = format!("{reason}{warning} {survivor}, where this node is the only voter");
-            (no_log_fault(log, found), Remedy::Start(newest.index))
+            let finding =
+                finding.minding_or(state_file.is_none().then_some(Precaution::NotYet), ";");
+            finding.and(&alone(survivor)).with_remedy(Remedy::Start(newest.index))
         }
-        (_, survivor) => {
-            let found = format!(
-                "{reason}. Do not start the server: it would begin an empty log and forget its vote"
-            );
-            (no_log_fault(log, found), Remedy::KeepAndRejoin { survivor })
-        }
+        (_, survivor) => finding
+            .minding(Precaution::StayStopped { server: "the server", harm: FORGETS_VOTE })
+            .with_remedy(Remedy::KeepAndRejoin { survivor }),
     }
 }
 
 /// Describes what is at the path `log`, where a log was expected.
-fn reason_for_missing_log(fs: &dyn Fs, log: &Path) -> String {
+fn in_place_of_log(fs: &dyn Fs, log: &Path) -> Finding {
     let folder = parent_of(log);
     let is_broken = |path: &Path| fs.symlink_metadata(path).is_ok() && fs.metadata(path).is_err();
-    let reason = match fs.metadata(log).map(|found| (found.kind, found.size_bytes)) {
+    let own_disk = Some("; if the log has a disk of its own");
+    let (reason, disk) = match fs.metadata(log).map(|found| (found.kind, found.size_bytes)) {
         Ok((FileKind::Dir, _)) if fs.list(log).is_ok_and(|names| !names.is_empty()) => {
-            "the directory has other files, but no log; if the log has a disk of its own, mount it"
+            ("the directory has other files, but no log", own_disk)
         }
-        Ok((FileKind::Dir, _)) => {
-            "the directory is empty; if the log has a disk of its own, mount it"
-        }
+        Ok((FileKind::Dir, _)) => ("the directory is empty", own_disk),
         Ok((_, 1..)) => {
             let found = content(fs, log).map(|found| found.describe()).unwrap_or_default();
-            return format!("the file is not a Raft log: {found}");
+            return no_log_fault(log, format!("the file is not a Raft log: {found}"));
         }
-        Ok(_) => {
+        Ok(_) => (
             "the file is empty; a power cut just after its creation or a copy to a full disk \
-             leaves such a file"
-        }
+             leaves such a file",
+            None,
+        ),
         Err(_) if is_broken(log) || is_broken(folder) => {
-            "a broken link; if the disk with the log is not mounted, mount it"
+            ("a broken link", Some("; if the disk with the log is not mounted"))
         }
-        Err(_) if fs.list(folder).is_ok_and(|names| !names.is_empty()) => "the log is missing",
-        Err(_) => "the log is missing; if it has a disk of its own, mount it",
+        Err(_) if fs.list(folder).is_ok_and(|names| !names.is_empty()) => {
+            ("the log is missing", None)
+        }
+        Err(_) => ("the log is missing", Some("; if it has a disk of its own")),
     };
-    reason.to_owned()
+    no_log_fault(log, reason.to_owned()).minding(disk.map(Precaution::Mount))
 }
 
 /// A compression format.
@@ -133,7 +133,7 @@ static COMPRESSIONS: [Compression; 4] = [
 /// compressed by hand or by logrotate. The files of a log are numbered. A compressed file whose
 /// number is lower than those of all uncompressed files is an old copy, which the log does not
 /// need.
-pub(super) fn compressed_part_faults(fs: &dyn Fs, store: &Path, remedies: &Remedies) -> Vec<Fault> {
+pub(super) fn compressed_part_faults(fs: &dyn Fs, store: &Path) -> Vec<Finding> {
     const NAMES_MAX: usize = 10_000;
     const LOG_EXTENSIONS: [&str; 5] = ["wal", "seg", "raftlog", "rewrite", "log"];
     let names = fs.walk(store, NAMES_MAX).unwrap_or_default();
@@ -155,23 +155,27 @@ pub(super) fn compressed_part_faults(fs: &dyn Fs, store: &Path, remedies: &Remed
     };
     let fault = |packed: &PathBuf| {
         let remedy = Remedy::Rearrange(Disorder::CompressedPart, vec![unpack_command(packed)?]);
-        let fault = leftover_fault(packed, 0, "a compressed file of this log");
-        Some(remedies.note(fault.as_severity(Severity::Error), remedy))
+        let fault = leftover(packed, 0, "a compressed file of this log");
+        Some(fault.as_severity(Severity::Error).with_remedy(remedy))
     };
     names.iter().filter_map(fault).collect()
 }
 
 /// The fault for a deleted log that its server still has open. The log can still be copied until
 /// the server exits.
-fn deleted_log(fs: &dyn Fs, log: &Path) -> Option<(Fault, Remedy)> {
+fn deleted_log(fs: &dyn Fs, log: &Path) -> Option<Finding> {
     let (holder, open) = fs.deleted_file(log)?;
     let (pid, name) = (holder.pid?, holder.name.unwrap_or_else(|| "a process".to_owned()));
     let found = format!(
         "the log was deleted, but {name} (pid {pid}) still has it open. The log is lost when \
-         this process ends, so do not end it yet"
+         this process ends"
     );
     let file = is_named_like_log(log).then(|| (open, log.to_owned()));
-    Some((no_log_fault(log, found), Remedy::SaveOpenFiles { pid, file }))
+    Some(
+        no_log_fault(log, found)
+            .minding(Precaution::KeepRunning)
+            .with_remedy(Remedy::SaveOpenFiles { pid, file }),
+    )
 }
 
 /// What unpacks a log that was compressed in place.
@@ -227,40 +231,31 @@ pub(super) fn place_before_rename(log: &Path) -> Option<PathBuf> {
 }
 
 /// The fault for a log that is in the data directory, but not at `place`, where its server looks
-/// for it. Also returns the command that moves the log back, unless the files at `place` show that
+/// for it. Also returns what moves the log back, unless the files at `place` show that
 /// `log` is only a copy. Returns `None` if `place` does not have a name that is usual for the log's
 /// format, or if the log is not inside the data directory that `place` belongs to.
 pub(super) fn misplaced_log_fault(
     shared: &Arc<dyn Fs>,
     log: &Candidate,
     place: &Path,
-    remedies: &Remedies,
-) -> Option<(Fault, Option<String>)> {
+) -> Option<(Finding, Option<Vec<FileChange>>)> {
     let places = [place.to_owned(), place.with_file_name("wal")];
     let place = places.into_iter().find(|place| has_usual_name(log.format, place))?;
     servers::data_dir(log.format, &place).filter(|root| log.path.starts_with(root))?;
     let changes = way_back(shared.as_ref(), &log.path, &place);
-    let (found, command) = (log.path.display(), changes.as_deref().map(shell_command));
-    let (explanation, remedy) = match changes {
-        Some(changes) => (
-            format!(
-                "the server looks here for its log and finds none. Do not start it: it would begin an \
-                 empty log and forget its vote. raftlog found {found}"
-            ),
-            Remedy::Rearrange(Disorder::Moved, changes),
-        ),
-        None => {
-            let (missing, remedy) = missing_log(shared, &place);
-            let explanation = format!(
-                "{}. raftlog found {found}, a copy from an earlier time: do not start a node of a \
-                 cluster with it",
-                missing.kind
-            );
-            (explanation, remedy)
-        }
+    let (found, stray) = (log.path.display(), leftover(&place, 0, "").as_severity(Severity::Error));
+    let finding = match &changes {
+        Some(changes) => stray
+            .and("the server looks here for its log and finds none")
+            .minding(Precaution::StayStopped { server: "it", harm: FORGETS_VOTE })
+            .and(&format!(". raftlog found {found}"))
+            .with_remedy(Remedy::Rearrange(Disorder::Moved, changes.clone())),
+        None => stray
+            .followed_by(missing_log_fault(shared, &place))
+            .and(&format!(". raftlog found {found}, a copy from an earlier time"))
+            .minding(Precaution::OldCopy),
     };
-    let fault = leftover_fault(&place, 0, &explanation).as_severity(Severity::Error);
-    Some((remedies.note(fault, remedy), command))
+    Some((finding, changes))
 }
 
 /// What moves `log` to `place`; `None` if the files there show that `log` is only a copy.
@@ -302,12 +297,7 @@ fn way_up(fs: &dyn Fs, from: &Path, to: &Path) -> Vec<FileChange> {
 /// The fault for a log in a folder that somebody copied into itself, such as `data/raft/raft`.
 /// `path` is the directory that contains the outer folder, here `data`. The fault may be a false
 /// alarm: if the server's data directory is really `data/raft`, the log is where it belongs.
-pub(super) fn nested_folder_fault(
-    fs: &dyn Fs,
-    path: &Path,
-    log: &Candidate,
-    remedies: &Remedies,
-) -> Option<Fault> {
+pub(super) fn nested_folder_fault(fs: &dyn Fs, path: &Path, log: &Candidate) -> Option<Finding> {
     let mut below = log.path.strip_prefix(path).ok()?.components();
     let name = below.next().filter(|name| below.next() == Some(*name))?;
     let folder = path.join(name);
@@ -321,17 +311,13 @@ pub(super) fn nested_folder_fault(
         path.display()
     );
     let changes = way_up(fs, &folder.join(name), &folder);
-    let fault = leftover_fault(&folder, 0, &explanation);
-    Some(remedies.note(fault, Remedy::Rearrange(Disorder::Nested(folder), changes)))
+    let fault = leftover(&folder, 0, &explanation);
+    Some(fault.with_remedy(Remedy::Rearrange(Disorder::Nested(folder), changes)))
 }
 
 /// The fault for an empty `raft.db` next to a raft-wal log. A server would open the empty file
 /// instead of the log.
-pub(super) fn empty_raft_db_fault(
-    log: &Candidate,
-    other_files: &[OtherFile],
-    remedies: &Remedies,
-) -> Option<Fault> {
+pub(super) fn empty_raft_db_fault(log: &Candidate, other_files: &[OtherFile]) -> Option<Finding> {
     let is_empty_log = |one: &&OtherFile| {
         one.size_bytes == 0
             && is_named_like_log(&one.path)
@@ -340,6 +326,6 @@ pub(super) fn empty_raft_db_fault(
     let empty = other_files.iter().find(is_empty_log).filter(|_| log.format == Format::RaftWal)?;
     let explanation = "an empty file. Servers open it instead of the log in wal and start with an \
                        empty log";
-    let fault = leftover_fault(&empty.path, 0, explanation).as_severity(Severity::Error);
-    Some(remedies.note(fault, Remedy::MoveAway(Obstacle::EmptyLog, vec![empty.path.clone()])))
+    let fault = leftover(&empty.path, 0, explanation).as_severity(Severity::Error);
+    Some(fault.with_remedy(Remedy::MoveAway(Obstacle::EmptyLog, vec![empty.path.clone()])))
 }

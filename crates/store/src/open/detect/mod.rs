@@ -15,26 +15,25 @@ mod redb_files;
 mod walk;
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use crate::api::{Format, OpenOptions, StoreError, StoreFile, io_error};
-use crate::api::{fault_with_message, place_of};
-use crate::formats::content::{Content, content};
+use crate::open::OpenError;
 use crate::open::detect::directory::detect_directory;
 use crate::open::detect::missing::{compressed_part_faults, missing_log_fault};
 use crate::open::detect::neighbours::{faults_for_interrupted_runs, other_logs_beside};
 use crate::open::detect::walk::{Candidate, directory_store, file_candidate};
-use crate::servers::{self, Site, has_usual_name, path_with_data_dir};
-use raftlog_model::remedy::{Remedies, Remedy, RepairEffect};
-use raftlog_model::{Code, Fault};
+use crate::servers::content::{Content, content};
+use crate::servers::{self, Recognised, Site, has_usual_name, path_with_data_dir};
+use raftlog_model::Finding;
+use raftlog_model::remedy::{Remedy, RepairEffect};
 use raftlog_vfs::{FileKind, Fs};
 
 pub use crate::api::NO_SUCH_PATH;
+#[doc(hidden)]
+pub use crate::compat::detect::*;
 pub use crate::io::packing::Packing;
-pub use crate::servers::{
-    Description, Layout, Product, product_of, product_of_commands, product_of_requests,
-};
 
 /// The message for renamed etcd segments.
 pub const RENAMED: &str = "these are renamed etcd WAL segments; rename each to the \
@@ -44,94 +43,37 @@ pub const NAMES_LOST: &str = "these are etcd WAL segments whose original names a
 
 /// What was recognised at a path.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Detected {
+#[non_exhaustive]
+pub enum Found {
     /// A store. Some formats are only recognised and cannot be read.
-    Store(Box<Description>),
-    /// An archive made by `raftlog backup`. It can be verified and restored.
-    Archive {
-        /// How the archive was recognised, one reason per line.
-        evidence: Vec<String>,
-    },
+    Store(Box<Recognised>),
+    /// An archive, and how it was recognised, one reason per line. It can be verified and restored.
+    Archive(Vec<String>),
 }
 
 /// Recognises the file or directory at `path` without reading all of it.
 ///
 /// # Errors
 /// `NotFound` if the path holds no known format (the error lists what it holds), `Ambiguous` if
-/// there are several stores, `Unsupported` for a store that raftlog cannot read, `Fault` if a
+/// there are several stores, `Unsupported` for a store that raftlog cannot read, damage if a
 /// server's log is empty or missing, `Io` if a system call fails.
-pub fn detect(
-    fs: &Arc<dyn Fs>,
-    path: &Path,
-    options: &OpenOptions,
-) -> Result<Detected, StoreError> {
-    detect_noting(fs, path, options, &Remedies::default())
+pub fn recognise(fs: &Arc<dyn Fs>, path: &Path, options: &OpenOptions) -> Result<Found, OpenError> {
+    find(fs, path, options).map_err(|error| error.about(fs.as_ref(), path, None))
 }
 
-/// The remedy for an `error` of [`detect`], or of a function that begins with it.
-pub fn remedy_for(fs: &Arc<dyn Fs>, path: &Path, error: &StoreError) -> Option<Remedy> {
-    // A released error cannot carry its remedy, so the path is examined again.
-    let remedies = Remedies::default();
-    let _only_remedies_matter = detect_noting(fs, path, &OpenOptions::default(), &remedies);
-    match error {
-        StoreError::Fault(fault) => remedies.of(fault).or_else(|| {
-            // A reader has found the directory of the log empty.
-            let log = &fault.place.as_ref()?.file;
-            let (missing, remedy) = servers::all().find_map(|server| server.missing_log(log))?;
-            (missing == **fault).then_some(remedy)
-        }),
-        StoreError::NotFound { path, reason, .. } => remedies.of(&as_fault(path, reason)),
-        _ => None,
-    }
-}
-
-/// The logs below `path`, if [`detect`] finds several and cannot choose. Otherwise empty.
-pub fn candidates(fs: &Arc<dyn Fs>, path: &Path, options: &OpenOptions) -> Vec<PathBuf> {
-    let remedies = Remedies::default();
-    let remedy = match detect_noting(fs, path, options, &remedies) {
-        Err(StoreError::Ambiguous { path, what, .. }) => remedies.of(&as_fault(&path, &what)),
-        _ => None,
-    };
-    match remedy {
-        Some(Remedy::NameOne(logs)) => logs,
-        _ => Vec::new(),
-    }
-}
-
-/// What stands for a `NotFound` or an `Ambiguous` among [`Remedies`].
-fn as_fault(path: &Path, reason: &str) -> Fault {
-    fault_with_message(Code::R119, reason).at(place_of(path))
-}
-
-/// Like [`not_found`], with a remedy.
-fn not_found_noting(
-    path: &Path,
-    reason: &str,
-    seen: Vec<String>,
-    (remedies, remedy): (&Remedies, Remedy),
-) -> StoreError {
-    remedies.note(as_fault(path, reason), remedy);
-    not_found(path, reason, seen)
-}
-
-pub(super) fn detect_noting(
-    fs: &Arc<dyn Fs>,
-    path: &Path,
-    options: &OpenOptions,
-    remedies: &Remedies,
-) -> Result<Detected, StoreError> {
+fn find(fs: &Arc<dyn Fs>, path: &Path, options: &OpenOptions) -> Result<Found, OpenError> {
     let metadata = match fs.metadata(path) {
         Ok(metadata) => metadata,
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             return Err(not_found(path, NO_SUCH_PATH, Vec::new()));
         }
-        Err(error) => return Err(io_error("access", path)(error)),
+        Err(error) => return Err(io_error("access", path)(error).into()),
     };
     match metadata.kind {
-        FileKind::File => detect_file(fs, path, metadata.size_bytes, options, remedies),
+        FileKind::File => detect_file(fs, path, metadata.size_bytes, options),
         FileKind::Dir => {
-            let store = detect_directory(fs, path, options, remedies)?;
-            Ok(Detected::Store(Box::new(store)))
+            let store = detect_directory(fs, path, options)?;
+            Ok(Found::Store(Box::new(store)))
         }
         FileKind::Link | FileKind::Other => {
             Err(not_found(path, "neither a file nor a directory", Vec::new()))
@@ -139,8 +81,8 @@ pub(super) fn detect_noting(
     }
 }
 
-fn not_found(path: &Path, reason: &str, seen: Vec<String>) -> StoreError {
-    StoreError::NotFound { path: path.to_owned(), reason: reason.to_owned(), seen }
+fn not_found(path: &Path, reason: &str, seen: Vec<String>) -> OpenError {
+    StoreError::NotFound { path: path.to_owned(), reason: reason.to_owned(), seen }.into()
 }
 
 /// Recognises the file at `path`.
@@ -149,18 +91,17 @@ fn detect_file(
     path: &Path,
     size_bytes: u64,
     options: &OpenOptions,
-    remedies: &Remedies,
-) -> Result<Detected, StoreError> {
+) -> Result<Found, OpenError> {
     let found = content(fs.as_ref(), path)?;
     if size_bytes == 0 {
         return Err(match is_named_like_log(path) {
-            true => missing_log_fault(fs, path, remedies).into(),
+            true => missing_log_fault(fs, path).into(),
             false => not_found(path, &found.describe(), Vec::new()),
         });
     }
     let fs = fs.as_ref();
     if let Content::Placeholder(fastlog) = &found {
-        return Err(moved::error(fs, path, fastlog, remedies));
+        return Err(moved::error(fs, path, fastlog));
     }
     let recognised = file_candidate(path, size_bytes, &found);
     let candidate = match (recognised, options.format) {
@@ -173,7 +114,7 @@ fn detect_file(
             return Err(not_found(path, &reason, Vec::new()));
         }
         (None, Some(_)) if matches!(found, Content::Archive(_) | Content::Part(..)) => {
-            return other_file(fs, path, found, remedies);
+            return other_file(fs, path, found);
         }
         (None, Some(format)) => Candidate {
             path: path.to_owned(),
@@ -185,28 +126,23 @@ fn detect_file(
             files: vec![StoreFile { path: path.to_owned(), size_bytes }],
             unreadable: None,
         },
-        (None, None) => return other_file(fs, path, found, remedies),
+        (None, None) => return other_file(fs, path, found),
     };
     let faults = if options.alone { Vec::new() } else { faults_for_interrupted_runs(fs, path)? };
-    let store = describe(fs, path, candidate, faults, options, remedies)?;
-    Ok(Detected::Store(Box::new(store)))
+    let store = describe(fs, path, candidate, faults, options)?;
+    Ok(Found::Store(Box::new(store)))
 }
 
 /// The error for a store whose format differs from the one that the operator requested.
-fn another_format(path: &Path, candidate: &Candidate, requested: Format) -> StoreError {
+fn another_format(path: &Path, candidate: &Candidate, requested: Format) -> OpenError {
     let reason = format!("its content is {}, not {requested}", candidate.format);
     not_found(path, &reason, candidate.evidence.clone())
 }
 
 /// Handles a file that is not a store. Accepts an archive; otherwise the error describes the file.
-fn other_file(
-    fs: &dyn Fs,
-    path: &Path,
-    found: Content,
-    remedies: &Remedies,
-) -> Result<Detected, StoreError> {
+fn other_file(fs: &dyn Fs, path: &Path, found: Content) -> Result<Found, OpenError> {
     match found {
-        Content::Archive(evidence) => Ok(Detected::Archive { evidence: vec![evidence] }),
+        Content::Archive(evidence) => Ok(Found::Archive(vec![evidence])),
         Content::Part(format, _) => {
             // Some formats have their files one level below the store directory.
             let is_store = |dir: &&Path| matches!(directory_store(fs, dir), Ok(Some(_)));
@@ -215,12 +151,7 @@ fn other_file(
             let reason =
                 format!("this file is part of a {format} directory; name the directory instead");
             let remedy = Remedy::NameDirectory(dir.to_owned());
-            Err(not_found_noting(
-                path,
-                &reason,
-                vec![dir.display().to_string()],
-                (remedies, remedy),
-            ))
+            Err(not_found(path, &reason, vec![dir.display().to_string()]).with_remedy(remedy))
         }
         other => {
             let reason = format!("no Raft log of a known format: {}", other.describe());
@@ -228,7 +159,7 @@ fn other_file(
             Err(match other {
                 Content::Unknown(_) => {
                     let remedy = Remedy::Repair(RepairEffect::Searches);
-                    not_found_noting(path, &reason, Vec::new(), (remedies, remedy))
+                    not_found(path, &reason, Vec::new()).with_remedy(remedy)
                 }
                 _ => not_found(path, &reason, Vec::new()),
             })
@@ -249,17 +180,16 @@ fn describe(
     fs: &dyn Fs,
     path: &Path,
     candidate: Candidate,
-    mut faults: Vec<Fault>,
+    mut faults: Vec<Finding>,
     options: &OpenOptions,
-    remedies: &Remedies,
-) -> Result<Description, StoreError> {
+) -> Result<Recognised, StoreError> {
     let Candidate { path: store, format, evidence, files, unreadable } = candidate;
     if let Some(what) = unreadable {
         let way_out = "convert it on a machine with the same byte order first".to_owned();
         return Err(StoreError::Unsupported { path: store, what, way_out });
     }
     if format.facts().is_directory {
-        faults.extend(compressed_part_faults(fs, &store, remedies));
+        faults.extend(compressed_part_faults(fs, &store));
     }
     let place = path_with_data_dir(fs, format, &store);
     let data_dir = match (store == path, options.alone) {
@@ -274,17 +204,17 @@ fn describe(
             faults.push(fault);
         }
     }
-    let layout =
-        data_dir.as_deref().and_then(|root| Site { fs, root, store: &place, format }.layout());
-    Ok(Description {
+    let ownership =
+        data_dir.as_deref().and_then(|root| Site { fs, root, store: &place, format }.ownership());
+    Ok(Recognised {
         path: path.to_owned(),
         store,
         format,
         evidence,
-        layout,
+        ownership,
         data_dir,
         files,
-        faults,
+        findings: faults,
         other_logs,
         server_place: None,
         move_back: None,

@@ -4,13 +4,14 @@
 use std::io::ErrorKind::PermissionDenied;
 use std::path::{Path, PathBuf};
 
-use crate::api::{Format, StoreError};
+use crate::api::Format;
 use crate::io::shell::with_suffix;
+use crate::open::OpenError;
 use crate::open::detect::missing::no_log_fault;
-use crate::open::detect::not_found_noting;
+use crate::open::detect::not_found;
 use crate::open::detect::redb_files::is_copy_beside;
 use crate::open::detect::walk::{Candidate, directory_store};
-use raftlog_model::remedy::{Remedies, Remedy};
+use raftlog_model::remedy::{Precaution, Remedy};
 use raftlog_vfs::Fs;
 
 /// The redb files that a FastLog has replaced.
@@ -30,8 +31,7 @@ pub(super) fn take_old_logs(
     fs: &dyn Fs,
     candidates: &mut Vec<Candidate>,
     placeholders: &[(PathBuf, PathBuf)],
-    remedies: &Remedies,
-) -> Result<OldLogs, StoreError> {
+) -> Result<OldLogs, OpenError> {
     let mut old = OldLogs::default();
     let is_fastlog = |one: &&Candidate| one.format == Format::FastLog;
     let real = |path: &Path| fs.canonicalize(path).ok();
@@ -42,7 +42,7 @@ pub(super) fn take_old_logs(
     }
     for (placeholder, fastlog) in placeholders {
         let Some(own) = real(fastlog).filter(|own| fastlogs.contains(own)) else {
-            return Err(error(fs, placeholder, fastlog, remedies));
+            return Err(error(fs, placeholder, fastlog));
         };
         old.copies.extend(candidates.extract_if(.., |one| {
             is_copy_beside(placeholder, &one.path, &['.']) && real(&one.path).as_ref() != Some(&own)
@@ -58,29 +58,27 @@ pub(super) fn is_imported(log: &Candidate) -> bool {
 }
 
 /// The error for a command that finds only the `placeholder`: where the log is, or that it is lost.
-pub(super) fn error(
-    fs: &dyn Fs,
-    placeholder: &Path,
-    fastlog: &Path,
-    remedies: &Remedies,
-) -> StoreError {
+pub(super) fn error(fs: &dyn Fs, placeholder: &Path, fastlog: &Path) -> OpenError {
     let shown = fastlog.display();
     let is_missing = fs.list(fastlog).is_err_and(|error| error.kind() != PermissionDenied);
     if !is_missing && !matches!(directory_store(fs, fastlog), Ok(None)) {
         let reason =
             format!("this log has moved to the FastLog {shown}; name the directory instead");
         let remedy = Remedy::NameDirectory(fastlog.to_owned());
-        return not_found_noting(placeholder, &reason, vec![shown.to_string()], (remedies, remedy));
+        return not_found(placeholder, &reason, vec![shown.to_string()]).with_remedy(remedy);
     }
     let unfinished = with_suffix(fastlog, ".importing");
     let remedy = match fs.metadata(&unfinished) {
         Ok(_) => Remedy::KeepImport(unfinished),
         Err(_) => Remedy::KeepAndRejoin { survivor: None },
     };
-    let found = format!(
-        "the log is missing: {} says that it has moved here. If it has a disk of its own, mount \
-         it. Do not put the old redb file back: it lacks every later entry and vote",
-        placeholder.display()
-    );
-    remedies.note(no_log_fault(fastlog, found), remedy).into()
+    let found =
+        format!("the log is missing: {} says that it has moved here", placeholder.display());
+    no_log_fault(fastlog, found)
+        .minding(Precaution::Mount(". If it has a disk of its own"))
+        .minding(Precaution::Refrain(
+            "put the old redb file back: it lacks every later entry and vote",
+        ))
+        .with_remedy(remedy)
+        .into()
 }

@@ -3,22 +3,23 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::api::leftover_fault;
+use crate::api::leftover;
 use crate::api::{Format, RedbSchema, StoreError, StoreFile, io_error};
-use crate::formats::content::content;
 use crate::open::detect::moved::is_imported;
 use crate::open::detect::redb_files::{Unrelated, is_database, is_lost_group};
 use crate::open::detect::walk::{
-    Candidate, directory_store, file_candidate, is_left_by_nomad_migration, is_leftover,
+    Candidate, directory_store, file_candidate, is_leftover, replaced_log,
 };
 use crate::open::reads;
-use crate::servers::{self, Product, Site, path_with_data_dir};
-use raftlog_model::{Fault, Severity};
+use crate::servers::content::content;
+use crate::servers::questions::Clue;
+use crate::servers::{self, Owner, Site, UNKNOWN_PROGRAM, path_with_data_dir};
+use raftlog_model::{Finding, Severity};
 use raftlog_vfs::{FileKind, Fs, parent_of};
 
 /// The fault for an unreadable file or directory next to a store.
-pub(super) fn skipped_fault(path: &Path, error: &StoreError) -> Fault {
-    leftover_fault(path, 0, &format!("skipped: {error}")).as_severity(Severity::Info)
+pub(super) fn skipped_fault(path: &Path, error: &StoreError) -> Finding {
+    leftover(path, 0, &format!("skipped: {error}")).as_severity(Severity::Info)
 }
 
 /// The fault for a broken link next to a store. If the link is named like a group's file, that file
@@ -27,18 +28,18 @@ pub(super) fn link_fault(
     store: &Candidate,
     (link, explanation): (&Path, &str),
     schema: &RedbSchema,
-) -> Fault {
+) -> Finding {
     if !is_lost_group(store, link, schema) {
-        return leftover_fault(link, 0, explanation);
+        return leftover(link, 0, explanation);
     }
     let explanation = "a broken link named like a group's file; the file is missing";
-    leftover_fault(link, 0, explanation).as_severity(Severity::Error)
+    leftover(link, 0, explanation).as_severity(Severity::Error)
 }
 
 /// The fault for a log that no server opens.
-pub(super) fn unused_log_fault(log: &Candidate) -> Fault {
+pub(super) fn unused_log_fault(log: &Candidate) -> Finding {
     let explanation = format!("a {} log that no server opens", log.format);
-    let fault = leftover_fault(&log.path, total_bytes(&log.files), &explanation);
+    let fault = leftover(&log.path, total_bytes(&log.files), &explanation);
     match servers::all().any(|server| server.keeps_copy(log.format, &log.path)) {
         true => fault.as_severity(Severity::Info),
         false => fault,
@@ -46,18 +47,16 @@ pub(super) fn unused_log_fault(log: &Candidate) -> Fault {
 }
 
 /// The fault for a file left behind by an interrupted run of raftlog, by an interrupted rewrite of
-/// a raft-fastlog log, or by Nomad's own migration.
-pub(super) fn run_leftover_fault(path: &Path, size_bytes: u64) -> Fault {
-    if is_left_by_nomad_migration(path) {
-        let explanation = "the log from before Nomad's own migration to raft-wal, which succeeded; \
-                           no server opens it";
-        return leftover_fault(path, size_bytes, explanation).as_severity(Severity::Info);
+/// a raft-fastlog log, or by a server's own migration.
+pub(super) fn run_leftover_fault(path: &Path, size_bytes: u64) -> Finding {
+    if let Some(explanation) = replaced_log(path) {
+        return leftover(path, size_bytes, explanation).as_severity(Severity::Info);
     }
     let explanation = match path.extension().is_some_and(|suffix| suffix == "shrink") {
         true => "left by an interrupted rewrite of raft-fastlog, whose loader ignores it",
         false => "left by an interrupted run",
     };
-    leftover_fault(path, size_bytes, explanation)
+    leftover(path, size_bytes, explanation)
 }
 
 /// The faults for files left behind by runs that were interrupted while writing this store. Such
@@ -65,7 +64,7 @@ pub(super) fn run_leftover_fault(path: &Path, size_bytes: u64) -> Fault {
 pub(super) fn faults_for_interrupted_runs(
     fs: &dyn Fs,
     store: &Path,
-) -> Result<Vec<Fault>, StoreError> {
+) -> Result<Vec<Finding>, StoreError> {
     let Some(name) = store.file_name().map(|name| name.to_string_lossy()) else {
         return Ok(Vec::new());
     };
@@ -89,7 +88,7 @@ pub(super) fn other_logs_beside(
     format: Format,
     store: &Path,
     schema: &RedbSchema,
-) -> Result<Vec<(Option<PathBuf>, Fault)>, StoreError> {
+) -> Result<Vec<(Option<PathBuf>, Finding)>, StoreError> {
     // Beside a store that is a whole node lie other nodes.
     let is_in_node = servers::data_dir(format, store).is_some_and(|dir| dir != store);
     let Some(parent) = store.parent().filter(|_| is_in_node) else {
@@ -109,8 +108,8 @@ pub(super) fn other_logs_beside(
         if is_replaced || is_database(fs, &other, schema)? {
             continue;
         }
-        if let Some(why) = servers::all().find_map(|server| server.half_copy(fs, &path)) {
-            let fault = leftover_fault(&path, total_bytes(&other.files), why);
+        if let Some(why) = Owner::of(Clue::HalfCopy(fs, &path)).map(|(_, claim)| claim.evidence) {
+            let fault = leftover(&path, total_bytes(&other.files), why);
             found_beside.push((None, fault.as_severity(Severity::Info)));
             continue;
         }
@@ -122,7 +121,7 @@ pub(super) fn other_logs_beside(
         if other.format != format {
             let explanation =
                 format!("a second backend, {}: {}", other.format, describe_when_opened(fs, &other));
-            let fault = leftover_fault(&path, total_bytes(&other.files), &explanation);
+            let fault = leftover(&path, total_bytes(&other.files), &explanation);
             found_beside.push((Some(path), fault));
         }
     }
@@ -144,12 +143,12 @@ fn store_at(fs: &dyn Fs, path: &Path) -> Result<Option<Candidate>, StoreError> {
 pub(super) fn describe_when_opened(fs: &dyn Fs, log: &Candidate) -> &'static str {
     let (format, store) = (log.format, &path_with_data_dir(fs, log.format, &log.path));
     let root = servers::data_dir(format, store);
-    let layout = root.as_deref().and_then(|root| Site { fs, root, store, format }.layout());
-    let by_format = match format {
-        Format::RaftEngine | Format::RocksDb => Product::Tikv,
-        _ => Product::Hashicorp,
-    };
-    layout.map_or(by_format, |layout| layout.product).rules().opens_beside_other(format)
+    let ownership = root.as_deref().and_then(|root| Site { fs, root, store, format }.ownership());
+    // The servers on hashicorp/raft share their formats, so a format does not tell them apart.
+    let is_own =
+        |it: &Owner| it.store(format).is_some() && it.peers.is_none() && !it.both.is_empty();
+    let server = ownership.map(|it| it.server).or_else(|| servers::all().find(is_own));
+    server.unwrap_or(UNKNOWN_PROGRAM).opens_beside_other(format)
 }
 
 /// Lists, in one line, the files in a store's directory that are not part of the store.

@@ -273,7 +273,7 @@ fn the_operator_chooses_between_two_backends_in_one_data_dir() {
     assert!(detect(&directory.fs, &directory.path("d"), &options).is_ok(), "--from decides");
     let named = directory.described("d/raft/raft.db");
     assert_eq!(named.faults.len(), 1, "the other backend is a leftover");
-    assert_eq!(named.faults[0].code, Code::R117);
+    assert_eq!(named.faults[0].code, Code::STRAY_FILES);
 }
 
 #[test]
@@ -286,7 +286,7 @@ fn leftovers_are_reported_and_never_chosen() {
     let found = directory.described("d");
     assert_eq!(found.store, directory.path("d/raft/raft.db"));
     let codes: Vec<Code> = found.faults.iter().map(|fault| fault.code).collect();
-    assert_eq!(codes, [Code::R117; 3]);
+    assert_eq!(codes, [Code::STRAY_FILES; 3]);
     let alone = OpenOptions { alone: true, ..OpenOptions::default() };
     let Ok(Detected::Store(found)) = detect(&directory.fs, &directory.path("d"), &alone) else {
         panic!("a store")

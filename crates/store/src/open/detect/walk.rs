@@ -5,11 +5,11 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use crate::api::{Format, StoreError, StoreFile, io_error};
-use crate::formats::content::{Content, content};
 use crate::formats::driver_of;
 use crate::formats::{fastlog, raft_engine};
 use crate::servers;
-use raftlog_vfs::{FileKind, Fs, Metadata, parent_of};
+use crate::servers::content::{Content, content};
+use raftlog_vfs::{FileKind, Fs, Metadata};
 
 /// Maximum directory depth of the search.
 const DEPTH_MAX: usize = 5;
@@ -103,13 +103,14 @@ pub(super) fn is_leftover(path: &Path) -> bool {
         || [".partial", ".importing", ".shrink", ".broken"]
             .iter()
             .any(|suffix| name.ends_with(suffix))
-        || is_left_by_nomad_migration(path)
+        || replaced_log(path).is_some()
 }
 
-/// Whether this is the old log that Nomad keeps after its migration to raft-wal, judging by its
-/// name.
-pub(super) fn is_left_by_nomad_migration(path: &Path) -> bool {
-    path.file_name().is_some_and(|name| name.to_string_lossy().contains(".db.migrated"))
+/// What this is, if by its name it is the log that a server has replaced by one in another format.
+pub(super) fn replaced_log(path: &Path) -> Option<&'static str> {
+    let name = path.file_name()?.to_string_lossy();
+    let mut known = servers::all().filter_map(|server| server.replaced_log);
+    known.find(|(part, _)| name.contains(part)).map(|(_, words)| words)
 }
 
 impl DirectoryContents {
@@ -176,7 +177,7 @@ impl DirectoryContents {
             return Ok(());
         }
         self.expected_log_paths.extend(expected_log_path(dir, &names));
-        let tasks = servers::with_known_state(fs, dir).map_or(&[][..], |it| it.task_folders());
+        let tasks = servers::owner_of_directory(fs, dir).map_or(&[][..], |it| it.task_folders);
         // What other programs keep there says nothing about this node.
         for path in names.into_iter().filter(|path| !tasks.iter().any(|name| path.ends_with(name)))
         {
@@ -281,9 +282,7 @@ impl DirectoryContents {
             None => {
                 self.note(format!("{}: {}", path.display(), found.describe()));
                 match found {
-                    Content::VaultState => {
-                        self.expected_log_paths.push(parent_of(&path).join("raft/raft.db"));
-                    }
+                    Content::State(_, log) => self.expected_log_paths.push(log),
                     Content::Placeholder(fastlog) => self.placeholders.push((path, fastlog)),
                     Content::Other(_) | Content::Unknown(_) => {
                         self.other_files.push(OtherFile { path, size_bytes })
@@ -341,7 +340,9 @@ pub(super) fn file_candidate(path: &Path, size_bytes: u64, content: &Content) ->
 pub(super) fn directory_store(fs: &dyn Fs, dir: &Path) -> Result<Option<Candidate>, StoreError> {
     let names = fs.list(dir).map_err(io_error("list", dir))?;
     for format in Format::ALL {
-        let Some(evidence) = driver_of(format).recognise_directory(fs, dir, &names)? else {
+        let Some(evidence) =
+            driver_of(format).recognise_directory(fs, dir, &names, servers::has_usual_name)?
+        else {
             continue;
         };
         let mut files = Vec::new();

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use crate::api::{Level, StoreError};
 use crate::servers::snapshots::Snapshot;
 use crate::servers::snapshots::state::CheckResult;
-use raftlog_model::{Code, Fault, FaultKind, LogId, LogIndex, Place, Severity, Term};
+use raftlog_model::{FaultKind, Finding, LogId, LogIndex, Place, Rule, Severity, Term};
 use raftlog_vfs::Fs;
 
 pub use crate::containers::etcd_snap::*;
@@ -21,7 +21,7 @@ pub(super) fn snapshots(
     fs: &dyn Fs,
     dir: &Path,
     severity: Severity,
-) -> Result<(Vec<Snapshot>, Vec<Fault>), StoreError> {
+) -> Result<(Vec<Snapshot>, Vec<Finding>), StoreError> {
     let (mut found, mut faults) = (Vec::new(), Vec::new());
     for file in list(fs, dir)? {
         match read_without_checksum(fs, &file)? {
@@ -47,10 +47,10 @@ pub(super) fn id_in_name(path: &Path) -> Option<LogId> {
     Some(LogId { index: LogIndex(index?), term: Term(term?) })
 }
 
-fn fault(file: &SnapFile, kind: FaultKind, severity: Severity) -> Fault {
+fn fault(file: &SnapFile, kind: FaultKind, severity: Severity) -> Finding {
     let place = Arc::from(file.path.as_path());
     let place = Place { file: place, offset_bytes: 0, len_bytes: file.size_bytes };
-    Fault::new(Code::R109, kind).at(place).as_severity(severity)
+    Finding::new(Rule::BROKEN_SNAPSHOT, kind).at(place).as_severity(severity)
 }
 
 impl SnapFile {
@@ -75,7 +75,6 @@ impl SnapFile {
                 read_bytes: contents.read_bytes,
                 fault: contents.fault(self).map(|kind| fault(self, kind, severity)),
                 stopped: contents.stopped,
-                ..CheckResult::default()
             },
             Err(kind) => {
                 CheckResult { fault: Some(fault(self, kind, severity)), ..CheckResult::default() }

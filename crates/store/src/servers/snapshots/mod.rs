@@ -29,18 +29,19 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::api::leftover_fault;
-use crate::api::{Format, Level, StoreError, fault_with_message, io_error};
-use crate::formats::content::{Content, content};
+use crate::api::leftover;
+use crate::api::{Format, Level, StoreError, io_error};
+pub use crate::compat::snapshots::*;
 use crate::formats::etcd_wal::{reads_snap_files, snap_dir};
 use crate::io::files::bytes_at;
+use crate::servers::Recognised;
+use crate::servers::content::{Content, content};
 use crate::servers::snapshots::peers::Recovery;
 use crate::servers::snapshots::state::{CheckResult, StateDescription};
-use crate::servers::{Description, Product};
 pub use meta::{Meta, read as read_meta};
-use raftlog_model::remedy::{Disorder, FileChange, Obstacle, Rejoin, Remedies, Remedy};
+use raftlog_model::remedy::{Disorder, FileChange, Obstacle, Rejoin, Remedy};
 use raftlog_model::{
-    Code, Fault, FaultKind, LogId, LogIndex, LogState, Place, Server, Severity, SharedBytes,
+    FaultKind, Finding, LogId, LogIndex, LogState, Place, Rule, Server, Severity, SharedBytes,
     SnapshotNote, Term,
 };
 use raftlog_vfs::{FileKind, Fs, parent_of};
@@ -120,31 +121,31 @@ impl Snapshot {
 pub struct Snapshots {
     fs: Arc<dyn Fs>,
     dir: PathBuf,
-    /// See [`Checked::in_view`].
+    /// See [`Proven::in_view`].
     in_view: bool,
     /// The snapshots in the order in which the server tries them, newest first.
     list: Vec<Snapshot>,
     /// The faults that were found when the snapshots were listed.
-    faults: Vec<Fault>,
+    faults: Vec<Finding>,
     /// Set if the snapshot directory seems to have been renamed, so the server cannot find it.
-    renamed_directory: Option<Fault>,
+    renamed_directory: Option<Finding>,
     /// How the next start handles a `peers.json`; `None` if there is no such file.
     recovery: Option<Recovery>,
     /// The first index of the log, if known.
     first_log_index: Option<LogIndex>,
     /// Other logs next to the snapshots.
     other_logs: Vec<PathBuf>,
-    remedies: Remedies,
+    pub(crate) views: Views,
 }
 
 /// The result of checking the snapshots.
 #[derive(Clone, Debug, Default)]
-pub struct Checked {
+pub struct Proven {
     /// Whether the server's snapshot location is known. If not, finding no snapshots proves
     /// nothing.
     pub in_view: bool,
     /// Damage and other findings.
-    pub faults: Vec<Fault>,
+    pub findings: Vec<Finding>,
     /// The snapshot from which a server would start.
     pub newest: Option<Snapshot>,
     /// Number of snapshots.
@@ -153,7 +154,7 @@ pub struct Checked {
     pub checked_bytes: u64,
 }
 
-impl Checked {
+impl Proven {
     /// Records the newest snapshot in a log's `state`, unless `state` already has a newer one.
     pub fn record_newest_in(&self, state: &mut LogState) {
         let known = state.snapshot.as_ref().map(|snapshot| snapshot.index);
@@ -176,10 +177,7 @@ impl Snapshots {
     ///
     /// # Errors
     /// When the files cannot be listed or read.
-    pub fn beside(
-        fs: &Arc<dyn Fs>,
-        description: &Description,
-    ) -> Result<Option<Snapshots>, StoreError> {
+    pub fn of(fs: &Arc<dyn Fs>, description: &Recognised) -> Result<Option<Snapshots>, StoreError> {
         if description.format == Format::EtcdWal {
             return Snapshots::of_etcd(fs, &description.store);
         }
@@ -188,23 +186,27 @@ impl Snapshots {
         if matches!(description.format, Format::DEngine | Format::RocksDb) {
             return Snapshots::of_d_engine(fs, &description.store);
         }
-        if matches!(description.format, Format::Dgraph | Format::Dqlite) {
+        // The readers of other formats find the snapshots themselves.
+        let is_beside = is_hashicorp_format(description.format)
+            || matches!(description.format, Format::Redb | Format::FastLog | Format::RaftEngine);
+        if !is_beside {
             return Ok(None);
         }
         let raft_dir = match description.store.parent() {
             Some(parent) if !parent.as_os_str().is_empty() => parent,
             _ => Path::new("."),
         };
-        let product = description.layout.as_ref().map(|layout| layout.product);
+        let server = description.ownership.as_ref().map(|ownership| ownership.server);
         let vault_dir = match &description.data_dir {
-            Some(data_dir) => Some(data_dir.as_path()).filter(|_| product.is_some_and(is_vault)),
+            Some(data_dir) => Some(data_dir.as_path())
+                .filter(|_| server.is_some_and(|it| it.state_file.is_some())),
             // The log does not have the path that a server expects, so it is a copy. Such a copy
             // may still be next to Vault's database.
             None => raft_dir.parent().filter(|_| raft_dir.ends_with("raft")),
         };
         let vault = vault_dir.map(|dir| vault::snapshot(fs.as_ref(), dir)).transpose()?.flatten();
-        let rules = product.map(Product::rules);
-        let own_dir = rules.and_then(|rules| rules.snapshot_dir(fs.as_ref(), &description.store));
+        let own_dir =
+            server.and_then(|server| server.snapshot_dir(fs.as_ref(), &description.store));
         let has_state_files = own_dir.is_none();
         let dir = match (&vault, vault_dir) {
             (Some(_), Some(vault_dir)) => vault_dir.to_owned(),
@@ -212,14 +214,14 @@ impl Snapshots {
         };
         // A hashicorp/raft server creates the snapshot directory when it starts. So if the log is
         // at its usual path, a missing directory means that there are no snapshots.
-        let is_at_usual_path = description.data_dir.is_some() && product.is_some();
+        let is_at_usual_path = description.data_dir.is_some() && server.is_some();
         let in_view = is_directory(fs.as_ref(), &dir)?
             || (is_at_usual_path
                 && is_hashicorp_format(description.format)
                 && raft_dir.ends_with("raft"));
-        let peers_dir = rules.map(|rules| rules.peers_dir(&description.store));
+        let peers_dir = server.map(|server| server.peers_dir(&description.store));
         let peers_dir = peers_dir.as_deref().unwrap_or(raft_dir);
-        let recovery = peers::pending_recovery(fs.as_ref(), peers_dir, product)?;
+        let recovery = peers::pending_recovery(fs.as_ref(), peers_dir, server)?;
         if !in_view && (recovery.is_none() || !is_hashicorp_format(description.format)) {
             return Ok(None);
         }
@@ -227,7 +229,7 @@ impl Snapshots {
         let mut found = Snapshots { recovery, other_logs, ..Snapshots::empty(fs, dir, in_view) };
         match vault {
             Some(Ok(snapshot)) => found.list.push(snapshot),
-            Some(Err(fault)) => found.faults.push(*fault),
+            Some(Err(fault)) => found.faults.push((*fault).into()),
             None if is_directory(found.fs.as_ref(), &found.dir)? => found.read_snapshots()?,
             None => {}
         }
@@ -236,10 +238,9 @@ impl Snapshots {
             found.list.iter_mut().for_each(|snapshot| snapshot.verify_method = None);
         }
         if found.in_view && found.list.is_empty() && found.faults.is_empty() {
-            found.renamed_directory =
-                renamed_directory(found.fs.as_ref(), &found.dir, &found.remedies);
+            found.renamed_directory = renamed_directory(found.fs.as_ref(), &found.dir);
         }
-        found.faults.extend(found.recovery().cloned());
+        found.faults.extend(found.peers_finding().cloned());
         Ok(Some(found))
     }
 
@@ -249,7 +250,7 @@ impl Snapshots {
     /// When the file cannot be read.
     pub fn of_state_file(fs: &Arc<dyn Fs>, path: &Path) -> Result<Option<Snapshots>, StoreError> {
         let is_file = fs.metadata(path).is_ok_and(|found| found.kind == FileKind::File);
-        if !is_file || !matches!(content(fs.as_ref(), path)?, Content::VaultState) {
+        if !is_file || !matches!(content(fs.as_ref(), path)?, Content::State(..)) {
             return Ok(None);
         }
         let Some(state) = vault::snapshot_in(fs.as_ref(), path.to_owned())? else {
@@ -258,7 +259,7 @@ impl Snapshots {
         let mut found = Snapshots::empty(fs, parent_of(path).to_owned(), true);
         match state {
             Ok(snapshot) => found.list.push(snapshot),
-            Err(fault) => found.faults.push(*fault),
+            Err(fault) => found.faults.push((*fault).into()),
         }
         Ok(Some(found))
     }
@@ -274,7 +275,7 @@ impl Snapshots {
             recovery: None,
             first_log_index: None,
             other_logs: Vec::new(),
-            remedies: Remedies::default(),
+            views: Views::default(),
         }
     }
 
@@ -334,14 +335,14 @@ impl Snapshots {
     /// Removes the snapshots for which the log has no marker, and adds a fault for each. `known`
     /// says whether the log has a marker with a snapshot's index and term.
     pub fn retain_known(&mut self, known: impl Fn(LogId) -> bool) {
-        for fault in self.faults.iter_mut().filter(|fault| fault.code == Code::R109) {
+        for fault in self.faults.iter_mut().filter(|fault| fault.code == Rule::BROKEN_SNAPSHOT) {
             let id = fault.place.as_ref().and_then(|place| etcd::id_in_name(&place.file));
             if id.is_some_and(|id| !known(id)) {
                 let found = format!(
                     "{}. The log does not record this snapshot, so etcd sets the file aside and starts",
-                    fault.kind
+                    fault.facts
                 );
-                (fault.kind, fault.severity) = (FaultKind::Note { found }, Severity::Warning);
+                (fault.facts, fault.severity) = (FaultKind::Note { found }, Severity::Warning);
             }
         }
         let (dir, faults) = (&self.dir, &mut self.faults);
@@ -362,7 +363,7 @@ impl Snapshots {
     }
 
     /// How the next start handles a `peers.json` next to the log, as a fault with code R110.
-    pub fn recovery(&self) -> Option<&Fault> {
+    pub fn peers_finding(&self) -> Option<&Finding> {
         self.recovery.as_ref().map(|recovery| &recovery.fault)
     }
 
@@ -403,14 +404,14 @@ impl Snapshots {
     ///
     /// # Errors
     /// When a snapshot cannot be read.
-    pub fn check(
+    pub fn prove(
         &self,
         level: Level,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
-    ) -> Result<Checked, StoreError> {
+    ) -> Result<Proven, StoreError> {
         let count = self.list.len() as u64;
-        let faults = self.renamed_directory.iter().chain(&self.faults).cloned().collect();
-        let mut checked = Checked { faults, in_view: self.in_view, count, ..Checked::default() };
+        let findings = self.renamed_directory.iter().chain(&self.faults).cloned().collect();
+        let mut checked = Proven { findings, in_view: self.in_view, count, ..Proven::default() };
         let mut suggests_fix = false;
         for snapshot in &self.list {
             let mut fault = None;
@@ -422,18 +423,18 @@ impl Snapshots {
                 if result.stopped {
                     return Ok(checked);
                 }
-                suggests_fix |= result.suggests_fix;
+                suggests_fix |= result.fault.as_ref().is_some_and(|it| it.advice.is_some());
                 fault = result.fault;
             }
             if fault.is_none() && checked.newest.is_none() {
                 checked.newest = Some(snapshot.clone());
             }
-            checked.faults.extend(fault);
+            checked.findings.extend(fault);
         }
         let first = self.list.first().and_then(|first| first.verify_method.as_ref());
         let is_hashicorp = matches!(first, Some(VerifyMethod::State(_)));
         // R109 is the code for damaged snapshots.
-        let broken = checked.faults.iter_mut().find(|fault| fault.code == Code::R109);
+        let broken = checked.findings.iter_mut().find(|fault| fault.code == Rule::BROKEN_SNAPSHOT);
         // If no snapshot is valid, add advice to the first fault, unless a fault already suggests a
         // command that restores a snapshot.
         if let (None, Some(broken), false) = (&checked.newest, broken, suggests_fix) {
@@ -447,11 +448,6 @@ impl Snapshots {
         Ok(checked)
     }
 
-    /// The remedy that was found together with `fault`.
-    pub fn remedy(&self, fault: &Fault) -> Option<Remedy> {
-        self.remedies.of(fault)
-    }
-
     /// `obstacle` can go if the log has every entry. Otherwise the node must join again.
     fn move_away_or_rejoin(&self, obstacle: Obstacle, paths: Vec<PathBuf>) -> Remedy {
         match self.first_log_index {
@@ -461,16 +457,16 @@ impl Snapshots {
     }
 
     /// The fault for `vault.db`, given what is `broken` in it.
-    fn without_state(&self, broken: &Fault) -> Fault {
-        let kind = FaultKind::Note { found: broken.kind.to_string() };
+    fn without_state(&self, broken: &Finding) -> Finding {
+        let kind = FaultKind::Note { found: broken.facts.to_string() };
         // Without this file Vault cannot be unsealed, and so never applies its log.
         let remedy = Remedy::Rejoin(Rejoin::new(None, &self.other_logs));
-        self.remedies.note(Fault { kind, ..broken.clone() }, remedy)
+        with_facts(broken, kind).with_remedy(remedy)
     }
 
     /// Extends `broken`, the first snapshot's fault. If no snapshot is valid, hashicorp/raft refuses
     /// to start, even if the log has every entry.
-    fn without_snapshot(&self, broken: &Fault) -> Fault {
+    fn without_snapshot(&self, broken: &Finding) -> Finding {
         let needed = match self.first_log_index.filter(|first| *first > LogIndex(1)) {
             Some(first) => format!(
                 ". The log begins at {first}, so the server needs a snapshot up to {} or later",
@@ -481,17 +477,17 @@ impl Snapshots {
         let found = format!(
             "{}. No other snapshot is intact, so the server exits with \"failed to load any \
              existing snapshots\"{needed}",
-            broken.kind
+            broken.facts
         );
-        let kind = match broken.kind.expected() {
+        let kind = match broken.facts.expected() {
             Some(expected) => {
-                FaultKind::Broken { message: found, expected, found: broken.kind.found() }
+                FaultKind::Broken { message: found, expected, found: broken.facts.found() }
             }
             None => FaultKind::Note { found },
         };
         let all = self.list.iter().map(|snapshot| self.dir.join(&snapshot.id)).collect();
         let remedy = self.move_away_or_rejoin(Obstacle::BrokenSnapshots, all);
-        self.remedies.note(Fault { kind, ..broken.clone() }, remedy)
+        with_facts(broken, kind).with_remedy(remedy)
     }
 
     /// Reads the directory in which hashicorp/raft keeps snapshots.
@@ -532,7 +528,7 @@ impl Snapshots {
         &self,
         path: &Path,
         name: &str,
-    ) -> Result<Result<Snapshot, Box<Fault>>, StoreError> {
+    ) -> Result<Result<Snapshot, Box<Finding>>, StoreError> {
         let file = path.join(META);
         let Some(bytes) = bytes_at(self.fs.as_ref(), &file, 0, JSON_BYTES_MAX)? else {
             return Ok(Err(Box::new(ignored_path_fault(path, "a snapshot without meta.json"))));
@@ -557,7 +553,7 @@ impl Snapshots {
                 meta.id
             );
             let remedy = Remedy::MoveAway(Obstacle::SnapshotCopy, vec![path.to_owned()]);
-            let fault = self.remedies.note(fault_with_message(Code::R117, found).at(place), remedy);
+            let fault = Finding::note(Rule::STRAY_FILES, found).at(place).with_remedy(remedy);
             return Ok(Err(Box::new(fault)));
         }
         let state = path.join(STATE);
@@ -577,11 +573,11 @@ impl Snapshots {
                     found: meta.id.clone(),
                 },
             };
-            let fault = Fault::new(Code::R109, kind).at(place.clone());
+            let fault = Finding::new(Rule::BROKEN_SNAPSHOT, kind).at(place.clone());
             let back =
                 Remedy::Rearrange(Disorder::Renamed, vec![FileChange::Move(path.into(), original)]);
-            let fault = Some(if id_is_file_name { self.remedies.note(fault, back) } else { fault });
-            CheckResult { fault, suggests_fix: id_is_file_name, ..CheckResult::default() }
+            let fault = Some(fault.with_remedy(id_is_file_name.then_some(back)));
+            CheckResult { fault, ..CheckResult::default() }
         });
         let state_description = StateDescription {
             id: name.to_owned(),
@@ -605,7 +601,7 @@ impl Snapshots {
 
 /// If `dir` is empty or missing, looks for a sibling directory that contains snapshots, and returns
 /// a fault (R117) for that sibling.
-fn renamed_directory(fs: &dyn Fs, dir: &Path, remedies: &Remedies) -> Option<Fault> {
+fn renamed_directory(fs: &dyn Fs, dir: &Path) -> Option<Finding> {
     let is_empty = match fs.list(dir) {
         Ok(names) if !names.is_empty() => return None,
         found => found.is_ok(),
@@ -621,14 +617,13 @@ fn renamed_directory(fs: &dyn Fs, dir: &Path, remedies: &Remedies) -> Option<Fau
     changes.push(FileChange::Move(other.clone(), dir.to_owned()));
     let found =
         format!("this directory has snapshots, but the server looks for them in {}", dir.display());
-    Some(
-        remedies
-            .note(leftover_fault(&other, 0, &found), Remedy::Rearrange(Disorder::Renamed, changes)),
-    )
+    Some(leftover(&other, 0, &found).with_remedy(Remedy::Rearrange(Disorder::Renamed, changes)))
 }
 
-fn is_vault(product: Product) -> bool {
-    matches!(product, Product::Vault | Product::OpenBao)
+fn with_facts(finding: &Finding, facts: FaultKind) -> Finding {
+    let mut finding = finding.clone();
+    finding.facts = facts;
+    finding
 }
 
 /// Whether servers that use hashicorp/raft open logs of this format.
@@ -649,9 +644,9 @@ fn is_absent(error: &io::Error) -> bool {
 }
 
 /// The fault for a file or directory that servers ignore (R117).
-fn ignored_path_fault(path: &Path, what: &str) -> Fault {
+fn ignored_path_fault(path: &Path, what: &str) -> Finding {
     let found = format!("{}: {what}; servers ignore it", path.display());
-    fault_with_message(Code::R117, found).at(Place {
+    Finding::note(Rule::STRAY_FILES, found).at(Place {
         file: Arc::from(path),
         offset_bytes: 0,
         len_bytes: 0,

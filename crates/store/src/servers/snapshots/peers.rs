@@ -15,13 +15,13 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
-use crate::api::{StoreError, fault_with_message, io_error};
+use crate::api::{StoreError, io_error};
 use crate::io::files::bytes_at;
-use crate::servers::Product;
 use crate::servers::releases::PeersFile;
 use crate::servers::snapshots::meta::Fields;
 use crate::servers::snapshots::{JSON_BYTES_MAX, is_absent};
-use raftlog_model::{Code, Fault, Place, Server, Severity, Suffrage};
+use crate::servers::{Owner, UNKNOWN_PROGRAM};
+use raftlog_model::{Finding, Place, Rule, Server, Severity, Suffrage};
 use raftlog_vfs::Fs;
 
 const PEERS: &str = "peers.json";
@@ -39,7 +39,7 @@ const BYTE_ORDER_MARKS: [(&[u8], &str); 3] = [
 #[derive(Clone, Debug)]
 pub(super) struct Recovery {
     /// Describes how the next start handles the file. The code is R110, even if nothing is wrong.
-    pub(super) fault: Fault,
+    pub(super) fault: Finding,
     /// The members that the next start loads from the file; empty if the file is not used.
     pub(super) servers: Vec<Server>,
     /// Whether the server refuses to start with the file.
@@ -54,10 +54,10 @@ pub(super) struct Recovery {
 pub(super) fn pending_recovery(
     fs: &dyn Fs,
     raft: &Path,
-    product: Option<Product>,
+    server: Option<Owner>,
 ) -> Result<Option<Recovery>, StoreError> {
-    let known = product.filter(|product| *product != Product::Hashicorp);
-    let server = known.unwrap_or(Product::Hashicorp).server();
+    let known = server.filter(|server| *server != UNKNOWN_PROGRAM);
+    let server = known.unwrap_or(UNKNOWN_PROGRAM);
     let path = raft.join(PEERS);
     let Some(rules) = server.peers else { return Ok(None) };
     let Some(bytes) = bytes_at(fs, &path, 0, JSON_BYTES_MAX)? else {
@@ -108,7 +108,7 @@ pub(super) fn pending_recovery(
         Some(_) => found,
         None => format!("if this program reads peers.json at all, {found}"),
     };
-    let fault = fault_with_message(Code::R110, found).at(place).as_severity(severity);
+    let fault = Finding::note(Rule::DOUBTFUL_MEMBERS, found).at(place).as_severity(severity);
     Ok(Some(Recovery { fault, servers, is_refused }))
 }
 
@@ -124,7 +124,7 @@ fn misplaced(fs: &dyn Fs, raft: &Path, name: &str) -> Option<Recovery> {
     let found =
         format!("{name} does not read this peers.json: it looks only in {}", raft.display());
     let place = Place { file: Arc::from(path), offset_bytes: 0, len_bytes: 0 };
-    let fault = fault_with_message(Code::R110, found).at(place);
+    let fault = Finding::note(Rule::DOUBTFUL_MEMBERS, found).at(place);
     Some(Recovery { fault, servers: Vec::new(), is_refused: false })
 }
 
@@ -212,6 +212,7 @@ fn server(value: Value) -> Result<Server, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::servers::Product;
 
     /// The rules of a server that accepts every valid file.
     const LENIENT: PeersFile =

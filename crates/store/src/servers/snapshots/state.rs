@@ -5,11 +5,11 @@ use std::ops::ControlFlow;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use crate::api::{Level, StoreError, fault_with_message, io_error};
-use crate::io::shell::quoted_path;
+use crate::api::{Level, StoreError, io_error};
 use crate::servers::snapshots::is_absent;
 use raftlog_model::bytes::Crc64;
-use raftlog_model::{Code, Fault, FaultKind, Place};
+use raftlog_model::remedy::{Disorder, FileChange, Remedy};
+use raftlog_model::{FaultKind, Finding, Place, Rule};
 use raftlog_vfs::{Fs, OpenMode};
 
 /// How many bytes are read at once.
@@ -40,9 +40,7 @@ pub(super) struct CheckResult {
     /// Bytes that were read.
     pub(super) read_bytes: u64,
     /// The damage, if any. Its code is R109.
-    pub(super) fault: Option<Fault>,
-    /// Whether the fault suggests a command that makes the snapshot usable again.
-    pub(super) suggests_fix: bool,
+    pub(super) fault: Option<Finding>,
     /// Whether `progress` stopped the check.
     pub(super) stopped: bool,
 }
@@ -70,15 +68,13 @@ impl StateDescription {
                 let compressed = path.with_extension("bin.gz");
                 if fs.metadata(&compressed).is_ok() {
                     let found = format!(
-                        "the state of snapshot {} is compressed, so the server does not find it. \
-                         Decompress it: gunzip {}",
-                        self.id,
-                        quoted_path(&compressed)
+                        "the state of snapshot {} is compressed, so the server does not find it",
+                        self.id
                     );
-                    return Ok(CheckResult {
-                        suggests_fix: true,
-                        ..failed(FaultKind::Note { found })
-                    });
+                    let unpack = vec![FileChange::Unpack(&["gunzip"], vec![compressed])];
+                    let remedy = Remedy::Rearrange(Disorder::CompressedState, unpack);
+                    let fault = Some(self.fault(FaultKind::Note { found }).with_remedy(remedy));
+                    return Ok(CheckResult { fault, ..CheckResult::default() });
                 }
                 let name = path.display().to_string();
                 return Ok(failed(FaultKind::Missing { what: "snapshot state", name }));
@@ -88,7 +84,7 @@ impl StateDescription {
         let size_bytes = file.size().map_err(io_error("access", path))?;
         let Some(expected) = self.crc else {
             let found = format!("snapshot {} has no checksum in its meta.json", self.id);
-            let fault = Some(fault_with_message(Code::R109, found).at(self.meta.clone()));
+            let fault = Some(Finding::note(Rule::BROKEN_SNAPSHOT, found).at(self.meta.clone()));
             return Ok(CheckResult { fault, ..CheckResult::default() });
         };
         if size_bytes != self.size_bytes {
@@ -125,8 +121,12 @@ impl StateDescription {
     }
 
     /// The fault for a damaged state.
-    fn fault(&self, kind: FaultKind) -> Fault {
+    fn fault(&self, kind: FaultKind) -> Finding {
         let file = Arc::from(self.path.as_path());
-        Fault::new(Code::R109, kind).at(Place { file, offset_bytes: 0, len_bytes: self.size_bytes })
+        Finding::new(Rule::BROKEN_SNAPSHOT, kind).at(Place {
+            file,
+            offset_bytes: 0,
+            len_bytes: self.size_bytes,
+        })
     }
 }

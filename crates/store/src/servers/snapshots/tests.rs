@@ -3,6 +3,8 @@
 use super::*;
 use crate::api::Format;
 use crate::servers::Layout;
+use crate::servers::{Description, Product};
+use raftlog_model::Code;
 use raftlog_model::Severity;
 use raftlog_model::bytes::Crc64;
 use raftlog_vfs::os::OsFs;
@@ -63,13 +65,13 @@ fn newest_id(checked: &Checked) -> Option<&str> {
 }
 
 /// The fault for a damaged snapshot.
-const DAMAGED: (Code, Severity) = (Code::R109, Severity::Error);
+const DAMAGED: (Code, Severity) = (Code::BROKEN_SNAPSHOT, Severity::Error);
 /// The fault for a snapshot that servers ignore.
-const IGNORED: (Code, Severity) = (Code::R117, Severity::Warning);
+const IGNORED: (Code, Severity) = (Code::STRAY_FILES, Severity::Warning);
 /// The fault for a `peers.json` that the next start uses.
-const PEERS_USED: (Code, Severity) = (Code::R110, Severity::Info);
+const PEERS_USED: (Code, Severity) = (Code::DOUBTFUL_MEMBERS, Severity::Info);
 /// The fault for a `peers.json` that the next start refuses or deletes.
-const PEERS_NOT_USED: (Code, Severity) = (Code::R110, Severity::Warning);
+const PEERS_NOT_USED: (Code, Severity) = (Code::DOUBTFUL_MEMBERS, Severity::Warning);
 
 #[test]
 fn a_missing_directory_proves_nothing_if_the_product_is_unknown() {

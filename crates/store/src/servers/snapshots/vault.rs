@@ -80,7 +80,7 @@ fn open(fs: &dyn Fs, path: &Path) -> Result<(Pages, Metas), StoreError> {
     if end_bytes > size_bytes {
         let what = "end of the pages in use";
         let kind = FaultKind::Bounds { what, value: end_bytes, limit: size_bytes };
-        return Err(Fault::new(Code::R119, kind).at(pages.place(0, size_bytes)).into());
+        return Err(Fault::new(Code::DAMAGED_DATABASE, kind).at(pages.place(0, size_bytes)).into());
     }
     Ok((pages, metas))
 }
@@ -100,7 +100,7 @@ pub(super) fn check(
         return Ok(CheckResult { stopped: true, ..CheckResult::default() });
     };
     let fault = found.faults.iter().find(|fault| fault.severity == Severity::Error);
-    let fault = fault.map(|fault| unreadable(path, fault));
+    let fault = fault.map(|fault| unreadable(path, fault).into());
     Ok(CheckResult { read_bytes: found.used_bytes, fault, ..CheckResult::default() })
 }
 
@@ -108,7 +108,7 @@ pub(super) fn check(
 fn unreadable(path: &Path, fault: &Fault) -> Fault {
     let found = format!("the server's state cannot be read: {fault}");
     let place = Place { file: Arc::from(path), offset_bytes: 0, len_bytes: 0 };
-    fault_with_message(Code::R109, found).at(fault.place.clone().unwrap_or(place))
+    fault_with_message(Code::BROKEN_SNAPSHOT, found).at(fault.place.clone().unwrap_or(place))
 }
 
 /// Describes the last applied entry as a snapshot, leaving `size_bytes` and `verify_method` unset.
@@ -126,7 +126,9 @@ fn applied_snapshot(pages: &Pages, root: Root) -> Result<Option<Snapshot>, Store
             expected: "a protobuf message".to_owned(),
             found: "unreadable".to_owned(),
         };
-        StoreError::from(Fault::new(Code::R109, kind).at(pages.place(0, pages.size_bytes())))
+        StoreError::from(
+            Fault::new(Code::BROKEN_SNAPSHOT, kind).at(pages.place(0, pages.size_bytes())),
+        )
     };
     let (index, term) = index_and_term(&indexes).ok_or_else(|| invalid("latest_indexes"))?;
     let membership = value(pages, &config.root, MEMBERSHIP)?.unwrap_or_default();

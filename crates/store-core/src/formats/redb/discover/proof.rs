@@ -337,7 +337,7 @@ impl Votes {
                 votes.has_record = true;
                 votes.has_vote_key |= record == StateRecord::HardState;
             }
-            if faults.iter().any(|fault| fault.code == Code::R119) {
+            if faults.iter().any(|fault| fault.code == Code::DAMAGED_DATABASE) {
                 votes.damaged.push(table.name.clone());
             }
         }

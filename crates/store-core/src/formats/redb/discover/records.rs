@@ -62,7 +62,7 @@ impl Candidate {
         let (records, table) = record_table;
         let has_record = has_record(&state.stable, codec, std::slice::from_ref(&records));
         let has_term = state.hard.term.is_some();
-        let is_damaged = faults.iter().any(|fault| fault.code == Code::R119);
+        let is_damaged = faults.iter().any(|fault| fault.code == Code::DAMAGED_DATABASE);
         let may_have_vote = state.stable.len() <= RECORDS_MAX
             && state.stable.iter().any(|(key, value)| looks_like_vote(key, &value.bytes, codec));
         Ok(Some(Candidate { table, records, has_record, has_term, may_have_vote, is_damaged }))

@@ -36,7 +36,7 @@ pub(super) fn refuse_partly_unknown(
         let rows = Rows::read(pages, log, [first_pages.clone(), last_pages.clone()])?;
         let record_tables = assigned.groups.get(group).map_or(&[][..], |own| &own.record_tables);
         let (_, faults) = stable::read(pages, record_tables, (group, codec), record_pages.clone())?;
-        let has_unread_record = faults.iter().any(|fault| fault.code == Code::R125);
+        let has_unread_record = faults.iter().any(|fault| fault.code == Code::IMPOSSIBLE_STATE);
         // The other groups prove an encoding that describes itself for the whole file.
         if rows.unread == rows.sampled && !has_one_log && !codec.may_match_by_chance() {
             continue;

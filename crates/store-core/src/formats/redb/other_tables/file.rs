@@ -174,7 +174,7 @@ impl RedbFile {
             _ => {
                 let found = format!("a row of {} has no list of values", table.describe());
                 let place = table.root().map(|root| self.pages.page_place(root.page));
-                Err(Fault { place, ..fault_with_message(Code::R119, found) }.into())
+                Err(Fault { place, ..fault_with_message(Code::DAMAGED_DATABASE, found) }.into())
             }
         })?;
         Ok(digest.digest128())

@@ -117,7 +117,9 @@ impl Join {
             let (records, buffer) = (&tables.record_tables, PageBuffer::default());
             let (mut stable, faults) =
                 stable::read(&file.pages, records, (&group, schema.codec), buffer)?;
-            if let Some(damage) = faults.into_iter().find(|fault| fault.code == Code::R119) {
+            if let Some(damage) =
+                faults.into_iter().find(|fault| fault.code == Code::DAMAGED_DATABASE)
+            {
                 return Err(damage.into());
             }
             let own = log_keys.remove(&group).unwrap_or_else(|| LogKeys::new(schema.codec, &[]));

@@ -336,7 +336,7 @@ pub fn lost_tables_fault(count: u64) -> Fault {
         1 => "damage in the table list hides one table and its name".to_owned(),
         count => format!("damage in the table list hides {count} tables and their names"),
     };
-    fault_with_message(Code::R119, found)
+    fault_with_message(Code::DAMAGED_DATABASE, found)
 }
 
 /// The fault for a group that was renamed because its original name is lost (R119).
@@ -344,5 +344,5 @@ pub fn lost_name_fault(group: &GroupId, layout: &Layout) -> Fault {
     let table = layout.logs.names.table(group).unwrap_or_default();
     let found =
         format!("the name of this log is lost; its table gets the name {}", table.escape_debug());
-    fault_with_message(Code::R119, found).in_group(group)
+    fault_with_message(Code::DAMAGED_DATABASE, found).in_group(group)
 }

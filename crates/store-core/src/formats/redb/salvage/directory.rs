@@ -174,7 +174,7 @@ fn state_without_entry(
     };
     salvaged.add_dropped(error.in_group(group));
     let found = format!("nothing can be read from {}", file.path.display());
-    salvaged.add_dropped(fault_with_message(Code::R119, found).in_group(group));
+    salvaged.add_dropped(fault_with_message(Code::DAMAGED_DATABASE, found).in_group(group));
     Ok((state, salvaged))
 }
 

@@ -167,7 +167,7 @@ impl Search<'_> {
                     expected: "an entry whose index is its key".to_owned(),
                     found: "unreadable, or has a different index".to_owned(),
                 };
-                let fault = Fault::new(Code::R122, kind).at_index(index).in_group(group);
+                let fault = Fault::new(Code::UNDECODABLE, kind).at_index(index).in_group(group);
                 salvaged.add_dropped(fault.at(place));
             }
         }

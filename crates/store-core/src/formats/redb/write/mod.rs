@@ -161,7 +161,8 @@ impl RedbSink {
             return Err(self.target_schema().out_of_order("entries before any group".to_owned()));
         };
         let fault = |kind| {
-            let fault = Fault::new(Code::R122, kind).at_index(entry.index).at_term(entry.term);
+            let fault =
+                Fault::new(Code::UNDECODABLE, kind).at_index(entry.index).at_term(entry.term);
             fault.in_group(&log.group)
         };
         let transaction = &mut self.transaction;

@@ -21,7 +21,7 @@ fn segments_must_be_chained_by_sequence_number_and_checksum() {
     assert_eq!((faults(&build().open()), log(&build().open()).len()), (vec![], 9));
     let mut incomplete = build();
     incomplete.segments.remove(1);
-    let broken_sequence = (Code::R116, Severity::Error);
+    let broken_sequence = (Code::MISSING_FILES, Severity::Error);
     assert_eq!(
         faults(&incomplete.open()),
         [broken_sequence, broken_sequence],
@@ -40,7 +40,7 @@ fn segments_must_be_chained_by_sequence_number_and_checksum() {
     assert_eq!(faults(&truncated.open())[0], DAMAGE, "only the newest segment may end early");
     let mut extended = build();
     extended.segments[1].1.extend([0; 64]);
-    let harmless = (Code::R115, Severity::Warning);
+    let harmless = (Code::DAMAGE, Severity::Warning);
     assert_eq!(faults(&extended.open())[0], harmless, "zeros after an older segment lose no entry");
 }
 
@@ -56,7 +56,7 @@ fn a_segment_name_with_a_wrong_index_is_reported() {
         wal.state(1, 9);
         wal
     };
-    let misnamed = (Code::R121, Severity::Warning);
+    let misnamed = (Code::REFUSED_DATA, Severity::Warning);
     assert_eq!(faults(&build(7).open()), []);
     // etcd uses the names to decide where it begins to read. If the second segment is named after
     // index 2 and there is a snapshot through 3, etcd skips the first segment and misses entries.
@@ -129,7 +129,7 @@ fn two_votes_in_a_term_and_a_falling_commit_index_are_reported() {
         let state = state(&store).hard;
         (faults(&store), state.commit.map(|commit| commit.0))
     };
-    let contradiction = (Code::R106, Severity::Error);
+    let contradiction = (Code::LOW_TERM, Severity::Error);
     assert_eq!(build(&[(3, 0, 4), (3, 7, 4), (3, 7, 9)]), (vec![], Some(9)));
     assert_eq!(build(&[(3, 7, 4), (4, 8, 9)]), (vec![], Some(9)));
     assert_eq!(build(&[(3, 7, 4), (3, 8, 9)]), (vec![contradiction], Some(9)));
@@ -149,7 +149,7 @@ fn an_empty_newest_segment_is_reported_as_a_loss() {
         wal.bytes().truncate(kept);
         wal.bytes().resize(len, 0);
         let store = wal.open();
-        let lost_records = (Code::R116, Severity::Warning);
+        let lost_records = (Code::MISSING_FILES, Severity::Warning);
         assert_eq!((faults(&store), log(&store).len()), (vec![lost_records], 3));
         let salvage = EtcdWalSalvage::open(&os(), &wal.dir(), None, &mut unwatched).unwrap();
         // The empty segment once held at least a hard state, possibly with a different vote.
@@ -285,7 +285,11 @@ fn a_log_without_its_first_segments_may_begin_with_any_checksum() {
     wal.snap(42, 2);
     let store = wal.open();
     assert_eq!(log(&store).len(), 8);
-    assert_eq!(faults(&store), [(Code::R121, Severity::Error)], "etcd finds no segment for 42");
+    assert_eq!(
+        faults(&store),
+        [(Code::REFUSED_DATA, Severity::Error)],
+        "etcd finds no segment for 42"
+    );
 }
 
 #[test]

@@ -57,7 +57,7 @@ impl Budget {
              limit. Batches that were not searched, and may have only one wrong byte: {count}. \
              Keep the source"
         );
-        Some(fault_with_message(Code::R115, found).at(place).as_severity(Severity::Warning))
+        Some(fault_with_message(Code::DAMAGE, found).at(place).as_severity(Severity::Warning))
     }
 }
 

@@ -4,10 +4,9 @@ mod snapshot;
 
 use std::path::{Path, PathBuf};
 
-use crate::api::{StoreFile, fault_with_expected, fault_with_message, place_of};
-use crate::formats::rocksdb::driver::nacos_data_dir;
-use raftlog_model::remedy::{Remedies, Remedy};
-use raftlog_model::{Code, Fault, GroupId};
+use crate::api::{StoreFile, fault_with_expected, place_of};
+use crate::formats::rocksdb::procedures::delete_text_logs;
+use raftlog_model::{Code, Fault, Finding, GroupId, Rule};
 use raftlog_vfs::{FileKind, Fs, parent_of};
 
 pub(super) use snapshot::SnapshotFolder;
@@ -41,14 +40,14 @@ pub(super) fn vote_file(fs: &dyn Fs, dir: &Path) -> Option<PathBuf> {
 
 /// The fault for a group that has lost the file with its term and vote. `None` if only the log
 /// directory `dir` was copied out of the group's directory.
-pub(super) fn missing_vote_fault(fs: &dyn Fs, dir: &Path) -> Option<Fault> {
+pub(super) fn missing_vote_fault(fs: &dyn Fs, dir: &Path, is_expected: bool) -> Option<Fault> {
     let group = parent_of(dir);
     let folder = VOTE_FOLDERS.into_iter().find(|name| fs.metadata(&group.join(name)).is_ok());
-    let folder = folder.or(nacos_data_dir(dir).map(|_| "meta-data"))?;
+    let folder = folder.or(is_expected.then_some("meta-data"))?;
     let message = format!(
         "{folder}/{VOTE} is missing: the node has forgotten its term and its vote, and may vote twice"
     );
-    let fault = fault_with_expected(Code::R113, message, "term and vote", None);
+    let fault = fault_with_expected(Code::MISSING_TERM, message, "term and vote", None);
     let fault = fault.at(place_of(&group.join(folder).join(VOTE)));
     dir.ends_with("log").then(|| fault.in_group(&GroupId::Unnamed))
 }
@@ -62,14 +61,13 @@ pub(super) fn text_logs(files: &[StoreFile]) -> impl Iterator<Item = &StoreFile>
 }
 
 /// The note for text logs that have grown large. Nothing limits them in Nacos.
-pub(super) fn text_log_note(files: &[StoreFile], remedies: &Remedies) -> Option<Fault> {
+pub(super) fn text_log_note(files: &[StoreFile]) -> Option<Finding> {
     let bytes = text_logs(files).map(|file| file.size_bytes).fold(0, u64::saturating_add);
     let largest = text_logs(files).max_by_key(|file| file.size_bytes)?;
     let found = format!(
         "RocksDB's text log (LOG and LOG.old.*) has {:.1} MiB. It holds no entries, and may go",
         bytes as f64 / f64::from(1 << 20)
     );
-    let fault = fault_with_message(Code::R129, found).at(place_of(&largest.path));
-    let remedy = Remedy::DeleteTextLogs(parent_of(&largest.path).to_owned());
-    (bytes >= TEXT_BYTES_MIN).then(|| remedies.note(fault, remedy))
+    let note = Finding::note(Rule::WASTED_SPACE, found).at(place_of(&largest.path));
+    (bytes >= TEXT_BYTES_MIN).then(|| note.with_remedy(delete_text_logs(parent_of(&largest.path))))
 }

@@ -15,16 +15,14 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
-use crate::api::{
-    GroupSnapshot, Level, StoreError, fault_with_expected, fault_with_message, io_error, place_of,
-};
+use crate::api::{GroupSnapshot, Level, StoreError, io_error, place_of};
 use crate::codec::sofa::{crc64_resumed, named_message};
-use crate::formats::rocksdb::driver::nacos_data_dir;
+use crate::formats::rocksdb::procedures::restore_snapshot;
 use crate::io::files::{bytes_at, metadata};
 use raftlog_model::bytes::{Field, fields};
-use raftlog_model::remedy::{Obstacle, Rejoin, Remedies, Remedy};
+use raftlog_model::remedy::{Obstacle, Rejoin, Remedy};
 use raftlog_model::{
-    Code, Fault, GroupId, LogIndex, Server, Severity, SnapshotNote, Suffrage, Term,
+    Finding, GroupId, LogIndex, Rule, Server, Severity, SnapshotNote, Suffrage, Term,
 };
 use raftlog_vfs::{FileKind, Fs, OpenMode, parent_of};
 
@@ -41,8 +39,8 @@ pub(in crate::formats::rocksdb) struct SnapshotFolder {
     /// Its files that have a checksum, with their sizes.
     summed: Vec<(PathBuf, u64, u64)>,
     /// What helps if it cannot be loaded.
-    remedy: Remedy,
-    pub faults: Vec<Fault>,
+    pub remedy: Remedy,
+    pub faults: Vec<Finding>,
 }
 
 impl SnapshotFolder {
@@ -51,12 +49,13 @@ impl SnapshotFolder {
     pub fn beside(
         fs: &Arc<dyn Fs>,
         dir: &Path,
-        (first, has_entries): (LogIndex, bool),
-        remedies: &Remedies,
+        first: LogIndex,
+        has_entries: bool,
+        is_expected: bool,
     ) -> Result<Option<SnapshotFolder>, StoreError> {
         let folder = parent_of(dir).join("snapshot");
         let is_there = metadata(fs.as_ref(), &folder)?.is_some_and(|it| it.kind == FileKind::Dir);
-        if !is_there && nacos_data_dir(dir).is_none() {
+        if !is_there && !is_expected {
             return Ok(None);
         }
         let (mut numbered, mut faults) = (Vec::<(u64, PathBuf)>::new(), Vec::new());
@@ -65,7 +64,7 @@ impl SnapshotFolder {
             let name = path.file_name().unwrap_or_default().to_string_lossy();
             match name.strip_prefix(PREFIX).map(str::parse::<i64>) {
                 Some(Ok(index)) => numbered.extend(index.try_into().map(|index| (index, path))),
-                Some(Err(_)) => faults.push(stray_fault(path, remedies)),
+                Some(Err(_)) => faults.push(stray_fault(path)),
                 None => {}
             }
         }
@@ -81,7 +80,7 @@ impl SnapshotFolder {
         let fs = Arc::clone(fs);
         let mut found = SnapshotFolder { fs, newest: None, summed: Vec::new(), remedy, faults };
         let is_unreadable = match numbered.last() {
-            Some((_, path)) => !found.read(path, needs_snapshot, remedies)?,
+            Some((_, path)) => !found.read(path, needs_snapshot)?,
             None => false,
         };
         // The rules of Raft report a gap between a snapshot and an entry.
@@ -97,12 +96,7 @@ impl SnapshotFolder {
     }
 
     /// Reads the snapshot in `dir`. Returns whether its meta file is readable.
-    fn read(
-        &mut self,
-        dir: &Path,
-        is_needed: bool,
-        remedies: &Remedies,
-    ) -> Result<bool, StoreError> {
+    fn read(&mut self, dir: &Path, is_needed: bool) -> Result<bool, StoreError> {
         let path = dir.join(META);
         let bytes = bytes_at(self.fs.as_ref(), &path, 0, META_BYTES_MAX)?;
         let Some((mut snapshot, files)) = bytes.as_deref().and_then(parse) else {
@@ -113,8 +107,8 @@ impl SnapshotFolder {
             };
             let found =
                 format!("{META} is {what}, so SOFAJRaft passes over this snapshot and {effect}");
-            let fault = fault_with_message(Code::R109, found).at(place_of(&path));
-            self.faults.push(remedies.note(fault.as_severity(severity), self.remedy.clone()));
+            let fault = Finding::note(Rule::BROKEN_SNAPSHOT, found).at(place_of(&path));
+            self.faults.push(fault.as_severity(severity).with_remedy(self.remedy.clone()));
             return Ok(false);
         };
         for (name, checksum) in files {
@@ -124,7 +118,7 @@ impl SnapshotFolder {
             }
             let path = dir.join(&name);
             let Some(found) = metadata(self.fs.as_ref(), &path)? else {
-                let fault = self.unloadable(&path, "is missing", remedies);
+                let fault = self.unloadable(&path, "is missing");
                 self.faults.push(fault);
                 continue;
             };
@@ -137,22 +131,21 @@ impl SnapshotFolder {
         Ok(true)
     }
 
-    fn unloadable(&self, file: &Path, what: &str, remedies: &Remedies) -> Fault {
+    fn unloadable(&self, file: &Path, what: &str) -> Finding {
         let name = file.file_name().unwrap_or_default().to_string_lossy();
         let found = format!(
             "the snapshot's file {name} {what}: SOFAJRaft does not start if it cannot load its snapshot"
         );
-        let fault = fault_with_message(Code::R109, found).at(place_of(file));
-        remedies.note(fault.in_group(&GroupId::Unnamed), self.remedy.clone())
+        let fault = Finding::note(Rule::BROKEN_SNAPSHOT, found).at(place_of(file));
+        fault.in_group(&GroupId::Unnamed).with_remedy(self.remedy.clone())
     }
 
     /// Compares the files with their checksums. Returns the faults, and the bytes that were read.
     pub fn check(
         &self,
         level: Level,
-        remedies: &Remedies,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
-    ) -> Result<(Vec<Fault>, u64), StoreError> {
+    ) -> Result<(Vec<Finding>, u64), StoreError> {
         let (mut faults, mut total) = (Vec::new(), 0u64);
         for (path, _, expected) in
             self.summed.iter().filter(|(_, size, _)| level.reads_whole(*size))
@@ -168,36 +161,33 @@ impl SnapshotFolder {
             }
             if found != *expected {
                 let what = format!("has the checksum {found:x}, not {expected:x}");
-                faults.push(self.unloadable(path, &what, remedies));
+                faults.push(self.unloadable(path, &what));
             }
         }
         Ok((faults, total))
     }
 }
 
-fn stray_fault(path: PathBuf, remedies: &Remedies) -> Fault {
+fn stray_fault(path: PathBuf) -> Finding {
     let found = format!(
         "SOFAJRaft does not start (\"NumberFormatException\") while a name in this folder begins \
          with {PREFIX} and does not end with a number"
     );
-    let fault = fault_with_message(Code::R117, found).at(place_of(&path));
+    let fault = Finding::note(Rule::STRAY_FILES, found).at(place_of(&path));
     let remedy = Remedy::MoveAway(Obstacle::SnapshotCopy, vec![path]);
-    remedies.note(fault.as_severity(Severity::Error), remedy)
+    fault.as_severity(Severity::Error).with_remedy(remedy)
 }
 
-fn gap_fault(folder: &Path, before: LogIndex, reaches: Option<LogIndex>) -> Fault {
+fn gap_fault(folder: &Path, before: LogIndex, reaches: Option<LogIndex>) -> Finding {
     let found = match reaches {
         Some(newest) => format!("the newest snapshot only reaches {newest}"),
         None => "its snapshot is missing".to_owned(),
     };
-    let message = format!(
-        "the log begins after {before}, but {found}: SOFAJRaft does not start. Copy the directory \
-         \"snapshot\" back from the newest backup of this member. Without a backup, wait until the \
-         other members have a leader, move the directory of this group away, and start this \
-         member: it fetches everything from the leader"
-    );
+    let message = format!("the log begins after {before}, but {found}: SOFAJRaft does not start");
     let (expected, found) = (format!("a snapshot up to {before} or later"), None);
-    fault_with_expected(Code::R107, message, expected, found).at(place_of(folder))
+    Finding::expecting(Rule::GAP_AFTER_SNAPSHOT, message, expected, found)
+        .at(place_of(folder))
+        .with_remedy(restore_snapshot())
 }
 
 /// The name of a file, and its checksum.

@@ -1,0 +1,200 @@
+//! A whole repair: the damaged store with its data directory, the verdict, and what to do next.
+
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use crate::event::Observer;
+use crate::model::remedy::{Advice, Lost, Rejoin, Remedy};
+use crate::model::{Finding, Findings};
+use crate::repair::{Error, Job, Repair, Seen, Wholeness, findings_in_log, run_and_examine};
+use crate::store::salvage::Salvage;
+use crate::store::servers::Advisor;
+use crate::store::servers::questions::Need;
+use crate::store::target::Target;
+use crate::store::{DamagedStore, Format, Level, Recognised, RedbSchema, Snapshots};
+use crate::vfs::{Clock, Fs};
+
+/// A repair as an operator asks for it.
+#[derive(Clone, Copy)]
+#[non_exhaustive]
+pub struct Request<'d> {
+    /// Only report; write nothing.
+    pub dry_run: bool,
+    pub(crate) salvage: &'d dyn Salvage,
+    pub(crate) description: &'d Recognised,
+    pub(crate) snapshots: Option<&'d Snapshots>,
+    pub(crate) redb: &'d RedbSchema,
+}
+
+/// The result of [`Request::run`].
+#[non_exhaustive]
+pub struct Repaired {
+    /// What was saved, and what is missing.
+    pub repair: Repair,
+    /// The damage, and the errors beside the log.
+    pub findings: Findings,
+    /// How the node gets what is still missing.
+    pub advice: Option<Advice>,
+    /// Whether the node must not start on the new log.
+    pub needs_new_log: bool,
+}
+
+impl<'d> Request<'d> {
+    /// For a store that was opened with these tables of a redb file.
+    pub fn of(damaged: &'d DamagedStore, redb: &'d RedbSchema) -> Request<'d> {
+        let DamagedStore { salvage, description, snapshots, .. } = damaged;
+        Request {
+            dry_run: false,
+            salvage: salvage.as_ref(),
+            description,
+            snapshots: snapshots.as_ref(),
+            redb,
+        }
+    }
+
+    /// Copies what can be proven into `target`.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub fn run(
+        &self,
+        fs: &Arc<dyn Fs>,
+        clock: &dyn Clock,
+        target: Target,
+        observer: &mut dyn Observer,
+    ) -> Result<Repaired, Error> {
+        let Request { dry_run, salvage, description, snapshots, redb } = *self;
+        let job = Job { salvage, snapshots, target, dry_run, redb, fs, clock };
+        let (mut repair, Seen { mut beside, in_source }) =
+            run_and_examine(job, &description.store, observer)?;
+        // The job sees only the log. Add the errors of the data directory, such as a log that is not
+        // where its server expects it.
+        for finding in description.findings.iter().filter(|finding| finding.is_error()) {
+            let is_same = |it: &Finding| {
+                (it.code, &it.place, &it.facts) == (finding.code, &finding.place, &finding.facts)
+            };
+            if !beside.iter().any(is_same) {
+                repair.beside.push(finding.into());
+                beside.push(finding.clone());
+            }
+        }
+        repair.other_logs.clone_from(&description.other_logs);
+        let mut findings = findings_in_log(salvage, &repair, &in_source);
+        findings.extend(beside);
+        Advisor::of(description).advise_all(&mut findings);
+        let plight = repair.plight(fs.as_ref());
+        let advice = plight.clone().map(|(need, general)| self.advice(&repair, need, general));
+        let needs_new_log = repair.rejoin
+            || match plight {
+                // A server that can fetch the missing entries has a procedure for that.
+                Some((Need::Entries, _)) => {
+                    advice.as_ref().is_some_and(|it| matches!(it.remedy, Remedy::Rejoin(_)))
+                }
+                other => matches!(other, Some((_, Remedy::Rejoin(_)))),
+            };
+        Ok(Repaired { repair, findings, advice, needs_new_log })
+    }
+
+    fn advice(&self, repair: &Repair, need: Need<'_>, general: Remedy) -> Advice {
+        let is_alone = matches!(
+            general,
+            Remedy::Rejoin(Rejoin { is_only_voter: Some(true), other_log: None, .. })
+        );
+        let general = is_alone.then(|| self.start_on_snapshot()).flatten().unwrap_or(general);
+        let mut advice = Advisor::of(self.description).for_node(general, need);
+        if advice.remedy == Remedy::RestoreOrContinue {
+            advice.lost = repair.lost();
+        }
+        advice
+    }
+
+    /// How the node goes on if nothing of its log can be saved.
+    pub fn without_log(&self, fs: &dyn Fs) -> Advice {
+        let need = if self.salvage.outrun().is_some() { Need::OnlyState(fs) } else { Need::Other };
+        let rejoin = || Remedy::Rejoin(Rejoin::new(None, &self.description.other_logs));
+        Advisor::of(self.description)
+            .for_node(self.start_on_snapshot().unwrap_or_else(rejoin), need)
+    }
+
+    /// An only voter on hashicorp/raft needs no log beside its snapshot.
+    fn start_on_snapshot(&self) -> Option<Remedy> {
+        let Request { description, snapshots, .. } = self;
+        let server = description.server()?;
+        let is_plain = description.other_logs.is_empty() && description.server_place.is_none();
+        let snapshots =
+            snapshots.filter(|_| is_plain && server.is_known && server.peers.is_some())?;
+        let newest =
+            snapshots.prove(Level::Quick, &mut |_| ControlFlow::Continue(())).ok()?.newest?;
+        (newest.servers.len() == 1)
+            .then(|| Remedy::StartOnSnapshot(description.store.clone(), newest.index))
+    }
+
+    /// Whether the new log should take the place of the source: if it is complete, or if only the
+    /// snapshots or the database beside the source show whether it is.
+    pub fn should_be_replaced(&self, repair: &Repair) -> bool {
+        let Request { description, snapshots, .. } = self;
+        let needs_snapshot = repair.misses_entries() && repair.covered_by_snapshot;
+        let depends_on_snapshots =
+            snapshots.is_some() && (needs_snapshot || !repair.set_aside.is_empty());
+        // Only the database in TiKV's data directory shows which entries the log lacks.
+        let depends_on_database = description.format == Format::RaftEngine
+            && description.data_dir.is_some()
+            && repair.misses_entries();
+        // The result lacks the other tables of a redb source, which the application may need.
+        let is_complete = matches!(repair.wholeness(), Wholeness::Whole | Wholeness::Noted)
+            && repair.other_contents.is_empty();
+        (depends_on_snapshots || depends_on_database || is_complete) && !description.is_old_copy()
+    }
+
+    /// Whether the operator may have to do without the missing entries, because no other voter has them.
+    pub fn is_last_resort(&self, repair: &Repair) -> bool {
+        let description = self.description;
+        repair.voters == Some(1)
+            && repair.entries > 0
+            && repair.wholeness() == Wholeness::Holes
+            && description.data_dir.is_some()
+            && description.server_place.is_none()
+    }
+}
+
+impl Repair {
+    /// The replacement names (`lost-` and a number) of groups whose real names were lost.
+    pub fn lost_names(&self) -> Vec<&str> {
+        let names = self.groups.iter().filter_map(|group| group.group.as_deref());
+        let is_number = |text: &str| text.parse::<u64>().is_ok();
+        names.filter(|name| name.strip_prefix("lost-").is_some_and(is_number)).collect()
+    }
+
+    /// The entries that a node lacks if it goes on with the new log.
+    fn lost(&self) -> Vec<Lost> {
+        let holes = self.holes.iter().filter(|hole| Some(hole.last()) > self.holes_covered_to);
+        let end = self.last_index.max(self.holes_covered_to).unwrap_or_default();
+        holes.copied().map(Lost::Range).chain(self.open_end.then_some(Lost::After(end))).collect()
+    }
+
+    /// What the node needs besides the new log, and the remedy for any server. `None` if it needs
+    /// nothing.
+    #[doc(hidden)]
+    pub fn plight<'f>(&self, fs: &'f dyn Fs) -> Option<(Need<'f>, Remedy)> {
+        let is_only_voter = self.voters.map(|voters| voters == 1);
+        let rejoin = Remedy::Rejoin(Rejoin::new(is_only_voter, &self.other_logs));
+        if !self.misses_entries() {
+            let lacks_only_state = self.wholeness() == Wholeness::Holes && self.groups.len() == 1;
+            // An only voter cannot give its vote to two candidates.
+            let remedy =
+                if is_only_voter == Some(true) { Remedy::RestoreOrContinue } else { rejoin };
+            return (lacks_only_state && !self.rejoin).then_some((Need::Other, remedy));
+        }
+        (!self.covered_by_snapshot).then(|| match is_only_voter {
+            _ if !self.lost_names().is_empty() => (Need::Other, rejoin),
+            _ if self.rejoin => (Need::StateIsAhead(fs), rejoin),
+            Some(true) => (Need::Entries, Remedy::RestoreOrContinue),
+            // It may vote twice, whenever it starts.
+            _ if self.state == "lost" => (Need::Entries, rejoin),
+            _ => (
+                Need::Entries,
+                Remedy::StartAfterLeader { has_other_voters: self.voters.is_some() },
+            ),
+        })
+    }
+}

@@ -1,0 +1,108 @@
+//! What a check of one path has found.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use crate::backup::{self, Checked};
+use crate::compact::Saving;
+use crate::live;
+use crate::model::{Findings, GroupId};
+use crate::node::NodeState;
+use crate::store::{Found, OpenError, Space};
+use crate::verify::{Answer, Start, Verdict};
+
+/// The result of [`Request::run`](super::Request::run).
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Report {
+    /// What was recognised. For a tar archive of a directory, this is the store inside.
+    pub found: Option<Found>,
+    /// The verdict on the store, if one was read.
+    pub verdict: Option<Verdict>,
+    /// What the archive holds, if the path is one.
+    pub archive: Option<Checked>,
+    /// All findings: about the store, about the archive, and those that a backup records.
+    pub findings: Findings,
+    /// Whether the server will start, if the path is a data directory.
+    pub start: Option<Start>,
+    /// Why the check has ended early. If that is damage, it is among the findings too.
+    pub problem: Option<Problem>,
+    /// Whether nothing was checked, because no server has run on the directory yet. Only with
+    /// [`before_start`](super::Request::before_start).
+    pub is_unused: bool,
+    /// All that was read of the store.
+    #[doc(hidden)]
+    pub node: Option<NodeState>,
+    /// Its groups. A finding may name another one, whose log is missing.
+    pub groups: Vec<GroupId>,
+    /// Whether it is worth compacting.
+    pub saving: Option<Saving>,
+    /// See [`with_sizes`](super::Request::with_sizes).
+    pub sizes: Option<Sizes>,
+}
+
+/// What a monitor wants to know besides the verdict.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Sizes {
+    /// The size of the log's files, and how much of it is free.
+    pub log: Option<Space>,
+    /// The free space on its file system.
+    pub disk_free_bytes: Option<u64>,
+    /// When the newest snapshot of each group was written, in seconds since 1970.
+    pub snapshot_unix_s: BTreeMap<GroupId, u64>,
+}
+
+/// Why a path was not checked to its end.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Problem {
+    /// The store cannot be recognised, opened or read. The observer may have stopped that.
+    #[error(transparent)]
+    Store(#[from] OpenError),
+    /// The store lacks the chosen group.
+    #[error("there is no {}", crate::node::describe_group(group))]
+    NoSuchGroup {
+        /// The chosen group.
+        group: GroupId,
+        /// The groups of the store.
+        present: Vec<GroupId>,
+    },
+    /// The files of a running server cannot be caught.
+    #[error(transparent)]
+    Live(#[from] live::Error),
+    /// An archive, or the manifest of a restored one, cannot be read.
+    #[error(transparent)]
+    Archive(#[from] backup::Error),
+    /// A group was chosen, but the path is an archive.
+    #[error("an archive is verified as a whole")]
+    GroupOfArchive,
+    /// The stream is a tar archive of a directory. Its log can be checked only in a second pass.
+    #[error("the log in a tar archive can be checked only if the archive is a file")]
+    DirectoryInStream,
+    /// A tar archive of a directory cannot be read as that directory.
+    #[error(transparent)]
+    Unpacking(backup::Error),
+    /// A restore into the directory was interrupted, and has left this.
+    #[error("a restore is unfinished: found {}", .0.display())]
+    UnfinishedRestore(PathBuf),
+}
+
+impl Report {
+    /// Whether a check before a server's start lets it start: there is no error, or the server is known
+    /// to start with all its data in spite of it.
+    pub fn lets_start(&self) -> bool {
+        let is_certain = self.start.as_ref().is_some_and(|start| start.answer == Answer::Yes);
+        is_certain || self.problem.is_none() && self.findings.errors() == 0
+    }
+
+    /// Whether everything was checked, and there is neither an error nor a warning.
+    pub fn is_sound(&self) -> bool {
+        self.problem.is_none() && self.findings.is_sound()
+    }
+
+    pub(super) fn add(&mut self, findings: Findings) {
+        self.findings.merge(findings);
+        self.verdict.iter_mut().for_each(|verdict| verdict.sound &= self.findings.is_sound());
+    }
+}

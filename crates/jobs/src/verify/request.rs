@@ -1,0 +1,233 @@
+//! What a caller asks of a check, and what is done for each kind of path.
+
+use std::io::Read;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::backup::{self, Checked, Foreign};
+use crate::event::{Event, Observer};
+use crate::model::GroupId;
+use crate::node::{Log, lock_note, watching};
+use crate::store::open::{Opener, recognise, snapshot_folders};
+use crate::store::{Found, Input, Level, OpenError, OpenOptions, StoreError, target};
+use crate::verify::{Answer, Error, Problem, Report, Sizes, Start, read, verify_state_file};
+use crate::vfs::{Clock, Fs};
+use crate::{compact, live};
+
+/// A check as an operator asks for it.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Request {
+    /// How thoroughly the files are checked.
+    pub level: Level,
+    /// Only this group.
+    pub group: Option<GroupId>,
+    /// For a check before a server starts: a directory on which no server has run is in order, and one
+    /// with an unfinished restore is not. [`Report::lets_start`] has the answer.
+    pub before_start: bool,
+    /// How the store is opened.
+    pub open: OpenOptions,
+    /// How its files are caught, if its server may be running.
+    pub live: Option<live::Options>,
+    /// Whether to measure [`Report::sizes`] too.
+    pub with_sizes: bool,
+}
+
+impl Default for Request {
+    fn default() -> Request {
+        let (group, before_start, open, live, with_sizes) = Default::default();
+        Request { level: Level::Full, group, before_start, open, live, with_sizes }
+    }
+}
+
+impl Request {
+    /// Checks the store, data directory or archive at `path`. Nothing is written, and no lock is held
+    /// afterwards.
+    pub fn run(
+        &self,
+        fs: &Arc<dyn Fs>,
+        clock: &dyn Clock,
+        path: &Path,
+        observer: &mut dyn Observer,
+    ) -> Report {
+        let unfinished = path.join(target::INSIDE);
+        if self.before_start && fs.symlink_metadata(&unfinished).is_ok() {
+            return Report {
+                problem: Some(Problem::UnfinishedRestore(unfinished)),
+                ..Report::default()
+            };
+        }
+        if self.before_start && is_unused(fs.as_ref(), path) {
+            return Report { is_unused: true, ..Report::default() };
+        }
+        let caught = match &self.live {
+            Some(options) => live::catch(fs, clock, (path, &self.open), options, observer),
+            None => Ok(Arc::clone(fs)),
+        };
+        match caught {
+            Ok(fs) => {
+                Check { request: self, fs: &fs, clock, path, observer }.report(Check::anything)
+            }
+            Err(error) => Report { problem: Some(error.into()), ..Report::default() },
+        }
+    }
+
+    /// Checks the archive in `stream`.
+    pub fn run_on_stream(
+        &self,
+        stream: Box<dyn Read + Send>,
+        observer: &mut dyn Observer,
+    ) -> Report {
+        let mut report = Report { found: Some(Found::Archive(Vec::new())), ..Report::default() };
+        match self.archive(|| backup::verify_stream(stream, self.level, observer)) {
+            Ok(archive) => {
+                report.findings = archive.all_findings();
+                report.problem = is_directory(&archive).then_some(Problem::DirectoryInStream);
+                report.archive = Some(archive);
+            }
+            Err(problem) => report.problem = Some(problem),
+        }
+        report
+    }
+
+    fn archive(
+        &self,
+        check: impl FnOnce() -> Result<Checked, backup::Error>,
+    ) -> Result<Checked, Problem> {
+        match self.group {
+            Some(_) => Err(Problem::GroupOfArchive),
+            None => Ok(check()?),
+        }
+    }
+}
+
+fn is_directory(archive: &Checked) -> bool {
+    matches!(archive.foreign, Some(Foreign::Tree { .. }))
+}
+
+/// Whether `path` is a directory on which no server has run yet.
+fn is_unused(fs: &dyn Fs, path: &Path) -> bool {
+    let is_data = |path: &PathBuf| {
+        let is_hidden =
+            path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"."));
+        let is_empty = || fs.list(path).is_ok_and(|names| names.is_empty());
+        !(is_hidden || path.ends_with("lost+found") || is_empty())
+    };
+    fs.list(path).is_ok_and(|names| !names.iter().any(is_data))
+}
+
+/// The check of one path.
+struct Check<'c> {
+    request: &'c Request,
+    fs: &'c Arc<dyn Fs>,
+    clock: &'c dyn Clock,
+    path: &'c Path,
+    observer: &'c mut dyn Observer,
+}
+
+impl Check<'_> {
+    /// Lets `check` fill in a report. Damage that ends it early is a verdict too.
+    fn report(mut self, check: fn(&mut Self, &mut Report) -> Result<(), Problem>) -> Report {
+        let mut report = Report::default();
+        let Err(problem) = check(&mut self, &mut report) else { return report };
+        if let Problem::Store(error) = &problem {
+            report.findings.extend(error.finding().cloned());
+            report.start = Start::after_error(self.fs, self.path, error);
+        }
+        Report { problem: Some(problem), ..report }
+    }
+
+    fn anything(&mut self, report: &mut Report) -> Result<(), Problem> {
+        match recognise(self.fs, self.path, &self.request.open) {
+            Ok(found @ Found::Archive(_)) => {
+                report.found = Some(found);
+                self.archive(report)
+            }
+            Ok(found) => self.store(found, report),
+            Err(error) => {
+                let state =
+                    verify_state_file(self.fs, self.path, self.request.level, self.observer);
+                let state = state.map_err(|error| self.problem(error, None))?.ok_or(error)?;
+                (report.verdict, report.findings) = (Some(state.verdict), state.findings);
+                Ok(())
+            }
+        }
+    }
+
+    fn only_store(&mut self, report: &mut Report) -> Result<(), Problem> {
+        self.store(recognise(self.fs, self.path, &self.request.open)?, report)
+    }
+
+    fn store(&mut self, found: Found, report: &mut Report) -> Result<(), Problem> {
+        let (Request { level, group, open, with_sizes, .. }, fs) = (self.request, self.fs.as_ref());
+        report.found = Some(found.clone());
+        let opener = Opener { fs: self.fs, clock: self.clock, options: open, with_archive: true };
+        let opened = watching(self.observer, |watch| opener.open_found(self.path, found, watch))?;
+        let source = Input::from(&opened);
+        report.found = Some(Found::Store(Box::new(opened.description.clone())));
+        let before_stream = false;
+        if let Some(message) = lock_note(fs, source.description, before_stream) {
+            let _stops_later = self.observer.on(&Event::Noted { message });
+        }
+        let outcome = read(source, *level, group.as_ref(), self.observer);
+        let (outcome, node) = outcome.map_err(|error| self.problem(error, report.found.clone()))?;
+        let unpacked = backup::check_unpacked(fs, self.path, self.observer)?;
+        let is_partial = *level == Level::Quick || group.is_some();
+        let start = Start::of_node(fs, source.description, &node, is_partial);
+        // Files that differ from their backup may be the ones that the server needs.
+        report.start = start.filter(|start| unpacked.is_sound() || start.answer != Answer::Yes);
+        (report.verdict, report.findings) = (Some(outcome.verdict), outcome.findings);
+        report.add(unpacked);
+        report.groups = source.store.groups().unwrap_or_default();
+        report.saving = compact::saving_of(fs, source);
+        report.sizes = with_sizes.then(|| sizes(fs, source, &node.logs));
+        report.node = Some(node);
+        Ok(())
+    }
+
+    fn archive(&mut self, report: &mut Report) -> Result<(), Problem> {
+        let Check { request, fs, clock, path, .. } = *self;
+        let archive = request.archive(|| backup::verify(fs, path, request.level, self.observer))?;
+        let (findings, is_directory) = (archive.all_findings(), is_directory(&archive));
+        report.archive = Some(archive);
+        if is_directory {
+            let fs =
+                &backup::unpacked_observed(fs, path, self.observer).map_err(Problem::Unpacking)?;
+            let inside = Check { request, fs, clock, path, observer: self.observer }
+                .report(Check::only_store);
+            // No remedy works on files inside an archive.
+            let start = inside.start.map(|start| Start { advice: None, ..start });
+            *report = Report { archive: report.archive.take(), start, saving: None, ..inside };
+        }
+        report.add(findings);
+        Ok(())
+    }
+
+    fn problem(&self, error: Error, found: Option<Found>) -> Problem {
+        let error = match error {
+            Error::NoSuchGroup { group, present } => {
+                return Problem::NoSuchGroup { group, present };
+            }
+            Error::Store(error) => error,
+            Error::Cancelled => StoreError::Stopped,
+        };
+        OpenError::from(error).about(self.fs.as_ref(), self.path, found).into()
+    }
+}
+
+fn sizes(fs: &dyn Fs, source: Input<'_>, logs: &[Log]) -> Sizes {
+    let (format, store) = (source.description.format, &source.description.store);
+    let written = |log: &Log| {
+        let id = log.state.snapshot.as_ref()?.id.as_ref()?;
+        let beside = source.snapshots.map(|all| all.dir().to_owned());
+        let mut dirs = beside.into_iter().chain(snapshot_folders(format, store, &log.group));
+        let found = dirs.find_map(|dir| fs.metadata(&dir.join(id)).ok())?;
+        let unix_s = u64::try_from(found.modified_unix_ns / 1_000_000_000).ok();
+        Some((log.group.clone(), unix_s.filter(|unix_s| *unix_s > 0)?))
+    };
+    Sizes {
+        log: source.store.space().ok(),
+        disk_free_bytes: fs.free_bytes(store).ok().flatten(),
+        snapshot_unix_s: logs.iter().filter_map(written).collect(),
+    }
+}

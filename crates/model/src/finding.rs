@@ -1,0 +1,257 @@
+//! A finding: one value from the code that finds it to the screen.
+
+use std::fmt;
+use std::ops::Range;
+use std::path::Path;
+
+use crate::remedy::{Advice, Precaution, Remedy, Wording};
+use crate::{FaultKind, GroupId, LogIndex, Place, Rule, Severity, Term};
+
+/// Something that is wrong with a store or its directory, or worth knowing, and what to do about it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Finding {
+    /// The rule.
+    pub code: Rule,
+    /// Defaults to [`Rule::severity`].
+    pub severity: Severity,
+    /// The group, if it is known.
+    pub group: Option<GroupId>,
+    /// The index, if it is known.
+    pub index: Option<LogIndex>,
+    /// The term, if it is known.
+    pub term: Option<Term>,
+    /// Where the wrong data is, if that is known.
+    pub place: Option<Place>,
+    /// What was expected and what was found. It gives no advice.
+    pub facts: FaultKind,
+    /// The remedy; `None` if there is nothing to do, or raftlog does not know what.
+    pub advice: Option<Advice>,
+    /// What to mind besides, each with the bytes of the message in whose place it is told.
+    pub(crate) precautions: Vec<(Range<usize>, Precaution)>,
+}
+
+impl Finding {
+    /// A finding with the default severity of `code`.
+    pub fn new(code: Rule, facts: FaultKind) -> Finding {
+        let (group, index, term, place, advice, precautions) = Default::default();
+        Finding {
+            code,
+            severity: code.severity(),
+            group,
+            index,
+            term,
+            place,
+            facts,
+            advice,
+            precautions,
+        }
+    }
+
+    /// What to do about it.
+    pub fn remedy(&self) -> Option<&Remedy> {
+        self.advice.as_ref().map(|advice| &advice.remedy)
+    }
+
+    /// What to mind before that.
+    pub fn precautions(&self) -> impl Iterator<Item = &Precaution> {
+        self.precautions.iter().map(|(_, precaution)| precaution)
+    }
+
+    /// The file that it is about.
+    pub fn file(&self) -> Option<&Path> {
+        self.place.as_ref().map(|place| &*place.file)
+    }
+
+    /// Whether it keeps the store from being sound.
+    pub fn is_error(&self) -> bool {
+        self.severity == Severity::Error
+    }
+}
+
+#[doc(hidden)]
+impl Finding {
+    /// A finding whose facts are one line.
+    pub fn note(code: Rule, found: impl Into<String>) -> Finding {
+        Finding::new(code, FaultKind::Note { found: found.into() })
+    }
+
+    /// Like [`Finding::note`], with the value that the rule demands and the one that was found.
+    pub fn expecting(
+        code: Rule,
+        message: impl Into<String>,
+        expected: impl Into<String>,
+        found: Option<String>,
+    ) -> Finding {
+        let (message, expected) = (message.into(), expected.into());
+        Finding::new(code, FaultKind::Broken { message, expected, found })
+    }
+
+    pub fn at(self, place: Place) -> Finding {
+        Finding { place: Some(place), ..self }
+    }
+
+    pub fn in_group(self, group: &GroupId) -> Finding {
+        Finding { group: Some(group.clone()), ..self }
+    }
+
+    pub fn at_index(self, index: LogIndex) -> Finding {
+        Finding { index: Some(index), ..self }
+    }
+
+    pub fn at_term(self, term: Term) -> Finding {
+        Finding { term: Some(term), ..self }
+    }
+
+    pub fn as_severity(self, severity: Severity) -> Finding {
+        Finding { severity, ..self }
+    }
+
+    /// Adds a remedy that was found together with it. The job that reads the node says to which
+    /// store it applies.
+    pub fn with_remedy(self, remedy: impl Into<Option<Remedy>>) -> Finding {
+        let advice = remedy.into().map(|remedy| Advice::specific(remedy, Path::new("").into()));
+        Finding { advice: advice.or(self.advice), ..self }
+    }
+
+    /// Adds a precaution, which is told behind the message so far.
+    pub fn minding(self, precaution: impl Into<Option<Precaution>>) -> Finding {
+        self.minding_or(precaution, "")
+    }
+
+    /// Like [`Finding::minding`]. As long as the precaution is not told, `joint` stands in its place.
+    pub fn minding_or(mut self, precaution: impl Into<Option<Precaution>>, joint: &str) -> Finding {
+        let at = self.facts.text_mut().map_or(0, |text| text.len());
+        self.precautions.extend(precaution.into().map(|it| (at..at + joint.len(), it)));
+        self.and(joint)
+    }
+
+    /// Goes on with the message.
+    pub fn and(mut self, facts: &str) -> Finding {
+        self.facts.text_mut().into_iter().for_each(|text| text.push_str(facts));
+        self
+    }
+
+    /// Goes on with the message of `other`, and takes over its precautions and its remedy.
+    pub fn followed_by(mut self, other: Finding) -> Finding {
+        let by = self.facts.text_mut().map_or(0, |text| text.len());
+        let shifted =
+            other.precautions.into_iter().map(|(at, it)| (at.start + by..at.end + by, it));
+        self.precautions.extend(shifted);
+        Finding { advice: other.advice, ..self.and(&other.facts.to_string()) }
+    }
+
+    /// Puts its precautions into its message, and its remedy if that was found together with it. A
+    /// second call changes nothing.
+    pub fn tell(&mut self, wording: Wording) {
+        for (at, precaution) in std::mem::take(&mut self.precautions).into_iter().rev() {
+            let advice = Advice::usual(Remedy::Heed(precaution), Path::new("").into());
+            let words = wording(&FaultKind::Note { found: String::new() }, &advice).to_string();
+            // The facts are public, and may have been replaced.
+            let text = self.facts.text_mut().filter(|text| text.get(at.clone()).is_some());
+            if let Some(text) = text.filter(|_| !words.is_empty()) {
+                text.replace_range(at, &words);
+            }
+        }
+        if let Some(advice) = &mut self.advice {
+            advice.add_to(&mut self.facts, wording);
+        }
+    }
+
+    /// Tells its precautions, and forgets its remedy. This is for output that has no next steps.
+    pub fn without_remedy(mut self, wording: Wording) -> Finding {
+        self.advice = None;
+        self.tell(wording);
+        self
+    }
+
+    /// What a file keeps of it.
+    pub fn stored(&self) -> StoredFinding {
+        StoredFinding {
+            code: self.code.to_string(),
+            severity: self.severity.as_str().to_owned(),
+            message: self.facts.to_string(),
+            group: self.group.clone(),
+            index: self.index,
+            place: self.place.clone(),
+        }
+    }
+}
+
+impl fmt::Display for Finding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}", self.code, self.facts)
+    }
+}
+
+/// A finding in a backup's manifest or in a summary. These two only spell its fields differently.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StoredFinding {
+    pub code: String,
+    pub severity: String,
+    pub message: String,
+    pub group: Option<GroupId>,
+    pub index: Option<LogIndex>,
+    pub place: Option<Place>,
+}
+
+impl StoredFinding {
+    /// The finding again. None is ever dropped: a later release may have written a code or a severity
+    /// that this one lacks, and it may be the one that says that the store is damaged.
+    pub fn read(self) -> Finding {
+        let StoredFinding { code, severity, message, group, index, place } = self;
+        let finding = match Rule::parse(&code) {
+            Some(code) => Finding::note(code, message),
+            None => Finding::note(Rule::UNCHECKED, format!("{}: {message}", code.escape_debug())),
+        };
+        let known =
+            [Severity::Info, Severity::Warning].into_iter().find(|it| it.as_str() == severity);
+        Finding { severity: known.unwrap_or(Severity::Error), group, index, place, ..finding }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Code, Fault};
+
+    #[test]
+    fn a_stored_finding_comes_back_with_every_code_and_severity() {
+        for code in Rule::ALL {
+            for severity in [Severity::Info, Severity::Warning, Severity::Error] {
+                let finding = Finding::note(*code, "x").as_severity(severity).at_index(LogIndex(7));
+                assert_eq!(finding.stored().read(), finding);
+            }
+        }
+    }
+
+    #[test]
+    fn what_a_later_release_has_stored_is_kept() {
+        let stored = Finding::note(Rule::HOLE, "x").stored();
+        let later =
+            StoredFinding { code: "R190".into(), severity: "fatal".into(), ..stored.clone() };
+        let later = later.read();
+        assert_eq!((later.to_string().as_str(), later.severity), ("R190: x", Severity::Error));
+        assert_eq!(Fault::from(&later).code, Code::UNCHECKED);
+        let strange = StoredFinding { code: "X1".into(), ..stored }.read();
+        assert_eq!(
+            (strange.to_string().as_str(), strange.severity),
+            ("R128: X1: x", Severity::Error)
+        );
+    }
+
+    #[test]
+    fn every_rule_has_a_released_code_and_every_released_code_is_itself() {
+        for rule in Rule::ALL {
+            assert!(
+                Code::ALL.iter().any(|code| Rule::from(*code) == rule.nearest_released()),
+                "{rule}"
+            );
+        }
+        for code in Code::ALL {
+            let rule = Rule::from(*code);
+            assert_eq!((Code::from(rule), rule.to_string().as_str()), (*code, code.as_str()));
+        }
+    }
+}

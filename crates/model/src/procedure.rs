@@ -1,0 +1,112 @@
+//! A remedy that only one server or library needs. It brings its own words, so that no shared code
+//! has to know it.
+
+use std::fmt;
+use std::path::PathBuf;
+
+use crate::remedy::{Loss, Lost, Remedy};
+
+/// The steps of a remedy of one server.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Procedure {
+    /// Its name, in kebab-case.
+    pub name: &'static str,
+    /// What is gone afterwards.
+    pub loses: Loss,
+    /// The entries that it gives up, as far as they are known by index.
+    pub lost: Vec<Lost>,
+    /// The steps, in order.
+    pub steps: Vec<ProcedureStep>,
+    /// What the message of its finding ends with, including the punctuation before it.
+    pub ending: String,
+    /// Whether it is carried out on the files of this node, rather than on its cluster.
+    pub is_local: bool,
+    /// Whether the node is to be saved before the first step.
+    pub needs_backup: bool,
+    /// Why the server cannot use a repaired log, if that is the reason for it.
+    pub because: Option<&'static str>,
+    /// What the calls of earlier releases return for it.
+    pub(crate) released: Option<Remedy>,
+}
+
+/// One thing to do: a sentence, a shell command, or both.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ProcedureStep {
+    /// What to do, or under which condition.
+    pub say: Option<String>,
+    /// The pieces of the command, with nothing between them. Empty if the step needs a person.
+    pub command: Vec<Word>,
+}
+
+/// A piece of a command. Names for new files are chosen when the command is shown.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Word {
+    /// Text for the shell, already quoted.
+    Shell(String),
+    /// A free name that is this path with this suffix.
+    Unused(PathBuf, &'static str),
+    /// A free name for a directory outside the node, for what is moved away.
+    Aside,
+}
+
+#[doc(hidden)]
+impl Procedure {
+    /// A procedure without steps.
+    pub fn new(name: &'static str, loses: Loss) -> Procedure {
+        let (lost, steps, ending, is_local, needs_backup, because, released) = Default::default();
+        Procedure { name, loses, lost, steps, ending, is_local, needs_backup, because, released }
+    }
+
+    /// A procedure that is one sentence, which also ends the message.
+    pub fn sentence(name: &'static str, loses: Loss, text: &str) -> Procedure {
+        Procedure::new(name, loses).ending(format!(". {text}")).step(text, [])
+    }
+
+    pub fn ending(self, ending: impl Into<String>) -> Procedure {
+        Procedure { ending: ending.into(), ..self }
+    }
+
+    /// Adds a step. One of the two may be empty.
+    pub fn step(mut self, say: &str, command: impl Into<Vec<Word>>) -> Procedure {
+        let say = (!say.is_empty()).then(|| say.to_owned());
+        self.steps.push(ProcedureStep { say, command: command.into() });
+        self
+    }
+
+    pub fn because(self, why: &'static str) -> Procedure {
+        Procedure { because: Some(why), ..self }
+    }
+
+    pub fn local(self) -> Procedure {
+        Procedure { is_local: true, ..self }
+    }
+
+    pub fn after_backup(self) -> Procedure {
+        Procedure { needs_backup: true, ..self }
+    }
+
+    pub fn losing(self, lost: Lost) -> Procedure {
+        Procedure { lost: vec![lost], ..self }
+    }
+
+    /// For a procedure that an earlier release returned as a variant of its own.
+    pub fn released_as(self, variant: Remedy) -> Remedy {
+        Procedure { released: Some(variant), ..self }.into()
+    }
+}
+
+impl From<Procedure> for Remedy {
+    fn from(procedure: Procedure) -> Remedy {
+        Remedy::Procedure(Box::new(procedure))
+    }
+}
+
+impl Word {
+    #[doc(hidden)]
+    pub fn shell(text: impl fmt::Display) -> Word {
+        Word::Shell(text.to_string())
+    }
+}

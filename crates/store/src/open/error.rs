@@ -1,0 +1,186 @@
+//! Why a store was not opened, with all that is known about it by then.
+
+use std::fmt;
+use std::path::Path;
+
+use crate::api::StoreError;
+use crate::open::detect::Found;
+use crate::servers::questions::{Claim, Clue};
+use crate::servers::{Advisor, Owner, Recognised};
+use raftlog_model::Finding;
+use raftlog_model::remedy::{Advice, Rejoin, Remedy};
+use raftlog_vfs::Fs;
+
+/// Why a store could not be recognised, opened or read, and what to do about it.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct OpenError {
+    /// What went wrong.
+    pub cause: Box<Cause>,
+    /// What was recognised at the path before.
+    pub found: Option<Found>,
+    /// If the directory has no log: the server whose other files remain there.
+    #[doc(hidden)]
+    pub remains: Option<Box<(Owner, Claim)>>,
+}
+
+/// What went wrong in an [`OpenError`].
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum Cause {
+    /// The store is damaged, or its log is missing.
+    Damage(Finding),
+    /// As `Damage`, and the log cannot be told apart from these other parts of its file.
+    Hidden(Finding, Vec<String>),
+    /// Anything else, with its remedy if raftlog knows one.
+    Other(StoreError, Option<Advice>),
+}
+
+impl OpenError {
+    /// The damage, if that is the cause.
+    pub fn finding(&self) -> Option<&Finding> {
+        match &*self.cause {
+            Cause::Damage(finding) | Cause::Hidden(finding, _) => Some(finding),
+            Cause::Other(..) => None,
+        }
+    }
+
+    /// The cause, unless it is damage.
+    pub fn other(&self) -> Option<&StoreError> {
+        match &*self.cause {
+            Cause::Other(error, _) => Some(error),
+            Cause::Damage(_) | Cause::Hidden(..) => None,
+        }
+    }
+
+    /// What to do about it.
+    pub fn advice(&self) -> Option<&Advice> {
+        match &*self.cause {
+            Cause::Damage(finding) | Cause::Hidden(finding, _) => finding.advice.as_ref(),
+            Cause::Other(_, advice) => advice.as_ref(),
+        }
+    }
+}
+
+#[doc(hidden)]
+impl OpenError {
+    /// The store that was recognised.
+    pub fn description(&self) -> Option<&Recognised> {
+        match &self.found {
+            Some(Found::Store(description)) => Some(description),
+            _ => None,
+        }
+    }
+
+    /// Whether another process has the store locked.
+    pub fn is_locked(&self) -> bool {
+        matches!(self.other(), Some(StoreError::Locked { .. }))
+    }
+
+    /// For an `error` in reading a store that was opened.
+    pub fn in_store(fs: &dyn Fs, description: &Recognised, error: StoreError) -> OpenError {
+        let found = Found::Store(Box::new(description.clone()));
+        OpenError::from(error).about(fs, &description.path, Some(found))
+    }
+
+    /// The logs below the path, if there are several and raftlog cannot choose.
+    pub fn candidates(&self) -> &[std::path::PathBuf] {
+        match self.advice().map(|advice| &advice.remedy) {
+            Some(Remedy::NameOne(logs)) => logs,
+            _ => &[],
+        }
+    }
+
+    /// Says which `path` was being opened or read, and what was `found` there. Damage gets its usual
+    /// remedy unless it has one.
+    pub fn about(mut self, fs: &dyn Fs, path: &Path, found: Option<Found>) -> OpenError {
+        self.found = self.found.or(found);
+        let description = self.description().cloned();
+        let advice = match &mut *self.cause {
+            Cause::Damage(finding) | Cause::Hidden(finding, _) => {
+                advise(finding, description.as_ref());
+                &mut finding.advice
+            }
+            Cause::Other(error, advice) => {
+                if matches!(error, StoreError::NotFound { .. }) && self.remains.is_none() {
+                    self.remains = Owner::of(Clue::Remains(fs, path)).map(Box::new);
+                }
+                advice
+            }
+        };
+        if let Some(advice) = advice.as_mut().filter(|it| it.subject.as_os_str().is_empty()) {
+            advice.subject = path.into();
+        }
+        self
+    }
+
+    pub(super) fn with_remedy(mut self, remedy: Remedy) -> OpenError {
+        if let Cause::Other(_, advice) = &mut *self.cause {
+            *advice = Some(Advice::specific(remedy, Path::new("").into()));
+        }
+        self
+    }
+}
+
+fn advise(finding: &mut Finding, description: Option<&Recognised>) {
+    if finding.advice.is_some() {
+        return;
+    }
+    // A reader may find the directory of a log empty, of which its server can say more.
+    let missing = finding.file().and_then(|log| Owner::of(Clue::MissingLog(log))?.1.finding);
+    let is_same = |own: &Finding| {
+        (own.code, &own.place, own.facts.expected())
+            == (finding.code, &finding.place, finding.facts.expected())
+    };
+    match (missing.filter(is_same), description) {
+        (Some(missing), _) => *finding = missing,
+        (None, Some(description)) => Advisor::of(description).advise(finding),
+        (None, None) => {
+            let rejoin = Remedy::Rejoin(Rejoin::default());
+            finding.advice = Some(Advice::usual(rejoin, Path::new("").into()));
+        }
+    }
+}
+
+impl From<Cause> for OpenError {
+    fn from(cause: Cause) -> OpenError {
+        OpenError { cause: Box::new(cause), found: None, remains: None }
+    }
+}
+
+impl From<Finding> for OpenError {
+    fn from(finding: Finding) -> OpenError {
+        Cause::Damage(finding).into()
+    }
+}
+
+impl From<raftlog_model::IoError> for OpenError {
+    fn from(error: raftlog_model::IoError) -> OpenError {
+        StoreError::from(error).into()
+    }
+}
+
+impl From<StoreError> for OpenError {
+    fn from(error: StoreError) -> OpenError {
+        OpenError::from(match error {
+            StoreError::Fault(fault) => Cause::Damage((*fault).into()),
+            StoreError::Hidden { fault, seen } => Cause::Hidden((*fault).into(), seen),
+            other => Cause::Other(other, None),
+        })
+    }
+}
+
+impl fmt::Display for OpenError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &*self.cause {
+            Cause::Damage(finding) | Cause::Hidden(finding, _) => finding.fmt(f),
+            Cause::Other(error, _) => error.fmt(f),
+        }
+    }
+}
+
+impl std::error::Error for OpenError {
+    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
+        self.other()?.source()
+    }
+}

@@ -1,0 +1,173 @@
+//! Chooses the remedy of a finding. Every job asks here, so the same situation has the same remedy
+//! in all of them.
+
+use crate::servers::questions::{Case, Effect, Need, Plight};
+use crate::servers::{Log, Recognised};
+use raftlog_model::remedy::{Advice, Rejoin, Remedy, RepairEffect};
+use raftlog_model::{Finding, Findings, Rule, Severity};
+
+/// Errors after which a log that cannot be repaired is of no use to its node.
+const NEEDS_NEW_LOG: [Rule; 10] = [
+    Rule::CONFLICTING_ENTRIES,
+    Rule::COMMIT_BEYOND_LOG,
+    Rule::LOW_TERM,
+    Rule::GAP_AFTER_SNAPSHOT,
+    Rule::TERM_MISMATCH,
+    Rule::DAMAGE,
+    Rule::STATE_MISMATCH,
+    Rule::DAMAGED_DATABASE,
+    Rule::WRONG_INDEX,
+    Rule::UNDECODABLE,
+];
+
+/// Errors for which raftlog has a remedy only if it knows the server.
+const STOPS_SERVER: [Rule; 4] =
+    [Rule::HOLE, Rule::MISSING_TERM, Rule::MISSING_FILES, Rule::IMPOSSIBLE_STATE];
+
+/// What decides the remedy of a finding.
+pub struct Advisor<'a> {
+    pub description: &'a Recognised,
+    /// Empty if they were not read.
+    pub logs: &'a [Log],
+    /// See [`Store::remedy_of_errors`](crate::api::Store::remedy_of_errors).
+    pub for_errors: Option<Remedy>,
+}
+
+impl<'a> Advisor<'a> {
+    /// For a node whose logs were not read.
+    pub fn of(description: &'a Recognised) -> Advisor<'a> {
+        Advisor { description, logs: &[], for_errors: None }
+    }
+
+    /// Calls [`Advisor::advise`] on each.
+    pub fn advise_all(&self, findings: &mut Findings) {
+        findings.update(|finding| self.advise(finding));
+    }
+
+    /// Completes the remedy that was found with `finding`, or gives it the usual one. A second call
+    /// changes nothing.
+    pub fn advise(&self, finding: &mut Finding) {
+        let is_complete = |advice: &Advice| !advice.subject.as_os_str().is_empty();
+        if !self.description.has_path() || finding.advice.as_ref().is_some_and(is_complete) {
+            return;
+        }
+        let found = finding.advice.take().map(|advice| advice.remedy);
+        let found =
+            found.or_else(|| self.for_node_id(finding)).or_else(|| self.for_stable_file(finding));
+        // Damage may have taken the entries that added other voters.
+        let log = self.log_of(finding).filter(|log| !log.is_damaged);
+        let subject = self.description.path.as_path().into();
+        finding.advice = match found {
+            Some(remedy) => Some(Advice::specific(self.own(remedy, Need::Found, log), subject)),
+            None => self
+                .usual(finding)
+                .map(|(it, need)| Advice::usual(self.own(it, need, log), subject)),
+        };
+    }
+
+    /// The advice for the whole node, given the `general` remedy.
+    pub fn for_node(&self, general: Remedy, need: Need<'_>) -> Advice {
+        Advice::usual(self.own(general, need, None), self.description.path.as_path().into())
+    }
+
+    fn log_of(&self, finding: &Finding) -> Option<&Log> {
+        let group = finding.group.as_ref();
+        self.logs.iter().find(|log| group.map_or(self.logs.len() == 1, |group| log.group == *group))
+    }
+
+    /// Adds to a `Rejoin` what only the log and the server can say, and asks the server for a better
+    /// remedy.
+    fn own(&self, mut general: Remedy, need: Need<'_>, log: Option<&Log>) -> Remedy {
+        let description = self.description;
+        if let Remedy::Rejoin(rejoin) = &mut general {
+            rejoin.is_only_voter = rejoin.is_only_voter.or(log.and_then(Log::is_only_voter));
+            rejoin.afterwards = description.server().and_then(|server| server.after_start);
+        }
+        let server = match need {
+            // A repair sees only the log.
+            Need::Entries | Need::StateIsAhead(_) => description.server_of_format(),
+            _ => description.server(),
+        };
+        let plight = Plight { description, need, general };
+        server.and_then(|server| server.ask().remedy(&plight)).unwrap_or(plight.general)
+    }
+
+    fn for_node_id(&self, finding: &Finding) -> Option<Remedy> {
+        let file = self.description.server()?.id_path(&self.description.store)?;
+        let log = self.log_of(finding)?;
+        let own = self.description.ownership.as_ref()?.node.as_ref();
+        // A node that was removed has its own id, and must not take another.
+        let mut earlier = log.founders.iter().chain(&log.earlier).flat_map(|it| &it.servers);
+        let is_stranger = finding.code == Rule::DOUBTFUL_MEMBERS
+            && finding.severity > Severity::Info
+            && own.is_some_and(|own| {
+                finding.facts.found().as_ref() == Some(own) && earlier.all(|it| it.id != *own)
+            });
+        let is_about_file = finding.file().map_or(is_stranger, |own| own == file);
+        let ids = log.membership.as_ref()?.servers.iter().map(|member| member.id.clone()).collect();
+        is_about_file.then_some(Remedy::WriteNodeId(file, ids))
+    }
+
+    /// A repair writes only the log, and so cannot mend a file beside it that holds term and vote.
+    fn for_stable_file(&self, finding: &Finding) -> Option<Remedy> {
+        let Recognised { format, store, .. } = self.description;
+        let file = self.description.server()?.stable_file(*format, store)?;
+        (finding.file() == Some(&file) && finding.is_error())
+            .then(|| Remedy::Rejoin(Rejoin::default()))
+    }
+
+    fn usual<'f>(&self, finding: &'f Finding) -> Option<(Remedy, Need<'f>)> {
+        if let Some(remedy) = self.for_store(finding) {
+            return Some((remedy, Need::Other));
+        }
+        let server = self.description.server();
+        let needs_new_log = NEEDS_NEW_LOG.contains(&finding.code)
+            || server.is_some_and(|it| it.is_known) && STOPS_SERVER.contains(&finding.code);
+        if !finding.is_error() || !needs_new_log {
+            return None;
+        }
+        let alone = self.log_of(finding).filter(|log| log.is_only_voter() == Some(true));
+        let case = Case { is_only_voter: alone.is_some(), ..Case::new(finding) };
+        let effect = server.map(|server| server.effect(self.description, case));
+        let remedy = match (effect, alone.and_then(Log::recency)) {
+            // An only voter that still starts may have more than its last backup.
+            (Some(Effect::Harmless | Effect::Loses), Some((_, last))) => Remedy::Start(last),
+            _ => Remedy::Rejoin(Rejoin::new(None, &self.description.other_logs)),
+        };
+        Some((remedy, Need::NewLog(case)))
+    }
+
+    /// The remedy that works on the store alone.
+    fn for_store(&self, finding: &Finding) -> Option<Remedy> {
+        let is_error = finding.is_error();
+        if let Some(remedy) = self.for_errors.clone().filter(|_| is_error) {
+            return Some(remedy);
+        }
+        let (format, log) = (self.description.format, self.log_of(finding));
+        let ends_before_snapshot = log.is_some_and(|log| {
+            let snapshot = log.state.snapshot.as_ref().map(|snapshot| snapshot.index);
+            log.last.is_some_and(|last| Some(last.index) < snapshot)
+        });
+        if finding.code == Rule::GAP_AFTER_SNAPSHOT && format.is_gapless() && ends_before_snapshot {
+            return Some(Remedy::Repair(RepairEffect::Saves));
+        }
+        let is_repairable = match finding.code {
+            // Only the reader knows whether a repair helps with a torn write (R114), a log that does
+            // not match its state machine (R118), or one that its library refuses (R121).
+            Rule::TORN_WRITE | Rule::STATE_MISMATCH | Rule::REFUSED_DATA => false,
+            // An older commit was read. The newest one may still have readable entries.
+            Rule::OLDER_COMMIT => true,
+            _ => is_error,
+        };
+        if is_repairable
+            && !format.facts().repaired.is_empty()
+            && format.repair_may_help_with(finding.code.into())
+        {
+            Some(Remedy::Repair(RepairEffect::Saves))
+        } else if format.is_cured_by_copy(finding.code.into()) {
+            Some(Remedy::Copy(format.as_str()))
+        } else {
+            None
+        }
+    }
+}

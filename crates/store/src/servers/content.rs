@@ -1,0 +1,70 @@
+//! Recognises a file by its content: as one of a format, or as another file of a server.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use crate::api::{Format, StoreError, io_error};
+use crate::containers::etcd_snap;
+use crate::formats::boltdb::has_buckets;
+use crate::formats::content::{by_format, is_text, plain_content, with_start};
+use crate::formats::driver::FileStart;
+use crate::io::window::Source;
+use crate::servers::all;
+use raftlog_vfs::{Fs, OpenMode, parent_of};
+
+pub(crate) use raftlog_store_core::formats::content::Content;
+
+/// Reads the beginning of a file to recognise its content.
+///
+/// # Errors
+/// Only when the file cannot be opened or read.
+pub(crate) fn content(fs: &dyn Fs, path: &Path) -> Result<Content, StoreError> {
+    with_start(fs, path, |start| match by_format(start)? {
+        Some(found) => Ok(state_file(start, &found)?.unwrap_or(found)),
+        None => without_format(start),
+    })
+}
+
+fn without_format(start: &FileStart<'_>) -> Result<Content, StoreError> {
+    let FileStart { fs, path, size_bytes, head } = *start;
+    let plain = plain_content(head);
+    if matches!(plain, Content::Archive(_)) {
+        return Ok(plain);
+    }
+    let file = fs.open(path, OpenMode::Read).map_err(io_error("open", path))?;
+    let source = Source { file: Arc::new(file), path: Arc::from(path), size_bytes };
+    if let Some((index, term)) = etcd_snap::recognise(&source)? {
+        let description =
+            format!("an etcd snapshot up to entry {index} of term {term}, not its log");
+        return Ok(Content::Other(description));
+    }
+    let has_key = |key: &&str| {
+        let key = format!("\"{key}\"");
+        head.windows(key.len()).any(|part| part == key.as_bytes())
+    };
+    let is_export = |(keys, _): &(&[&str], _)| {
+        is_text(head) && head.starts_with(b"[") && keys.iter().all(has_key)
+    };
+    let export = all().filter_map(|server| server.export).find(is_export);
+    Ok(export.map_or(plain, |(_, words)| Content::Other(words.to_owned())))
+}
+
+/// The file as the state of a server, if it is one. To its format it is `found`.
+fn state_file(file: &FileStart<'_>, found: &Content) -> Result<Option<Content>, StoreError> {
+    let is_like_log = matches!(found, Content::Store(Format::BoltDb, _));
+    if !is_like_log && !matches!(found, Content::Other(_)) {
+        return Ok(None);
+    }
+    let mut states: Vec<_> = all().filter_map(|server| server.state_file).collect();
+    states.dedup_by_key(|state| state.name);
+    for state in states {
+        let log = parent_of(file.path).join(state.log);
+        // A damaged file looks like a log, so its name and its place decide.
+        let is_in_place =
+            file.path.ends_with(state.name) && file.fs.metadata(parent_of(&log)).is_ok();
+        if is_like_log && is_in_place || has_buckets(file, state.buckets)? {
+            return Ok(Some(Content::State(state.words, log)));
+        }
+    }
+    Ok(None)
+}

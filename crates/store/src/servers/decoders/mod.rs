@@ -1,0 +1,341 @@
+//! Decodes the commands of known programs, and identifies their types.
+//!
+//! Programs store the command type as the first byte or as a protobuf field number. In Vault and
+//! OpenBao, a command is a list of operations, each with its own type.
+
+mod dgraph;
+mod dkron;
+mod etcd;
+mod messages;
+pub mod msgpack;
+mod names;
+pub mod readable;
+mod written_keys;
+
+use std::borrow::Cow;
+
+use serde_json::{Map, Value, json};
+
+use raftlog_model::bytes::{Field, fields};
+
+use messages::decode_message;
+pub use written_keys::contains_key;
+
+/// How values in decoded requests are shown.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Values {
+    /// Only their size.
+    Sizes,
+    /// In full, except passwords.
+    Shown,
+}
+
+/// Reads the commands of one server. The commands themselves do not say whose they are.
+pub struct Decoder {
+    /// Its name in the output.
+    pub name: &'static str,
+    /// `None` if the payload is not a command that raftlog knows.
+    pub command: fn(&[u8], Values) -> Option<Value>,
+    /// The type of a command, without decoding the rest. `None` if the payload has no type, for example
+    /// because it is empty.
+    pub request_type: fn(&[u8]) -> Option<RequestType>,
+    /// Whether a decoded command writes or deletes a key. `None` if decoded commands have no keys.
+    pub writes_key: Option<fn(&Value, &str) -> bool>,
+    /// Whether commands may hold tokens, passwords or keys that only this decoder can find and hide.
+    pub has_secrets: bool,
+    /// Whether its messages have every field of every struct, so that a short form leaves the empty
+    /// ones out.
+    pub writes_empty_fields: bool,
+    /// If commands may hold passwords: what is shown for one that does not decode.
+    pub hidden_command: Option<fn() -> Value>,
+    /// If the server stops at a type of request that it does not know: whether a known release has this
+    /// one. The numbers that an enterprise edition uses count as known.
+    pub is_known_type: Option<fn(u8) -> bool>,
+}
+
+impl Decoder {
+    /// A decoder of commands without keys or secrets.
+    const fn new(
+        name: &'static str,
+        command: fn(&[u8], Values) -> Option<Value>,
+        request_type: fn(&[u8]) -> Option<RequestType>,
+    ) -> Decoder {
+        let (writes_key, hidden_command, is_known_type) = (None, None, None);
+        Decoder {
+            name,
+            command,
+            request_type,
+            writes_key,
+            has_secrets: false,
+            writes_empty_fields: false,
+            hidden_command,
+            is_known_type,
+        }
+    }
+
+    /// The type of a request, if no known release has it and it must not be skipped.
+    pub fn unknown_request(&self, payload: &[u8]) -> Option<u8> {
+        let (kind, is_ignorable) = messages::kind(payload)?;
+        let is_request = matches!(payload.get(1), Some(0x80..=0x8f | 0xde | 0xdf));
+        (is_request && !self.is_known_type?(kind) && !is_ignorable).then_some(kind)
+    }
+}
+
+/// A type byte and a protobuf message.
+pub(super) static DKRON: Decoder = Decoder {
+    writes_key: Some(written_keys::of_dkron),
+    ..Decoder::new("dkron", |it, _| dkron::command(it), |it| by_first_byte(names::dkron, it))
+};
+
+/// A type byte and msgpack, or protobuf for newer types.
+pub(super) static CONSUL: Decoder = Decoder {
+    writes_key: Some(written_keys::of_consul),
+    writes_empty_fields: true,
+    has_secrets: true,
+    is_known_type: Some(|kind| names::consul(kind).is_some() || kind >= 64),
+    ..Decoder::new(
+        "consul",
+        |it, _| decode_message(names::consul, it),
+        |it| by_first_byte(names::consul, it),
+    )
+};
+
+/// A type byte and msgpack.
+pub(super) static NOMAD: Decoder = Decoder {
+    writes_key: Some(written_keys::of_nomad),
+    writes_empty_fields: true,
+    has_secrets: true,
+    is_known_type: Some(|kind| names::nomad(kind).is_some() || (63..=74).contains(&kind)),
+    ..Decoder::new(
+        "nomad",
+        |it, _| decode_message(names::nomad, it),
+        |it| by_first_byte(names::nomad, it),
+    )
+};
+
+/// Protobuf operations, whose values are encrypted.
+pub(super) static VAULT: Decoder = Decoder {
+    writes_key: Some(written_keys::of_vault),
+    ..Decoder::new(
+        "vault",
+        |it, _| decode_operations(names::vault, it),
+        |it| operations_type(names::vault, it),
+    )
+};
+
+/// As [`VAULT`], with more operations.
+pub(super) static OPENBAO: Decoder = Decoder {
+    writes_key: Some(written_keys::of_vault),
+    ..Decoder::new(
+        "openbao",
+        |it, _| decode_operations(names::openbao, it),
+        |it| operations_type(names::openbao, it),
+    )
+};
+
+/// Protobuf requests.
+pub(super) static ETCD: Decoder = Decoder {
+    writes_key: Some(written_keys::of_etcd),
+    has_secrets: true,
+    hidden_command: Some(etcd::hidden_request),
+    ..Decoder::new("etcd", etcd::request, etcd::request_type)
+};
+
+/// 8 bytes and a protobuf proposal.
+pub(super) static DGRAPH_ALPHA: Decoder = Decoder {
+    has_secrets: true,
+    ..Decoder::new(
+        "dgraph",
+        |it, _| dgraph::decode_alpha(it),
+        |it| Some(dgraph::type_of(&dgraph::ALPHA_TYPES, it)?.into()),
+    )
+};
+
+/// As [`DGRAPH_ALPHA`], with other proposals.
+pub(super) static DGRAPH_ZERO: Decoder = Decoder::new(
+    "dgraph",
+    |it, _| dgraph::decode_zero(it),
+    |it| Some(dgraph::type_of(&dgraph::ZERO_TYPES, it)?.into()),
+);
+
+/// The type of a request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RequestType {
+    /// The name, or `type N` if the type has no known name.
+    pub name: Cow<'static, str>,
+    /// The type number in the log. `None` if the request is marked as ignorable. A server may skip
+    /// such a request if it does not know the type.
+    pub number: Option<u64>,
+}
+
+fn by_first_byte(name: fn(u8) -> Option<&'static str>, payload: &[u8]) -> Option<RequestType> {
+    let (kind, ignorable) = messages::kind(payload)?;
+    let name = name(kind).map_or_else(|| format!("type {kind}").into(), Cow::Borrowed);
+    Some(RequestType { name, number: (!ignorable).then_some(kind.into()) })
+}
+
+impl From<(&'static str, u64)> for RequestType {
+    fn from((name, number): (&'static str, u64)) -> RequestType {
+        RequestType { name: name.into(), number: Some(number) }
+    }
+}
+
+/// The type of a list of operations. The name is "transaction" if one of the operations begins a
+/// transaction. Otherwise it is the name of the type that all operations share, or "several
+/// operations" if their types differ. The number is the highest type number in the list, because
+/// newer types have higher numbers, and a server must know the newest type to read the list.
+/// Returns `None` if the list is empty or malformed.
+fn operations_type(name: fn(u64) -> Option<&'static str>, payload: &[u8]) -> Option<RequestType> {
+    let (mut name_so_far, mut newest) = (None, 0);
+    for field in fields(payload) {
+        let (1, Field::Bytes(one)) = field.ok()? else { continue };
+        let kind = fields(one).find_map(|field| match field {
+            Ok((1, Field::Number(kind))) => Some(kind),
+            _ => None,
+        });
+        let kind = kind.unwrap_or_default();
+        newest = newest.max(kind);
+        name_so_far = match (name_so_far, name(kind).unwrap_or("unknown")) {
+            (_, "begin-transaction") | (Some("transaction"), _) => Some("transaction"),
+            (None, name) => Some(name),
+            (Some(previous), name) if previous == name => Some(name),
+            _ => Some("several operations"),
+        };
+    }
+    Some((name_so_far?, newest).into())
+}
+
+/// Decodes a list of Vault or OpenBao operations, each as its kind, key and value size.
+fn decode_operations(name: fn(u64) -> Option<&'static str>, payload: &[u8]) -> Option<Value> {
+    /// Vault's log verifier writes checkpoints that consist of this single byte.
+    const CHECKPOINT: [u8; 1] = [16];
+    if payload == CHECKPOINT {
+        return Some(json!({ "verifier_checkpoint": true }));
+    }
+    let (mut list, mut command) = (Vec::new(), Map::new());
+    for field in fields(payload) {
+        match field.ok()? {
+            (1, Field::Bytes(one)) => list.push(decode_operation(name, one)?),
+            (2, Field::Number(index)) => {
+                command.insert("lowest_active_index".to_owned(), index.into());
+            }
+            _ => return None,
+        }
+    }
+    command.insert("operations".to_owned(), list.into());
+    Some(command.into())
+}
+
+fn decode_operation(name: fn(u64) -> Option<&'static str>, message: &[u8]) -> Option<Value> {
+    let (mut kind, mut flags, mut key, mut value_bytes) = (0, 0, "", 0);
+    for field in fields(message) {
+        match field.ok()? {
+            (1, Field::Number(number)) => kind = number,
+            (2, Field::Number(number)) => flags = number,
+            (3, Field::Bytes(text)) => key = std::str::from_utf8(text).ok()?,
+            (4, Field::Bytes(value)) => value_bytes = value.len(),
+            _ => return None,
+        }
+    }
+    let mut operation = json!({ "op": name(kind)?, "key": key, "value_bytes": value_bytes });
+    if flags != 0 {
+        operation.as_object_mut()?.insert("flags".to_owned(), flags.into());
+    }
+    Some(operation)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn command(decoder: &Decoder, payload: &[u8]) -> Option<Value> {
+        (decoder.command)(payload, Values::Sizes)
+    }
+
+    fn request_type(decoder: &Decoder, payload: &[u8]) -> Option<RequestType> {
+        (decoder.request_type)(payload)
+    }
+
+    fn writes(decoder: &Decoder, command: &Value, key: &str) -> Option<bool> {
+        Some(decoder.writes_key?(command, key))
+    }
+
+    #[test]
+    fn consul_and_nomad_messages_show_their_type_and_their_raw_and_decoded_body() {
+        let decoded = |program, payload: &[u8]| command(program, payload);
+        let kvs = decoded(&CONSUL, &[0x82, 0x80]).expect("known");
+        let wanted = json!({
+            "message": "KVS", "type": 2, "ignorable": true, "body": {}, "body_b64": "gA==",
+        });
+        assert_eq!(kvs, wanted);
+        let set = b"\x02\x82\xa2Op\xa3set\xa5Token\xa3abc";
+        let set = decoded(&CONSUL, set).expect("known");
+        assert_eq!(set["body"], json!({ "Op": "set", "Token": "(not shown)" }));
+        let plan = decoded(&NOMAD, &[13, 0x80]).expect("known");
+        assert_eq!(
+            (&plan["message"], &plan["ignorable"]),
+            (&"ApplyPlanResults".into(), &false.into())
+        );
+        assert_eq!(decoded(&NOMAD, &[127]).expect("known")["message"], "SystemInitialization");
+        assert_eq!(decoded(&NOMAD, &[63]), None, "an unknown type");
+        assert_eq!(decoded(&CONSUL, &[]), None);
+    }
+
+    /// The commands are in the encoding of go-msgpack 0.5.5.
+    #[test]
+    fn consul_keys_and_configuration_entries_are_decoded_into_fields() {
+        let key = b"\x02\x84\xaaDatacenter\xa3dc1\xa6DirEnt\x87\xabCreateIndex\x00\xa5Flags\x00\
+                    \xa3Key\xa5app/a\xa9LockIndex\x00\xabModifyIndex\x00\xa7Session\xa0\
+                    \xa5Value\xa2\xff\x01\xa2Op\xa3set\xa5Token\xa6secret";
+        let decoded = command(&CONSUL, key).expect("known");
+        let directory = &decoded["body"]["DirEnt"];
+        assert_eq!(
+            (&directory["Key"], &directory["Value"]),
+            (&"app/a".into(), &"<2 bytes>".into())
+        );
+        assert_eq!(decoded["body"]["Token"], "(not shown)");
+        assert_eq!(writes(&CONSUL, &decoded, "app/a"), Some(true));
+        let entry = b"\x16\xda\x00r\xb0service-defaults\x84\xaaDatacenter\xa3dc1\xa5Entry\x84\
+                      \xabCreateIndex\x00\xa4Kind\xb0service-defaults\xabModifyIndex\x00\
+                      \xa4Name\xa3web\xa2Op\xa6upsert\xa5Token\xa0";
+        let decoded = command(&CONSUL, entry).expect("known");
+        assert_eq!(decoded["message"], "ConfigEntry");
+        assert_eq!(decoded["body"]["Kind"], "service-defaults");
+        assert_eq!(writes(&CONSUL, &decoded, "web"), Some(true));
+    }
+
+    #[test]
+    fn the_type_of_a_request_is_known_without_decoding_it() {
+        let of = |program, payload: &[u8]| {
+            request_type(program, payload).map(|one| (one.name.into_owned(), one.number))
+        };
+        assert_eq!(of(&NOMAD, &[62, 0x80]), Some(("WrappedRootKeysUpsert".into(), Some(62))));
+        assert_eq!(of(&NOMAD, &[63]), Some(("type 63".into(), Some(63))));
+        assert_eq!(of(&CONSUL, &[0x80 | 41]).map(|one| one.1), Some(None), "ignorable");
+        let put = [0x0a, 2, 0x08, 2];
+        assert_eq!(of(&VAULT, &put), Some(("put".into(), Some(2))));
+        let transaction = [&[0x0a, 2, 0x08, 64], &put[..], &[0x0a, 3, 0x08, 0x80, 1]].concat();
+        assert_eq!(of(&OPENBAO, &transaction), Some(("transaction".into(), Some(128))));
+        assert_eq!(of(&DKRON, b"\x04x"), Some(("ExecutionDone".into(), Some(4))));
+        assert_eq!(of(&ETCD, &[0x08, 1, 0x22, 0]), Some(("put".into(), Some(4))));
+        assert_eq!(of(&DKRON, &[]), None);
+    }
+
+    #[test]
+    fn vault_and_openbao_operations_show_no_values() {
+        let put = [0x0a, 12, 0x08, 2, 0x1a, 4, b'k', b'v', b'/', b'a', 0x22, 2, 7, 8];
+        for program in [&VAULT, &OPENBAO] {
+            let decoded = command(program, &put).expect("known");
+            let wanted = json!({ "op": "put", "key": "kv/a", "value_bytes": 2 });
+            assert_eq!(decoded, json!({ "operations": [wanted] }));
+        }
+        let begin = [0x0a, 2, 0x08, 64, 0x10, 9];
+        let decoded = command(&OPENBAO, &begin).expect("known");
+        assert_eq!(decoded["operations"][0]["op"], "begin-transaction");
+        assert_eq!(decoded["lowest_active_index"], 9);
+        assert_eq!(command(&VAULT, &begin), None, "Vault has no transactions");
+        assert_eq!(command(&VAULT, &put[..9]), None);
+        let checkpoint = command(&VAULT, &[16]).expect("known");
+        assert_eq!(checkpoint["verifier_checkpoint"], true);
+    }
+}

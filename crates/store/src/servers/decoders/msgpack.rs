@@ -1,0 +1,305 @@
+//! Converts msgpack to JSON. `Input` splits bytes into tokens, and `Reader` turns the tokens into
+//! JSON.
+
+use jiff::Timestamp;
+use rmp::Marker;
+use serde_json::{Map, Value};
+
+use crate::servers::decoders::readable;
+
+/// Maximum nesting depth of arrays and maps. No known program exceeds it.
+const DEPTH_MAX: usize = 64;
+/// The depth of a value outside any array or map.
+const OUTERMOST: usize = 0;
+/// Maximum number of values in a payload. A value takes more memory as JSON than in the log.
+const VALUES_MAX: usize = 1 << 20;
+
+/// Decodes the single value in `bytes`. `None` if other bytes follow it, or if it contains byte
+/// strings or extension types, which JSON does not have.
+pub fn value(bytes: &[u8]) -> Option<Value> {
+    let is_go = false;
+    Reader::new(bytes, is_go).single_value()
+}
+
+/// Decodes `bytes` as a single struct encoded by a Go program. Go programs write byte strings as
+/// text, so bytes that are not text are shown with escapes. Times are recognised.
+pub fn go_struct(bytes: &[u8]) -> Option<Value> {
+    let is_go = true;
+    let decoded = Reader::new(bytes, is_go).single_value().filter(Value::is_object);
+    decoded.or_else(|| consul_entry(bytes))
+}
+
+/// Decodes a Consul configuration entry: a byte string that contains the entry's kind followed by a
+/// struct.
+fn consul_entry(bytes: &[u8]) -> Option<Value> {
+    let mut input = Input { rest: bytes };
+    let (Token::Text(inner) | Token::Bytes(inner)) = input.token()? else { return None };
+    if !input.rest.is_empty() {
+        return None;
+    }
+    let is_go = true;
+    let mut reader = Reader::new(inner, is_go);
+    let kind = reader.value(OUTERMOST).filter(Value::is_string)?;
+    let mut value = reader.single_value()?;
+    value.as_object_mut()?.insert("Kind".to_owned(), kind);
+    Some(value)
+}
+
+/// The bytes that have not been read yet. Reading a token either consumes at least one byte or
+/// fails, so a wrong element count in the header of an array or map cannot cause an endless loop.
+pub struct Input<'b> {
+    pub rest: &'b [u8],
+}
+
+/// A scalar value, or the header of an array or map. A header holds the number of elements, which
+/// follow as further tokens.
+pub enum Token<'b> {
+    Nil,
+    Bool(bool),
+    Unsigned(u64),
+    Signed(i64),
+    Float(f64),
+    Text(&'b [u8]),
+    Bytes(&'b [u8]),
+    /// An application-defined type: its type code and its data.
+    Extension(u8, &'b [u8]),
+    Array(usize),
+    /// The number of key-value pairs.
+    Map(usize),
+}
+
+impl<'b> Input<'b> {
+    pub fn token(&mut self) -> Option<Token<'b>> {
+        Some(match Marker::from_u8(*self.take(1)?.first()?) {
+            Marker::Null => Token::Nil,
+            Marker::True => Token::Bool(true),
+            Marker::False => Token::Bool(false),
+            Marker::FixPos(number) => Token::Unsigned(number.into()),
+            Marker::U8 => Token::Unsigned(self.number(1)?),
+            Marker::U16 => Token::Unsigned(self.number(2)?),
+            Marker::U32 => Token::Unsigned(self.number(4)?),
+            Marker::U64 => Token::Unsigned(self.number(8)?),
+            Marker::FixNeg(number) => Token::Signed(number.into()),
+            Marker::I8 => Token::Signed(self.signed(1)?),
+            Marker::I16 => Token::Signed(self.signed(2)?),
+            Marker::I32 => Token::Signed(self.signed(4)?),
+            Marker::I64 => Token::Signed(self.signed(8)?),
+            Marker::F32 => {
+                Token::Float(f32::from_bits(u32::try_from(self.number(4)?).ok()?).into())
+            }
+            Marker::F64 => Token::Float(f64::from_bits(self.number(8)?)),
+            Marker::FixStr(len) => Token::Text(self.take(len.into())?),
+            Marker::Str8 => Token::Text(self.sized_bytes(1)?),
+            Marker::Str16 => Token::Text(self.sized_bytes(2)?),
+            Marker::Str32 => Token::Text(self.sized_bytes(4)?),
+            Marker::Bin8 => Token::Bytes(self.sized_bytes(1)?),
+            Marker::Bin16 => Token::Bytes(self.sized_bytes(2)?),
+            Marker::Bin32 => Token::Bytes(self.sized_bytes(4)?),
+            Marker::FixArray(count) => Token::Array(count.into()),
+            Marker::Array16 => Token::Array(self.count(2)?),
+            Marker::Array32 => Token::Array(self.count(4)?),
+            Marker::FixMap(count) => Token::Map(count.into()),
+            Marker::Map16 => Token::Map(self.count(2)?),
+            Marker::Map32 => Token::Map(self.count(4)?),
+            Marker::FixExt1 => self.extension(1)?,
+            Marker::FixExt2 => self.extension(2)?,
+            Marker::FixExt4 => self.extension(4)?,
+            Marker::FixExt8 => self.extension(8)?,
+            Marker::FixExt16 => self.extension(16)?,
+            Marker::Ext8 => self.count(1).and_then(|len| self.extension(len))?,
+            Marker::Ext16 => self.count(2).and_then(|len| self.extension(len))?,
+            Marker::Ext32 => self.count(4).and_then(|len| self.extension(len))?,
+            Marker::Reserved => return None,
+        })
+    }
+
+    fn take(&mut self, count: usize) -> Option<&'b [u8]> {
+        let (taken, rest) = self.rest.split_at_checked(count)?;
+        self.rest = rest;
+        Some(taken)
+    }
+
+    /// A big-endian number of `width` bytes, at most 8.
+    fn number(&mut self, width: usize) -> Option<u64> {
+        Some(self.take(width)?.iter().fold(0, |number, byte| (number << 8) | u64::from(*byte)))
+    }
+
+    fn signed(&mut self, width: usize) -> Option<i64> {
+        let unused_bits = 64 - 8 * width;
+        Some((self.number(width)? << unused_bits).cast_signed() >> unused_bits)
+    }
+
+    fn count(&mut self, width: usize) -> Option<usize> {
+        usize::try_from(self.number(width)?).ok()
+    }
+
+    /// Bytes with a length prefix of `width` bytes.
+    fn sized_bytes(&mut self, width: usize) -> Option<&'b [u8]> {
+        let len = self.count(width)?;
+        self.take(len)
+    }
+
+    fn extension(&mut self, len: usize) -> Option<Token<'b>> {
+        let kind = *self.take(1)?.first()?;
+        Some(Token::Extension(kind, self.take(len)?))
+    }
+}
+
+/// Turns tokens into JSON.
+struct Reader<'b> {
+    input: Input<'b>,
+    /// How many more values may be read before the payload is refused.
+    values_left: usize,
+    /// Whether a Go program wrote the bytes.
+    is_go: bool,
+}
+
+impl<'b> Reader<'b> {
+    fn new(bytes: &'b [u8], is_go: bool) -> Self {
+        Self { input: Input { rest: bytes }, values_left: VALUES_MAX, is_go }
+    }
+
+    /// Decodes the next value. `None` if other bytes follow it.
+    fn single_value(mut self) -> Option<Value> {
+        let value = self.value(OUTERMOST)?;
+        self.input.rest.is_empty().then_some(value)
+    }
+
+    fn value(&mut self, depth: usize) -> Option<Value> {
+        /// The type code of msgpack's timestamp extension.
+        const TIME: u8 = 0xff;
+        self.values_left = self.values_left.checked_sub(1)?;
+        if depth > DEPTH_MAX {
+            return None;
+        }
+        Some(match self.input.token()? {
+            Token::Nil => Value::Null,
+            Token::Bool(value) => value.into(),
+            Token::Unsigned(number) => number.into(),
+            Token::Signed(number) => number.into(),
+            Token::Float(number) => number.into(),
+            Token::Array(count) => self.array(count, depth)?,
+            Token::Map(count) => self.map(count, depth)?,
+            Token::Text(bytes) if !self.is_go => std::str::from_utf8(bytes).ok()?.into(),
+            Token::Bytes(_) | Token::Extension(..) if !self.is_go => return None,
+            Token::Text(bytes) | Token::Bytes(bytes) => {
+                go_time(bytes).unwrap_or_else(|| readable::text_or_size(bytes).into())
+            }
+            Token::Extension(kind, bytes) => {
+                let time = if kind == TIME { timestamp_extension(bytes) } else { None };
+                time.unwrap_or_else(|| readable::text_or_size(bytes).into())
+            }
+        })
+    }
+
+    fn array(&mut self, count: usize, depth: usize) -> Option<Value> {
+        let mut values = Vec::new();
+        for _ in 0..count {
+            values.push(self.value(depth + 1)?);
+        }
+        Some(Value::Array(values))
+    }
+
+    fn map(&mut self, count: usize, depth: usize) -> Option<Value> {
+        let mut fields = Map::new();
+        for _ in 0..count {
+            // A struct used as a key becomes JSON text. With nested struct keys, the quotes would
+            // be escaped again at each level, doubling the text every time. To prevent that, a key
+            // is read with only one level of nesting left: it can be a struct, but it cannot
+            // contain one.
+            let key = match self.value((depth + 1).max(DEPTH_MAX - 1))? {
+                Value::String(text) => text,
+                Value::Number(number) => number.to_string(),
+                // Nomad keys jobs by a struct of id and namespace.
+                key @ Value::Object(_) if self.is_go => key.to_string(),
+                _ => return None,
+            };
+            fields.insert(key, self.value(depth + 1)?);
+        }
+        Some(Value::Object(fields))
+    }
+}
+
+/// Decodes a time in Go's binary form: a version, seconds since the year 1, nanoseconds, and the
+/// offset from UTC in minutes. Version 2 adds the seconds of the offset. The version byte is a
+/// control character, so text is not mistaken for a time.
+fn go_time(bytes: &[u8]) -> Option<Value> {
+    const YEAR_1_UNIX_SECONDS: i64 = -62_135_596_800;
+    let (version, rest) = bytes.split_first()?;
+    if !matches!((version, rest.len()), (1, 14) | (2, 15)) {
+        return None;
+    }
+    let (seconds, rest) = rest.split_first_chunk()?;
+    let (nanoseconds, _) = rest.split_first_chunk()?;
+    let seconds = i64::from_be_bytes(*seconds).checked_add(YEAR_1_UNIX_SECONDS)?;
+    timestamp(seconds, i32::from_be_bytes(*nanoseconds))
+}
+
+/// Decodes msgpack's timestamp extension.
+fn timestamp_extension(bytes: &[u8]) -> Option<Value> {
+    const SECONDS_BITS: u32 = 34;
+    let number = |bytes: &[u8]| bytes.iter().fold(0, |all, byte| (all << 8) | u64::from(*byte));
+    let (seconds, nanoseconds) = match bytes.len() {
+        4 => (number(bytes), 0),
+        8 => {
+            let both = number(bytes);
+            (both & ((1 << SECONDS_BITS) - 1), both >> SECONDS_BITS)
+        }
+        12 => {
+            let (nanoseconds, seconds) = bytes.split_at_checked(4)?;
+            (number(seconds), number(nanoseconds))
+        }
+        _ => return None,
+    };
+    timestamp(seconds.cast_signed(), i32::try_from(nanoseconds).ok()?)
+}
+
+fn timestamp(unix_seconds: i64, nanoseconds: i32) -> Option<Value> {
+    Some(Timestamp::new(unix_seconds, nanoseconds).ok()?.to_string().into())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_go_struct_keeps_numbers_bytes_and_times() {
+        // A map with the keys `a` to `g`. Each value has a different type.
+        let mut bytes = vec![0x87, 0xa1, b'a', 0xff, 0xa1, b'b', 0xd1, 0xff, 0x38];
+        bytes.extend([0xa1, b'c', 0xcb, 0x3f, 0xf8, 0, 0, 0, 0, 0, 0]);
+        bytes.extend([0xa1, b'd', 0xa3, b'k', 0xff, b'8']);
+        bytes.extend([
+            0xa1, b'e', 0xaf, 1, 0, 0, 0, 0x0e, 0x77, 0x91, 0xf7, 0, 0, 0, 0, 5, 255, 255,
+        ]);
+        bytes.extend([0xa1, b'f', 0xd6, 0xff, 0, 0, 0, 1]);
+        bytes.extend([0xa1, b'g', 0x81, 0x81, 0xa2, b'I', b'D', 0xa1, b'j', 0xc0]);
+        let wanted = json!({
+            "a": -1, "b": -200, "c": 1.5, "d": "k\\xff8", "e": "1970-01-01T00:00:00.000000005Z",
+            "f": "1970-01-01T00:00:01Z", "g": { "{\"ID\":\"j\"}": null },
+        });
+        assert_eq!(go_struct(&bytes), Some(wanted));
+        assert_eq!(value(&bytes), None, "the bytes are not UTF-8");
+        for len in 0..bytes.len() {
+            assert_eq!(go_struct(&bytes[..len]), None, "cut at {len}");
+        }
+    }
+
+    #[test]
+    fn a_consul_configuration_entry_is_decoded_with_its_kind() {
+        // A string of 0x14 bytes that contains the kind and the struct.
+        let bytes = b"\xd9\x14\xaeservice-router\x81\xa2Op\xa0";
+        assert_eq!(go_struct(bytes), Some(json!({ "Kind": "service-router", "Op": "" })));
+    }
+
+    #[test]
+    fn values_that_would_need_too_much_memory_are_not_decoded() {
+        let nils =
+            |count: u32| [&[0xdd][..], &count.to_be_bytes(), &vec![0xc0; count as usize]].concat();
+        assert!(value(&nils(1_000)).is_some());
+        assert_eq!(value(&nils(2 << 20)), None);
+        assert_eq!(value(&vec![0x91; 1 << 20]), None, "too deep");
+        assert_eq!(go_struct(b"\x81\x81\x81\xa1a\xc0\xc0\xc0"), None, "a key within a key");
+    }
+}

@@ -1,0 +1,208 @@
+//! Programs on dqlite or its fork cowsql. The directory of the log holds all of their database.
+
+mod cluster;
+
+use std::path::Path;
+
+use crate::api::Format;
+use crate::formats::dqlite::PROFILE;
+use crate::formats::dqlite::procedures::refill;
+use crate::formats::dqlite::yaml::{INFO, Yaml};
+use crate::io::shell::quoted;
+use crate::servers::facts::Spot;
+use crate::servers::questions::{
+    Case, Checkup, Claim, Clue, Effect, Kept, Objection, Outlook, Peers, Plight, Way,
+};
+use crate::servers::releases::LogStore;
+use crate::servers::{Facts, Owner, Questions, Recovers, Site};
+use raftlog_model::remedy::{Rejoin, Remedy};
+use raftlog_model::{Finding, LogIndex, Rule, Server};
+
+const FAMILY: Facts = Facts {
+    opens: &[Spot::of(Format::Dqlite, "")],
+    // LXD and Incus make this copy when they are upgraded.
+    kept_copies: &[Spot::of(Format::Dqlite, "global.bak")],
+    homes: &[Spot::of(Format::Dqlite, "")],
+    lock_wait_s: Some(0),
+    unread: &["what this program needs besides dqlite's directory"],
+    harmless: &["the SQLite databases that the entries build"],
+    id_source: INFO,
+    has_decimal_ids: true,
+    recovers: Recovers::BySteps,
+    ..Facts::NONE
+};
+
+static ANY: Facts = Facts {
+    id: "dqlite",
+    name: "dqlite",
+    source: "dqlite 1.11.1 and 1.18.6 were run",
+    stores: &[LogStore::only(Format::Dqlite, "by programs on dqlite or cowsql")],
+    position_in_lists: Some(8),
+    unread: &[],
+    ..FAMILY
+};
+
+static LXD: Facts = Facts {
+    id: "lxd",
+    name: "LXD",
+    source: "its guide on recovering a cluster; no LXD was run",
+    stores: &[LogStore::only(Format::Dqlite, "by LXD")],
+    ..FAMILY
+};
+
+static INCUS: Facts = Facts {
+    id: "incus",
+    name: "Incus",
+    source: "its guide on recovering a cluster; no Incus was run",
+    stores: &[LogStore::only(Format::Dqlite, "by Incus")],
+    ..FAMILY
+};
+
+static MICROK8S: Facts = Facts {
+    id: "microk8s",
+    name: "MicroK8s",
+    source: "its guide on lost quorum; no MicroK8s was run",
+    stores: &[LogStore::only(Format::Dqlite, "by MicroK8s")],
+    ..FAMILY
+};
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Dqlite {
+    Lxd,
+    Incus,
+    MicroK8s,
+    /// Any other program.
+    Any,
+}
+
+pub(super) const SERVERS: &[Owner] =
+    &[Owner(&Dqlite::Lxd), Owner(&Dqlite::Incus), Owner(&Dqlite::MicroK8s), Owner(&Dqlite::Any)];
+
+impl Questions for Dqlite {
+    fn facts(&self) -> &'static Facts {
+        match self {
+            Dqlite::Lxd => &LXD,
+            Dqlite::Incus => &INCUS,
+            Dqlite::MicroK8s => &MICROK8S,
+            Dqlite::Any => &ANY,
+        }
+    }
+
+    fn recognise(&self, clue: Clue<'_>) -> Option<Claim> {
+        match clue {
+            Clue::Directory(site) if site.format == Format::Dqlite => {
+                let evidence = self.evidence(&std::path::absolute(site.store).ok()?)?;
+                Some(Claim {
+                    is_weak: *self == Dqlite::Any,
+                    ..Claim::of_node(evidence, own_id(site))
+                })
+            }
+            Clue::Keys(state) => {
+                let is_own =
+                    *self == Dqlite::Any && state.schema.as_deref() == Some(PROFILE.schema);
+                is_own.then(|| Claim::by("the schema of the log"))
+            }
+            _ => None,
+        }
+    }
+
+    fn start(&self, node: &Checkup<'_>) -> Outlook {
+        Outlook { unprovable: node.findings.iter().find_map(unprovable), ..node.outlook(effect) }
+    }
+
+    fn remedy(&self, plight: &Plight<'_>) -> Option<Remedy> {
+        matches!(plight.general, Remedy::Rejoin(Rejoin { is_only_voter: Some(false), .. }))
+            .then(|| refill(&plight.description.store, None))
+    }
+
+    fn check_cluster(&self, nodes: &Peers<'_>) -> Vec<Objection> {
+        cluster::objections(nodes)
+    }
+
+    fn recovery(&self, kept: &Kept<'_>) -> Option<Way> {
+        let wrapped = |command: &str, remove: &str| {
+            let rejoin = format!(
+                "remove each other member with `{remove} --force NAME`. It can then join as a new one"
+            );
+            [format!("run `{command} recover-from-quorum-loss`"), rejoin]
+        };
+        let [step, join] = match self {
+            Dqlite::Lxd => wrapped("lxd cluster", "lxc cluster remove"),
+            Dqlite::Incus => wrapped("incus admin cluster", "incus cluster remove"),
+            Dqlite::MicroK8s | Dqlite::Any => {
+                reconfiguration(&kept.description.store, kept.member?)
+            }
+        };
+        Some(Way::new(format!("stop every node. Before you start {}, {step}", kept.place), join))
+    }
+}
+
+impl Dqlite {
+    /// Why the log at the absolute `path` is this program's.
+    fn evidence(self, path: &Path) -> Option<&'static str> {
+        let (is_own, evidence) = match self {
+            Dqlite::Lxd => {
+                (path.ends_with("lxd/database/global"), "the log is in lxd/database/global")
+            }
+            Dqlite::Incus => {
+                (path.ends_with("incus/database/global"), "the log is in incus/database/global")
+            }
+            Dqlite::MicroK8s => {
+                (path.ends_with("kubernetes/backend"), "the log is in kubernetes/backend")
+            }
+            Dqlite::Any => (true, "the log is in dqlite's format"),
+        };
+        is_own.then_some(evidence)
+    }
+}
+
+fn own_id(site: Site<'_>) -> Option<String> {
+    Some(Yaml::read(site.fs, &site.store.join(INFO)).ok()?.ids().first()?.to_string())
+}
+
+/// The reader plays the start through, and has one finding for the outcome.
+fn effect(case: Case<'_>) -> Effect {
+    match case.code() {
+        (Rule::REFUSED_DATA, _) => Effect::Refuses,
+        // Without its first configuration, the server may also crash.
+        (Rule::HARMFUL_START, _) if case.finding.index == Some(LogIndex(1)) => Effect::Fails,
+        (Rule::HARMFUL_START, _) => Effect::Loses,
+        (Rule::TORN_WRITE, _) => Effect::Torn,
+        (Rule::MISSING_TERM, false) => Effect::Harmless,
+        (Rule::HOLE | Rule::GAP_AFTER_SNAPSHOT | Rule::BROKEN_SNAPSHOT | Rule::DAMAGE, _)
+        | (Rule::MISSING_FILES | Rule::STRAY_FILES | Rule::IMPOSSIBLE_STATE, _)
+        | (Rule::UNSEEN_SNAPSHOT, _) => Effect::Harmless,
+        _ => Effect::Unknown,
+    }
+}
+
+/// Why a finding leaves open whether it has all its data, although it starts.
+fn unprovable(finding: &Finding) -> Option<&'static str> {
+    let name = finding.file()?.file_name().unwrap_or_default();
+    match finding.code {
+        Rule::STRAY_FILES if name.as_encoded_bytes().starts_with(b"corrupt-") => {
+            Some("it has put entries aside at an earlier start")
+        }
+        Rule::UNCHECKED if name.as_encoded_bytes().starts_with(b"open-") => {
+            Some("it was killed, and a deleted segment at the end of its log would not show")
+        }
+        Rule::UNCHECKED => Some("it has no log, and gets one only from a leader"),
+        _ => None,
+    }
+}
+
+/// The step on the node to keep, whose log is in `dir`, and the step for the others.
+fn reconfiguration(dir: &Path, Server { id, address, .. }: &Server) -> [String; 2] {
+    let (address, file) = (quoted(address.as_ref()), dir.join("cluster.yaml"));
+    let order = quoted(format!(".reconfigure {} {}", dir.display(), file.display()).as_ref());
+    let run = format!(
+        "make it the only member: printf -- '- ID: %s\\n  Address: %s\\n  Role: 0\\n' {id} {address} > {} && \
+             dqlite -s {address} db {order}",
+        quoted(file.as_os_str())
+    );
+    let others = "never start another node on its old files: it could win the election with an older log. \
+            Let it join with an empty directory. To keep it as a member instead, add it to cluster.yaml before \
+            .reconfigure, remove its segments, snapshots and metadata files afterwards, and give it the \
+            segments, snapshots and cluster.yaml of the kept node";
+    [run, others.to_owned()]
+}

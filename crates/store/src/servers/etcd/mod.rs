@@ -1,0 +1,172 @@
+//! etcd. It keeps its log in `member/wal`. The log begins where etcd's packages choose to start, so the
+//! format's reader checks `member/snap` too.
+
+pub(crate) mod procedures;
+
+use std::ops::RangeInclusive;
+use std::path::Path;
+
+use crate::api::Format;
+use crate::formats::etcd_wal::{CLUSTER_ID_KEY, REFUSALS, store_without_log};
+use crate::servers::facts::{Expected, Spot};
+use crate::servers::questions::{
+    Case, Checkup, Claim, Clue, Effect, Kept, Need, Outlook, Plight, Remains, Way,
+};
+use crate::servers::releases::{LogStore, Release};
+use crate::servers::{Facts, Owner, Questions, Recognised, Recovers, decoders};
+use crate::servers::{Saved, SavedForm};
+use procedures::{MOVE_AWAY, add_member_again, from_store, moving_away, new_member, without_log};
+use raftlog_model::Rule;
+use raftlog_model::remedy::Remedy;
+use raftlog_vfs::Fs;
+
+static FACTS: Facts = Facts {
+    id: "etcd",
+    name: "etcd",
+    stores: &[LogStore::only(Format::EtcdWal, "by etcd")],
+    otherwise: "by nobody: etcd would begin an empty log, as a new member",
+    refuses: REFUSALS,
+    source: "server/storage/wal; etcd 3.5.6, 3.6.14 and 3.7.1 were run on such directories",
+    position_in_lists: Some(7),
+    process: Some("etcd"),
+    opens: &[Spot::of(Format::EtcdWal, "wal")],
+    homes: &[Spot::any(LOG)],
+    expects: &[Expected { dir: Some("member"), has: &[&["snap"]], log: "wal" }],
+    sole_format: Some(Format::EtcdWal),
+    raft_state: &[LOG],
+    // The key-value store, and damaged snapshots, which etcd has renamed.
+    checked_with_log: &["snap/db", "snap/*.broken"],
+    unread: &[],
+    harmless: &["the values in db, which have no checksums"],
+    has_hex_votes: true,
+    decoder: Some(&decoders::ETCD),
+    request_types: REQUESTS,
+    recovers: Recovers::BySteps,
+    snapshot_command: Some("etcdctl snapshot save backup.snap"),
+    saved: Some(Saved {
+        form: SavedForm::Database,
+        restore: |file, dir| {
+            format!(
+                "etcdutl snapshot restore {file} --data-dir {dir}    (etcd 3.4 and older: etcdctl)"
+            )
+        },
+    }),
+    shrink: Some(("to shrink etcd's database member/snap/db", "etcdctl defrag")),
+    ..Facts::NONE
+};
+
+const LOG: &str = "member/wal";
+
+/// From the fields of `InternalRaftRequest` in `api/etcdserverpb/raft_internal.proto`, where each
+/// field is annotated with its release.
+const REQUESTS: &[(RangeInclusive<u64>, Release)] = &[
+    (11..=11, Release(3, 4, 0)),
+    (1013..=1013, Release(3, 5, 0)),
+    (1300..=1302, Release(3, 5, 0)),
+    (9900..=9900, Release(3, 6, 0)),
+];
+
+struct Etcd;
+
+pub(super) const SERVERS: &[Owner] = &[Owner(&Etcd)];
+
+impl Questions for Etcd {
+    fn facts(&self) -> &'static Facts {
+        &FACTS
+    }
+
+    fn recognise(&self, clue: Clue<'_>) -> Option<Claim> {
+        match clue {
+            Clue::Directory(site) if site.format == Format::EtcdWal => Some(Claim {
+                // A server that knows the log by its name comes before one that knows only its format.
+                is_weak: !FACTS.opens(site.format, site.store),
+                ..Claim::by("the log is in etcd's format")
+            }),
+            Clue::Directory(site) => {
+                site.store.ends_with(LOG).then(|| Claim::by("the log is in member/wal"))
+            }
+            Clue::Keys(state) => {
+                state.stable.contains_key(CLUSTER_ID_KEY).then(|| Claim::by("its cluster id"))
+            }
+            Clue::Remains(fs, path) => Some(Claim {
+                remains: Some(remains(fs, path)?),
+                ..Claim::by("etcd's key-value store")
+            }),
+            _ => None,
+        }
+    }
+
+    fn start(&self, node: &Checkup<'_>) -> Outlook {
+        let Recognised { format, store, path, .. } = node.description;
+        let is_in_doubt = *format == Format::EtcdWal && !store.ends_with(LOG) && store != path;
+        let unread =
+            is_in_doubt.then_some("whether it is etcd at all: other programs use its format");
+        Outlook { unread, ..node.outlook(effect) }
+    }
+
+    fn remedy(&self, plight: &Plight<'_>) -> Option<Remedy> {
+        let Recognised { format, path, .. } = plight.description;
+        match (plight.need, &plight.general) {
+            (_, Remedy::MoveAway(obstacle, paths)) => moving_away(*obstacle, paths),
+            (Need::Found | Need::NewLog(_), Remedy::Rejoin(_)) => Some(add_member_again()),
+            (Need::OnlyState(fs), _) => {
+                from_store(fs, path).map(|it| it.unwrap_or_else(add_member_again))
+            }
+            _ if *format != Format::EtcdWal => None,
+            (Need::StateIsAhead(fs), Remedy::Rejoin(rejoin)) => {
+                let by_words = || new_member(rejoin.is_only_voter == Some(true));
+                Some(from_store(fs, path).flatten().unwrap_or_else(by_words))
+            }
+            (Need::Entries, general) => {
+                (*general != Remedy::RestoreOrContinue).then(add_member_again)
+            }
+            _ => None,
+        }
+    }
+
+    fn recovery(&self, kept: &Kept<'_>) -> Option<Way> {
+        let start = format!(
+            "start etcd on {} with its usual flags and --force-new-cluster; when it answers, restart \
+             it without that flag",
+            kept.place
+        );
+        let join = "for each other node: run etcdctl member add, move its data directory away, and start \
+                    it with --initial-cluster-state existing";
+        // A leader may have acknowledged what it discards.
+        Some(Way { drops_uncommitted: true, ..Way::new(start, join) })
+    }
+}
+
+fn effect(case: Case<'_>) -> Effect {
+    let lacks_file = match case.finding.remedy() {
+        Some(Remedy::Procedure(procedure)) => procedure.name == MOVE_AWAY,
+        remedy => matches!(remedy, Some(Remedy::RestoreFile(..) | Remedy::MoveAway(..))),
+    };
+    match case.code() {
+        (Rule::BROKEN_SNAPSHOT | Rule::STATE_MISMATCH, true) if lacks_file => Effect::Refuses,
+        // It sets a damaged file aside, and takes an older one or the whole log.
+        (Rule::BROKEN_SNAPSHOT, _) => Effect::Harmless,
+        (Rule::DAMAGED_DATABASE, true) if case.file_name() == "db" => Effect::Fails,
+        (Rule::HOLE | Rule::COMMIT_BEYOND_LOG | Rule::GAP_AFTER_SNAPSHOT, true) => Effect::Fails,
+        (Rule::DAMAGE | Rule::MISSING_FILES | Rule::STATE_MISMATCH, true) => Effect::Fails,
+        (Rule::TORN_WRITE, false) => Effect::Torn,
+        (Rule::STRAY_FILES, false) if case.is_below("snap") => Effect::Harmless,
+        _ => Effect::Unknown,
+    }
+}
+
+/// `None` unless the directory `path` has a key-value store that says what it has applied.
+fn remains(fs: &dyn Fs, path: &Path) -> Option<Remains> {
+    let of_only_member = from_store(fs, path)?;
+    let elsewhere = "the log may be on a disk that is not mounted, or in the directory set by etcd's \
+                     --wal-dir: look there before you follow a hint";
+    let steps = store_without_log(fs, path).ok().flatten().map(|store| match &of_only_member {
+        Some(Remedy::Procedure(procedure)) => procedure.steps.clone(),
+        _ => without_log(&store).steps,
+    });
+    Some(Remains {
+        reason: "its log is not here, unless --wal-dir names another place",
+        remedy: of_only_member.unwrap_or_else(add_member_again),
+        search: steps.map(|steps| (elsewhere, steps)),
+    })
+}

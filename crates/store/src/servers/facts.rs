@@ -1,0 +1,435 @@
+//! The table of what is true of one server, whatever node of it raftlog looks at.
+
+use std::ops::RangeInclusive;
+use std::path::{Path, PathBuf};
+
+use crate::api::Format;
+use crate::servers::decoders::Decoder;
+use crate::servers::releases::{LogStore, PeersFile, Refusal, Release, Releases, Trouble};
+use crate::servers::{Commands, Owner, Recognised};
+use raftlog_model::{Finding, TimeForm};
+use raftlog_vfs::Fs;
+
+/// The facts of a server. [`Facts::NONE`] claims nothing, so a server names only what was checked
+/// against the real one.
+pub struct Facts {
+    // What it is called.
+    /// Its name in JSON and in flags.
+    pub id: &'static str,
+    /// The name that the server uses for itself.
+    pub name: &'static str,
+    /// The sources of these facts.
+    pub source: &'static str,
+    /// False for any program on a library, of which raftlog knows only that library.
+    pub is_known: bool,
+    /// Its position in sentences that list servers. Without one, they leave it out.
+    pub position_in_lists: Option<u8>,
+    /// The name of its process.
+    pub process: Option<&'static str>,
+    /// The server from which it was forked, and whose directories look the same.
+    pub fork_of: Option<Owner>,
+
+    // Its log.
+    /// The log stores that it opens, the usual one first.
+    pub stores: &'static [LogStore],
+    /// The counterpart of [`LogStore::opened`] for all other formats: why they are not opened. The
+    /// text begins with "by nobody". Empty if that is not known.
+    pub otherwise: &'static str,
+    /// Whether people change it so that it opens other formats.
+    pub may_be_changed: bool,
+    /// What operators should know who take FastLog for a format of this server.
+    pub not_fastlog: Option<&'static str>,
+    /// What it does if there are two logs in different formats. Empty if that is not known.
+    pub both: &'static str,
+    /// The same for a log of one format, where `both` does not fit.
+    pub beside_other: &'static [(Format, &'static str)],
+    /// The paths at which it opens a log. The formats must be given.
+    pub opens: &'static [Spot],
+    /// Copies of its log that it leaves behind on purpose.
+    pub kept_copies: &'static [Spot],
+    /// Paths of logs, from the data directory on. The first that fits gives that directory.
+    pub homes: &'static [Spot],
+    /// How its directory shows where a log should be.
+    pub expects: &'static [Expected],
+    /// Whether it takes its directory to be its own only if a file gives the node an id.
+    pub needs_id_as_proof: bool,
+    /// A log in this format is its own, whatever lies around it.
+    pub sole_format: Option<Format>,
+    /// A log in this format is checked and mended as its own, unless another server claims it.
+    pub usual_format: Option<Format>,
+    /// Whether its log can have any name, because the contents say whose it is.
+    pub is_named_in_log: bool,
+    /// How much free space it reserves in its log on purpose.
+    pub reserved_bytes: u64,
+    /// How many seconds it waits for its file lock before giving up; `None` if it waits indefinitely.
+    pub lock_wait_s: Option<u32>,
+
+    // Its other files.
+    /// Its log and the other names in its data directory that hold Raft state. Empty if any file may.
+    pub raft_state: &'static [&'static str],
+    /// The folders in its data directory in which other programs run.
+    pub task_folders: &'static [&'static str],
+    /// The database, in the data directory, that the reader of its log also reads.
+    pub state_database: Option<&'static str>,
+    /// The file that holds every acknowledged write, so that its only voter needs no log.
+    pub state_file: Option<StateFile>,
+    /// A database that raftlog does not read, and that never lies there without the log: its format,
+    /// its name, and the name of the log.
+    pub data_beside_log: Option<(Format, &'static str, &'static str)>,
+    /// The names of its BoltDB files, if one has the entries and another one term and vote.
+    pub two_files: Option<[&'static str; 2]>,
+    /// What a check of its usual log also covers, from the folder above the log on.
+    pub checked_with_log: &'static [&'static str],
+    /// The names that its folder of snapshots may have, if that is not `snapshots`.
+    pub snapshot_folders: &'static [&'static str],
+    /// How it handles `peers.json`; `None` if it does not look for one.
+    pub peers: Option<PeersFile>,
+    /// The folder with that file, if it is not that of the log.
+    pub peers_folder: Option<&'static str>,
+    /// A part of the name under which it keeps the log that it has replaced, and what that file is.
+    pub replaced_log: Option<(&'static str, &'static str)>,
+    /// The JSON array in which it exports its data: keys that it has, and what the file is.
+    pub export: Option<(&'static [&'static str], &'static str)>,
+    /// The checks of the files beside its log. They run whenever the log is opened.
+    pub checks: &'static [Check],
+    /// What raftlog does not read although it may decide the start. Empty only if drills show that a
+    /// sound directory starts.
+    pub unread: &'static [&'static str],
+    /// Files beside its folder `raft` that raftlog does not read, and that may decide the start if
+    /// they are there. Each comes with what it is.
+    pub unread_files: &'static [(&'static str, &'static str)],
+    /// What raftlog does not read, and what drills show not to matter.
+    pub harmless: &'static [&'static str],
+
+    // Its members.
+    /// The file `node-id`, if that gives it its id.
+    pub id_file: Option<IdFile>,
+    /// Where the id in a [`Claim`](super::questions::Claim) comes from.
+    pub id_source: &'static str,
+    /// Its log lies in a folder that is named with this prefix and the port with which its id ends.
+    pub port_folder: Option<&'static str>,
+    /// Whether numeric ids are written in decimal, where the log does not show it.
+    pub has_decimal_ids: bool,
+    /// Whether it writes the ids in votes in hexadecimal, as in its memberships.
+    pub has_hex_votes: bool,
+    /// Whether a node has another id in each of its many groups, each with its own voters. The
+    /// address of a member then names its node.
+    pub has_regions: bool,
+    /// Whether each node that joins writes its own entry 1, which is never replicated.
+    pub writes_own_first_entry: bool,
+
+    // Its entries and releases.
+    /// Reads its commands.
+    pub decoder: Option<&'static Decoder>,
+    /// A field that only its requests have, as msgpack encodes the name.
+    pub request_field: Option<&'static [u8]>,
+    /// Whether it encrypts the data of its entries, memberships included.
+    pub encrypts_entries: bool,
+    /// The types of request that its older releases do not know, and the release that brought them.
+    pub request_types: &'static [(RangeInclusive<u64>, Release)],
+    /// The states of a data directory that keep some releases from starting.
+    pub refuses: &'static [Refusal],
+
+    // Its operation.
+    /// How its cluster gets a lost quorum back.
+    pub recovers: Recovers,
+    /// What a node needs after its start, as a sentence.
+    pub after_start: Option<&'static str>,
+    /// The command that saves the state of a running server into a file that raftlog can verify.
+    pub snapshot_command: Option<&'static str>,
+    /// The file that this command writes.
+    pub saved: Option<Saved>,
+    /// The purpose and the text of a command that shrinks its data, if a copy of its log does not.
+    pub shrink: Option<(&'static str, &'static str)>,
+}
+
+/// The file in which a server saves its state for an operator.
+#[derive(Clone, Copy)]
+pub struct Saved {
+    pub form: SavedForm,
+    /// How to restore it, given the file and a free name for a directory, both quoted.
+    pub restore: fn(&str, &str) -> String,
+}
+
+/// All that a [`Saved`] file shows of its server.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum SavedForm {
+    /// An archive with a snapshot of hashicorp/raft.
+    Plain,
+    /// The same, with checksums that only the keys of its cluster can verify.
+    Sealed,
+    /// A BoltDB file.
+    Database,
+}
+
+impl SavedForm {
+    /// The servers that write it.
+    pub fn servers(self) -> Vec<Owner> {
+        super::listed(|facts| facts.saved.is_some_and(|saved| saved.form == self))
+    }
+}
+
+/// A path of a log: its last names, in which `*` stands for any one name.
+#[derive(Clone, Copy)]
+pub struct Spot {
+    /// `None` for any format: a log that was converted by mistake may be there.
+    pub format: Option<Format>,
+    pub path: &'static str,
+}
+
+/// The path of a log, from a directory that has certain names.
+pub struct Expected {
+    /// The name of that directory, if it matters.
+    pub dir: Option<&'static str>,
+    /// It has one of these names for each list.
+    pub has: &'static [&'static [&'static str]],
+    pub log: &'static str,
+}
+
+/// A BoltDB file with a server's state, beside the folder of its log.
+#[derive(Clone, Copy)]
+pub struct StateFile {
+    pub name: &'static str,
+    /// By these a copy is recognised under any name.
+    pub buckets: &'static [&'static [u8]],
+    /// The log, from the folder of this file on.
+    pub log: &'static str,
+    /// What the file is.
+    pub words: &'static str,
+    /// Its format in the result of a check.
+    pub format: &'static str,
+}
+
+/// What a server asks of its file `node-id`.
+#[derive(Clone, Copy)]
+pub struct IdFile {
+    pub needs_uuid: bool,
+    /// Whether `node_id` in its configuration takes the place of the file.
+    pub can_be_configured: bool,
+}
+
+/// How a cluster that has lost its quorum starts again from one node.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Recovers {
+    /// raftlog does not know.
+    Unknown,
+    /// By the steps of [`Questions::recovery`](super::Questions::recovery).
+    BySteps,
+    /// In this way of its own, for which raftlog has no steps.
+    OwnWay(&'static str),
+}
+
+/// What is wrong with a file beside a log. The commands are there if the log could be opened.
+pub type Check = fn(&dyn Fs, &Recognised, Option<Commands<'_>>) -> Option<Finding>;
+
+impl Facts {
+    /// The facts of a server of which nothing is known.
+    pub const NONE: Facts = Facts {
+        id: "",
+        name: "",
+        source: "",
+        is_known: true,
+        position_in_lists: None,
+        process: None,
+        fork_of: None,
+        stores: &[],
+        otherwise: "",
+        may_be_changed: false,
+        not_fastlog: None,
+        both: "",
+        beside_other: &[],
+        opens: &[],
+        kept_copies: &[],
+        homes: &[],
+        expects: &[],
+        needs_id_as_proof: false,
+        sole_format: None,
+        usual_format: None,
+        is_named_in_log: false,
+        reserved_bytes: 0,
+        lock_wait_s: None,
+        raft_state: &[],
+        task_folders: &[],
+        state_database: None,
+        state_file: None,
+        data_beside_log: None,
+        two_files: None,
+        checked_with_log: &[],
+        snapshot_folders: &[],
+        peers: None,
+        peers_folder: None,
+        replaced_log: None,
+        export: None,
+        checks: &[],
+        unread: &["the start itself: no drill runs this server"],
+        unread_files: &[],
+        harmless: &[],
+        id_file: None,
+        id_source: "the node-id file",
+        port_folder: None,
+        has_decimal_ids: false,
+        has_hex_votes: false,
+        has_regions: false,
+        writes_own_first_entry: false,
+        decoder: None,
+        request_field: None,
+        encrypts_entries: false,
+        request_types: &[],
+        refuses: &[],
+        recovers: Recovers::Unknown,
+        after_start: None,
+        snapshot_command: None,
+        saved: None,
+        shrink: None,
+    };
+
+    /// How it opens a log of `format`; `None` if no release does.
+    pub fn store(&self, format: Format) -> Option<&'static LogStore> {
+        self.stores.iter().find(|store| store.format == format)
+    }
+
+    /// Whether it opens a log of this format under the name that `store` has.
+    pub fn opens(&self, format: Format, store: &Path) -> bool {
+        Spot::any_is(self.opens, format, store) && !self.keeps_copy(format, store)
+    }
+
+    pub fn keeps_copy(&self, format: Format, copy: &Path) -> bool {
+        Spot::any_is(self.kept_copies, format, copy)
+    }
+
+    /// The data directory that the path of a store implies.
+    pub fn data_dir(&self, format: Format, store: &Path) -> Option<PathBuf> {
+        self.homes.iter().find_map(|home| home.above(format, store)).map(Path::to_owned)
+    }
+
+    /// Where it expects its log below a directory that is called `name`, and that `has` some names.
+    pub fn expected_log(&self, name: &str, has: &dyn Fn(&str) -> bool) -> Option<&'static str> {
+        let fits = |expected: &&Expected| {
+            expected.dir.is_none_or(|dir| dir == name)
+                && expected.has.iter().all(|names| names.iter().any(|name| has(name)))
+        };
+        self.expects.iter().find(fits).map(|expected| expected.log)
+    }
+
+    /// Whether a check of `store` also covers `path`, a file outside the store.
+    pub fn check_also_covers(&self, format: Format, store: &Path, path: &Path) -> bool {
+        let is_usual = self.stores.first().is_some_and(|usual| usual.format == format);
+        let is_beside = |pattern: &&str| match pattern.split_once("/*.") {
+            Some((dir, end)) => {
+                path.parent() == Some(&store.with_file_name(dir))
+                    && path.extension().is_some_and(|own| own == end)
+            }
+            None => path == store.with_file_name(pattern),
+        };
+        is_usual && self.opens(format, store) && self.checked_with_log.iter().any(is_beside)
+            || self.stable_file(format, store).is_some_and(|stable| stable == path)
+    }
+
+    /// The file with its term and vote, if that is not the log.
+    pub fn stable_file(&self, format: Format, store: &Path) -> Option<PathBuf> {
+        let [entries, stable] = self.two_files?;
+        (format == Format::BoltDb && store.ends_with(entries)).then(|| store.with_file_name(stable))
+    }
+
+    /// The file that gives it its id, if it has one.
+    pub fn id_path(&self, store: &Path) -> Option<PathBuf> {
+        self.id_file.and(Some(store.parent()?.with_file_name("node-id")))
+    }
+
+    /// The port in the name of the folder of `file`. See [`Facts::port_folder`].
+    pub fn port_of(&self, file: &Path) -> Option<u16> {
+        let folder = std::path::absolute(raftlog_vfs::parent_of(file)).ok()?;
+        let port = folder.file_name()?.to_str()?.strip_prefix(self.port_folder?)?;
+        port.parse().ok().filter(|port| *port >= 1024)
+    }
+
+    /// The folder with its snapshots, if that is not `snapshots` beside the log.
+    pub fn snapshot_dir(&self, fs: &dyn Fs, store: &Path) -> Option<PathBuf> {
+        let mut folders = self.snapshot_folders.iter().map(|name| store.with_file_name(name));
+        let used = folders.clone().find(|dir| fs.list(dir).is_ok_and(|names| !names.is_empty()));
+        used.or_else(|| folders.find(|dir| fs.metadata(dir).is_ok()))
+    }
+
+    /// The folder in which it looks for `peers.json`.
+    pub fn peers_dir(&self, store: &Path) -> PathBuf {
+        let beside = || store.parent().unwrap_or(store).to_owned();
+        self.peers_folder.map_or_else(beside, |folder| store.with_file_name(folder))
+    }
+
+    /// When it opens a log of this format, if one in another format lies beside it.
+    pub fn opens_beside_other(&self, format: Format) -> &'static str {
+        match self.beside_other.iter().find(|(own, _)| *own == format) {
+            Some((_, words)) => words,
+            None if format == Format::RaftWal => "only opened when raft.db is gone",
+            None => self.both,
+        }
+    }
+
+    /// The reason for refusing to convert its log to a `format` that only the server opens from which
+    /// it was forked. Operators may expect the same formats of both.
+    pub fn missing_backend(&self, format: Format) -> Option<String> {
+        let is_missing = self.fork_of?.store(format).is_some() && self.store(format).is_none();
+        is_missing.then(|| {
+            format!(
+                "this log belongs to {}, which has no backend for {format}: no server would open the \
+                 target",
+                self.name
+            )
+        })
+    }
+
+    /// The releases that `trouble` keeps from starting; `None` if no such release is known.
+    pub fn refusal(&self, trouble: Trouble) -> Option<&'static Refusal> {
+        self.refuses.iter().find(|refusal| refusal.trouble == trouble)
+    }
+
+    /// A range of its releases, as in "Vault before 1.16", or only its name if the range has all.
+    pub fn in_words(&self, releases: Releases) -> String {
+        match releases {
+            Releases::All => self.name.to_owned(),
+            some => format!("{} {some}", self.name),
+        }
+    }
+
+    /// Whether every release reads append times of this form; `None` if that is not known, or if it
+    /// stores no append times.
+    pub fn reads_times(&self, form: TimeForm) -> Option<bool> {
+        (self.is_known && self.peers.is_some())
+            .then(|| self.refusal(Trouble::Times(form)).is_none())
+    }
+
+    /// The release that introduced this type of request. `None` if every known release has it, or if
+    /// raftlog does not know when it was introduced.
+    pub fn first_release_knowing(&self, number: u64) -> Option<Release> {
+        let mut types = self.request_types.iter();
+        types.find(|(numbers, _)| numbers.contains(&number)).map(|(_, release)| *release)
+    }
+
+    /// Whether it is known to keep its log and its `peers.json` in a folder `raft`.
+    pub fn uses_raft_folder(&self) -> bool {
+        self.is_known && self.peers.is_some() && self.peers_folder.is_none()
+    }
+}
+
+impl Spot {
+    pub const fn of(format: Format, path: &'static str) -> Spot {
+        Spot { format: Some(format), path }
+    }
+
+    pub const fn any(path: &'static str) -> Spot {
+        Spot { format: None, path }
+    }
+
+    fn any_is(spots: &[Spot], format: Format, store: &Path) -> bool {
+        spots.iter().any(|spot| spot.above(format, store).is_some())
+    }
+
+    /// What is left of `store` without the names of this spot, if it ends with them.
+    fn above(self, format: Format, store: &Path) -> Option<&Path> {
+        let store = self.format.is_none_or(|own| own == format).then_some(store)?;
+        let mut names = self.path.rsplit('/').filter(|name| !name.is_empty());
+        names.try_fold(store, |path, name| {
+            path.parent().filter(|_| name == "*" || path.ends_with(name))
+        })
+    }
+}

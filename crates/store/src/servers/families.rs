@@ -1,0 +1,86 @@
+//! What the servers on one library have in common, as plain functions.
+
+use std::path::Path;
+
+use crate::api::Format;
+use crate::servers::questions::{Case, Claim, Effect, Need, Plight};
+use crate::servers::{Owner, Site, UNKNOWN_PROGRAM};
+use raftlog_model::Rule;
+use raftlog_model::remedy::{Obstacle, Remedy};
+use raftlog_vfs::parent_of;
+
+/// The directory `raft`, if the log lies where servers on hashicorp/raft keep it.
+pub(super) fn raft_dir(site: Site<'_>) -> Option<&Path> {
+    let root = UNKNOWN_PROGRAM.data_dir(site.format, site.store)?;
+    site.store.parent().filter(|_| root == site.root && site.format != Format::EtcdWal)
+}
+
+/// The effect on Consul and Nomad, and on Vault where its own file does not say otherwise.
+pub(super) fn on_hashicorp_raft(case: Case<'_>) -> Effect {
+    match case.code() {
+        _ if case.is_log_gone() => Effect::Loses,
+        (Rule::REFUSED_DATA, true) if case.file_name() == "node-id" => Effect::Refuses,
+        (Rule::DOUBTFUL_MEMBERS, true) if case.file_name() == "peers.json" => Effect::Refuses,
+        (Rule::BROKEN_SNAPSHOT, _) if case.has_snapshot => Effect::Harmless,
+        (Rule::BROKEN_SNAPSHOT, true) => Effect::Refuses,
+        (Rule::HOLE | Rule::GAP_AFTER_SNAPSHOT, true) => Effect::Fails,
+        (Rule::DAMAGE | Rule::MISSING_FILES | Rule::DAMAGED_DATABASE | Rule::UNDECODABLE, true)
+            if case.lacks_entries =>
+        {
+            Effect::Fails
+        }
+        (Rule::STRAY_FILES, false) if case.is_below("snapshots") => Effect::Harmless,
+        (Rule::TORN_WRITE | Rule::OLDER_COMMIT, false) => Effect::Torn,
+        _ => Effect::Unknown,
+    }
+}
+
+/// What hashicorp/raft itself does, whatever the program: it panics at a gap before its log.
+pub(super) fn on_library(case: Case<'_>) -> Effect {
+    if case.code() == (Rule::GAP_AFTER_SNAPSHOT, true) { Effect::Fails } else { Effect::Unknown }
+}
+
+/// The only voter of SOFAJRaft starts without its vote, but not with a damaged one.
+pub(super) fn for_sofa_jraft(plight: &Plight<'_>) -> Option<Remedy> {
+    let (Need::NewLog(case), Remedy::Rejoin(_)) = (plight.need, &plight.general) else {
+        return None;
+    };
+    let file = case.finding.file()?.to_owned();
+    let is_vote = case.is_only_voter && case.finding.code == Rule::IMPOSSIBLE_STATE;
+    is_vote.then(|| Remedy::MoveAway(Obstacle::Vote, vec![file]))
+}
+
+/// The effect on a program on SOFAJRaft.
+pub(super) fn on_sofa_jraft(case: Case<'_>) -> Effect {
+    let name = case.file_name();
+    let is_write_ahead_log = name.ends_with(".log");
+    match case.code() {
+        (
+            Rule::GAP_AFTER_SNAPSHOT
+            | Rule::BROKEN_SNAPSHOT
+            | Rule::STRAY_FILES
+            | Rule::IMPOSSIBLE_STATE,
+            true,
+        ) => Effect::Refuses,
+        (Rule::DAMAGED_DATABASE, true) if name == "CURRENT" => Effect::Refuses,
+        (Rule::MISSING_TERM, true) if case.is_only_voter => Effect::Harmless,
+        (Rule::DAMAGE, true) if is_write_ahead_log => Effect::Loses,
+        // Without a missing table, the database opens.
+        (Rule::MISSING_FILES, true) if !name.ends_with(".sst") => Effect::Loses,
+        (Rule::DAMAGE | Rule::MISSING_FILES | Rule::DAMAGED_DATABASE | Rule::HOLE, true) => {
+            Effect::Fails
+        }
+        (Rule::BROKEN_SNAPSHOT, false) => Effect::Harmless,
+        (Rule::TORN_WRITE, false) => Effect::Torn,
+        _ => Effect::Unknown,
+    }
+}
+
+/// Whether the log is in a folder `raft` whose files belong to no known server.
+pub(super) fn is_unclaimed(site: Site<'_>, by_files: Owner) -> bool {
+    by_files == UNKNOWN_PROGRAM && parent_of(site.store).ends_with("raft")
+}
+
+pub(super) fn by_commands() -> Claim {
+    Claim::by("the commands in its log")
+}

@@ -1,0 +1,314 @@
+//! The five questions that raftlog asks a server, and the shapes of the answers.
+
+use std::path::{Path, PathBuf};
+
+use crate::servers::{Commands, Facts, Log, Owner, Recognised, Site};
+use raftlog_model::remedy::{Obstacle, ProcedureStep, Remedy};
+use raftlog_model::{Finding, Findings, IndexRange, LogId, LogState, Rule, Server, Term};
+use raftlog_vfs::Fs;
+
+/// What a server's [`Facts`] cannot say. The defaults claim nothing.
+pub trait Questions: Sync {
+    fn facts(&self) -> &'static Facts;
+
+    /// Is this mine?
+    fn recognise(&self, _clue: Clue<'_>) -> Option<Claim> {
+        None
+    }
+
+    /// Will it start, and with all its data?
+    fn start(&self, node: &Checkup<'_>) -> Outlook {
+        node.outlook(|_| Effect::Unknown)
+    }
+
+    /// What mends this? `None` if the general remedy does.
+    fn remedy(&self, _plight: &Plight<'_>) -> Option<Remedy> {
+        None
+    }
+
+    /// Do these nodes fit together? Raft's own rules are checked already.
+    fn check_cluster(&self, _nodes: &Peers<'_>) -> Vec<Objection> {
+        Vec::new()
+    }
+
+    /// How is the cluster recovered? It is asked only if the facts say
+    /// [`BySteps`](super::Recovers::BySteps). The default is a `peers.json`. `None` if the steps need
+    /// [`Kept::member`], which is not known.
+    fn recovery(&self, kept: &Kept<'_>) -> Option<Way> {
+        let facts = self.facts();
+        let peers_json = PeersJson {
+            dir: facts.peers_dir(&kept.description.store),
+            needs_info: facts.peers?.needs_info,
+            member: kept.member?.clone(),
+        };
+        let start =
+            format!("start {} on {}, alone, and wait until it leads", facts.name, kept.place);
+        let join = "move the data directories of the other nodes away and start them: they join and \
+                    receive everything";
+        Some(Way { peers_json: Some(peers_json), ..Way::new(start, join) })
+    }
+}
+
+/// What a server may recognise as its own.
+#[derive(Clone, Copy)]
+pub enum Clue<'c> {
+    /// A store, by the files around it.
+    Directory(Site<'c>),
+    /// A store whose files suggest this other server, by its commands too.
+    Contents(Site<'c>, Owner, Commands<'c>),
+    /// The commands of a log, wherever it lies.
+    Commands(Commands<'c>),
+    /// The stable keys of a log. They survive a conversion.
+    Keys(&'c LogState),
+    /// A log beside another, as a copy that it was making and will delete.
+    HalfCopy(&'c dyn Fs, &'c Path),
+    /// A file, as its log in a format that raftlog does not read. The evidence names that format.
+    UnreadLog(&'c dyn Fs, &'c Path),
+    /// A path without a log. The claim has the finding.
+    MissingLog(&'c Path),
+    /// A directory without any log. The claim has what remains there.
+    Remains(&'c dyn Fs, &'c Path),
+}
+
+/// Why something is a server's.
+#[derive(Clone, Debug, Default)]
+pub struct Claim {
+    /// In one line.
+    pub evidence: &'static str,
+    /// The id of the node, if a file records it.
+    pub node: Option<String>,
+    /// Whether the claim of any other server comes first.
+    pub is_weak: bool,
+    pub finding: Option<Finding>,
+    pub remains: Option<Remains>,
+}
+
+impl Claim {
+    pub fn by(evidence: &'static str) -> Claim {
+        Claim { evidence, ..Claim::default() }
+    }
+
+    pub fn weakly(evidence: &'static str) -> Claim {
+        Claim { is_weak: true, ..Claim::by(evidence) }
+    }
+
+    pub fn of_node(evidence: &'static str, node: Option<String>) -> Claim {
+        Claim { node, ..Claim::by(evidence) }
+    }
+}
+
+/// A node whose log is gone, but not its state.
+#[derive(Clone, Debug)]
+pub struct Remains {
+    /// Why the server does not start with its data.
+    pub reason: &'static str,
+    pub remedy: Remedy,
+    /// Where else the log may be, and what to do if it is not there. `None` if the state is damaged.
+    pub search: Option<(&'static str, Vec<ProcedureStep>)>,
+}
+
+/// What a finding does to the next start, from the best to the worst.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Effect {
+    /// The server starts with all its data.
+    Harmless,
+    /// It starts. The last write is incomplete, which after a crash costs nothing.
+    Torn,
+    /// raftlog does not know.
+    Unknown,
+    /// It starts, but without some of its entries.
+    Loses,
+    /// It either does not start, or does not serve all its data.
+    Fails,
+    /// It does not start.
+    Refuses,
+}
+
+/// A node whose start is in question.
+pub struct Checkup<'c> {
+    pub description: &'c Recognised,
+    /// The errors and warnings.
+    pub cases: Vec<Case<'c>>,
+    /// These and all others.
+    pub findings: &'c Findings,
+}
+
+/// A finding, with what else decides its effect.
+#[derive(Clone, Copy)]
+pub struct Case<'c> {
+    pub finding: &'c Finding,
+    /// Whether the node has a snapshot from which it can start.
+    pub has_snapshot: bool,
+    /// Whether a part of the log is unreadable.
+    pub is_log_damaged: bool,
+    /// Whether entries are missing that no snapshot covers.
+    pub lacks_entries: bool,
+    /// Whether the node is known to be the only voter.
+    pub is_only_voter: bool,
+}
+
+/// What speaks against a start. With nothing but harmless effects, the answer is yes.
+pub struct Outlook {
+    /// One for each of [`Checkup::cases`].
+    pub effects: Vec<Effect>,
+    /// Why it may lack data although it starts.
+    pub unprovable: Option<&'static str>,
+    /// What else raftlog has not checked in this directory, although it may decide the start.
+    pub unread: Option<&'static str>,
+}
+
+impl Checkup<'_> {
+    /// The outlook if each finding has its `effect`. Every answer must be one that `tests/drills` has
+    /// seen on the real server, or cite its source; everything else is [`Effect::Unknown`].
+    pub fn outlook(&self, effect: impl Fn(Case<'_>) -> Effect) -> Outlook {
+        let effects = self.cases.iter().copied().map(effect).collect();
+        Outlook { effects, unprovable: None, unread: None }
+    }
+}
+
+impl<'c> Case<'c> {
+    /// A finding about a node that is otherwise sound.
+    pub fn new(finding: &'c Finding) -> Case<'c> {
+        let (has_snapshot, is_log_damaged, lacks_entries, is_only_voter) = Default::default();
+        Case { finding, has_snapshot, is_log_damaged, lacks_entries, is_only_voter }
+    }
+
+    /// A finding about `log`.
+    pub fn in_log(finding: &'c Finding, log: &Log) -> Case<'c> {
+        let has_snapshot = log.state.snapshot.is_some();
+        Case {
+            finding,
+            has_snapshot,
+            is_log_damaged: log.is_damaged,
+            lacks_entries: !log.gaps().is_empty() || log.is_damaged && !has_snapshot,
+            is_only_voter: log.is_only_voter() == Some(true),
+        }
+    }
+
+    /// Its code, and whether it is an error.
+    pub(super) fn code(self) -> (Rule, bool) {
+        (self.finding.code, self.finding.is_error())
+    }
+
+    /// The name of the file that it is about.
+    pub(super) fn file_name(self) -> &'c str {
+        let name = self.finding.file().and_then(Path::file_name);
+        name.and_then(|name| name.to_str()).unwrap_or_default()
+    }
+
+    pub(super) fn is_below(self, folder: &str) -> bool {
+        let is_folder = |dir: &Path| dir.ends_with(folder);
+        self.finding.file().is_some_and(|file| file.ancestors().take(3).any(is_folder))
+    }
+
+    /// Whether the server finds no log, and so begins an empty one.
+    pub(super) fn is_log_gone(self) -> bool {
+        use Remedy::{KeepAndRejoin, MoveAway, Start};
+        matches!(
+            self.finding.remedy(),
+            Some(KeepAndRejoin { .. } | Start(_) | MoveAway(Obstacle::EmptyLog, _))
+        )
+    }
+}
+
+/// Something that must be mended, and the remedy for any server.
+pub struct Plight<'p> {
+    pub description: &'p Recognised,
+    pub need: Need<'p>,
+    pub general: Remedy,
+}
+
+/// Why a remedy is needed.
+#[derive(Clone, Copy)]
+pub enum Need<'n> {
+    /// The reader has found the general remedy together with its finding.
+    Found,
+    /// An error that no repair mends has made the log useless. The case says whether the node is the
+    /// only voter.
+    NewLog(Case<'n>),
+    /// A repaired log lacks entries.
+    Entries,
+    /// The state beside a damaged log reaches further than what can be saved of that log.
+    StateIsAhead(&'n dyn Fs),
+    /// As `StateIsAhead`, and nothing of the log can be saved.
+    OnlyState(&'n dyn Fs),
+    /// Anything else.
+    Other,
+}
+
+/// The logs that the nodes of a cluster hold of one group.
+pub struct Peers<'p> {
+    pub nodes: Vec<Peer<'p>>,
+    /// Where each pair of logs first differs.
+    pub partings: Vec<Parting>,
+}
+
+/// One of [`Peers`].
+pub struct Peer<'p> {
+    /// As the operator named it.
+    pub path: &'p str,
+    /// Its member id, if that is known.
+    pub id: Option<&'p str>,
+    pub log: &'p Log,
+    /// What was found besides damage.
+    pub notes: &'p Findings,
+    /// The last entry before the terms of its log fall, if they do.
+    pub before_fall: Option<LogId>,
+}
+
+/// Where two logs first differ.
+#[derive(Clone, Copy, Debug)]
+pub struct Parting {
+    /// The position of each node, and the term of its entry.
+    pub sides: [(usize, Term); 2],
+    /// One index, or more if summaries show no more than that.
+    pub within: IndexRange,
+    /// Whether the log with the lower term has entries of the higher one later. One leader would
+    /// then have begun its term at two indexes.
+    pub has_term_later: bool,
+}
+
+/// What is wrong with a cluster by the rules of its server.
+pub struct Objection {
+    pub finding: Finding,
+    /// If no node may be started as it is: the paths of those whose logs are to be kept.
+    pub keep_only: Option<Vec<String>>,
+    /// Whether it explains why the logs differ, in a way that Raft cannot resolve.
+    pub explains_conflict: bool,
+}
+
+/// The node from which a cluster is recovered.
+pub struct Kept<'k> {
+    pub description: &'k Recognised,
+    /// What the steps call it.
+    pub place: &'k str,
+    /// Its id and address.
+    pub member: Option<&'k Server>,
+}
+
+/// The steps of a recovery.
+pub struct Way {
+    /// The file to write first.
+    pub peers_json: Option<PeersJson>,
+    /// The step on the node to keep.
+    pub start: String,
+    /// The step on the others.
+    pub join: String,
+    /// Whether the server discards what it does not know to be committed.
+    pub drops_uncommitted: bool,
+}
+
+/// A `peers.json` with one voter.
+pub struct PeersJson {
+    pub dir: PathBuf,
+    /// Whether the server ignores it without a `peers.info`.
+    pub needs_info: bool,
+    pub member: Server,
+}
+
+impl Way {
+    pub fn new(start: String, join: impl Into<String>) -> Way {
+        Way { peers_json: None, start, join: join.into(), drops_uncommitted: false }
+    }
+}

@@ -1,0 +1,261 @@
+//! A recognised store: its format, its files, and the server that owns its data directory.
+
+use std::path::{Path, PathBuf};
+
+use crate::api::{Format, StoreFile, leftover};
+use crate::formats::driver_of;
+use crate::io::shell::unused_name;
+use crate::servers::questions::Clue;
+use crate::servers::{Commands, Owner, Site, all, data_dir, has_usual_name};
+use raftlog_model::remedy::{FileChange, Remedy};
+use raftlog_model::{Finding, Severity};
+use raftlog_vfs::{Fs, parent_of};
+
+/// Suffixes that people use for copies.
+pub(crate) const COPY_SUFFIXES: [&str; 7] = ["bak", "backup", "copy", "old", "orig", "save", "tmp"];
+/// Longer forms of these suffixes, which people use in folder names.
+const LONGER_COPY_SUFFIXES: [&str; 5] = ["backups", "older", "oldest", "original", "saved"];
+
+/// Whose data directory a store is in.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Ownership {
+    /// The server.
+    pub server: Owner,
+    /// The node name, if the directory records it.
+    pub node: Option<String>,
+    /// What shows that it is this server, in one line.
+    pub evidence: &'static str,
+}
+
+#[doc(hidden)]
+impl Ownership {
+    /// A phrase that describes who opens the store and when; `None` if that is not known.
+    pub fn used_by(&self, store: &Path, format: Format) -> Option<&'static str> {
+        let server = self.server;
+        let is_usual = has_usual_name(format, store);
+        // `otherwise` is the phrase for a log in a format that this server does not support.
+        match server.store(format) {
+            Some(known) => is_usual.then_some(known.opened),
+            None if server.otherwise.is_empty() => None,
+            None if is_usual => Some(server.otherwise),
+            None => {
+                let needed = self.format_needed_at(store);
+                needed.map(|_| "by no released server: this path needs another format")
+            }
+        }
+    }
+
+    /// The format that the server expects at `store`; `None` if the server does not look there, or
+    /// if it is not certain which server this is.
+    fn format_needed_at(&self, store: &Path) -> Option<Format> {
+        let is_certain = !self.server.needs_id_as_proof || self.node.is_some();
+        let mut formats = self.server.stores.iter().map(|one| one.format);
+        formats.find(|format| is_certain && has_usual_name(*format, store))
+    }
+}
+
+/// A recognised store.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Recognised {
+    /// The path as the operator named it.
+    pub path: PathBuf,
+    /// The store itself: `path`, or a file or directory below it.
+    pub store: PathBuf,
+    /// The store's format.
+    pub format: Format,
+    /// How the format was recognised, one reason per line.
+    pub evidence: Vec<String>,
+    /// The server that owns the data directory of the store, if raftlog recognises one.
+    pub ownership: Option<Ownership>,
+    /// The data directory, if `path` is one or is inside one.
+    pub data_dir: Option<PathBuf>,
+    /// The files that belong to the store, sorted by name.
+    pub files: Vec<StoreFile>,
+    /// What is wrong with the files around the store. With
+    /// [`OpenOptions::alone`](crate::api::OpenOptions::alone), only a log file that was compressed inside
+    /// the store's directory is reported.
+    pub findings: Vec<Finding>,
+    /// Other logs in the same data directory, which the server may use instead.
+    pub other_logs: Vec<PathBuf>,
+    /// Where the server looks for its log, if this log is somewhere else.
+    pub server_place: Option<PathBuf>,
+    /// What moves the log to [`Recognised::server_place`]. `None` if the log is already there, or if it
+    /// is an old copy.
+    pub move_back: Option<Vec<FileChange>>,
+}
+
+impl Recognised {
+    /// The program that wrote the log, derived from the data directory, or from the format if only
+    /// one program uses it.
+    pub fn server(&self) -> Option<Owner> {
+        let by_format = || all().find(|it| self.has_path() && it.sole_format == Some(self.format));
+        self.ownership.as_ref().map(|ownership| ownership.server).or_else(by_format)
+    }
+}
+
+#[doc(hidden)]
+impl Recognised {
+    /// If the paths suggest that `other` belongs to the same node, returns the reason: either its
+    /// directory is named like a copy, or the two logs share a data directory (a server uses only
+    /// one log).
+    pub fn why_same_node_as(&self, other: &Recognised) -> Option<&'static str> {
+        let (own, path) = (&self.store, &other.store);
+        if own.parent() == path.parent() && self.data_dir.is_some() && !self.is_whole_node() {
+            return Some("both are in the same data directory");
+        }
+        is_in_copied_folder(own, path).then_some("one directory is named like a copy")
+    }
+
+    /// Whether the store is itself the data directory of its server.
+    pub fn is_whole_node(&self) -> bool {
+        data_dir(self.format, &self.store).is_some_and(|dir| dir == self.store)
+    }
+
+    /// The files to lock in order to keep the server from opening the store.
+    pub fn lock_files(&self) -> Vec<PathBuf> {
+        let files = self.files.iter().map(|file| file.path.as_path()).collect();
+        driver_of(self.format).lock_files(files).into_iter().map(Path::to_owned).collect()
+    }
+
+    /// Describes a store when only its path and format are known.
+    pub fn of(store: &Path, format: Format) -> Recognised {
+        Recognised {
+            path: store.to_owned(),
+            store: store.to_owned(),
+            format,
+            evidence: Vec::new(),
+            ownership: None,
+            data_dir: None,
+            files: Vec::new(),
+            findings: Vec::new(),
+            other_logs: Vec::new(),
+            server_place: None,
+            move_back: None,
+        }
+    }
+
+    /// Describes the data directory of a server on hashicorp/raft that looks for its log at `log`.
+    pub fn around(fs: &dyn Fs, log: &Path) -> Recognised {
+        let format = Format::BoltDb;
+        let store = &path_with_data_dir(fs, format, log);
+        let data_dir = data_dir(format, store);
+        let root = data_dir.as_deref().unwrap_or(parent_of(store));
+        let ownership = Site { fs, root, store, format }.ownership();
+        Recognised { ownership, data_dir, ..Recognised::of(log, format) }
+    }
+
+    /// False for a store that a program has opened by itself: nothing is known of its place.
+    pub fn has_path(&self) -> bool {
+        !self.path.as_os_str().is_empty()
+    }
+
+    /// Like [`Recognised::server`], unless that does not open this format, and another usually does.
+    pub(crate) fn server_of_format(&self) -> Option<Owner> {
+        let (server, format) = (self.server(), Some(self.format));
+        let usual = || all().find(|it| it.usual_format == format || it.sole_format == format);
+        server.filter(|it| it.store(self.format).is_some()).or_else(usual).or(server)
+    }
+
+    /// Lets the commands in the `log` correct what the files have suggested.
+    pub(crate) fn refine(&mut self, fs: &dyn Fs, log: Commands<'_>) {
+        let Some(ownership) = &mut self.ownership else { return };
+        let root = self.data_dir.as_deref().unwrap_or(&self.store);
+        let site = Site { fs, root, store: &self.store, format: self.format };
+        if let Some((server, claim)) = Owner::of(Clue::Contents(site, ownership.server, log)) {
+            // A fork has the files of its original.
+            if !ownership.server.is_known {
+                ownership.evidence = claim.evidence;
+            }
+            ownership.server = server;
+        }
+    }
+
+    /// Adds what the [checks](crate::servers::Facts::checks) of `server` find.
+    pub(crate) fn check_files(
+        &mut self,
+        fs: &dyn Fs,
+        server: Option<Owner>,
+        log: Option<Commands<'_>>,
+    ) {
+        for check in server.map_or(&[][..], |server| server.checks) {
+            self.findings.extend(check(fs, self, log));
+        }
+    }
+
+    /// Whether the log is a stale copy, which no server should use.
+    pub fn is_old_copy(&self) -> bool {
+        self.server_place.is_some() && self.move_back.is_none()
+    }
+
+    /// How the log gets the path and the format that its server expects. It is moved aside first, so
+    /// that the data directory never has two logs. `None` if the server or its format is not known,
+    /// or if raftlog does not write that format.
+    pub fn conversion(&self, fs: &dyn Fs) -> Option<Remedy> {
+        let usual = self.server()?.stores.first()?.format;
+        let (log, is_in_place) = (self.store.clone(), has_usual_name(usual, &self.store));
+        usual.facts().can_write.then(|| Remedy::Convert {
+            aside: unused_name(fs, &log, ".old"),
+            new: if is_in_place { log.clone() } else { log.with_file_name("raft.db") },
+            format: usual.as_str(),
+            log,
+        })
+    }
+
+    /// The finding for a log in a format that the server of its directory does not open.
+    pub(crate) fn unopened_log(&self, fs: &dyn Fs) -> Option<Finding> {
+        let (ownership, store, format) = (self.ownership.as_ref()?, &self.store, self.format);
+        let (server, name) = (ownership.server, ownership.server.name);
+        if server.otherwise.is_empty() || server.store(format).is_some() {
+            return None;
+        }
+        let (user, severity) = match ownership.format_needed_at(store) {
+            _ if has_usual_name(format, store) => (server.otherwise.to_owned(), Severity::Error),
+            Some(needed) if server.may_be_changed => (
+                format!("by no released {name}: it needs the format {needed} here"),
+                Severity::Info,
+            ),
+            Some(needed) => {
+                (format!("by nobody: {name} needs the format {needed} here"), Severity::Error)
+            }
+            None => return None,
+        };
+        let finding =
+            leftover(store, 0, &format!("a {format} log, used {user}")).as_severity(severity);
+        Some(finding.with_remedy(self.conversion(fs).unwrap_or(Remedy::RestoreLog)))
+    }
+}
+
+/// The path from which the data directory of a store is derived: usually `store` itself. If `store`
+/// is a relative path too short to name the data directory, such as `raft.db`, it is made absolute
+/// by canonicalizing its parent directory.
+pub(crate) fn path_with_data_dir(fs: &dyn Fs, format: Format, store: &Path) -> PathBuf {
+    let has_whole_path = data_dir(format, store).is_some_and(|root| !root.as_os_str().is_empty());
+    let directory =
+        (!has_whole_path && store.is_relative()).then(|| fs.canonicalize(parent_of(store)));
+    match (directory, store.file_name()) {
+        (Some(Ok(directory)), Some(name)) => directory.join(name),
+        _ => store.to_owned(),
+    }
+}
+
+/// Whether `other` has the same path as `log`, except for one folder whose name marks a copy, such
+/// as `raft.bak/raft.db` for `raft/raft.db`.
+pub(crate) fn is_in_copied_folder(log: &Path, other: &Path) -> bool {
+    let names = |path: &Path| -> Vec<String> {
+        path.iter().map(|name| name.to_string_lossy().into_owned()).collect()
+    };
+    let (log, other) = (names(log), names(other));
+    let mut differences = log.iter().zip(&other).filter(|(name, copy)| name != copy);
+    let (Some((name, copy)), None, true) =
+        (differences.next(), differences.next(), log.len() == other.len())
+    else {
+        return false;
+    };
+    let ending = copy.strip_prefix(name.as_str()).unwrap_or_default().to_ascii_lowercase();
+    // Only whole words count: `shard-cold` is not an old `shard`.
+    let mut words = ending.split(|letter: char| !letter.is_alphabetic());
+    let marks_copy = |word| COPY_SUFFIXES.contains(&word) || LONGER_COPY_SUFFIXES.contains(&word);
+    log.last() == other.last() && words.any(marks_copy)
+}
