@@ -233,7 +233,6 @@ fn entry_options(session: &Session, arguments: &Inspect) -> Result<EntryQuery> {
     query.term = arguments.term.unwrap_or(Selection::ALL);
     query.kinds.clone_from(&arguments.kind);
     query.filter = filter;
-    query.wording = remedy::wording;
     query.limit = arguments.limit;
     query.payload = arguments.payload.unwrap_or(default_payload);
     Ok(query)
@@ -384,13 +383,7 @@ fn print_items(
     match arguments.records {
         true => {
             let options = RecordOptions { group: options.group.clone(), limit: options.limit };
-            inspect::show_records(
-                store,
-                &options,
-                remedy::wording,
-                &mut |item| stream.record(&item),
-                watch,
-            )
+            inspect::show_records(store, &options, &mut |item| stream.record(&item), watch)
         }
         false => inspect::show_entries(store, options, &mut |item| stream.entry(&item), watch),
     }

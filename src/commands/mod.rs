@@ -41,8 +41,9 @@ pub use help::command;
 
 /// Shows, verifies, backs up and converts Raft logs.
 ///
-/// raftlog recognises a store by its content, not by its name. It never writes to a source. A
-/// target gets its name only when it is complete and has been compared with its source.
+/// raftlog recognises a store by its content, not by its name. It writes to a source only for
+/// compact --in-place and recover --write. A target gets its name only when it is complete and has
+/// been compared with its source.
 #[derive(Debug, Parser)]
 #[command(name = "raftlog", version, disable_help_subcommand = true)]
 #[command(arg_required_else_help = true, subcommand_required = true)]

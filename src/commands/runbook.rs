@@ -47,8 +47,8 @@ pub struct Runbook {
     /// For the printed scripts: exit with 11 if a server has this log open
     #[arg(long, hide = true, value_name = "LOG")]
     pub in_use: Option<PathBuf>,
-    /// For the printed scripts: write a placeholder at LOG, so that the old program does not start
-    #[arg(long, hide = true, num_args = 2, value_names = ["LOG", "NEW_LOG"])]
+    /// Only write a placeholder at LOG, so that the old program does not start
+    #[arg(long, num_args = 2, value_names = ["LOG", "NEW_LOG"])]
     pub placeholder: Vec<PathBuf>,
 }
 

@@ -116,7 +116,12 @@ fn check(session: &Session, arguments: &Verify, path: &Path) -> Result<Report> {
         return Err(failure.command("raftlog verify - < archive.tar.gz"));
     }
     if is_piped(path) {
-        return Ok(request.run_on_stream(session.open_pipe(path)?, &mut session.watch()));
+        // The request refuses a group, so nobody has to write to the pipe.
+        let stream = match request.group {
+            Some(_) => Box::new(std::io::empty()),
+            None => session.open_pipe(path)?,
+        };
+        return Ok(request.run_on_stream(stream, &mut session.watch()));
     }
     let attempt = |lock_timeout| {
         request.open = OpenOptions { lock_timeout, ..session.reading_options(arguments.reading) };
@@ -315,6 +320,7 @@ impl Judged {
         } = report;
         let (now, level) = (session.clock.wall().as_secs(), arguments.level.as_str().to_owned());
         let foreign = archive.as_ref().and_then(|archive| archive.foreign.as_ref());
+        let is_in_store = matches!(problem, Some(Problem::Store(_)));
         let failure =
             unread.or(problem.map(|problem| failure_of(problem, foreign, &session.context(path))));
         // The archive of a directory, if the store in it was looked at.
@@ -348,8 +354,8 @@ impl Judged {
         let by_findings = exit_for_severity(findings.worst(), arguments.strict);
         let exit = failure.as_ref().map_or(by_findings, |failure| failure.kind.exit());
         let failure = failure.and_then(|mut failure| {
-            // The report has the finding that the failure is about.
-            failure.finding = None;
+            // The report has the finding that the failure is about, if that is in a store.
+            findings.extend(failure.finding.take().filter(|_| !is_in_store));
             findings.merge(std::mem::take(&mut failure.findings));
             // The commands in the usual hints do not accept an archive.
             if let Some(foreign) = entered {

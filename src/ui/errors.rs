@@ -186,7 +186,12 @@ fn hints_while_in_use(path: &Path, found: Option<&Recognised>, holder: &Holder) 
 
 pub fn for_store(error: impl Into<OpenError>, context: &Context) -> Box<Failure> {
     let message = |path: &Path, what: &str| format!("{}: {what}", path.display());
-    let whole = error.into().about(context.fs.as_ref(), &context.path, context.found.clone());
+    let error: OpenError = error.into();
+    // The remedy of damage depends on the format, also in a file that a command reads on the side.
+    let is_unadvised = error.finding().is_some() && error.advice().is_none();
+    let on_the_side = || recognise(&context.fs, &context.path, &OpenOptions::default()).ok();
+    let found = context.found.clone().or_else(|| is_unadvised.then(on_the_side).flatten());
+    let whole = error.about(context.fs.as_ref(), &context.path, found);
     let found = whole.description().cloned();
     let search = whole.remains.and_then(|remains| remains.1.remains?.search);
     let (error, advice) = match *whole.cause {

@@ -6,8 +6,8 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::model::remedy::{
-    Advice, Disorder, FileChange, Loss, Lost, LostFile, Obstacle, Precaution, Procedure,
-    ProcedureStep, Rejoin, Remedy, RepairEffect, WithoutBackup, Word,
+    Advice, Disorder, FileChange, Loss, Lost, LostFile, Obstacle, Procedure, ProcedureStep, Rejoin,
+    Remedy, RepairEffect, WithoutBackup, Word,
 };
 use crate::model::{FaultKind, Findings, LogIndex};
 use crate::store::{Recognised, procedure_of, quoted, rejoin, shell_command};
@@ -76,7 +76,6 @@ pub fn told(advice: &Advice, flags: &str) -> Told {
             let steps = needs_backup.then(backup).into_iter().chain(steps_of(steps, subject));
             (*name, ending.clone(), steps.collect())
         }
-        Remedy::Heed(precaution) => ("heed", heeding(precaution), Vec::new()),
         Remedy::KeepOne => {
             sentence("keep-one", "Find out which of the two belongs here, and move the other away")
         }
@@ -260,37 +259,6 @@ pub fn steps_of(steps: &[ProcedureStep], subject: &Path) -> Vec<Step> {
         command: (!command.is_empty()).then(|| command.iter().map(word).collect()),
     };
     steps.iter().map(step).collect()
-}
-
-/// The words of a precaution, with the punctuation before them.
-fn heeding(precaution: &Precaution) -> String {
-    let words = match precaution {
-        Precaution::Mount(condition) => return format!("{condition}, mount it"),
-        Precaution::StayStopped { server, harm: "" } => return format!(". Do not start {server}"),
-        Precaution::StayStopped { server, harm } => {
-            return format!(". Do not start {server}: {harm}");
-        }
-        Precaution::UnlessRolledBack(other) => {
-            return format!(
-                ". If the whole cluster went back to the older log on purpose, start the server and move {} out \
-                 of the directory. Otherwise the server began a new log, or got an older copy: do not start it",
-                other.display()
-            );
-        }
-        Precaution::LookAt(setting) => return format!(". Also look at {setting}"),
-        Precaution::Refrain(deed) => return format!(". Do not {deed}"),
-        Precaution::NotYet => ". Do not start the server yet: it would begin an empty log. But",
-        Precaution::OldCopy => ": do not start a node of a cluster with it",
-        Precaution::BackUpFirst => {
-            ". Back the directory up first, and delete it only if other members have the whole log"
-        }
-        Precaution::WriteId => ". Write this node's id into it, as plain text",
-        Precaution::VerifyFirst => ": do not start a server on them before you have verified them",
-        Precaution::CopyFirst => ": copy the directory before its server starts",
-        Precaution::KeepRunning => ", so do not end it yet",
-        _ => "",
-    };
-    words.to_owned()
 }
 
 /// The [`Wording`](crate::model::remedy::Wording) of the command line.

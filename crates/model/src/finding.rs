@@ -144,24 +144,26 @@ impl Finding {
     /// Puts its precautions into its message, and its remedy if that was found together with it. A
     /// second call changes nothing.
     pub fn tell(&mut self, wording: Wording) {
-        for (at, precaution) in std::mem::take(&mut self.precautions).into_iter().rev() {
-            let advice = Advice::usual(Remedy::Heed(precaution), Path::new("").into());
-            let words = wording(&FaultKind::Note { found: String::new() }, &advice).to_string();
-            // The facts are public, and may have been replaced.
-            let text = self.facts.text_mut().filter(|text| text.get(at.clone()).is_some());
-            if let Some(text) = text.filter(|_| !words.is_empty()) {
-                text.replace_range(at, &words);
-            }
-        }
+        self.tell_precautions();
         if let Some(advice) = &mut self.advice {
             advice.add_to(&mut self.facts, wording);
         }
     }
 
+    pub(crate) fn tell_precautions(&mut self) {
+        for (at, precaution) in std::mem::take(&mut self.precautions).into_iter().rev() {
+            // The facts are public, and may have been replaced.
+            if let Some(text) = self.facts.text_mut().filter(|text| text.get(at.clone()).is_some())
+            {
+                text.replace_range(at, &precaution.words());
+            }
+        }
+    }
+
     /// Tells its precautions, and forgets its remedy. This is for output that has no next steps.
-    pub fn without_remedy(mut self, wording: Wording) -> Finding {
+    pub fn without_remedy(mut self) -> Finding {
         self.advice = None;
-        self.tell(wording);
+        self.tell_precautions();
         self
     }
 

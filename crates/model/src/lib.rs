@@ -17,6 +17,7 @@ mod ids;
 #[cfg(feature = "json")]
 mod json;
 mod membership;
+mod precaution;
 mod procedure;
 pub mod remedy;
 #[doc(hidden)]

@@ -7,9 +7,9 @@ use crate::{FaultKind, IndexRange, LogIndex, TimeForm};
 
 #[doc(hidden)]
 pub use crate::compat::Remedies;
-#[doc(hidden)]
-pub use crate::procedure::Word;
 pub use crate::procedure::{Procedure, ProcedureStep};
+#[doc(hidden)]
+pub use crate::{precaution::Precaution, procedure::Word};
 
 /// What to do about a fault.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -89,9 +89,6 @@ pub enum Remedy {
     KeepOne,
     /// Back up the whole data directory, and not only its log.
     BackUpAll,
-    /// Asks a [`Wording`] for the words of a precaution. No finding has it as its remedy.
-    #[doc(hidden)]
-    Heed(Precaution),
     /// What only one server or library needs.
     Procedure(Box<Procedure>),
     // Only the calls of earlier releases return these, in the place of a procedure.
@@ -117,42 +114,6 @@ pub enum Remedy {
     WriteYaml(PathBuf),
     #[doc(hidden)]
     RejoinSwarm,
-}
-
-/// What to mind before any remedy, or whatever the remedy is.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-#[doc(hidden)]
-pub enum Precaution {
-    /// Mount a disk. The text is the condition, with the punctuation before it.
-    Mount(&'static str),
-    /// Leave the server stopped.
-    StayStopped {
-        /// What the sentence calls it.
-        server: &'static str,
-        /// What a start would do; may be empty.
-        harm: &'static str,
-    },
-    /// Leave it stopped until the backups are looked at, although it could start.
-    NotYet,
-    /// Start no node of a cluster with this old copy.
-    OldCopy,
-    /// Leave it stopped, unless the whole cluster went back from this newer log.
-    UnlessRolledBack(PathBuf),
-    /// Back the directory up before it is deleted.
-    BackUpFirst,
-    /// Copy the directory before its server starts.
-    CopyFirst,
-    /// Verify these files before a server starts on them.
-    VerifyFirst,
-    /// Give the file the node's id.
-    WriteId,
-    /// The log may be where this setting says.
-    LookAt(&'static str),
-    /// Let the process live that still has the log open.
-    KeepRunning,
-    /// Refrain from this.
-    Refrain(&'static str),
 }
 
 /// What a repair does about one fault.
@@ -345,7 +306,6 @@ impl Remedy {
             | R::FindLog
             | R::KeepOne
             | R::BackUpAll
-            | R::Heed(_)
             | R::StartAfterLeader { has_other_voters: true }
             | R::NameDirectory(_)
             | R::NameOne(_)
@@ -391,7 +351,7 @@ pub enum Lost {
 }
 
 /// The remedy of a finding, and the store to which it applies.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Eq)]
 #[non_exhaustive]
 pub struct Advice {
     /// What to do.
@@ -404,6 +364,15 @@ pub struct Advice {
     is_untold: bool,
     /// In a released view: the procedure for which `remedy` stands.
     pub(crate) procedure: Option<Box<Procedure>>,
+}
+
+/// A released view equals the advice that a caller makes of its remedy.
+impl PartialEq for Advice {
+    fn eq(&self, other: &Advice) -> bool {
+        let Advice { remedy, subject, lost, is_untold, procedure: _ } = self;
+        (remedy, subject, lost, is_untold)
+            == (&other.remedy, &other.subject, &other.lost, &other.is_untold)
+    }
 }
 
 impl Advice {

@@ -10,6 +10,7 @@ use crate::backup::manifest::{GroupNote, Verdict};
 use crate::backup::state::left_out_fault;
 use crate::backup::{Error, Examiner, io_error};
 use crate::event::{Observer, Unobserved};
+use crate::model::Remedy;
 use crate::model::remedy::Wording;
 use crate::model::{Finding, Findings, GroupId, IndexRange, Place, Rule, Severity, Term};
 use crate::node::{Evidence, NodeState};
@@ -301,7 +302,7 @@ fn unless_damaged<T>(read: Result<T, StoreError>) -> Result<Option<T>, Error> {
 /// The verdict on a store that failed to open. Damaged stores and formats that raftlog cannot read
 /// are backed up too. Every other error is returned.
 fn verdict_without_opening(error: OpenError, wording: Wording) -> Result<Verdict, Error> {
-    let finding = match (error.finding(), error.other()) {
+    let mut finding = match (error.finding(), error.other()) {
         (Some(finding), _) => finding.clone(),
         (_, Some(StoreError::NotFound { reason, .. })) => {
             Finding::note(Rule::DAMAGED_DATABASE, reason)
@@ -311,8 +312,9 @@ fn verdict_without_opening(error: OpenError, wording: Wording) -> Result<Verdict
         }
         _ => return Err(Error::Store(error.into())),
     };
-    // The reader of the manifest has only the archive, on which no remedy works.
-    let finding = finding.without_remedy(wording);
+    // The reader of the manifest has only the archive, but should know what a repair would save.
+    finding.advice.take_if(|advice| !matches!(advice.remedy, Remedy::Repair(_)));
+    finding.tell(wording);
     let not_judged = Some(finding.to_string());
     Ok(Verdict { not_judged, ..Verdict::of(Level::Full, &[finding].into_iter().collect()) })
 }

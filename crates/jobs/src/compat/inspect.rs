@@ -9,7 +9,6 @@ use crate::inspect::{
     RecordItem, RecordOptions, Reopen, Streamed, follow_entries, overview_of, show_entries,
     show_records,
 };
-use crate::model::remedy::facts_only;
 use crate::model::{Dialect, Entry, EntryKind, GroupId, Selection};
 use crate::node;
 use crate::store::{Opened, Owner, Product, Snapshots, Store};
@@ -74,7 +73,6 @@ impl From<&EntryOptions> for EntryQuery {
             limit,
             payload,
             server: product.map(Owner::from),
-            wording: facts_only,
         }
     }
 }
@@ -129,7 +127,7 @@ pub fn records(
     visit: &mut dyn FnMut(RecordItem<'_>) -> ControlFlow<()>,
     observer: &mut dyn Observer,
 ) -> Result<Streamed, Error> {
-    show_records(store, options, facts_only, visit, observer)
+    show_records(store, options, visit, observer)
 }
 
 impl PayloadView {

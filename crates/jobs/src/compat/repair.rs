@@ -11,7 +11,8 @@ use crate::store::salvage::Salvage;
 use crate::store::servers::questions::Need;
 use crate::store::target::Target;
 use crate::store::{
-    Damaged, DamagedStore, Format, OpenOptions, OpeningWatch, Recognised, RedbSchema, StoreError,
+    Damaged, DamagedStore, Description, Format, OpenOptions, OpeningWatch, Recognised, RedbSchema,
+    StoreError,
 };
 use crate::vfs::os::OsFs;
 use crate::vfs::{Clock, Fs};
@@ -39,8 +40,16 @@ impl Patient {
         })
     }
 
-    fn request(&self) -> Request<'_> {
-        let Patient { damaged: Damaged { salvage, snapshots, .. }, description, redb } = self;
+    /// The caller may have changed the public view.
+    fn description(&self) -> Recognised {
+        match Description::from(&self.description) == self.damaged.description {
+            true => self.description.clone(),
+            false => (&self.damaged.description).into(),
+        }
+    }
+
+    fn request<'p>(&'p self, description: &'p Recognised) -> Request<'p> {
+        let Patient { damaged: Damaged { salvage, snapshots, .. }, redb, .. } = self;
         Request {
             dry_run: false,
             salvage: salvage.as_ref(),
@@ -58,20 +67,21 @@ impl Patient {
         dry_run: bool,
         observer: &mut dyn Observer,
     ) -> Result<Repaired, Error> {
-        let repaired = Request { dry_run, ..self.request() }.run(fs, clock, target, observer)?;
+        let repaired = Request { dry_run, ..self.request(&self.description()) }
+            .run(fs, clock, target, observer)?;
         Ok(Repaired { advice: repaired.advice.map(Advice::released), ..repaired })
     }
 
     pub fn without_log(&self, fs: &dyn Fs) -> Advice {
-        self.request().without_log(fs).released()
+        self.request(&self.description()).without_log(fs).released()
     }
 
     pub fn should_be_replaced(&self, repair: &Repair) -> bool {
-        self.request().should_be_replaced(repair)
+        self.request(&self.description()).should_be_replaced(repair)
     }
 
     pub fn is_last_resort(&self, repair: &Repair) -> bool {
-        self.request().is_last_resort(repair)
+        self.request(&self.description()).is_last_resort(repair)
     }
 }
 

@@ -37,9 +37,7 @@ pub fn show_entries(
     let total = ranges.iter().map(|(_, range)| range.entries).fold(0, u64::saturating_add);
     let mut meter = Meter::start(Phase::Reading, None, Some(EntryCount(total)), observer)?;
     let opening = store.opening_faults();
-    let mut flow = super::opening_faults(store, options.wording)
-        .into_iter()
-        .try_for_each(|fault| stream.finding(fault));
+    let mut flow = opening.iter().cloned().try_for_each(|fault| stream.finding(fault));
     for (group, range) in ranges {
         if flow.is_break() {
             break;

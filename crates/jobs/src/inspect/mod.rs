@@ -10,7 +10,6 @@ mod requests;
 mod view;
 
 use crate::event::Stopped;
-use crate::model::remedy::{Wording, facts_only};
 use crate::model::{Code, EntryKind, Fault, Findings, GroupId, Selection, Severity};
 use crate::node::{Identity, describe_group};
 use crate::store::{Format, Owner, Store, StoreError};
@@ -58,8 +57,6 @@ pub struct EntryQuery {
     pub payload: PayloadMode,
     /// The program that owns the log, if it is known. It selects the decoder for commands.
     pub server: Option<Owner>,
-    /// How findings between the entries are worded.
-    pub wording: Wording,
 }
 
 impl Default for EntryQuery {
@@ -73,7 +70,6 @@ impl Default for EntryQuery {
             limit: None,
             payload: PayloadMode::None,
             server: None,
-            wording: facts_only,
         }
     }
 }
@@ -177,15 +173,6 @@ fn chosen_groups(store: &dyn Store, group: Option<&GroupId>) -> Result<Vec<Group
         Some(group) if present.contains(group) => Ok(vec![group.clone()]),
         Some(group) => Err(Error::NoSuchGroup { group: group.clone(), present }),
     }
-}
-
-/// What was found when `store` was opened, as the items of a stream show it.
-fn opening_faults(store: &dyn Store, wording: Wording) -> Vec<Fault> {
-    store
-        .opening_findings()
-        .into_iter()
-        .map(|finding| (&finding.without_remedy(wording)).into())
-        .collect()
 }
 
 /// Leaves out R127 (unusual index), which the overview reports when it checks Raft's invariants.

@@ -7,7 +7,6 @@ use crate::event::{Meter, Observer, Phase, Stopped};
 use crate::inspect::{
     Error, RecordItem, RecordLine, RecordOptions, Status, Streamed, chosen_groups,
 };
-use crate::model::remedy::Wording;
 use crate::store::Store;
 
 /// Passes each record to `visit`, which may end the stream.
@@ -17,7 +16,6 @@ use crate::store::Store;
 pub fn show_records(
     store: &dyn Store,
     options: &RecordOptions,
-    wording: Wording,
     visit: &mut dyn FnMut(RecordItem<'_>) -> ControlFlow<()>,
     observer: &mut dyn Observer,
 ) -> Result<Streamed, Error> {
@@ -27,7 +25,7 @@ pub fn show_records(
     }
     let mut streamed = Streamed::default();
     let mut meter = Meter::start(Phase::Reading, None, None, observer)?;
-    for fault in &super::opening_faults(store, wording) {
+    for fault in store.opening_faults() {
         streamed.findings.add(fault.clone());
         if visit(RecordItem::Finding(fault)).is_break() {
             return Ok(streamed);

@@ -80,7 +80,8 @@ impl From<Fault> for Finding {
 
 impl From<&Finding> for Fault {
     fn from(finding: &Finding) -> Fault {
-        let Finding { code, severity, group, index, term, place, facts, .. } = finding.clone();
+        let Finding { code, severity, group, index, term, place, facts, .. } =
+            finding.clone().without_remedy();
         Fault { code: code.into(), severity, group, index, term, place, kind: facts }
     }
 }
@@ -89,7 +90,8 @@ impl From<&Finding> for Fault {
 impl Finding {
     /// Whether `fault` is a view of this. Its severity, group and index may have changed since.
     pub fn is_shown_by(&self, fault: &Fault) -> bool {
-        (self.code.into(), &self.place, &self.facts) == (fault.code, &fault.place, &fault.kind)
+        (self.code.into(), &self.place) == (fault.code, &fault.place)
+            && Fault::from(self).kind == fault.kind
     }
 
     /// Its view, after its remedy is noted in `remedies`.

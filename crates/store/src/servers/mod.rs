@@ -1,5 +1,6 @@
 //! What raftlog knows about the servers that own logs. Each is a table of [`Facts`], and answers five
-//! [`Questions`]. No code outside this folder names one.
+//! [`Questions`]. Other code never picks one. Only a format with a single owner has that owner's
+//! checks beside its reader.
 //!
 //! A format says how bytes are laid out. `docs/adding-a-format.md` shows the steps for a new server.
 

@@ -159,7 +159,7 @@ impl Summary {
         description.data_dir = given.data_dir.as_deref().map(at_home);
         let (traits, likeness) = (Traits::of(side.store), Likeness::of(fs, given));
         let (mut met, has_unreadable) = (side.findings, side.unreadable);
-        met.update(|finding| *finding = finding.clone().without_remedy(wording));
+        met.update(|finding| *finding = finding.clone().without_remedy());
         let read = Summarized {
             view: Default::default(),
             node,
