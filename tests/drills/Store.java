@@ -23,6 +23,7 @@ import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
@@ -77,31 +78,46 @@ public class Store extends StateMachineAdapter {
             }
             values.clear();
             new String(bytes, StandardCharsets.UTF_8).lines().forEach(this::put);
+            System.out.println("snapshot loaded");
             return true;
         } catch (IOException error) {
             return false;
         }
     }
 
+    private static void order(Node node, String what, String peer, Closure done) {
+        if (what.equals("snapshot")) {
+            node.snapshot(done);
+        } else if (!node.isLeader()) {
+            done.run(new Status(-1, "not the leader"));
+        } else if (what.equals("add")) {
+            node.addPeer(JRaftUtils.getPeerId(peer), done);
+        } else if (what.equals("learner")) {
+            node.addLearners(List.of(JRaftUtils.getPeerId(peer)), done);
+        } else {
+            node.removePeer(JRaftUtils.getPeerId(peer), done);
+        }
+    }
+
     private void answer(Node node, HttpExchange exchange) throws IOException {
         String path = exchange.getRequestURI().getPath();
         String key = path.substring(path.lastIndexOf('/') + 1);
+        String body = new String(exchange.getRequestBody().readAllBytes(), StandardCharsets.UTF_8);
         CompletableFuture<Status> done = new CompletableFuture<>();
         switch (exchange.getRequestMethod()) {
             case "PUT":
-                String value = new String(exchange.getRequestBody().readAllBytes(), StandardCharsets.UTF_8);
-                node.apply(new Task(ByteBuffer.wrap((key + "=" + value).getBytes(StandardCharsets.UTF_8)), done::complete));
+                node.apply(new Task(ByteBuffer.wrap((key + "=" + body).getBytes(StandardCharsets.UTF_8)), done::complete));
                 break;
             case "POST":
-                node.snapshot(done::complete);
+                order(node, key, body, done::complete);
                 break;
             default:
                 done.complete(Status.OK());
         }
         Status status = done.completeOnTimeout(new Status(-1, "no answer"), 4, TimeUnit.SECONDS).join();
-        byte[] body = values.getOrDefault(key, "none").getBytes(StandardCharsets.UTF_8);
-        exchange.sendResponseHeaders(status.isOk() ? 200 : 503, body.length);
-        exchange.getResponseBody().write(body);
+        byte[] value = values.getOrDefault(key, "none").getBytes(StandardCharsets.UTF_8);
+        exchange.sendResponseHeaders(status.isOk() ? 200 : 503, value.length);
+        exchange.getResponseBody().write(value);
         exchange.close();
     }
 

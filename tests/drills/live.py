@@ -112,7 +112,7 @@ def serve(cluster, archive, keys):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--servers", default="etcd,consul,nomad,vault,vault-wal")
+    parser.add_argument("--servers", default="etcd-3.4,consul,nomad,vault,vault-wal")
     parser.add_argument("--backups", type=int, default=100)
     parser.add_argument("--port", type=int, default=21700)
     arguments = parser.parse_args()

@@ -14,7 +14,7 @@ import threading
 import urllib.request
 from pathlib import Path
 
-from servers import wait
+from servers.cluster import wait
 
 PROJECT = Path(__file__).parents[2]
 

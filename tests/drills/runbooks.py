@@ -13,8 +13,9 @@ import threading
 import time
 from pathlib import Path
 
-from drills import Scene
-from servers import ENVIRONMENT, SERVERS
+from scene import Scene, Shape
+from servers import SERVERS
+from servers.cluster import ENVIRONMENT
 
 
 class Manager:
@@ -150,7 +151,7 @@ def through_and_back(manager):
 
 def finds_leader(manager):
     """The releases that can be installed cannot open raft-wal, but they answer the rolling script's questions."""
-    name = f"{manager.scene.server}-wal"
+    name = f"{manager.scene.shape.server}-wal"
     assert manager.run(name, "ready", flags=["--rolling"])[0] == 0
     assert all(manager.run(name, "ready", flags=["--rolling"], VOTERS=it, PATIENCE="1")[0] == 1 for it in "24")
     assert manager.run(name, "roll", flags=["--rolling"], STOP="")[0] == 2
@@ -159,7 +160,7 @@ def finds_leader(manager):
 
 
 def too_old(manager):
-    name = f"{manager.scene.server}-wal"
+    name = f"{manager.scene.shape.server}-wal"
     code, output = manager.run(name, "plan")
     assert code == 15 and "upgrade it" in output, output
     print(f"{name} plan: refuses this release")
@@ -174,8 +175,7 @@ def main():
             print(f"skipped: {name} is not installed; `. .ci/servers` installs it")
             continue
         with tempfile.TemporaryDirectory() as temporary:
-            scene = Scene(name, Path(temporary), int(os.environ.get("PORT", "21500")) + 20 * at, 3, False)
-            scene.stage.mkdir()
+            scene = Scene(Shape(name, 3), Path(temporary), int(os.environ.get("PORT", "21500")) + 20 * at)
             try:
                 scene.cluster.found()
                 check(Manager(scene))

@@ -1,0 +1,130 @@
+"""Does what raftlog's JSON says, as an operator would."""
+
+import json
+import math
+import shutil
+import subprocess
+
+from scene import Scene
+from tools import Broken, raftlog, start_of
+
+# After these remedies the node's own files are given up.
+GIVING_UP = ("rejoin", "rejoin-swarm", "add-member-again", "restore-file", "restore-log")
+
+
+class Operator:
+    def __init__(self, scene: Scene) -> None:
+        self.scene, self.cluster = scene, scene.cluster
+        self.path = scene.cluster.path(1)
+        # The names of the remedies that were carried out.
+        self.done: list[str] = []
+        # The first and last index of each range of entries that raftlog has called lost.
+        self.lost: list[tuple[int, float]] = []
+
+    def ask(self, *arguments: str) -> dict:
+        return raftlog(self.scene.stage, *arguments)
+
+    def shell(self, command: str) -> bytes:
+        environment = self.cluster.environment()
+        done = subprocess.run(command, shell=True, cwd=self.scene.stage, env=environment, capture_output=True, check=False)
+        if done.returncode not in (0, 3) and not command.startswith("raftlog "):
+            raise Broken(f"the step `{command}` fails: {done.stderr.decode()[-200:]}")
+        return done.stdout
+
+    def follow(self, steps: list[dict]) -> None:
+        for step in steps:
+            if step["command"]:
+                self.shell(step["command"])
+
+    def note_lost(self, ranges: list[dict]) -> None:
+        self.lost += [(it["first"], it["last"] or math.inf) for it in ranges]
+
+    def carry_out(self, remedy: dict, rounds: int = 4) -> None:
+        """Follows a remedy and all that come after it, and starts the cluster."""
+        scene = self.scene
+        self.done.append(remedy["name"])
+        if remedy["name"] == "repair":
+            remedy = self.repair(remedy)
+        self.note_lost(remedy.get("lost", []))
+        name = remedy["name"]
+        if name in GIVING_UP or name == "new-member" and not scene.is_alone:
+            return self.restore() if scene.is_alone else self.rejoin()
+        if name == "start" and scene.is_alone and any(it["first"] <= scene.backup_end for it in remedy["lost"]):
+            return self.restore()
+        if name == "write-node-id" and not scene.is_alone:
+            self.write_node_id(remedy["steps"][0]["say"])
+        if name == "write-yaml":
+            self.write_yaml()
+        self.follow(remedy["steps"])
+        following = start_of(self.ask("verify", self.path)).get("remedy")
+        if following and name != "start" and rounds:
+            return self.carry_out(following, rounds - 1)
+        return self.start()
+
+    def repair(self, remedy: dict) -> dict:
+        """Runs `repair`, and returns what it says to do with the new log."""
+        self.follow(remedy["steps"][:-1])
+        report = json.loads(self.shell(f"{remedy['steps'][-1]['command']} --json"))
+        remedy = report.get("remedy", {"name": "repaired"})
+        self.done.append(remedy["name"])
+        return {**remedy, "steps": report.get("next") or remedy.get("steps", [])}
+
+    def start(self) -> None:
+        cluster = self.cluster
+        if not (self.scene.is_alone and self.lost):
+            cluster.start_all(cluster.nodes)
+        elif cluster.start_all([1]) and cluster.takes_writes(1):
+            # They may hold entries that their voter has given up.
+            for learner in cluster.learners:
+                cluster.rejoin(learner)
+
+    def write_node_id(self, sentence: str) -> None:
+        """Takes the one of the listed ids that no other node has."""
+        others = [next(self.cluster.data(node).rglob("node-id")) for node in self.cluster.others(1)]
+        [own] = set(sentence.rsplit(": ", 1)[1].split(", ")) - {it.read_text() for it in others}
+        (self.cluster.data(1) / others[0].relative_to(self.cluster.data(2))).write_text(own)
+
+    def write_yaml(self) -> None:
+        """The operator knows the address of the node."""
+        members = self.ask("inspect", self.path)["result"]["groups"][0]["membership"]["servers"]
+        lines = {it["address"]: [f"ID: {it['id']}", f"Address: {it['address']}", "Role: 0"] for it in members}
+        (self.cluster.data(1) / "info.yaml").write_text("\n".join(lines[self.cluster.address(1, 1)]))
+        (self.cluster.data(1) / "cluster.yaml").write_text("".join("- " + "\n  ".join(it) + "\n" for it in lines.values()))
+
+    def restore(self) -> None:
+        """The last resort of an only voter. The remedy has said that it loses the later writes."""
+        self.done.append("backup")
+        shutil.rmtree(self.cluster.data(1))
+        self.ask("restore", "../backup.tar.gz", self.path)
+        self.cluster.hand_over(self.cluster.data(1))
+        self.lost.append((self.scene.backup_end + 1, math.inf))
+        self.start()
+
+    def rejoin(self) -> None:
+        cluster = self.cluster
+        if not (cluster.start_all(cluster.others(1)) and cluster.takes_writes(2, 60)):
+            raise Broken("the other nodes have no leader")
+        cluster.rejoin(1)
+        cluster.has_started(1)
+        self.scene.wait_for(1)
+
+    def recover(self) -> None:
+        """Makes a cluster of node 1 alone."""
+        server = self.scene.shape.server
+        self.done.append("recover")
+        # The operator knows the id that the configuration gives to a node.
+        command = ["recover", self.path, *["--member", "n1"] * (server in ("vault", "dkron"))]
+        report = self.ask(*command)
+        result = report["result"]
+        self.cluster.nodes, self.cluster.learners = [1], []
+        if not result:
+            raise Broken(f"recover refuses: {report['error']['message']}")
+        self.note_lost(result["lost"])
+        if result["missing_voters"]:
+            self.lost.append((result["last_index"] + 1, math.inf))
+        if server == "dqlite":
+            self.shell(next(step.split(": ", 1)[1] for step in result["steps"] if ".reconfigure " in step))
+        if result["peers"]:
+            self.ask(*command, "--write")
+        self.cluster.start_as_survivor(1)
+        self.cluster.has_started(1)
