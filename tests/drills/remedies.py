@@ -9,7 +9,9 @@ from scene import Scene
 from tools import Broken, raftlog, start_of
 
 # After these remedies the node's own files are given up.
-GIVING_UP = ("rejoin", "rejoin-swarm", "add-member-again", "restore-file", "restore-log")
+GIVING_UP = ("rejoin", "rejoin-swarm", "add-member-again", "restore-file", "restore-log", "restore-backup")
+# After these the node goes on without the entries that they list, unless a backup has more.
+GOING_ON = ("start", "restore-or-continue")
 
 
 class Operator:
@@ -49,7 +51,7 @@ class Operator:
         name = remedy["name"]
         if name in GIVING_UP or name == "new-member" and not scene.is_alone:
             return self.restore() if scene.is_alone else self.rejoin()
-        if name == "start" and scene.is_alone and any(it["first"] <= scene.backup_end for it in remedy["lost"]):
+        if name in GOING_ON and scene.is_alone and any(it["first"] <= scene.backup_end for it in remedy["lost"]):
             return self.restore()
         if name == "write-node-id" and not scene.is_alone:
             self.write_node_id(remedy["steps"][0]["say"])
@@ -57,7 +59,7 @@ class Operator:
             self.write_yaml()
         self.follow(remedy["steps"])
         following = start_of(self.ask("verify", self.path)).get("remedy")
-        if following and name != "start" and rounds:
+        if following and following != remedy and rounds:
             return self.carry_out(following, rounds - 1)
         return self.start()
 
@@ -117,14 +119,21 @@ class Operator:
         report = self.ask(*command)
         result = report["result"]
         self.cluster.nodes, self.cluster.learners = [1], []
-        if not result:
+        if result:
+            self.prepare_recovery(command, result)
+        elif "docker swarm init --force-new-cluster" in report["error"]["message"]:
+            # Docker's own way keeps what the log has, and raftlog promises no more.
+            self.lost.append((self.ask("inspect", self.path)["result"]["groups"][0]["last_index"] + 1, math.inf))
+        else:
             raise Broken(f"recover refuses: {report['error']['message']}")
+        self.cluster.start_as_survivor(1)
+        self.cluster.has_started(1)
+
+    def prepare_recovery(self, command: list[str], result: dict) -> None:
         self.note_lost(result["lost"])
         if result["missing_voters"]:
             self.lost.append((result["last_index"] + 1, math.inf))
-        if server == "dqlite":
+        if self.scene.shape.server == "dqlite":
             self.shell(next(step.split(": ", 1)[1] for step in result["steps"] if ".reconfigure " in step))
         if result["peers"]:
             self.ask(*command, "--write")
-        self.cluster.start_as_survivor(1)
-        self.cluster.has_started(1)

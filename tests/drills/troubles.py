@@ -64,7 +64,7 @@ def can_mount() -> bool:
 
 
 def can_run_as_nobody(scene: Scene) -> bool:
-    program = shutil.which(scene.cluster.command(1)[0], path=scene.cluster.environment()["PATH"])
+    program = shutil.which(scene.cluster.program, path=scene.cluster.environment()["PATH"])
     return os.geteuid() == 0 and subprocess.run(["test", "-x", program, "-a", "-x", scene.root], user=NOBODY, check=False).returncode == 0
 
 

@@ -157,6 +157,7 @@ class Cluster:
             subprocess.run(["chown", "-hR", f"{self.user}:{self.user}", path], check=True)
 
     def start(self, node: int, *flags: str) -> None:
+        self.kill(node)
         if not self.data(node).exists():
             self.data(node).mkdir(parents=True)
             self.hand_over(self.data(node))
@@ -224,7 +225,7 @@ class Cluster:
         return True
 
     def remove(self, node: int) -> None:
-        """Takes a stopped node out of the membership."""
+        """Takes a node out of the membership."""
         raise NotImplementedError
 
     def set_aside(self, node: int) -> None:

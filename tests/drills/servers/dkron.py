@@ -2,6 +2,7 @@
 
 import json
 import os
+import subprocess
 from collections.abc import Sequence
 
 from .cluster import Cluster, value_of, wait
@@ -58,11 +59,13 @@ class Dkron(Cluster):
         self.takes_writes(node, 90)
 
     def remove(self, node: int) -> None:
-        """Its leader removes a member that has left."""
-        assert self.start_all([node]) and self.takes_writes(node)
-        self.ask(node, "POST", "/v1/leave", "")
-        assert wait(lambda: any(f"RemoveServer server-id=n{node}" in self.output(it) for it in self.others(node)), 90)
         self.kill(node)
+
+        def is_removed_by(leader: int) -> bool:
+            command = [self.program, "raft", "remove-peer", f"--peer-id=n{node}", f"--rpc-addr={self.address(leader, 1)}"]
+            return subprocess.run(command, capture_output=True, check=False).returncode == 0
+
+        assert wait(lambda: any(map(is_removed_by, self.others(node))), 60)
 
     def put(self, node: int, key: str) -> bool:
         job = {"name": key, "schedule": "@manually", "executor": "shell", "metadata": {"v": value_of(key)}}

@@ -28,6 +28,7 @@ def encoded(text: str) -> str:
 
 
 class Etcd(Cluster):
+    program = "etcd"
     release = ""
     # The releases from which a cluster can come to this one.
     older = newer = ""
@@ -61,7 +62,7 @@ class Etcd(Cluster):
     def command(self, node: int) -> list[str]:
         client = f"http://{self.address(node)}"
         return [
-            *["etcd", *self.identity(node)],
+            *[self.program, *self.identity(node)],
             *["--listen-client-urls", client, "--advertise-client-urls", client],
             *["--listen-peer-urls", self.peer(node)],
             *["--snapshot-count", str(THRESHOLD if self.is_trimmed else 100_000)],

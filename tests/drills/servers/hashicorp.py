@@ -12,6 +12,7 @@ class HashiCorp(Cluster):
     has_received = "nstalled remote snapshot"
     # How a snapshot is restored. A GET of the same path saves one.
     snapshot_api = ("", "")
+    force_leave = ""
 
     def expected(self) -> int:
         return min(len(self.nodes), 3)
@@ -19,6 +20,12 @@ class HashiCorp(Cluster):
     def is_voter(self, node: int) -> bool:
         servers = json.loads(self.insist(1, "GET", "/v1/operator/raft/configuration"))["Servers"]
         return any(it["Voter"] and it["Address"] == self.address(node, 1) for it in servers)
+
+    def remove(self, node: int) -> None:
+        """A node that runs would deny that it has left."""
+        self.kill(node)
+        path = self.force_leave.format(node)
+        assert wait(lambda: self.ask(self.helper(node), "PUT", path) and not self.is_voter(node), 90)
 
     def restore(self) -> None:
         method, path = self.snapshot_api
@@ -34,6 +41,7 @@ class HashiCorp(Cluster):
 class Consul(HashiCorp):
     program = "consul"
     snapshot_api = ("PUT", "/v1/snapshot")
+    force_leave = "/v1/agent/force-leave/n{}"
 
     def command(self, node: int) -> list[str]:
         settings = {
@@ -65,10 +73,6 @@ class Consul(HashiCorp):
             }
         return ["consul", "agent", f"-config-file={self.configuration(node, settings)}"]
 
-    def remove(self, node: int) -> None:
-        self.insist(self.helper(node), "PUT", f"/v1/agent/force-leave/n{node}")
-        assert wait(lambda: not self.is_voter(node), 90)
-
     def put(self, node: int, key: str) -> bool:
         return self.ask(node, "PUT", f"/v1/kv/{key}", value_of(key))[0] == 200
 
@@ -80,6 +84,7 @@ class Nomad(HashiCorp):
     program = "nomad"
     status = "/v1/agent/members"
     snapshot_api = ("PUT", "/v1/operator/snapshot")
+    force_leave = "/v1/agent/force-leave?node=n{}.global"
 
     def command(self, node: int) -> list[str]:
         server = {
@@ -116,10 +121,6 @@ class Nomad(HashiCorp):
             "server": server,
         }
         return ["nomad", "agent", f"-config={self.configuration(node, settings)}"]
-
-    def remove(self, node: int) -> None:
-        self.insist(self.helper(node), "PUT", f"/v1/agent/force-leave?node=n{node}.global")
-        assert wait(lambda: not self.is_voter(node), 90)
 
     def put(self, node: int, key: str) -> bool:
         return self.ask(node, "PUT", f"/v1/var/{key}", {"Items": {"v": value_of(key)}})[0] == 200

@@ -101,7 +101,7 @@ class Swarm(Unshared):
         self.ask(node, "POST", "/swarm/init", self.listening(node) | {"ForceNewCluster": True}, 90)
 
     def takes_writes(self, node: int, seconds: float = 60) -> bool:
-        """An election takes 10 to 20 seconds, and no setting of the daemon changes that."""
+        """An election takes 10 to 20 seconds."""
         return super().takes_writes(node, seconds)
 
     def put(self, node: int, key: str) -> bool:
