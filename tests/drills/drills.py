@@ -23,7 +23,7 @@ from servers import SERVERS
 from servers.cluster import PORTS
 from tools import Broken, copy
 
-COLUMNS = ["drills", "two troubles", "failed start", "yes", "no", "unknown", "broken"]
+COLUMNS = ["drills", "two troubles", "failed start", "yes", "no", "unknown", "for its owner", "broken"]
 
 
 def shapes(server: str, seed: int) -> list[Shape]:
@@ -57,7 +57,13 @@ def run(drill: Drill, options: argparse.Namespace) -> Counter:
         verdict = f"BROKEN: the drill cannot go on{keep(drill.troubled, name, options)}\n{traceback.format_exc()}"
     remedies = [f"remedies: {', '.join(drill.operator.done)}"] * bool(drill.operator.done)
     print(f"{name}: {'; '.join(drill.notes + remedies)}: {verdict}", flush=True)
-    marks = {"two troubles": len(drill.case.troubles) == 2, "failed start": drill.has_failed_start, "broken": verdict != "ok"}
+    marks = {
+        "two troubles": len(drill.case.troubles) == 2,
+        "failed start": drill.has_failed_start,
+        # No file says which user the server runs as.
+        "for its owner": drill.answer == "unknown" and drill.case.has("wrong-owner"),
+        "broken": verdict != "ok",
+    }
     return Counter(["drills", drill.answer, *(mark for mark, is_so in marks.items() if is_so)])
 
 

@@ -2,6 +2,7 @@
 
 import json
 import math
+import re
 import shutil
 import subprocess
 
@@ -64,9 +65,9 @@ class Operator:
         return self.start()
 
     def repair(self, remedy: dict) -> dict:
-        """Runs `repair`, and returns what it says to do with the new log."""
-        self.follow(remedy["steps"][:-1])
-        report = json.loads(self.shell(f"{remedy['steps'][-1]['command']} --json"))
+        """Runs `repair`, and returns what it says to do with the new log. The next `verify` names any other steps again."""
+        command = next(it["command"] for it in remedy["steps"] if (it["command"] or "").startswith("raftlog repair "))
+        report = json.loads(self.shell(f"{command} --json"))
         remedy = report.get("remedy", {"name": "repaired"})
         self.done.append(remedy["name"])
         return {**remedy, "steps": report.get("next") or remedy.get("steps", [])}
@@ -119,14 +120,19 @@ class Operator:
         report = self.ask(*command)
         result = report["result"]
         self.cluster.nodes, self.cluster.learners = [1], []
+        refusal = "" if result else report["error"]["message"]
         if result:
             self.prepare_recovery(command, result)
-        elif "docker swarm init --force-new-cluster" in report["error"]["message"]:
-            # Docker's own way keeps what the log has, and raftlog promises no more.
-            self.lost.append((self.ask("inspect", self.path)["result"]["groups"][0]["last_index"] + 1, math.inf))
         else:
-            raise Broken(f"recover refuses: {report['error']['message']}")
-        self.cluster.start_as_survivor(1)
+            # A refusal that names the server's own way promises no more than what the log has.
+            self.lost.append((self.ask("inspect", self.path)["result"]["groups"][0]["last_index"] + 1, math.inf))
+            self.note_lost(report.get("remedy", {}).get("lost", []))
+        if result or "docker swarm init --force-new-cluster" in refusal:
+            self.cluster.start_as_survivor(1)
+        elif from_store := re.search(r"etcd[uc]tl snapshot restore .* --data-dir NEW", refusal):
+            self.cluster.start_from_store(1, from_store[0])
+        else:
+            raise Broken(f"recover refuses: {refusal}")
         self.cluster.has_started(1)
 
     def prepare_recovery(self, command: list[str], result: dict) -> None:

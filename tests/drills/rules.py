@@ -108,14 +108,16 @@ class Drill:
             # A node that has forgotten what it confirmed must not take part in the election.
             cluster.takes_writes(2)
         has_started = cluster.start_all([1])
+        is_condemned = start["answer"] == "no" and scene.is_alone
+        drops_writes = is_condemned and has_started and cluster.drops_writes(1)
         can_serve = scene.is_alone or with_others
         missing = (scene.missing() if has_started else scene.acknowledged) if can_serve else None
         has_started = has_started and cluster.is_alive(1)
-        lacks = "" if missing is None else f" and lacks {len(missing)}"
+        lacks = "" if missing is None else f" and lacks {len(missing)}" + ", and drops new writes" * drops_writes
         self.notes.append(f"as it is, it starts{lacks}" if has_started else f"as it is, it ends: {cluster.last_words(1)}")
         if start["starts"] == ("no" if has_started else "yes"):
             raise Broken("rule 1: the start")
-        if start["answer"] == "yes" and missing or start["answer"] == "no" and scene.is_alone and not missing:
+        if start["answer"] == "yes" and missing or is_condemned and not missing and not drops_writes:
             raise Broken("rule 1: the data")
         return missing
 

@@ -200,6 +200,10 @@ class Cluster:
 
         return wait(is_decided, seconds) and self.is_alive(node)
 
+    def drops_writes(self, node: int) -> bool:
+        """Whether an only voter that has just started commits a write and then throws it away."""
+        return False
+
     def found(self) -> None:
         """Starts a new cluster."""
         assert self.start_all(self.nodes) and self.takes_writes(1, 90), self.last_words(1)

@@ -4,6 +4,7 @@ import base64
 import http.client
 import json
 import os
+import shlex
 import shutil
 import subprocess
 import time
@@ -89,6 +90,19 @@ class Etcd(Cluster):
                 return "{msg}: {error}".format_map({"error": ""} | json.loads(line))[:300]
         return super().last_words(node)
 
+    def drops_writes(self, node: int) -> bool:
+        """It does so until its log has caught up with a store that is ahead."""
+
+        def applied() -> int:
+            status, answer = self.ask(node, "POST", "/v3/maintenance/status", {})
+            return int(json.loads(answer)["raftAppliedIndex"]) if status == 200 else 0
+
+        if not wait(applied, 10):
+            return False
+        before, probe = applied(), f"probe{next(self.probes)}"
+        self.put(node, probe)
+        return applied() > before and not self.has(node, probe)
+
     def snapshot(self) -> None:
         time.sleep(0.3)
 
@@ -144,6 +158,15 @@ class Etcd(Cluster):
 
     def start_as_survivor(self, node: int) -> None:
         self.start(node, "--force-new-cluster")
+
+    def start_from_store(self, node: int, command: str) -> None:
+        """Runs a command that makes a member in NEW from the store of this one."""
+        new = self.root / "new"
+        command = command.replace("--data-dir NEW", shlex.join([*self.identity(node), "--data-dir", str(new)]))
+        subprocess.run(command, shell=True, cwd=self.data(node), env=self.environment(), capture_output=True, check=True)
+        self.set_aside(node)
+        new.rename(self.data(node))
+        self.start(node)
 
     def put(self, node: int, key: str) -> bool:
         """A learner takes no writes."""
