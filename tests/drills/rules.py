@@ -129,7 +129,10 @@ class Drill:
         if any(not any(first <= index <= last for first, last in lost) for index in indexes):
             words = "" if self.cluster.is_alive(1) else f"; {self.cluster.last_words(1)}"
             raise Broken(f"rule 2: entries {min(indexes)} to {max(indexes)} are lost, {lost} were listed{words}")
-        if missing_as_it_is is not None and len(missing) > len(missing_as_it_is):
+        if missing_as_it_is is None or len(missing) <= len(missing_as_it_is):
+            return
+        # A backup that brings back what the node lacks is the right remedy, however old the drill has made it.
+        if "backup" not in self.operator.done or set(missing_as_it_is) <= set(missing):
             raise Broken("rule 2: the remedy loses more than doing nothing")
 
     def judge_agreement(self) -> None:
