@@ -14,20 +14,23 @@ import tempfile
 import threading
 import time
 from collections import Counter
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from servers import SERVERS
+from servers import SERVERS, Cluster
 
 CLIENTS = 2
 # A new server is founded after this many backups, because its state keeps growing.
 ROUND = 10
+# An archive, and the writes that came before it.
+Backup = tuple[Path, list[str]]
 
 
 class Load:
     """Clients that write without a break, and note how long each write took."""
 
-    def __init__(self, cluster):
+    def __init__(self, cluster: Cluster) -> None:
         self.cluster, self.is_over, self.refused = cluster, False, 0
         self.acknowledged, self.latencies = [], []
         self.numbers = itertools.count()
@@ -35,7 +38,7 @@ class Load:
         for thread in self.threads:
             thread.start()
 
-    def write(self):
+    def write(self) -> None:
         while not self.is_over:
             key, began = f"key{next(self.numbers)}x", time.monotonic()
             if self.cluster.put(1, key):
@@ -44,25 +47,25 @@ class Load:
             else:
                 self.refused += 1
 
-    def measure(self, work):
+    def measure(self, work: Callable[[], object]) -> list[float]:
         """The latencies of the writes during `work`."""
         first = len(self.latencies)
         work()
         return self.latencies[first:]
 
-    def end(self):
+    def end(self) -> None:
         self.is_over = True
         for thread in self.threads:
             thread.join()
 
 
-def raftlog(*arguments):
+def raftlog(*arguments: str | Path) -> int:
     done = subprocess.run(["raftlog", *arguments, "--quiet"], capture_output=True, text=True, check=False)
     assert done.returncode in (0, 3), f"{arguments}: exit {done.returncode}\n{done.stdout}{done.stderr}"
     return done.returncode
 
 
-def in_words(latencies):
+def in_words(latencies: list[float]) -> str:
     cuts = statistics.quantiles(latencies, n=100)
     return f"{1000 * cuts[49]:.1f}/{1000 * cuts[98]:.1f} ms"
 
@@ -70,18 +73,17 @@ def in_words(latencies):
 class Tally:
     """What the rounds of one server have shown."""
 
-    def __init__(self):
+    def __init__(self) -> None:
         self.codes, self.alone, self.beside, self.writes = [], [], [], 0
 
-    def __str__(self):
+    def __str__(self) -> str:
         return (
             f"{self.writes} writes, {self.codes.count(3)} runs with a warning; median/99th percentile of a write "
             f"{in_words(self.alone)} alone, {in_words(self.beside)} during a backup"
         )
 
 
-def take(cluster, count, tally):
-    """Returns each backup with the writes that came before it."""
+def take(cluster: Cluster, count: int, tally: Tally) -> list[Backup]:
     load, backups = Load(cluster), []
     try:
         for number in range(count):
@@ -99,7 +101,7 @@ def take(cluster, count, tally):
     return backups
 
 
-def serve(cluster, archive, keys):
+def serve(cluster: Cluster, archive: Path, keys: list[str]) -> None:
     cluster.kill()
     shutil.rmtree(cluster.data(1))
     raftlog("restore", archive, cluster.data(1))
@@ -110,7 +112,7 @@ def serve(cluster, archive, keys):
     assert not missing, f"{archive} lacks {missing}"
 
 
-def main():
+def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--servers", default="etcd-3.4,consul,nomad,vault,vault-wal")
     parser.add_argument("--backups", type=int, default=100)
@@ -135,7 +137,7 @@ def main():
                     cluster.kill()
                 print(f"{name}: {tally}", flush=True)
 
-            def serve_all(name, cluster, backups):
+            def serve_all(name: str, cluster: Cluster, backups: list[Backup]) -> list[str]:
                 for backup in backups:
                     serve(cluster, *backup)
                 cluster.kill()

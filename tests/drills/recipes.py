@@ -22,7 +22,7 @@ PROJECT = Path(__file__).parents[2]
 class Machine:
     """A root with the files of the recipes, and the log of a Dkron server."""
 
-    def __init__(self, root):
+    def __init__(self, root: Path) -> None:
         self.root = root
         page = (PROJECT / "docs/operations.md").read_text()
         page = re.sub(r'(?<=[ "=])/(?=(var|etc|usr|data|backup)\b)', f"{root}/", page)
@@ -38,54 +38,54 @@ class Machine:
         self.run(f"ln -s {shutil.which('raftlog')} usr/bin/raftlog")
         self.log = root / "var/lib/dkron/raft/raft.db"
 
-    def run(self, script, code=0):
+    def run(self, script: str, code: int = 0) -> str:
         settings = {"RESTIC_REPOSITORY": f"{self.root}/restic", "RESTIC_PASSWORD": "x", "RESTIC_CACHE_DIR": f"{self.root}/cache"}
         done = subprocess.run(["bash", "-c", script], cwd=self.root, env=os.environ | settings, capture_output=True, text=True, check=False)
         assert done.returncode == code, f"{script}: exit {done.returncode}\n{done.stdout}{done.stderr}"
         return done.stdout + done.stderr
 
-    def command(self, unit, key):
+    def command(self, unit: str, key: str) -> str:
         return re.search(rf"(?m)^{key}=(.*)", self.recipes[f"/etc/systemd/system/{unit}"])[1]
 
-    def container(self, recipe):
+    def container(self, recipe: str) -> str:
         return "raftlog " + " ".join(json.loads(re.search(r"args: (.*)", self.recipes[recipe])[1]))
 
 
-def nightly(machine):
+def nightly(machine: Machine) -> None:
     assert machine.run(machine.command("raft-backup.service", "ExecStart")) == ""
     machine.run("raftlog verify --strict var/backups/raft/*.tar.zst")
 
 
-def units(machine):
+def units(machine: Machine) -> None:
     machine.run("printf '[Service]\\nExecStart=/bin/true\\n' > etc/systemd/system/dkron.service")
     machine.run("cd etc/systemd/system && systemd-analyze verify ./raft-backup.timer ./raft-backup.service ./dkron.service")
 
 
-def with_age(machine):
+def with_age(machine: Machine) -> None:
     machine.run("age-keygen -o raft-backup.key && age-keygen -y raft-backup.key > etc/raft-backup.pub")
     assert "sound" in machine.run(machine.recipes["with age"])
 
 
-def with_restic(machine):
+def with_restic(machine: Machine) -> None:
     machine.run("restic init")
     assert "sound" in machine.run(machine.recipes["with restic"])
 
 
-def alert(machine):
+def alert(machine: Machine) -> None:
     """The real Prometheus scrapes the file, and judges the rules."""
 
     class Files(http.server.SimpleHTTPRequestHandler):
-        def log_message(self, *_):
+        def log_message(self, *_: object) -> None:
             pass
 
-    def ask(query):
+    def ask(query: str) -> list[dict]:
         try:
             with urllib.request.urlopen(f"http://127.0.0.1:{port}/api/v1/query?query={query}") as answer:
                 return json.load(answer)["data"]["result"]
         except OSError:
             return []
 
-    def alerts():
+    def alerts() -> list[str]:
         return [it["metric"]["alertname"] for it in ask("ALERTS")]
 
     machine.run("usr/local/bin/raft-metrics")
@@ -108,7 +108,7 @@ def alert(machine):
         server.wait()
 
 
-def stopped(machine):
+def stopped(machine: Machine) -> None:
     before_start = machine.command("dkron.service.d/raftlog.conf", "ExecStartPre")
     init = machine.container("in the pod of the server")
     machine.run(f"{init} && {before_start} && cp -r var/lib/dkron/. data && {init}")
@@ -119,7 +119,7 @@ def stopped(machine):
     machine.run(init, 1)
 
 
-def main():
+def main() -> None:
     with tempfile.TemporaryDirectory() as temporary:
         machine = Machine(Path(temporary))
         recipes = [(nightly, "sh"), (units, "systemd-analyze"), (with_age, "age"), (with_restic, "restic"), (alert, "prometheus")]

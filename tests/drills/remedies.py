@@ -60,7 +60,8 @@ class Operator:
             self.write_yaml()
         self.follow(remedy["steps"])
         following = start_of(self.ask("verify", self.path)).get("remedy")
-        if following and following != remedy and rounds:
+        # `verify` goes on naming a loss that the operator has accepted.
+        if following and rounds and not (name in GOING_ON and following["name"] in GOING_ON):
             return self.carry_out(following, rounds - 1)
         return self.start()
 

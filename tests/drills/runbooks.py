@@ -11,6 +11,7 @@ import sys
 import tempfile
 import threading
 import time
+from collections.abc import Sequence
 from pathlib import Path
 
 from scene import Scene, Shape
@@ -21,7 +22,7 @@ from servers.cluster import ENVIRONMENT
 class Manager:
     """Stands in for a service manager. The script asks it by adding a line to a file, which keeps the order."""
 
-    def __init__(self, scene):
+    def __init__(self, scene: Scene) -> None:
         self.scene, self.cluster = scene, scene.cluster
         self.inbox = scene.root / "inbox"
         self.inbox.touch()
@@ -29,7 +30,7 @@ class Manager:
         self.stops = []
         threading.Thread(target=self.serve, daemon=True).start()
 
-    def serve(self):
+    def serve(self) -> None:
         with self.inbox.open() as orders:
             while self.inbox.exists():
                 if order := orders.readline():
@@ -38,7 +39,7 @@ class Manager:
                 else:
                     time.sleep(0.05)
 
-    def obey(self, action, node):
+    def obey(self, action: str, node: int) -> None:
         if action == "stop" and self.cluster.is_alive(node):
             others = sum(self.cluster.is_alive(it) for it in self.cluster.nodes if it != node)
             self.stops.append((node, others))
@@ -50,25 +51,25 @@ class Manager:
             self.cluster.start(node)
             threading.Thread(target=self.cluster.has_started, args=[node], daemon=True).start()
 
-    def render(self, name, form, flags):
+    def render(self, name: str, form: str, flags: Sequence[str]) -> Path:
         nodes = ",".join(f"n{node}={self.cluster.data(node)}" for node in self.cluster.nodes)
         path = self.scene.root / f"{name}-{form}.{'sh' if form == 'sh' else 'yml'}"
         path.write_bytes(subprocess.check_output(["raftlog", "runbook", name, "--nodes", nodes, "--render", form, *flags]))
         return path
 
-    def settings(self, name, node):
+    def settings(self, name: str, node: str) -> dict[str, str]:
         new, old = ("wal", "bolt") if name.endswith("wal") else ("bolt", "wal")
         orders = {"STOP": "stop", "START": new, "START_OLD": old}
         settings = {key: f"echo {action}-{node} >> {self.inbox}" for key, action in orders.items()}
         token = self.cluster.headers().get("X-Vault-Token", "")
         return settings | {"BACKUPS": str(self.scene.root / "backups"), "VAULT_TOKEN": token}
 
-    def run(self, name, *steps, flags=(), **changes):
+    def run(self, name: str, *steps: str, flags: Sequence[str] = (), **changes: str) -> tuple[int, str]:
         """Returns the exit code and the output of a runbook's script."""
         settings = {f"ADDRESS_{node}": f"http://{self.cluster.address(node)}" for node in self.cluster.nodes}
         return run(["sh", self.render(name, "sh", flags), *steps], settings | self.settings(name, "$NODE") | changes)
 
-    def play(self, name, *steps, flags=()):
+    def play(self, name: str, *steps: str, flags: Sequence[str] = ()) -> tuple[int, str]:
         """The same for its playbook, with the settings that an operator would edit in the inventory."""
         inventory = self.render(name, "inventory", flags)
         text = inventory.read_text().replace("ansible_become: true", f"ansible_connection: local\n    ansible_python_interpreter: {sys.executable}")
@@ -81,7 +82,7 @@ class Manager:
         return run(["ansible-playbook", "-i", inventory, self.render(name, "ansible", flags), *(f"--tags={it}" for it in steps)], {})
 
 
-def run(command, settings):
+def run(command: list[str | Path], settings: dict[str, str]) -> tuple[int, str]:
     done = subprocess.run(command, env=ENVIRONMENT | settings, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
     return done.returncode, done.stdout + done.stderr
 
@@ -89,12 +90,12 @@ def run(command, settings):
 class Load:
     """A client that writes without a break, to whichever node takes the write."""
 
-    def __init__(self, scene):
+    def __init__(self, scene: Scene) -> None:
         self.scene, self.is_over, self.longest_wait = scene, False, 0
         self.thread = threading.Thread(target=self.write, daemon=True)
         self.thread.start()
 
-    def write(self):
+    def write(self) -> None:
         cluster, since = self.scene.cluster, time.monotonic()
         while not self.is_over:
             key = f"key{len(self.scene.acknowledged):04}x"
@@ -105,12 +106,12 @@ class Load:
                 since = time.monotonic()
             time.sleep(0.05)
 
-    def end(self):
+    def end(self) -> None:
         self.is_over = True
         self.thread.join()
 
 
-def rolling(manager):
+def rolling(manager: Manager) -> None:
     scene, cluster = manager.scene, manager.cluster
     # START forgets the configuration: only that server may be lost, and the rollback brings it back.
     code, output = manager.run("vault-wal", flags=["--rolling"], START=f"echo bolt-$NODE >> {manager.inbox}")
@@ -140,7 +141,7 @@ def rolling(manager):
             )
 
 
-def through_and_back(manager):
+def through_and_back(manager: Manager) -> None:
     for name, *steps in [["vault-wal"], ["vault-wal", "rollback"], ["vault-wal"], ["vault-boltdb"], ["vault-boltdb", "rollback"]]:
         manager.scene.write_surely(20)
         code, output = manager.run(name, *steps)
@@ -149,7 +150,7 @@ def through_and_back(manager):
         print(f"{name} {' '.join(steps)}: all {len(manager.scene.acknowledged)} writes are there", flush=True)
 
 
-def finds_leader(manager):
+def finds_leader(manager: Manager) -> None:
     """The releases that can be installed cannot open raft-wal, but they answer the rolling script's questions."""
     name = f"{manager.scene.shape.server}-wal"
     assert manager.run(name, "ready", flags=["--rolling"])[0] == 0
@@ -159,14 +160,14 @@ def finds_leader(manager):
     too_old(manager)
 
 
-def too_old(manager):
+def too_old(manager: Manager) -> None:
     name = f"{manager.scene.shape.server}-wal"
     code, output = manager.run(name, "plan")
     assert code == 15 and "upgrade it" in output, output
     print(f"{name} plan: refuses this release")
 
 
-def main():
+def main() -> None:
     checks = [("vault", through_and_back), ("vault", rolling), ("consul", finds_leader), ("nomad", finds_leader)]
     for at, (name, check) in enumerate(checks):
         if sys.argv[1:] and check.__name__ not in sys.argv[1:]:
