@@ -133,6 +133,7 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
 json\t'One JSON object'
@@ -221,6 +222,7 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
 json\t'One JSON object'
@@ -391,6 +393,7 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
 json\t'One JSON object'
@@ -494,6 +497,7 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
 json\t'One JSON object'
@@ -574,6 +578,7 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
 json\t'One JSON object'
@@ -674,6 +679,7 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
 json\t'One JSON object'
@@ -783,6 +789,7 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
 json\t'One JSON object'
@@ -863,6 +870,7 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
 json\t'One JSON object'
@@ -939,6 +947,7 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
 json\t'One JSON object'
@@ -1021,6 +1030,7 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
 json\t'One JSON object'
@@ -1112,6 +1122,7 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
 json\t'One JSON object'
@@ -1139,7 +1150,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l strays -d 'F
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l keep -d 'For --strays: the name of the log to keep' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l patience -d 'For --strays: how long to wait for a log that is in use' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l in-use -d 'For the printed scripts: exit with 11 if a server has this log open' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l placeholder -d 'For the printed scripts: write a placeholder at LOG, so that the old program does not start' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l placeholder -d 'Only write a placeholder at LOG, so that the old program does not start' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"

@@ -58,7 +58,7 @@ fn the_smallest_files_are_read_in_both_readings() {
     assert_eq!(indexes("b.db", "loader"), [1, 2, 3, 4, 5, 6, 7, 10]);
     let state = inspected(&unpacked(named("a.db"), dir.path()), &[]);
     assert_eq!(state.stable["CurrentTerm"], "0807060504030201", "the bytes in the file");
-    let report = json(3, &["inspect", "--json", text(&dir.path().join("a.db"))]);
+    let report = json(0, &["inspect", "--json", text(&dir.path().join("a.db"))]);
     let stable = &report["result"]["groups"][0]["stable"]["CurrentTerm"];
     assert_eq!(stable["u64"], 0x0102_0304_0506_0708u64, "the number that these bytes mean");
 }
@@ -73,8 +73,7 @@ fn verify_reports_every_ghost_with_its_consequence() {
         let first = inspected(&path, &[]).entries.first().and_then(|one| one["index"].as_u64());
         let is_harmless = |ghost: &u64| first.is_some_and(|first| *ghost < first);
         let code = match bundled.ghosts {
-            [] => 0,
-            ghosts if ghosts.iter().all(is_harmless) => 3,
+            ghosts if ghosts.iter().all(is_harmless) => 0,
             _ => 1,
         };
         let report = json(code, &["verify", "--json", text(&path)]);
@@ -85,8 +84,8 @@ fn verify_reports_every_ghost_with_its_consequence() {
         for finding in report["findings"].as_array().expect("findings") {
             let index = finding["index"].as_u64();
             if finding["code"] == GHOST {
-                let is_warning = is_harmless(&index.expect("an index"));
-                let severity = if is_warning { "warning" } else { "error" };
+                let severity =
+                    if is_harmless(&index.expect("an index")) { "info" } else { "error" };
                 assert_eq!(finding["severity"], severity, "{}: {index:?}", bundled.file);
             }
         }
@@ -133,7 +132,7 @@ fn if_there_are_too_many_ghosts_to_list_only_a_harmful_one_causes_an_error() {
     let mut bytes = entries(&(1..=1_010).map(|index| (index, 1)).collect::<Vec<_>>());
     bytes.extend((1..=1_005).flat_map(|index| delete(index, index)));
     std::fs::write(&path, &bytes).expect("write");
-    json(3, &["verify", "--json", text(&path)]);
+    json(0, &["verify", "--json", text(&path)]);
     bytes.extend(delete(1_010, 1_010));
     std::fs::write(&path, &bytes).expect("write");
     json(1, &["verify", "--json", text(&path)]);
@@ -299,14 +298,14 @@ fn a_torn_tail_is_left_out_and_reported_with_its_consequence() {
         assert!(torn[0].1.contains("server refuses"), "{}", torn[0].1);
         let store = &report["result"]["stores"][0];
         assert!(store["torn_bytes"].as_u64().expect("bytes") > 0);
-        let records = expect_exit(3, &["inspect", "--records", text(&path)]).0;
+        let records = expect_exit(1, &["inspect", "--records", text(&path)]).0;
         assert!(records.contains("torn tail"), "{records}");
         // The converted file can be opened.
         let target = migrated(&path, "raft-fastlog", "whole", &["--accept", NO_TERM]);
         succeed(&["verify", "--alone", text(&target)]);
         std::fs::remove_file(target).expect("remove");
     }
-    let verdict = expect_exit(3, &["verify", text(&path)]).0;
+    let verdict = expect_exit(1, &["verify", text(&path)]).0;
     assert!(verdict.contains("findings to look at: "), "{verdict}");
     let zeros = [&whole[..], &[0; 5000]].concat();
     std::fs::write(&path, zeros).expect("write");
@@ -329,7 +328,7 @@ fn zeros_inside_an_entries_record_are_a_torn_tail() {
     torn.resize(whole + 4096, 0);
     bytes.extend(torn);
     std::fs::write(&path, &bytes).expect("write");
-    let report = json(3, &["inspect", "--json", text(&path)]);
+    let report = json(1, &["inspect", "--json", text(&path)]);
     assert_eq!(report["result"]["groups"][0]["last_index"], 2);
     let torn = findings(&report, TORN_TAIL);
     // The first of the three entries looks complete, but the zeros may have replaced its end.
@@ -445,7 +444,7 @@ fn repair_keeps_the_complete_entries_of_a_torn_last_record() {
     assert_eq!((code, &result["open_end"]), (4, &Value::Bool(true)), "{result:#}");
     assert!(result["mended"].as_array().is_none_or(Vec::is_empty), "{result:#}");
     assert_eq!(inspected(&out, &[]), inspected(&path, &[]).without(&[290]));
-    let (_, err) = expect_exit(3, &["verify", text(&dir.path().join("damaged"))]);
+    let (_, err) = expect_exit(1, &["verify", text(&dir.path().join("damaged"))]);
     assert!(err.contains("next: raftlog repair "), "{err}");
     // The last entry before the zeros may be incomplete. Each of these entries is 26 bytes.
     let mut zeros = entries(&[(1, 1), (2, 1), (3, 1), (4, 1)]);
@@ -531,7 +530,7 @@ fn the_file_of_an_interrupted_rewrite_is_a_leftover() {
     let left = path.with_file_name("raft.db.shrink");
     std::fs::write(&left, b"(").expect("write");
     for path in [dir.path().join("dkron-fastlog-single"), path] {
-        let report = json(3, &["verify", "--json", text(&path)]);
+        let report = json(1, &["verify", "--json", text(&path)]);
         let leftovers = findings(&report, LEFTOVER);
         assert_eq!(leftovers.len(), 1, "{report}");
         assert!(leftovers[0].1.contains("raft.db.shrink"), "{leftovers:?}");

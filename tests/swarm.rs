@@ -15,13 +15,15 @@ fn manager(name: &str, dir: &Path) -> PathBuf {
 fn a_sound_log_is_named_and_gets_no_warning() {
     let dir = tempfile::tempdir().expect("directory");
     let node = manager("sound", dir.path());
-    for path in [node.clone(), node.join("raft"), node.join("raft/wal-v3-encrypted")] {
+    // The fixture has only what is in `raft`.
+    for path in [node.join("raft"), node.join("raft/wal-v3-encrypted")] {
         let (code, report) = run_json(&["verify", text(&path)]);
         assert_eq!((code, problem_codes(&report)), (0, vec![]), "{report}");
         assert_eq!(report["source"]["layout"]["product"], "swarm");
     }
     assert!(
-        printed_by(0, &["inspect", text(&node)]).contains("payloads and members are encrypted")
+        printed_by(0, &["inspect", text(&node.join("raft"))])
+            .contains("payloads and members are encrypted")
     );
 }
 
@@ -29,7 +31,7 @@ fn a_sound_log_is_named_and_gets_no_warning() {
 fn a_torn_log_is_repaired() {
     let dir = tempfile::tempdir().expect("directory");
     manager("torn", dir.path());
-    let (code, out, err) = raftlog_in(dir.path(), &["repair", "torn", "--out", "repaired"]);
+    let (code, out, err) = raftlog_in(dir.path(), &["repair", "torn/raft", "--out", "repaired"]);
     assert!([0, 3].contains(&code) && !out.contains("etcdctl"), "{out}{err}");
     assert_eq!(inspect_entries(&dir.path().join("repaired"), &[], &[0]).len(), 28);
 }

@@ -35,6 +35,7 @@ pub fn fix(target: &str, input: &mut Input) {
         "fastlog" => return fix_fastlog(input),
         "etcd-wal" => return fix_etcd(input),
         "raft-engine" => return raft_engine::fix(input),
+        "dqlite" => return input.files.iter_mut().for_each(|(_, bytes)| fix_dqlite(bytes)),
         "rocksdb" => return rocksdb::fix(input),
         _ => {}
     }
@@ -48,6 +49,27 @@ pub fn fix(target: &str, input: &mut Input) {
         } else {
             fix_boltdb(bytes);
         }
+    }
+}
+
+/// A segment of dqlite is a version and batches. Each has a checksum of its header and one of its data.
+fn fix_dqlite(bytes: &mut [u8]) {
+    let checksum = |covered: &[u8]| {
+        let bit = |sum: u32, _| (sum << 1) ^ ((sum >> 31) * 0x04c1_1db7);
+        covered.iter().fold(0, |sum, byte| (0..8).fold(sum ^ u32::from(*byte) << 24, bit))
+    };
+    let fix_batch = |bytes: &mut [u8], at: usize| {
+        let count = u64_at(bytes, at + 8).filter(|count| (1..1 << 16).contains(count))? as usize;
+        let data = at + 16 + 16 * count;
+        let sizes = (0..count).map(|entry| u32_at(bytes, at + 28 + 16 * entry));
+        let end = data + sizes.sum::<Option<usize>>()?;
+        let sums = [checksum(bytes.get(at + 8..data)?), checksum(bytes.get(data..end)?)];
+        put(bytes, at, &sums.map(u32::to_le_bytes).concat());
+        Some(end)
+    };
+    let mut next = Some(8);
+    while let Some(at) = next {
+        next = fix_batch(bytes, at);
     }
 }
 

@@ -8,6 +8,7 @@ mod checksums;
 mod drive;
 mod input;
 mod mutate;
+mod summary;
 mod tool;
 
 use std::sync::OnceLock;
@@ -22,7 +23,7 @@ pub fn target() -> &'static str {
 
 /// Whether the target parses the fuzzer's raw bytes rather than the files of an [`Input`].
 fn takes_raw_bytes() -> bool {
-    matches!(target(), "payload" | "values")
+    matches!(target(), "payload" | "values" | "summary")
 }
 
 /// Reports that the current input violates a property. Panics, so that libFuzzer saves the input.
@@ -34,6 +35,7 @@ fn run(data: &[u8]) {
     match target() {
         "payload" => return drive::payload(data),
         "values" => return drive::values(data),
+        "summary" => return summary::run(data),
         _ => {}
     }
     let Some(mut input) = Input::decode(data) else { return };

@@ -138,6 +138,9 @@ fn add_store(corpus: &Path, name: &str, input: &Input) {
     let is_data_dir = opened.description.store != path;
     let target = if is_data_dir { "beside" } else { format.as_str() };
     save_input(corpus, target, name, &input.encode());
+    if let Some(summary) = crate::summary::of(&fs, &path) {
+        save_input(corpus, "summary", name, summary.as_bytes());
+    }
     if is_data_dir {
         return add_backup(corpus, name, &fs, &path);
     }

@@ -45,7 +45,7 @@ pub fn run(session: &Session, arguments: &Compare) -> Result<Exit> {
         answer.advice = nodes.iter().find_map(|node| node.read.as_ref().err()?.advice.clone());
         answer.next = next_steps(session, arguments, &comparison, &nodes);
         let untold = std::mem::take(&mut comparison.untold);
-        let Comparison { outcome, joint_groups, obstacles, .. } = comparison;
+        let Comparison { outcome, joint_groups, obstacles, compared_state, .. } = comparison;
         answer.text = cluster::full_text(
             &outcome.cluster,
             &joint_groups,
@@ -54,7 +54,10 @@ pub fn run(session: &Session, arguments: &Compare) -> Result<Exit> {
             session.out,
         );
         answer.findings = outcome.findings;
-        let located = Located::new(outcome.cluster, &nodes, untold);
+        let located = Located {
+            also_compared: compared_state,
+            ..Located::new(outcome.cluster, &nodes, untold)
+        };
         answer.text += &located.text();
         answer.result = Some(located);
         Ok(())

@@ -383,7 +383,7 @@ fn print_items(
     match arguments.records {
         true => {
             let options = RecordOptions { group: options.group.clone(), limit: options.limit };
-            inspect::show_records(store, &options, &mut |item| stream.record(&item), watch)
+            inspect::records(store, &options, &mut |item| stream.record(&item), watch)
         }
         false => inspect::show_entries(store, options, &mut |item| stream.entry(&item), watch),
     }

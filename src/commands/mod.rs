@@ -179,36 +179,49 @@ fn dispatch(session: &Session, command: Command) -> Result<Exit> {
     let with_output = |output, messages| {
         session.with_flags(&StoreArgs { output, messages, ..StoreArgs::default() })
     };
-    match command {
+    let plain = |flags, nodes: &[&PathBuf]| session.with_flags(flags).for_nodes(nodes);
+    let with_archive =
+        |flags, nodes: &[&PathBuf]| session.with_fastlog_archive(flags).for_nodes(nodes);
+    match &command {
         Command::Inspect(given) => {
-            inspect::run(&session.with_fastlog_archive(&given.store).with_live(given.live), &given)
+            inspect::run(&with_archive(&given.store, &[&given.path])?.with_live(given.live), given)
         }
         Command::Verify(given) => {
-            verify::run(&session.with_fastlog_archive(&given.store).with_live(given.live), &given)
+            let session = with_archive(&given.store, &Vec::from_iter(&given.paths))?;
+            verify::run(&session.with_live(given.live), given)
         }
         Command::Migrate(given) => {
-            migrate::run(&session.with_fastlog_archive(&given.store), &given)
+            migrate::run(&with_archive(&given.store, &Vec::from_iter(&given.source))?, given)
         }
-        Command::Compact(given) => compact::run(&session.with_flags(&given.store), &given),
+        Command::Compact(given) => compact::run(&plain(&given.store, &[&given.source])?, given),
         Command::Backup(given) => {
-            backup::run(&session.with_flags(&given.store).with_live(given.live), &given)
+            backup::run(&plain(&given.store, &[&given.path])?.with_live(given.live), given)
         }
         Command::Summary(given) => {
-            summary::run(&session.with_flags(&given.store).with_live(given.live), &given)
+            summary::run(&plain(&given.store, &[&given.path])?.with_live(given.live), given)
         }
-        Command::Restore(given) => restore::run(&with_output(given.output, given.messages), &given),
-        Command::Diff(given) => diff::run(&session.with_fastlog_archive(&given.store), &given),
-        Command::Simulate(given) => simulate::run(&session.with_flags(&given.store), &given),
-        Command::Compare(given) => compare::run(&session.with_flags(&given.store), &given),
-        Command::Recover(given) => recover::run(&session.with_flags(&given.compare.store), &given),
-        Command::Repair(given) => repair::run(&session.with_flags(&given.store), &given),
-        Command::Runbook(given) => runbook::run(session, &given),
-        Command::Bench(given) => bench::run(&with_output(given.output, given.messages), &given),
-        Command::Formats { output } => formats::run(&with_output(output, MessageArgs::default())),
+        Command::Restore(given) => restore::run(&with_output(given.output, given.messages), given),
+        Command::Diff(given) => {
+            diff::run(&with_archive(&given.store, &[&given.a, &given.b])?, given)
+        }
+        Command::Simulate(given) => {
+            simulate::run(&plain(&given.store, &Vec::from_iter(&given.path))?, given)
+        }
+        Command::Compare(given) => {
+            compare::run(&plain(&given.store, &Vec::from_iter(&given.nodes))?, given)
+        }
+        Command::Recover(given) => recover::run(
+            &plain(&given.compare.store, &Vec::from_iter(&given.compare.nodes))?,
+            given,
+        ),
+        Command::Repair(given) => repair::run(&plain(&given.store, &[&given.source])?, given),
+        Command::Runbook(given) => runbook::run(session, given),
+        Command::Bench(given) => bench::run(&with_output(given.output, given.messages), given),
+        Command::Formats { output } => formats::run(&with_output(*output, MessageArgs::default())),
         Command::Explain { topic } => explain::run(session, topic.as_deref()),
-        Command::Schema { name } => schema::run(session, &name),
-        Command::Completions { shell } => completions::run(session, shell),
-        Command::Man { dir } => man::run(session, &dir),
+        Command::Schema { name } => schema::run(session, name),
+        Command::Completions { shell } => completions::run(session, *shell),
+        Command::Man { dir } => man::run(session, dir),
     }
 }
 

@@ -228,11 +228,10 @@ fn next_steps(context: &Context, judged: &Judged) -> Vec<Step> {
     };
     let steps =
         advice.filter(is_new).map(|advice| remedy::told(advice, &context.redb_flags()).steps);
-    next_step(context, judged)
-        .map(Step::run)
-        .into_iter()
-        .chain(steps.into_iter().flatten())
-        .collect()
+    let then = judged.start.iter().flat_map(|start| &start.then);
+    let then = then.flat_map(|advice| remedy::told(advice, &context.redb_flags()).steps);
+    let first = next_step(context, judged).map(Step::run);
+    first.into_iter().chain(steps.into_iter().flatten()).chain(then).collect()
 }
 
 /// The command to suggest next. The command either salvages the log, fixes the most severe finding,

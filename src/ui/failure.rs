@@ -279,12 +279,15 @@ impl Context {
 
     /// The `--redb-*` flags from the command line, each with a leading space.
     pub fn redb_flags(&self) -> String {
+        const WAL_DIR: &str = "--wal-dir";
+        let is_wal_dir = |it: &&OsString| it.as_encoded_bytes().starts_with(WAL_DIR.as_bytes());
+        let has_one_wal_dir = self.arguments.iter().filter(is_wal_dir).count() == 1;
         let mut flags = String::new();
         let mut arguments = self.arguments.iter();
         while let Some(argument) = arguments.next() {
             let text = argument.to_string_lossy();
             let flag = text.split_once('=').map_or(&*text, |(flag, _)| flag);
-            if !REDB_FLAGS.contains(&flag) {
+            if !REDB_FLAGS.contains(&flag) && !(flag == WAL_DIR && has_one_wal_dir) {
                 continue;
             }
             flags.push_str(&format!(" {}", quoted(argument)));

@@ -1,6 +1,7 @@
 //! Flags that several commands share, and parsers for flag values.
 
 use std::path::Path;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
@@ -69,6 +70,9 @@ pub struct MessageArgs {
 pub struct StoreArgs {
     #[command(flatten)]
     pub redb: RedbArgs,
+    /// The directory that etcd's flag of this name gives; once for each node, in their order
+    #[arg(long, value_name = "DIR", hide_short_help = true)]
+    pub wal_dir: Vec<PathBuf>,
     /// Wait this long for a store that is in use: 500ms, 5s, 2m
     #[arg(long, value_name = "TIME", default_value = "0s", value_parser = duration)]
     #[arg(hide_short_help = true)]

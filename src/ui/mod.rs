@@ -15,4 +15,5 @@ pub(crate) mod replacement;
 pub mod report;
 pub(crate) mod session;
 pub(crate) mod step;
+mod wal_dir;
 pub(crate) mod when;

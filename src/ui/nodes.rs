@@ -62,6 +62,9 @@ pub struct Located<T> {
     /// What the summaries cannot tell.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub cannot_tell: Vec<Untold>,
+    /// What was compared besides the logs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub also_compared: Option<&'static str>,
 }
 
 impl<T> Located<T> {
@@ -70,6 +73,7 @@ impl<T> Located<T> {
             value,
             homes: nodes.iter().filter_map(|node| node.home.clone()).collect(),
             cannot_tell,
+            also_compared: None,
         }
     }
 
@@ -101,7 +105,9 @@ impl<T> Located<T> {
         });
         let more = untold.len().checked_sub(SHOWN).filter(|more| *more > 0);
         let more = more.map(|more| format!("and {more} more such ranges, which --json lists"));
-        homes
+        let also = self.also_compared.map(|what| format!("compared: the logs and the {what}"));
+        also.into_iter()
+            .chain(homes)
             .chain(told)
             .chain(more)
             .map(|line| words::escaped_except_backslashes(&line) + "\n")

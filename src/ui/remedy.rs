@@ -518,7 +518,8 @@ fn restoring(lost: LostFile, otherwise: WithoutBackup) -> (&'static str, String)
         }
         WithoutBackup::NewMember(command, applied) => format!(
             ". This is the only member, so you can also make a new member from the store, with \
-             `{command}` and --skip-hash-check: the store has everything that was applied, up to {applied}"
+             `{command}` and --skip-hash-check (from 3.5.10 on also --bump-revision 1000000000 \
+             --mark-compacted): the store has everything that was applied, up to {applied}"
         ),
         WithoutBackup::Nothing => {
             ". This is the only member, so no other node has the data".to_owned()

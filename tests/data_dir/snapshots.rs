@@ -311,7 +311,7 @@ fn the_newest_snapshot_is_found_among_very_many() {
         write_snapshot(&dir.join("raft"), (1, index), &["n1"]);
     }
     let (code, report) = run_json(&["verify", text(&dir)]);
-    assert_eq!(code, 3, "{:?}", findings(&report));
+    assert_eq!(code, 0, "{:?}", findings(&report));
     assert!(findings(&report).iter().all(|(code, _)| code == LEFTOVER), "{report}");
 }
 

@@ -104,7 +104,7 @@ const TABLE: [Row; 33] = [
     ("bytes behind the snapshot", |n| zero(&closed(n, 213, 226), 60..500), Refuses, Some("repair"), Some(212)),
     ("hole behind the snapshot", |n| remove(n, &["0000000000000213"]), Refuses, Some("repair"), Some(212)),
     ("overlap", |n| { fs::copy(closed(n, 227, 238), closed(n, 227, 232)).expect("copied"); cut(&closed(n, 227, 232), 6 * BATCH + 8) }, Refuses, Some("move-away"), Some(248)),
-    ("all segments missing", |n| remove(n, &["0", "open-"]), Drops(201), Some("start"), None),
+    ("all segments missing", |n| remove(n, &["0", "open-"]), Drops(201), Some("restore-or-continue"), None),
     ("bit in the snapshot", |n| flip(&n.join(SNAPSHOT), 2500), Refuses, Some("move-away"), Some(248)),
     ("snapshot cut", |n| cut(&n.join(SNAPSHOT), 2555), Refuses, Some("move-away"), Some(248)),
     ("bit in its meta", |n| flip(&n.join(META), 45), Refuses, Some("move-away"), Some(248)),

@@ -51,13 +51,12 @@ fn etcds_leftover_files_are_not_part_of_the_log() {
     assert_eq!((code, codes), leftovers(2), "{out}");
     let report: Value = serde_json::from_str(&out).expect("JSON");
     assert_eq!(report["result"]["stores"][0]["entries"], 20);
-    // A copy that etcd's repair left in the log directory adds one more warning. A segment that
-    // etcd has preallocated adds no warning, because its finding has the severity `info`.
+    // Neither the copy that etcd's repair has left nor a preallocated segment adds a warning.
     fs::write(wal.join("0000000000000000-0000000000000000.wal.broken"), b"x").expect("written");
     fs::write(wal.join("1.tmp"), [0; 64]).expect("written");
     fs::create_dir(wal.join("wal.tmp")).expect("directory");
     let (code, codes, out) = verify(&data);
-    assert_eq!((code, codes), leftovers(3), "{out}");
+    assert_eq!((code, codes), leftovers(2), "{out}");
 }
 
 #[test]

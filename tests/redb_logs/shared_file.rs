@@ -394,11 +394,9 @@ fn keys_of_the_file_win_unless_the_log_cannot_continue_its_state() {
     let error = refused_for("stale-state-machine", &log, &back, &flags);
     let message = error["message"].as_str().unwrap();
     assert!(message.contains("up to 29 are applied") && message.ends_with("up to 30"), "{message}");
-    migrate_and_check(
-        &log,
-        &back,
-        &[&flags[..], &["--allow-loss", "stale-state-machine"]].concat(),
-    );
+    let allowed = ["migrate", text(&log), text(&back), "--allow-loss", "stale-state-machine"];
+    support::succeed(&[&allowed[..], &flags].concat());
+    assert!(support::expect_exit(3, &["verify", text(&back)]).0.contains("R118"));
 
     let (apart, unused) = (place(&dir, "apart"), place(&dir, "unused"));
     write_redb(&apart, &[], &[("sm_meta", vec![("last_applied_log", log_id(29))])]);

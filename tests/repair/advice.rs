@@ -270,7 +270,7 @@ fn verify_names_the_next_step_for_the_worst_of_several_stores() {
     let warned = raft_fastlog::unpacked(raft_fastlog::named("plain.db"), dir.path());
     let damaged = dir.path().join("damaged.db");
     let mut bytes = fs::read(&warned).expect("the log");
-    fs::write(&warned, [&bytes[..], &[0; 100]].concat()).expect("written");
+    fs::write(dir.path().join("plain.db.shrink"), "left over").expect("written");
     // A record begins at this byte.
     bytes[769] = b'x';
     fs::write(&damaged, bytes).expect("written");

@@ -288,7 +288,7 @@ fn verify_and_migrate_name_the_repair_command() {
     let intact = std::fs::read(support::raft_fastlog::unpacked(log, dir.path())).expect("fixture");
     std::fs::write(&torn, &intact[..intact.len() - 3]).expect("torn");
     let (code, _, err) = result_of(&raftlog(["verify", text(&torn)]));
-    assert_eq!(code, 3, "{err}");
+    assert_eq!(code, 1, "{err}");
     let migrate = format!("raftlog migrate {0} {0}.new --to raft-fastlog", text(&torn));
     assert!(err.contains(&migrate), "{err}");
     let (code, _, err) = result_of(&raftlog(migrate.split(' ').skip(1)));

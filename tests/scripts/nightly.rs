@@ -67,7 +67,7 @@ fn a_backup_tells_its_date_its_node_and_its_last_index() {
 fn a_check_before_the_start_stops_only_for_errors() {
     let shell = Shell::new();
     shell.write_log(&[b"one"]);
-    shell.run(3, "mkdir -p new/{lost+found,raft} n/.raftlog.partial && touch new/.keep && printf '[' >> f.db && raftlog verify f.db");
+    shell.run(3, "mkdir -p new/{lost+found,raft} n/.raftlog.partial && touch new/.keep && echo left > f.db.shrink && raftlog verify f.db");
     shell.run(0, "raftlog verify --before-start f.db new");
     shell.says(12, "raftlog verify --before-start n", "unfinished");
     shell.run(10, "raftlog verify --before-start misspelt");

@@ -25,6 +25,7 @@ pub fn unpack(name: &str, dir: &Path) {
         "embedding",
         "owners",
         "troubles",
+        "pasts",
     ];
     if let Some(tar) = folders.map(archive).into_iter().find(|tar| tar.is_file()) {
         tar::Archive::new(&inflated(&tar)[..]).unpack(dir).expect("unpack");

@@ -1,6 +1,9 @@
 //! Data directories on which raftlog once gave wrong advice.
 
+mod dkron;
 mod drilled_servers;
+mod etcd_pasts;
+mod files_beside;
 mod other_servers;
 
 use std::path::PathBuf;
@@ -20,6 +23,9 @@ impl Case {
         let temp = tempfile::tempdir().unwrap();
         archives::unpack(name, temp.path());
         let own = temp.path().join(name);
+        let own =
+            if own.exists() { own } else { temp.path().join(name.trim_start_matches("etcd-")) };
+        let own = if own.is_file() { temp.path().to_owned() } else { own };
         Case { dir: if own.exists() { own } else { temp.path().to_owned() }, _temp: temp }
     }
 
@@ -38,6 +44,23 @@ impl Case {
     fn json(&self, command: &str) -> Value {
         let arguments: Vec<&str> = command.split(' ').chain(["--json"]).collect();
         serde_json::from_str(&raftlog_in(&self.dir, &arguments).1).unwrap()
+    }
+
+    /// The answer, whether it starts at all, and the name and the loss of the remedy.
+    fn verdict(&self, node: &str) -> String {
+        let start = self.start(node);
+        let words = [
+            &start["answer"],
+            &start["starts"],
+            &start["remedy"]["name"],
+            &start["remedy"]["loses"],
+        ];
+        words.iter().filter_map(|word| word.as_str()).collect::<Vec<_>>().join(" ")
+    }
+
+    fn remove(&self, path: &str) {
+        let path = self.dir.join(path);
+        std::fs::remove_file(&path).or_else(|_| std::fs::remove_dir_all(&path)).unwrap();
     }
 
     /// What `verify` says about the start of a node.

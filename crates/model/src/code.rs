@@ -95,6 +95,9 @@ rules! {
     UNCHECKED 128, Info, "data that cannot be checked, because the format has no checksum or no lock";
     WASTED_SPACE 129, Info, "files that take space, and why";
     HARMFUL_START 130, Warning, "the next start does harm";
+    ALARM 131 like REFUSED_DATA, Warning, "an alarm that makes the server refuse requests";
+    NO_ACCESS 132 like REFUSED_DATA, Warning, "a file that the server's user cannot open";
+    STATES_DIFFER 133 like STATE_MISMATCH, Error, "nodes that have applied the same entries hold different data";
 }
 
 impl Rule {

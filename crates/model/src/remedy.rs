@@ -135,6 +135,8 @@ pub enum RepairEffect {
     Completes,
     /// It writes a directory that has every entry up to this one.
     Reaches(LogIndex),
+    /// It writes a new list of free pages.
+    RenewsFreelist,
     /// It finds the segments that no list names.
     FindsSegments,
     /// It makes a new list of segments. Term and vote are in this file, or lost.

@@ -40,7 +40,7 @@ pub(crate) mod target {
 }
 
 impl From<Examined> for Checked {
-    fn from(Examined { findings, checked_bytes, torn_bytes, counts }: Examined) -> Checked {
+    fn from(Examined { findings, checked_bytes, torn_bytes, counts, .. }: Examined) -> Checked {
         let faults = findings.iter().map(Fault::from).collect();
         Checked { faults, checked_bytes, torn_bytes, counts }
     }

@@ -224,7 +224,7 @@ pub fn procedure_of(remedy: &Remedy) -> Option<Remedy> {
         Remedy::AddMemberAgain => etcd::add_member_again(),
         Remedy::NewMember { is_only_member } => etcd::new_member(*is_only_member),
         Remedy::MemberFromStore { command, store, peer, applied } => {
-            etcd::only_member(command, store, peer, *applied)
+            etcd::only_member(command, store, peer, *applied, Default::default())
         }
         Remedy::MoveAway(obstacle, paths) => etcd::moving_away(*obstacle, paths)?,
         Remedy::NewReplica => tikv::new_replica(),

@@ -18,6 +18,8 @@ compile_error!(
 mod compat;
 #[doc(hidden)]
 pub mod full;
+#[doc(hidden)]
+pub mod graft;
 mod locks;
 #[cfg(unix)]
 pub mod os;

@@ -44,8 +44,13 @@ pub(crate) fn full_text(
             nodes.iter().map(|node| after_start(node, verdict, obstacle(node), damage)).collect();
         text.push_str(&verdict_text((verdict, joint), &nodes, has_left_out, &starts, paint));
     }
-    if !cluster.not_comparable.is_empty() {
-        let fields = cluster.not_comparable.join(", ");
+    let fields = cluster.not_comparable.iter().map(String::as_str);
+    let (payload, fields): (Vec<_>, Vec<_>) = fields.partition(|field| *field == "payload");
+    if !payload.is_empty() {
+        text.push_str("compared: index, term and kind, but not the contents, which each node encrypts by itself\n");
+    }
+    if !fields.is_empty() {
+        let fields = fields.join(", ");
         text.push_str(&format!(
             "not compared, because a node's format does not store it: {fields}\n"
         ));

@@ -188,24 +188,18 @@ mod tests {
     fn the_page_lists_exactly_the_topics_each_with_cause_risk_and_remedy() {
         let headings: Vec<&str> =
             PAGE.lines().filter_map(|line| line.strip_prefix("### ")).collect();
-        let wanted: Vec<String> = Topic::all()
-            .into_iter()
-            .map(|topic| match topic {
-                Topic::Rule(code) => format!("{code}: {}", code.title()),
-                Topic::Check(check) => format!("{check}: {}", check.title()),
-                _ => topic.heading_start(),
-            })
-            .collect();
-        assert_eq!(headings, wanted, "headings of docs/codes.md");
-        for topic in Topic::all() {
-            let Explanation { cause, risk, remedy } = topic.explanation();
+        let rules = Rule::ALL.iter().map(|rule| format!("{rule}: {}", rule.title()));
+        let others = Topic::all().into_iter().filter_map(|topic| match topic {
+            Topic::Rule(_) => None,
+            Topic::Check(check) => Some(format!("{check}: {}", check.title())),
+            _ => Some(topic.heading_start()),
+        });
+        assert_eq!(headings, rules.chain(others).collect::<Vec<_>>(), "headings of docs/codes.md");
+        for start in headings.iter().filter_map(|heading| heading.split(':').next()) {
+            let Explanation { cause, risk, remedy } = Explanation::under(start);
             assert!(!risk.contains('\n'), "error messages print the risk as one line: {risk}");
             for words in [cause, risk, remedy] {
-                assert!(
-                    words.len() > 4 && words.ends_with('.'),
-                    "{}: {words:?}",
-                    topic.heading_start()
-                );
+                assert!(words.len() > 4 && words.ends_with('.'), "{start}: {words:?}");
             }
         }
     }
@@ -215,7 +209,7 @@ mod tests {
         let wrapped = wrap_with_list("Two cases:\n  - one two three\n  - four", 10);
         assert_eq!(wrapped, "Two cases:\n- one two\n  three\n- four");
         let text = Topic::Rule(Code::DOUBTFUL_MEMBERS).text(Paint::PLAIN);
-        assert_eq!(text.matches("\n          - ").count(), 5, "{text}");
+        assert_eq!(text.matches("\n          - ").count(), 6, "{text}");
     }
 
     #[test]

@@ -185,6 +185,10 @@ fn next_step(repair: &Repair, advice: &Advice) -> String {
         Remedy::StartOnSnapshot(..) => {
             format!("no server can use this log, and this node is the only voter. {advice}")
         }
+        Remedy::Rejoin(_) if repair.format == crate::store::Format::Redb.as_str() => format!(
+            "no server can use this log: it ends before its commit index, so `verify` finds R105 in it. \
+             {advice}. Use the new log only to read entries from it"
+        ),
         Remedy::Rejoin(_) => format!(
             "no server can use this log: hashicorp/raft fails with \"log not found\". {advice}. Use the \
              new log only to read entries from it"

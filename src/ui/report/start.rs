@@ -4,6 +4,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::backup::{GroupNote, Manifest};
+use crate::model::Remedy;
 use crate::ui::remedy::{self, Told};
 use crate::ui::report::table::detail;
 use crate::ui::report::{Advised, Paint, StoreVerdict, words};
@@ -81,8 +82,19 @@ impl BackupNote {
 
 impl VerdictWithStart {
     pub(crate) fn new(verdict: StoreVerdict, start: Option<Start>, flags: &str) -> Self {
-        let told =
-            |start: &Start| -> Option<Told> { Some(remedy::told(start.advice.as_ref()?, flags)) };
+        let told = |start: &Start| -> Option<Told> {
+            let mut told = remedy::told(start.advice.as_ref()?, flags);
+            let is_start = matches!(
+                start.advice.as_ref()?.remedy,
+                Remedy::Start(_) | Remedy::StartOnSnapshot(..)
+            );
+            // A script must not take this for leave to start: a backup may have more.
+            if is_start && start.answer == Answer::No {
+                told.name = "restore-or-continue";
+            }
+            told.steps.extend(start.then.iter().flat_map(|then| remedy::told(then, flags).steps));
+            Some(told)
+        };
         VerdictWithStart {
             verdict,
             backup: None,
@@ -92,7 +104,8 @@ impl VerdictWithStart {
 }
 
 pub(crate) fn text(start: &Start, paint: Paint) -> String {
-    let server = start.server.unwrap_or("the program");
+    let mut server = start.server.unwrap_or("the program").to_owned();
+    server.extend(start.directory.as_ref().map(|dir| format!(" on {}", words::path(dir))));
     let answer = match (start.answer, start.starts) {
         (Answer::Yes, _) => {
             format!("{}: {server} will start, with all its data", paint.good("yes"))
@@ -105,10 +118,7 @@ pub(crate) fn text(start: &Start, paint: Paint) -> String {
             format!("{}: {server} will either not start, or not have all its data", paint.bad("NO"))
         }
         (Answer::Unknown, Answer::Yes) => {
-            format!(
-                "{}: {server} will start, but may lack its last entries",
-                paint.warning("unknown")
-            )
+            format!("{}: {server} will start, but {}", paint.warning("unknown"), start.caveat)
         }
         (Answer::Unknown, _) => paint.warning("unknown"),
     };

@@ -8,10 +8,10 @@ use crate::archive::{FileReader, Unpacker};
 use crate::backup::manifest::MANIFEST_NAME;
 use crate::backup::progress::Progress;
 use crate::backup::read::{Halt, Input, read_through};
-use crate::backup::{Checked, Error, io_error};
-use crate::event::{Observer, Phase};
-use crate::model::IoError;
-use crate::store::etcd_wal::read_etcdctl_backup;
+use crate::backup::{Checked, Error, Foreign, io_error};
+use crate::event::{Meter, Observer, Phase};
+use crate::model::{Finding, IoError, Rule};
+use crate::store::etcd_wal::{check_etcdctl_backup, read_etcdctl_backup};
 use crate::store::{Level, StoreError};
 use crate::vfs::{FileKind, Fs, OpenMode};
 
@@ -27,7 +27,16 @@ pub fn verify(
     level: Level,
     observer: &mut dyn Observer,
 ) -> Result<Checked, Error> {
-    verify_input(file_input(fs.as_ref(), path)?, level, observer)
+    let mut checked = verify_input(file_input(fs.as_ref(), path)?, level, observer)?;
+    let is_intact_database =
+        matches!(checked.foreign, Some(Foreign::Etcd(_))) && checked.findings.errors() == 0;
+    if is_intact_database && level.reads_whole(checked.archive_bytes) {
+        let check =
+            |progress: &mut dyn FnMut(u64) -> _| check_etcdctl_backup(fs.as_ref(), path, progress);
+        let faults = Meter::over(Phase::Verifying, checked.archive_bytes, observer, check);
+        checked.findings.extend(faults.map_err(|_| Error::Cancelled)??);
+    }
+    Ok(checked)
 }
 
 /// As [`verify`], for an archive in a stream.
@@ -40,7 +49,13 @@ pub fn verify_stream(
     observer: &mut dyn Observer,
 ) -> Result<Checked, Error> {
     let input = Input { source, path: Path::new("-"), archive_bytes: None, database: None };
-    verify_input(input, level, observer)
+    let mut checked = verify_input(input, level, observer)?;
+    if matches!(checked.foreign, Some(Foreign::Etcd(_))) {
+        let found = "only the SHA-256 was checked. The pages and values of a database can be checked \
+                     in a file, but not in a stream";
+        checked.findings.push(Finding::note(Rule::UNCHECKED, found));
+    }
+    Ok(checked)
 }
 
 fn verify_input(

@@ -21,6 +21,9 @@ const SUMS_NAME: &str = "SHA256SUMS";
 /// Vault and OpenBao add a second copy of `SHA256SUMS`, encrypted with a cluster key.
 const SEALED_NAME: &str = "SHA256SUMS.sealed";
 
+/// They also give every snapshot this id.
+const SEALED_ID: &str = "bolt-snapshot";
+
 /// The magic number at offset 16 of every BoltDB file.
 const BOLT_MAGIC: [u8; 4] = [0xed, 0xda, 0x0c, 0xed];
 /// Number of leading bytes needed to recognise a BoltDB file.
@@ -210,7 +213,19 @@ impl<'s> Snapshot<'s> {
         };
         let text = |name| self.member(name).and_then(|member| member.text.as_deref());
         let sums = text(SUMS_NAME).unwrap_or_default();
-        let sealed = self.member(SEALED_NAME).is_some();
+        let meta = read_meta(text(META_NAME).unwrap_or_default());
+        let seal_bytes = self.member(SEALED_NAME).map(|seal| seal.size_bytes);
+        let sealed = seal_bytes.is_some() || meta.as_ref().is_ok_and(|meta| meta.id == SEALED_ID);
+        if sealed && seal_bytes.unwrap_or_default() == 0 {
+            let found = format!(
+                "{SEALED_NAME} is {}. An ordinary restore of such a file ends {} with a panic{}",
+                if seal_bytes.is_some() { "empty" } else { "missing" },
+                SavedForm::Sealed.servers().first().map_or("the server", |it| it.name),
+                if seal_bytes.is_some() { "" } else { "; only one with -force is accepted" },
+            );
+            let expected = format!("{SUMS_NAME}, encrypted with a key of the cluster");
+            add_fault(SEALED_NAME, FaultKind::Rule { expected, found });
+        }
         let mut unlisted = vec![META_NAME, STATE_NAME];
         for line in String::from_utf8_lossy(sums).lines() {
             let Some((expected, name)) = line.split_once(char::is_whitespace) else { continue };
@@ -229,7 +244,6 @@ impl<'s> Snapshot<'s> {
                 add_fault(name, FaultKind::Checksum { what: "a file's SHA-256", expected, found });
             }
         }
-        let meta = read_meta(text(META_NAME).unwrap_or_default());
         // A server's snapshot directory, packed with `tar`, has a CRC-64 instead of `SHA256SUMS`.
         let has_sums = self.member(SUMS_NAME).is_some();
         let is_directory = !has_sums && meta.as_ref().is_ok_and(|meta| meta.crc.is_some());

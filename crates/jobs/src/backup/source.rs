@@ -81,7 +81,8 @@ fn describe_without_log(path: &Path, error: &OpenError) -> Option<Recognised> {
             description
         }
         (None, Some((server, _))) => {
-            Recognised::of(&path.join(server.raft_state.first()?), server.stores.first()?.format)
+            let log = server.raft_state.first().or(server.homes.first().map(|home| &home.path))?;
+            Recognised::of(&path.join(log), server.stores.first()?.format)
         }
         (None, None) => return None,
     };

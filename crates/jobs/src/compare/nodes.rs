@@ -489,9 +489,13 @@ fn compare_logs(
             findings.push(fault.clone());
         }
     }
+    let mut has_outdated_voters = false;
     for node in nodes {
         let logs = groups.iter().filter_map(|group| node.content.log(group));
-        findings.extend(logs.filter_map(|log| outdated_voters_warning(node.path, log)));
+        for warning in logs.filter_map(|log| outdated_voters_warning(node.path, log)) {
+            has_outdated_voters = true;
+            findings.push(warning);
+        }
     }
     let mut outcome = Outcome { cluster, findings, unreadable };
     objections.into_iter().for_each(|objection| objections::apply(objection, &mut outcome));
@@ -499,7 +503,18 @@ fn compare_logs(
         Recovers::OwnWay(way) => Some(way),
         Recovers::Unknown | Recovers::BySteps => None,
     });
-    Ok(Comparison { outcome, joint_groups, obstacles, untold, own_recovery })
+    let server = nodes.iter().find_map(|node| node.content.server);
+    let has_states = nodes.len() > 1 && nodes.iter().all(|node| node.content.state.is_some());
+    Ok(Comparison {
+        outcome,
+        joint_groups,
+        obstacles,
+        untold,
+        compared_state: server.and_then(|server| server.compared_state).filter(|_| has_states),
+        own_recovery,
+        without_voter: server.and_then(|server| server.without_voter),
+        has_outdated_voters,
+    })
 }
 
 /// The warning for a log whose membership changes cannot all be applied.

@@ -221,14 +221,18 @@ pub(crate) fn choice_with_joint_groups<'c>(
     }
     let voters = judged.filter(|node| is_majority_given && node.votes);
     for node in [best].into_iter().chain(voters) {
-        if let Some(why) = &node.why_not
-            && matches!(why.kind, WhyNotKind::Fault | WhyNotKind::Incomplete)
-        {
-            let (path, why) = (node.path.clone(), why.reason.clone());
-            return Err(Refusal::DoesNotStart { path, why });
-        }
+        startable(node)?;
     }
     Ok((verdict, best))
+}
+
+pub(crate) fn startable(node: &NodeView) -> Result<&NodeView, Refusal> {
+    match &node.why_not {
+        Some(why) if matches!(why.kind, WhyNotKind::Fault | WhyNotKind::Incomplete) => {
+            Err(Refusal::DoesNotStart { path: node.path.clone(), why: why.reason.clone() })
+        }
+        _ => Ok(node),
+    }
 }
 
 /// The node, if it is the only one given and the only voter, and its log knows it by another id than

@@ -6,8 +6,7 @@ use super::decode::{Program, decoder};
 use crate::event::Observer;
 use crate::inspect::{
     EntryItem, EntryQuery, Error, Filter, FollowCallbacks, Outcome, PayloadMode, PayloadView,
-    RecordItem, RecordOptions, Reopen, Streamed, follow_entries, overview_of, show_entries,
-    show_records,
+    Reopen, Streamed, follow_entries, overview_of, show_entries,
 };
 use crate::model::{Dialect, Entry, EntryKind, GroupId, Selection};
 use crate::node;
@@ -119,15 +118,6 @@ pub fn overview_of_node(
     observer: &mut dyn Observer,
 ) -> Result<Outcome, Error> {
     source.lend(|source| overview_of(source, group, with_stats, observer))
-}
-
-pub fn records(
-    store: &dyn Store,
-    options: &RecordOptions,
-    visit: &mut dyn FnMut(RecordItem<'_>) -> ControlFlow<()>,
-    observer: &mut dyn Observer,
-) -> Result<Streamed, Error> {
-    show_records(store, options, visit, observer)
 }
 
 impl PayloadView {

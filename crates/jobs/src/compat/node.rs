@@ -98,6 +98,7 @@ impl From<&Node> for NodeState {
         } = node.clone();
         let (server, keys) = (product.map(Owner::from), Keys::of(&logs));
         NodeState {
+            state: None,
             server,
             identity,
             cluster,

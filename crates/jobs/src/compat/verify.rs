@@ -72,7 +72,7 @@ pub fn verify_node(
     node::Source::from(source).lend(|source| {
         let (outcome, node) = read(source, *level, group.as_ref(), observer)?;
         let is_partial = *level == Level::Quick || group.is_some();
-        let start = Start::of_node(fs, source.description, &node, is_partial);
+        let start = Start::of_node(fs, source.description, &node, is_partial, None);
         // A `Description` does not keep the evidence.
         let is_by_files =
             Description::around(fs, &view.store).product() != Some(Product::Hashicorp);

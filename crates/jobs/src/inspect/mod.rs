@@ -26,7 +26,7 @@ pub use item::{Base64, Checksum, Data, Hex, PayloadView, RecordItem, RecordLine,
 pub use item::{EntryItem, EntryLine};
 pub use overview::overview_of;
 #[doc(hidden)]
-pub use records::show_records;
+pub use records::records;
 pub use view::Overview;
 #[doc(hidden)]
 pub use view::{

@@ -13,7 +13,7 @@ use crate::store::Store;
 ///
 /// # Errors
 /// When the store cannot be read. A damaged record is not an error: it is passed to `visit`.
-pub fn show_records(
+pub fn records(
     store: &dyn Store,
     options: &RecordOptions,
     visit: &mut dyn FnMut(RecordItem<'_>) -> ControlFlow<()>,

@@ -84,7 +84,10 @@ impl<'f> Lister<'f> {
                 _ => continue,
             };
             match (role == Role::Dir).then(|| self.fs.list(&path)) {
-                Some(Ok(names)) => waiting.extend(names.into_iter().map(|name| (name, depth + 1))),
+                // The files of a graft are listed under their real paths.
+                Some(Ok(names)) => waiting.extend(
+                    names.iter().filter_map(|it| Some((path.join(it.file_name()?), depth + 1))),
+                ),
                 Some(Err(error)) if error.kind() == io::ErrorKind::NotFound => continue,
                 // Whoever needs the directory reports that it cannot be read.
                 Some(Err(_)) => role = Role::Other,

@@ -10,7 +10,7 @@ use crate::model::{
 use crate::node::HeadVisitor;
 use crate::node::log::LogReader;
 use crate::node::reader::{Damage, fault_if_damage};
-use crate::node::requests::UnknownRequests;
+use crate::node::requests::BadRequests;
 use crate::node::times::UnreadableTimes;
 use crate::rules::Checker;
 use crate::store::{HeadPiece, HeadRuns, Input, Located, LocatedHead, Store, StoreError};
@@ -31,7 +31,7 @@ pub(crate) enum EntryVisitor<'e> {
 pub(super) struct Onlookers<'e> {
     visitor: EntryVisitor<'e>,
     times: Option<UnreadableTimes>,
-    requests: Option<UnknownRequests>,
+    requests: Option<BadRequests>,
 }
 
 impl<'e> Onlookers<'e> {
@@ -43,7 +43,7 @@ impl<'e> Onlookers<'e> {
         Onlookers {
             visitor,
             times: UnreadableTimes::of(source),
-            requests: UnknownRequests::of(source, state),
+            requests: BadRequests::of(source, state),
         }
     }
 
@@ -55,7 +55,7 @@ impl<'e> Onlookers<'e> {
 
     fn see_entry(&mut self, located: &Located) {
         self.times.iter_mut().for_each(|times| times.add(located));
-        self.requests.iter_mut().for_each(|requests| requests.add(&located.entry));
+        self.requests.iter_mut().for_each(|requests| requests.add(located));
         if let EntryVisitor::Entry(visit) = &mut self.visitor {
             visit(&located.entry);
         }
@@ -125,7 +125,7 @@ impl Pass<'_> {
             }
         }
         self.rule_findings.extend(onlookers.times.and_then(UnreadableTimes::fault));
-        self.rule_findings.extend(onlookers.requests.and_then(UnknownRequests::fault));
+        self.rule_findings.extend(onlookers.requests.into_iter().flat_map(BadRequests::findings));
         self.checker.finish_with(self.rule_findings, &|index| place_of(store, group, index));
         Ok(())
     }

@@ -113,6 +113,10 @@ impl LogReader {
             servers: it.servers.clone(),
             joint: it.joint.clone(),
         }));
+        // If every change is unreadable, any earlier list may be far from the truth.
+        if !is_current_known && source.description.server().is_some_and(|it| it.encrypts_entries) {
+            memberships.clear();
+        }
         memberships.sort_by_key(|membership| Reverse(membership.since.index));
         let mut memberships = memberships.into_iter();
         let founders = match self.first {

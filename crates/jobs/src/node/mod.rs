@@ -23,7 +23,7 @@ use std::path::PathBuf;
 use crate::event::Observer;
 use crate::model::{EntryHead, Finding, Findings, GroupId, Rule, Server};
 use crate::store::servers::{Advisor, owner_of_keys};
-use crate::store::{Input, Level, Owner, StoreError};
+use crate::store::{Input, Level, Owner, StateMark, StoreError};
 
 pub use crate::store::servers::{Log, Membership};
 pub use cluster::{Cluster, Hindrance};
@@ -55,6 +55,8 @@ pub struct NodeState {
     pub logs: Vec<Log>,
     /// What the stable keys of these logs show.
     pub(crate) keys: Keys,
+    /// What its state database holds, if that was read.
+    pub(crate) state: Option<StateMark>,
     /// Other logs in the data directory. They were not read, but the server may use one of them.
     pub other_logs: Vec<PathBuf>,
     /// The effect of a `peers.json`, if there is one. An operator writes this file to replace the
@@ -146,6 +148,10 @@ impl NodeState {
         let mut all = self.damage.clone();
         all.merge(self.broken.clone());
         all
+    }
+
+    pub(crate) fn encrypts_entries(&self) -> bool {
+        self.server.is_some_and(|server| server.encrypts_entries)
     }
 
     pub(crate) fn writes_own_first_entry(&self) -> bool {

@@ -18,7 +18,7 @@ use crate::rules::{Checker, Surroundings};
 use crate::store::open::{memberships, purge_mark, terms_may_fall};
 use crate::store::redb::places_of_vote;
 use crate::store::snapshots::Proven;
-use crate::store::{Examined, Format, Input, Level, Snapshots, StoreError};
+use crate::store::{Examined, Format, Input, Level, Snapshots, StateMark, StoreError};
 
 /// Implements [`NodeState::read`].
 pub(super) fn read(
@@ -104,6 +104,7 @@ pub(crate) struct Reader<'s> {
     /// The snapshots next to the unnamed log (the only log of a single-group store), with what is wrong
     /// with them. Named groups have no such snapshots.
     pub(crate) snapshots: Proven,
+    state: Option<StateMark>,
 }
 
 impl<'s> Reader<'s> {
@@ -157,6 +158,7 @@ impl<'s> Reader<'s> {
             damage,
             rule_findings: notes.into_iter().collect(),
             snapshots,
+            state: checked.state,
         })
     }
 
@@ -270,11 +272,13 @@ impl<'s> Reader<'s> {
         let members: Vec<_> = memberships.flat_map(|membership| &membership.servers).collect();
         let mut damage = self.damage.findings;
         damage.extend(description.unusual_id(&members));
+        damage.extend(logs.first().and_then(|log| description.new_address(log)));
         let mut node = NodeState {
             server: description.server(),
             identity,
             cluster,
             keys: Keys::of(&logs),
+            state: self.state,
             logs,
             other_logs: description.other_logs.clone(),
             recovery: None,

@@ -279,12 +279,17 @@ impl Job<'_> {
             let lost = checker.finish(self.salvage.salvaged(&group), position, repair);
             let covered = self.covered_to(&group, snapshots);
             repair.covered_by_snapshot &= lost.is_none_or(|lost| covered >= Some(lost.last()));
+            // The new file keeps the commit index, and neither openraft nor raft-rs starts on it.
+            let commit = self.salvage.state(&group).hard.commit;
+            let last = repair.groups.get(position).and_then(|it| it.last_index).max(covered);
+            repair.rejoin |=
+                self.salvage.format() == Format::Redb && lost.is_some() && commit > last;
         }
         // hashicorp/raft opens a log in these formats even if the log has a hole.
         let opens_with_holes =
             matches!(self.salvage.format(), Format::BoltDb | Format::RaftFastlog);
         // `outrun` is set if etcd's key-value store is ahead of the new log.
-        repair.rejoin = self.salvage.outrun().is_some()
+        repair.rejoin |= self.salvage.outrun().is_some()
             || opens_with_holes && self.has_fatal_hole(repair, snapshots);
         repair.holes_covered_to = self.holes_covered_to(repair, snapshots);
         // A snapshot cannot replace a lost vote, or entries lost from the end of the log.

@@ -81,6 +81,7 @@ impl<'d> Request<'d> {
         repair.other_logs.clone_from(&description.other_logs);
         let mut findings = findings_in_log(salvage, &repair, &in_source);
         findings.extend(beside);
+        findings.extend(description.state_copy(fs.as_ref()).filter(|_| repair.misses_entries()));
         Advisor::of(description).advise_all(&mut findings);
         let plight = repair.plight(fs.as_ref());
         let advice = plight.clone().map(|(need, general)| self.advice(&repair, need, general));

@@ -1,6 +1,7 @@
 //! Verifies a store, a data directory or an archive: its files, its entries, the rules of Raft, and
 //! whether its server will start.
 
+mod access;
 mod report;
 mod request;
 mod start;

@@ -9,8 +9,11 @@ use crate::event::{Event, Observer};
 use crate::model::GroupId;
 use crate::node::{Log, lock_note, watching};
 use crate::store::open::{Opener, recognise, snapshot_folders};
+use crate::store::servers::Advisor;
 use crate::store::{Found, Input, Level, OpenError, OpenOptions, StoreError, target};
-use crate::verify::{Answer, Error, Problem, Report, Sizes, Start, read, verify_state_file};
+use crate::verify::{
+    Answer, Error, Problem, Report, Sizes, Start, access, read, verify_state_file,
+};
 use crate::vfs::{Clock, Fs};
 use crate::{compact, live};
 
@@ -65,9 +68,8 @@ impl Request {
             None => Ok(Arc::clone(fs)),
         };
         match caught {
-            Ok(fs) => {
-                Check { request: self, fs: &fs, clock, path, observer }.report(Check::anything)
-            }
+            Ok(fs) => Check { request: self, fs: &fs, clock, path, observer }
+                .report(Report::default(), Check::anything),
             Err(error) => Report { problem: Some(error.into()), ..Report::default() },
         }
     }
@@ -127,8 +129,11 @@ struct Check<'c> {
 
 impl Check<'_> {
     /// Lets `check` fill in a report. Damage that ends it early is a verdict too.
-    fn report(mut self, check: fn(&mut Self, &mut Report) -> Result<(), Problem>) -> Report {
-        let mut report = Report::default();
+    fn report(
+        mut self,
+        mut report: Report,
+        check: fn(&mut Self, &mut Report) -> Result<(), Problem>,
+    ) -> Report {
         let Err(problem) = check(&mut self, &mut report) else { return report };
         if let Problem::Store(error) = &problem {
             report.findings.extend(error.finding().cloned());
@@ -170,10 +175,18 @@ impl Check<'_> {
             let _stops_later = self.observer.on(&Event::Noted { message });
         }
         let outcome = read(source, *level, group.as_ref(), self.observer);
-        let (outcome, node) = outcome.map_err(|error| self.problem(error, report.found.clone()))?;
+        let (mut outcome, mut node) =
+            outcome.map_err(|error| self.problem(error, report.found.clone()))?;
         let unpacked = backup::check_unpacked(fs, self.path, self.observer)?;
         let is_partial = *level == Level::Quick || group.is_some();
-        let start = Start::of_node(fs, source.description, &node, is_partial);
+        // The owners and the free space of an archive are those of the place where it is unpacked.
+        let now_unix_s = report.archive.is_none().then(|| self.clock.wall().as_secs());
+        if let Some(mut finding) = now_unix_s.and_then(|_| access::finding(fs, source)) {
+            Advisor::of(source.description).advise(&mut finding);
+            outcome.add([finding.clone()].into_iter().collect());
+            node.broken.push(finding);
+        }
+        let start = Start::of_node(fs, source.description, &node, is_partial, now_unix_s);
         // Files that differ from their backup may be the ones that the server needs.
         report.start = start.filter(|start| unpacked.is_sound() || start.answer != Answer::Yes);
         (report.verdict, report.findings) = (Some(outcome.verdict), outcome.findings);
@@ -193,11 +206,12 @@ impl Check<'_> {
         if is_directory {
             let fs =
                 &backup::unpacked_observed(fs, path, self.observer).map_err(Problem::Unpacking)?;
+            let begun = Report { archive: report.archive.take(), ..Report::default() };
             let inside = Check { request, fs, clock, path, observer: self.observer }
-                .report(Check::only_store);
+                .report(begun, Check::only_store);
             // No remedy works on files inside an archive.
-            let start = inside.start.map(|start| Start { advice: None, ..start });
-            *report = Report { archive: report.archive.take(), start, saving: None, ..inside };
+            let start = inside.start.map(|start| Start { advice: None, then: Vec::new(), ..start });
+            *report = Report { start, saving: None, ..inside };
         }
         report.add(findings);
         Ok(())

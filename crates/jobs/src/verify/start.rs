@@ -2,13 +2,13 @@
 //! data?
 
 use std::ops::ControlFlow;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::model::remedy::{Advice, Loss, Remedy};
+use crate::model::remedy::{Advice, Loss, Procedure, Remedy};
 use crate::model::{Finding, Findings, Rule, Severity};
 use crate::node::{Log, NodeState};
 use crate::store::servers::is_uuid;
@@ -17,7 +17,8 @@ use crate::store::{Format, Level, OpenError, Owner, Recognised, Snapshots};
 use crate::vfs::{Fs, parent_of};
 
 /// No directory shows these.
-const NEVER_CHECKED: [&str; 2] = [
+const NEVER_CHECKED: [&str; 3] = [
+    "whether it can apply every entry: a request may meet a bug in the server",
     "its configuration and release: the answer is for those that it last ran with",
     "whether the log is an older copy: only the other nodes can show that",
 ];
@@ -48,9 +49,19 @@ pub struct Start {
     pub reason: Option<String>,
     /// What raftlog has not checked.
     pub not_checked: Vec<&'static str>,
+    /// The data directory that the answer is for, if that lies below the path that was named.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub directory: Option<PathBuf>,
+    /// What is wrong with a server that starts, as the end of a sentence that begins with "but".
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub caveat: &'static str,
     /// The first thing to do.
     #[serde(skip)]
     pub advice: Option<Advice>,
+    /// What else must be done before a start, in this order.
+    #[serde(skip)]
+    pub then: Vec<Advice>,
 }
 
 /// One thing that speaks against a start.
@@ -62,12 +73,13 @@ struct Doubt {
 
 impl Start {
     /// The answer for a node that was read, or of which only a part was. `None` if a log was named
-    /// without its directory.
+    /// without its directory. `now_unix_s` is the time, if the directory is on a real disk.
     pub(crate) fn of_node(
         fs: &dyn Fs,
         description: &Recognised,
         node: &NodeState,
         is_partial: bool,
+        now_unix_s: Option<u64>,
     ) -> Option<Start> {
         let has_all_in_view =
             description.format == Format::RocksDb && description.ownership.is_some();
@@ -99,8 +111,17 @@ impl Start {
             .unprovable
             .map(|reason| Doubt { effect: Effect::Torn, ..unknown(reason.to_owned()) });
         doubts.splice(0..0, unprovable);
+        let is_empty = doubts.iter().all(|it| it.effect == Effect::Harmless) && is_empty(node);
+        doubts.extend(is_empty.then(|| Doubt {
+            effect: Effect::Limited,
+            ..unknown(format!("the store is empty: {}", server.when_empty))
+        }));
+        doubts.extend(
+            now_unix_s.into_iter().flat_map(|now| on_machine(fs, server, description, now)),
+        );
         doubts.extend(is_partial.then(|| unknown("only a part was checked".to_owned())));
-        Some(Start::of(fs, description, server, outlook.unread, doubts))
+        let start = Start::of(fs, description, server, outlook.unread, doubts);
+        Some(if is_empty { Start { caveat: "has no data", ..start } } else { start })
     }
 
     /// The answer for a directory whose log could not be opened. `None` if `path` is no directory
@@ -112,7 +133,7 @@ impl Start {
         };
         let around = || Some(Recognised::around(fs.as_ref(), finding.file()?));
         let description = &error.description().cloned().or_else(around)?;
-        let Some(server) = known_server(description) else { return Some(Start::of_unknown()) };
+        let Some(server) = description.server() else { return Some(Start::of_unknown()) };
         let cases = vec![Case { is_log_damaged: true, lacks_entries: true, ..Case::new(finding) }];
         let outlook =
             server.ask().start(&Checkup { description, cases, findings: &Findings::default() });
@@ -121,6 +142,11 @@ impl Start {
             Some(Effect::Harmless) if !has_sound_snapshots(fs, description) => Effect::Unknown,
             effect => effect.copied().unwrap_or(Effect::Unknown),
         };
+        if !server.is_known {
+            let (reason, advice) = (Some(reason_of(finding)), finding.advice.clone());
+            let fails = Start { answer: Answer::No, reason, advice, ..Start::of_unknown() };
+            return Some(if effect == Effect::Fails { fails } else { Start::of_unknown() });
+        }
         let doubt = Doubt { effect, reason: reason_of(finding), advice: None };
         let mut start = Start::of(fs.as_ref(), description, server, outlook.unread, vec![doubt]);
         if effect == Effect::Loses {
@@ -150,7 +176,10 @@ impl Start {
             evidence: None,
             reason: Some("nothing shows which program owns this log".to_owned()),
             not_checked: vec!["everything that this program needs besides its log"],
+            directory: None,
+            caveat: "",
             advice: None,
+            then: Vec::new(),
         }
     }
 
@@ -181,11 +210,13 @@ impl Start {
             Some(Effect::Refuses) => (Answer::No, Answer::No),
             Some(Effect::Loses) if is_certain => (Answer::No, Answer::Yes),
             Some(Effect::Loses | Effect::Fails) => (Answer::No, Answer::Unknown),
-            Some(Effect::Torn) => (Answer::Unknown, Answer::Yes),
+            Some(Effect::Torn | Effect::Limited) => (Answer::Unknown, Answer::Yes),
             Some(_) => (Answer::Unknown, Answer::Unknown),
         };
         let evidence = description.ownership.as_ref().map(|ownership| ownership.evidence);
-        let advice = doubts.iter().filter_map(|doubt| doubt.advice.as_ref());
+        let mut plan = plan(&doubts, answer).into_iter();
+        let is_below =
+            |dir: &PathBuf| dir.starts_with(&description.path) && *dir != description.path;
         Start {
             answer,
             starts,
@@ -193,10 +224,76 @@ impl Start {
             evidence: evidence.or(Some("the commands in its log")),
             reason: worst.map(|doubt| doubt.reason.clone()),
             not_checked: [&unread, server.harmless, &NEVER_CHECKED].concat(),
-            advice: advice.min_by_key(|advice| rank(&advice.remedy)).cloned(),
+            directory: description.data_dir.clone().filter(is_below),
+            caveat: match worst.map(|doubt| doubt.effect) {
+                Some(Effect::Limited) => "may refuse requests, or fail later",
+                _ => "may lack its last entries",
+            },
+            advice: plan.next(),
+            then: plan.collect(),
         }
     }
 }
+
+/// The remedies in the order in which they are carried out. One cause often has several findings, so
+/// the mildest remedy of the worst kind of trouble comes first. After it come those that it cannot
+/// stand in for: they lose nothing, and mend other files.
+fn plan(doubts: &[Doubt], answer: Answer) -> Vec<Advice> {
+    let is_decisive = |doubt: &&Doubt| answer != Answer::No || doubt.effect >= Effect::Loses;
+    let advice = || doubts.iter().filter_map(|doubt| Some((doubt, doubt.advice.as_ref()?)));
+    // To start as it is mends nothing, so it is the plan only if nothing else is wrong.
+    let is_possible = |(doubt, advice): &(&Doubt, &Advice)| {
+        let stops = |other: &Doubt| other.effect > doubt.effect.max(Effect::Unknown);
+        !matches!(advice.remedy, Remedy::Start(_)) || !doubts.iter().any(stops)
+    };
+    let first = advice()
+        .filter(is_possible)
+        .min_by_key(|(it, advice)| (!is_decisive(it), rank(&advice.remedy)));
+    let mut plan: Vec<Advice> = first.map(|(_, advice)| advice.clone()).into_iter().collect();
+    // These replace the whole directory.
+    if plan.first().is_some_and(|first| rank(&first.remedy) == REPLACES_NODE) {
+        return plan;
+    }
+    for (_, advice) in advice().filter(|(_, advice)| is_local_and_lossless(&advice.remedy)) {
+        if plan.iter().all(|planned| planned.remedy != advice.remedy) {
+            plan.push(advice.clone());
+        }
+    }
+    plan
+}
+
+fn is_local_and_lossless(remedy: &Remedy) -> bool {
+    match remedy {
+        Remedy::Procedure(procedure) => procedure.is_local && procedure.loses == Loss::Nothing,
+        other => matches!(other, Remedy::MoveAway(..) | Remedy::WriteNodeId(..)),
+    }
+}
+
+/// Whether nothing was ever written to the node.
+fn is_empty(node: &NodeState) -> bool {
+    node.logs.iter().all(|log| log.recency().is_none() && log.state.hard.vote.is_none())
+}
+
+/// The doubts that come from the disk and the date.
+fn on_machine(fs: &dyn Fs, server: Owner, node: &Recognised, now_unix_s: u64) -> Vec<Doubt> {
+    let free = fs.free_bytes(&node.store).ok().flatten().filter(|it| *it < server.needs_free_bytes);
+    let full = free.map(|free| {
+        let text = format!(
+            "make room on this disk for at least {} MiB",
+            server.needs_free_bytes.div_ceil(1 << 20)
+        );
+        let remedy = Procedure::sentence("make-room", Loss::Nothing, &text).local().into();
+        Doubt {
+            advice: Some(Advice::usual(remedy, node.path.as_path().into())),
+            ..unknown(format!("the disk is full: {} KiB are free", free >> 10))
+        }
+    });
+    let end = server.valid_until.and_then(|until| until(fs, node)).filter(|end| *end < now_unix_s);
+    let expired = end.map(|_| unknown("its certificate has expired".to_owned()));
+    full.into_iter().chain(expired).collect()
+}
+
+const REPLACES_NODE: u8 = 3;
 
 /// What loses least comes first.
 fn rank(remedy: &Remedy) -> u8 {
@@ -204,7 +301,7 @@ fn rank(remedy: &Remedy) -> u8 {
         Remedy::Start(_) => 2,
         Remedy::Repair(_) => 1,
         _ if remedy.loses() == Loss::Nothing => 0,
-        _ => 3,
+        _ => REPLACES_NODE,
     }
 }
 

@@ -70,6 +70,21 @@ pub struct Examined {
     pub torn_bytes: u64,
     /// Counts under format-specific names: ("pages", 128), ("segments", 17), ...
     pub counts: Vec<(&'static str, u64)>,
+    /// What the database beside the log holds, if all of it was read and is sound.
+    pub state: Option<StateMark>,
+}
+
+/// What a node's state database is compared by.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub struct StateMark {
+    /// The last entry that it has applied.
+    pub applied: u64,
+    /// A count of its changes, which each entry raises by at most one.
+    pub revision: u64,
+    /// The revision before which it has dropped old values, and a digest of all that is left. `None`
+    /// while it is dropping them.
+    pub contents: Option<(u64, u64)>,
 }
 
 #[doc(hidden)]
@@ -78,7 +93,7 @@ impl Examined {
     pub fn of(checked: Checked, remedy: impl Fn(&Fault) -> Option<Remedy>) -> Examined {
         let Checked { faults, checked_bytes, torn_bytes, counts } = checked;
         let findings = faults.into_iter().map(|fault| finding_of(fault, &remedy)).collect();
-        Examined { findings, checked_bytes, torn_bytes, counts }
+        Examined { findings, checked_bytes, torn_bytes, counts, state: None }
     }
 
     /// Merges in the result for another part of the store.

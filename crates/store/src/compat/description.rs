@@ -34,7 +34,12 @@ pub struct Description {
 
 impl From<&Layout> for Ownership {
     fn from(layout: &Layout) -> Ownership {
-        Ownership { server: layout.product.into(), node: layout.node.clone(), evidence: "" }
+        Ownership {
+            server: layout.product.into(),
+            node: layout.node.clone(),
+            address: None,
+            evidence: "",
+        }
     }
 }
 

@@ -71,7 +71,13 @@ pub mod start {
 
         pub(super) fn case(self, finding: &Finding) -> Case<'_> {
             let Symptom { has_snapshot, is_log_damaged, lacks_entries, is_only_voter, .. } = self;
-            Case { finding, has_snapshot, is_log_damaged, lacks_entries, is_only_voter }
+            Case {
+                has_snapshot,
+                is_log_damaged,
+                lacks_entries,
+                is_only_voter,
+                ..Case::new(finding)
+            }
         }
     }
 }

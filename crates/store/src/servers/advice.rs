@@ -151,6 +151,7 @@ impl<'a> Advisor<'a> {
         if finding.code == Rule::GAP_AFTER_SNAPSHOT && format.is_gapless() && ends_before_snapshot {
             return Some(Remedy::Repair(RepairEffect::Saves));
         }
+        let is_harmless_ghost = (finding.code, finding.severity) == (Rule::GHOST, Severity::Info);
         let is_repairable = match finding.code {
             // Only the reader knows whether a repair helps with a torn write (R114), a log that does
             // not match its state machine (R118), or one that its library refuses (R121).
@@ -164,7 +165,7 @@ impl<'a> Advisor<'a> {
             && format.repair_may_help_with(finding.code.into())
         {
             Some(Remedy::Repair(RepairEffect::Saves))
-        } else if format.is_cured_by_copy(finding.code.into()) {
+        } else if format.is_cured_by_copy(finding.code.into()) && !is_harmless_ghost {
             Some(Remedy::Copy(format.as_str()))
         } else {
             None

@@ -3,7 +3,7 @@
 use crate::api::{Located, LogSource};
 use crate::servers::questions::Clue;
 use crate::servers::{Facts, Owner, all};
-use raftlog_model::{EntryKind, GroupId, IndexRange};
+use raftlog_model::{Entry, EntryKind, GroupId, IndexRange, LogIndex};
 
 /// Maximum number of commands that are checked.
 const COMMANDS_MAX: usize = 64;
@@ -67,15 +67,28 @@ impl<'s> Commands<'s> {
         readable.filter(|located| located.entry.kind == EntryKind::Command).take(COMMANDS_MAX)
     }
 
+    pub(super) fn commit(self) -> Option<LogIndex> {
+        self.source.state(self.group).ok()?.hard.commit
+    }
+
+    /// The last entry of the log, of any kind.
+    pub(super) fn newest(self) -> Option<Entry> {
+        let last = self.source.state(self.group).ok()?.bounds?.last();
+        let mut entries = self.source.entries(self.group, IndexRange::single(last)).ok()?;
+        Some(entries.next()?.ok()?.entry)
+    }
+
     /// Whether one of them matches.
     pub(super) fn any(self, matches: impl Fn(&[u8]) -> bool) -> bool {
         self.read().any(|located| matches(located.entry.payload_bytes()))
     }
 
-    /// Whether there are some, and all match.
-    pub(super) fn all(self, matches: impl Fn(&[u8]) -> bool) -> bool {
-        let mut commands = self.read().peekable();
-        commands.peek().is_some() && commands.all(|located| matches(located.entry.payload_bytes()))
+    /// Whether there are some, and nearly all match. A damaged entry must not hide who wrote the log.
+    pub(super) fn most(self, matches: impl Fn(&[u8]) -> bool) -> bool {
+        let results: Vec<bool> = self.read().map(|it| matches(it.entry.payload_bytes())).collect();
+        let wrong = results.iter().filter(|is_match| !**is_match).count();
+        let tolerated = if results.len() < 4 { 0 } else { results.len().div_ceil(8) };
+        !results.is_empty() && wrong <= tolerated
     }
 }
 

@@ -108,7 +108,9 @@ impl Questions for Consul {
                     .then(|| Claim::of_node(evidence, node_id(site.fs, site.store, &FACTS)))
             }
             Clue::Contents(site, by_files, log) => {
-                (is_unclaimed(site, by_files) && log.has_request_of(&FACTS)).then(by_commands)
+                let claim =
+                    || Claim { node: node_id(site.fs, site.store, &FACTS), ..by_commands() };
+                (is_unclaimed(site, by_files) && log.has_request_of(&FACTS)).then(claim)
             }
             _ => None,
         }

@@ -68,3 +68,24 @@ fn state_file(file: &FileStart<'_>, found: &Content) -> Result<Option<Content>, 
     }
     Ok(None)
 }
+
+/// Whether this is a leftover of an interrupted or failed run, judging by its name.
+pub(crate) fn is_leftover(path: &Path) -> bool {
+    let name = path.file_name().map(|name| name.to_string_lossy()).unwrap_or_default();
+    let failed = name.rsplit_once(".failed").is_some_and(|(_, number)| {
+        let number = number.strip_prefix('.').unwrap_or(number);
+        number.bytes().all(|byte| byte.is_ascii_digit())
+    });
+    failed
+        || [".partial", ".importing", ".shrink", ".broken"]
+            .iter()
+            .any(|suffix| name.ends_with(suffix))
+        || replaced_log(path).is_some()
+}
+
+/// What this is, if by its name it is the log that a server has replaced by one in another format.
+pub(crate) fn replaced_log(path: &Path) -> Option<&'static str> {
+    let name = path.file_name()?.to_string_lossy();
+    let mut known = super::all().filter_map(|server| server.replaced_log);
+    known.find(|(part, _)| name.contains(part)).map(|(_, words)| words)
+}

@@ -1,12 +1,17 @@
-//! Dkron. Its directory has nothing of its own, so it is recognised by the commands in its log.
+//! Dkron. Its directory has nothing of its own, so it is recognised by the commands in its log,
+//! or by the keys in a snapshot.
+
+use std::path::PathBuf;
 
 use crate::api::Format;
-use crate::servers::families::by_commands;
-use crate::servers::questions::{Claim, Clue};
+use crate::io::files::bytes_at;
+use crate::servers::families::{by_commands, on_hashicorp_raft, raft_dir};
+use crate::servers::questions::{Case, Checkup, Claim, Clue, Effect, Outlook};
 use crate::servers::releases::{LogStore, PeersFile, Releases, refuses_times};
-use crate::servers::{Facts, Owner, Questions, Recovers, UNKNOWN_PROGRAM, decoders};
-use raftlog_model::TimeForm;
+use crate::servers::{Facts, Owner, Questions, Recovers, Site, UNKNOWN_PROGRAM, decoders};
 use raftlog_model::bytes::fields;
+use raftlog_model::remedy::{Remedy, RepairEffect};
+use raftlog_model::{Rule, TimeForm};
 
 static FACTS: Facts = Facts {
     id: "dkron",
@@ -43,6 +48,8 @@ static FACTS: Facts = Facts {
     beside_other: &[(Format::RaftWal, "no server opens it: Dkron has no raft-wal")],
     // Its API returns its jobs in this form, and `/v1/restore` accepts them.
     export: Some((&["schedule", "executor"], "jobs that were saved from Dkron, as JSON")),
+    unread: &[],
+    harmless: &["whether the schedule and the other settings of each job are valid"],
     decoder: Some(&decoders::DKRON),
     recovers: Recovers::BySteps,
     ..Facts::NONE
@@ -65,19 +72,58 @@ impl Questions for Dkron {
 
     fn recognise(&self, clue: Clue<'_>) -> Option<Claim> {
         match clue {
+            Clue::Directory(site) => {
+                (raft_dir(site).is_some() && has_its_name(site) && has_its_keys(site))
+                    .then(|| Claim::by("the keys in its snapshot"))
+            }
             Clue::Contents(site, by_files, log) => {
-                let is_own = by_files == UNKNOWN_PROGRAM
-                    && site.store.ends_with("raft.db")
-                    && !site.exists(&site.store.with_file_name("peers.info"));
-                (is_own && log.all(is_dkron_command)).then(by_commands)
+                let is_own = by_files == UNKNOWN_PROGRAM && has_its_name(site);
+                (is_own && log.most(is_dkron_command)).then(by_commands)
             }
             // Other programs may have commands of this shape.
             Clue::Commands(log) => {
-                log.all(is_dkron_command).then(|| Claim { is_weak: true, ..by_commands() })
+                log.most(is_dkron_command).then(|| Claim { is_weak: true, ..by_commands() })
             }
             _ => None,
         }
     }
+
+    fn start(&self, node: &Checkup<'_>) -> Outlook {
+        let is_of_pro = node.description.format != Format::BoltDb;
+        let unread =
+            is_of_pro.then_some("whether it is started with --fast: only Dkron Pro has that");
+        Outlook { unread, ..node.outlook(effect) }
+    }
+}
+
+fn effect(case: Case<'_>) -> Effect {
+    match (case.code(), case.finding.remedy()) {
+        // It skips the entry.
+        ((Rule::UNDECODABLE, true), _) if case.is_replayed && !case.is_log_damaged => Effect::Loses,
+        (_, Some(Remedy::Repair(RepairEffect::RenewsFreelist))) => Effect::Refuses,
+        // It reads the page when it next compacts its log.
+        ((Rule::DAMAGED_DATABASE, true), _) if case.is_covered => Effect::Limited,
+        // According to the source of tidwall/raft-fastlog.
+        ((Rule::TORN_WRITE, true), _) => Effect::Refuses,
+        _ => on_hashicorp_raft(case),
+    }
+}
+
+fn has_its_name(site: Site<'_>) -> bool {
+    site.store.ends_with("raft.db") && !site.exists(&site.store.with_file_name("peers.info"))
+}
+
+/// Whether a snapshot begins with a command of the Redis protocol that sets one of Dkron's keys.
+fn has_its_keys(site: Site<'_>) -> bool {
+    const SNAPSHOTS_MAX: usize = 8;
+    let begins_so = |snapshot: &PathBuf| {
+        let head = bytes_at(site.fs, &snapshot.join("state.bin"), 0, 64).ok()??;
+        let length = head.strip_prefix(b"*3\r\n$3\r\nset\r\n$")?;
+        let key = length.split(|byte| *byte == b'\n').nth(1)?;
+        Some(key.starts_with(b"jobs:") || key.starts_with(b"executions:"))
+    };
+    let snapshots = site.fs.list(&site.store.with_file_name("snapshots")).unwrap_or_default();
+    snapshots.iter().take(SNAPSHOTS_MAX).any(|snapshot| begins_so(snapshot) == Some(true))
 }
 
 /// Whether a command consists of a Dkron type byte and a protobuf message.

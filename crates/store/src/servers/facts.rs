@@ -92,6 +92,18 @@ pub struct Facts {
     pub export: Option<(&'static [&'static str], &'static str)>,
     /// The checks of the files beside its log. They run whenever the log is opened.
     pub checks: &'static [Check],
+    /// The names in its data directory without which it cannot use even a complete log.
+    pub always_needed: &'static [&'static str],
+    /// What its log needs, if a flag can put the log in another place than the first of `raft_state`.
+    pub state_elsewhere: Option<&'static str>,
+    /// A file beside its log with a copy of its state that it never reads, and what that file is.
+    pub state_copy: Option<(&'static str, &'static str)>,
+    /// With less free space on its disk, it may not start.
+    pub needs_free_bytes: u64,
+    /// Until when its certificate is valid, in seconds since 1970.
+    pub valid_until: Option<fn(&dyn Fs, &Recognised) -> Option<u64>>,
+    /// What it does with a store in which nothing was ever written.
+    pub when_empty: &'static str,
     /// What raftlog does not read although it may decide the start. Empty only if drills show that a
     /// sound directory starts.
     pub unread: &'static [&'static str],
@@ -133,6 +145,10 @@ pub struct Facts {
     // Its operation.
     /// How its cluster gets a lost quorum back.
     pub recovers: Recovers,
+    /// If only a voter can be the node to keep: why, and what to do without one.
+    pub without_voter: Option<&'static str>,
+    /// What [`Questions::check_cluster`](super::Questions::check_cluster) compares besides the logs.
+    pub compared_state: Option<&'static str>,
     /// What a node needs after its start, as a sentence.
     pub after_start: Option<&'static str>,
     /// The command that saves the state of a running server into a file that raftlog can verify.
@@ -261,6 +277,12 @@ impl Facts {
         replaced_log: None,
         export: None,
         checks: &[],
+        always_needed: &[],
+        state_elsewhere: None,
+        state_copy: None,
+        needs_free_bytes: 1 << 20,
+        valid_until: None,
+        when_empty: "it founds a new cluster, or waits for a leader",
         unread: &["the start itself: no drill runs this server"],
         unread_files: &[],
         harmless: &[],
@@ -277,6 +299,8 @@ impl Facts {
         request_types: &[],
         refuses: &[],
         recovers: Recovers::Unknown,
+        without_voter: None,
+        compared_state: None,
         after_start: None,
         snapshot_command: None,
         saved: None,

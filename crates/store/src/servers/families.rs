@@ -15,7 +15,7 @@ pub(super) fn raft_dir(site: Site<'_>) -> Option<&Path> {
     site.store.parent().filter(|_| root == site.root && site.format != Format::EtcdWal)
 }
 
-/// The effect on Consul and Nomad, and on Vault where its own file does not say otherwise.
+/// The effect on Consul, Nomad and Dkron, and on Vault where its own file does not say otherwise.
 pub(super) fn on_hashicorp_raft(case: Case<'_>) -> Effect {
     match case.code() {
         _ if case.is_log_gone() => Effect::Loses,
@@ -24,6 +24,8 @@ pub(super) fn on_hashicorp_raft(case: Case<'_>) -> Effect {
         (Rule::BROKEN_SNAPSHOT, _) if case.has_snapshot => Effect::Harmless,
         (Rule::BROKEN_SNAPSHOT, true) => Effect::Refuses,
         (Rule::HOLE | Rule::GAP_AFTER_SNAPSHOT, true) => Effect::Fails,
+        (Rule::UNDECODABLE, true) if case.is_replayed => Effect::Fails,
+        (Rule::UNDECODABLE, false) if case.is_covered => Effect::Harmless,
         (Rule::DAMAGE | Rule::MISSING_FILES | Rule::DAMAGED_DATABASE | Rule::UNDECODABLE, true)
             if case.lacks_entries =>
         {
@@ -31,7 +33,7 @@ pub(super) fn on_hashicorp_raft(case: Case<'_>) -> Effect {
         }
         (Rule::STRAY_FILES, false) if case.is_below("snapshots") => Effect::Harmless,
         (Rule::TORN_WRITE | Rule::OLDER_COMMIT, false) => Effect::Torn,
-        _ => Effect::Unknown,
+        _ => case.effect_of_leftover(),
     }
 }
 
@@ -72,7 +74,7 @@ pub(super) fn on_sofa_jraft(case: Case<'_>) -> Effect {
         }
         (Rule::BROKEN_SNAPSHOT, false) => Effect::Harmless,
         (Rule::TORN_WRITE, false) => Effect::Torn,
-        _ => Effect::Unknown,
+        _ => case.effect_of_leftover(),
     }
 }
 

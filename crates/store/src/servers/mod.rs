@@ -6,6 +6,7 @@
 
 #[allow(missing_docs)]
 mod advice;
+mod beside;
 mod commands;
 pub(crate) mod content;
 #[doc(hidden)]
@@ -42,7 +43,9 @@ pub use logs::{Log, Membership, joint_majority, same_servers};
 pub use node_id::is_uuid;
 pub use owner::Owner;
 #[doc(hidden)]
-pub use owner::{Site, listed, names, owner_of_directory, owner_of_keys, usual_format_at};
+pub use owner::{
+    Site, listed, names, owner_of_directory, owner_of_keys, usual_format_at, usual_place_of_log,
+};
 pub(crate) use owner::{check_also_covers, data_dir, has_usual_name};
 #[doc(hidden)]
 pub use questions::Questions;

@@ -71,7 +71,7 @@ impl Questions for OpenBao {
     }
 
     fn recognise(&self, clue: Clue<'_>) -> Option<Claim> {
-        let wrote = |log: Commands<'_>| log.all(is_vault_command) && log.any(is_openbao_command);
+        let wrote = |log: Commands<'_>| log.most(is_vault_command) && log.any(is_openbao_command);
         let is_own = match clue {
             Clue::Contents(_, by_files, log) if by_files == VAULT => log.any(is_openbao_command),
             Clue::Contents(site, by_files, log) => is_unclaimed(site, by_files) && wrote(log),

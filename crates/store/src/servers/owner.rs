@@ -97,8 +97,8 @@ impl Site<'_> {
 
     /// The server that owns the directory.
     pub(crate) fn ownership(self) -> Option<Ownership> {
-        let (server, Claim { evidence, node, .. }) = Owner::of(Clue::Directory(self))?;
-        Some(Ownership { server, node, evidence })
+        let (server, Claim { evidence, node, address, .. }) = Owner::of(Clue::Directory(self))?;
+        Some(Ownership { server, node, address, evidence })
     }
 }
 
@@ -138,7 +138,7 @@ pub(crate) fn has_usual_name(format: Format, store: &Path) -> bool {
 
 /// The format in which a server would open the missing `log`.
 pub fn usual_format_at(log: &Path) -> Format {
-    let formats = [Format::RaftWal, Format::Dgraph];
+    let formats = [Format::RaftWal, Format::Dgraph, Format::EtcdWal];
     formats.into_iter().find(|format| has_usual_name(*format, log)).unwrap_or(Format::BoltDb)
 }
 
@@ -156,4 +156,15 @@ pub(crate) fn data_dir(format: Format, store: &Path) -> Option<PathBuf> {
 /// format.
 pub fn owner_of_keys(state: &LogState) -> Option<Owner> {
     Some(Owner::of(Clue::Keys(state))?.0)
+}
+
+/// Where the log of the data directory `dir` usually lies, if its server can be told to keep it
+/// elsewhere. `dir` may also be the folder of that log.
+pub fn usual_place_of_log(fs: &dyn Fs, dir: &Path) -> Option<PathBuf> {
+    all().filter(|server| server.state_elsewhere.is_some()).find_map(|server| {
+        let log = Path::new(server.raft_state.first()?);
+        let is_folder = dir.ends_with(log.parent()?);
+        let place = dir.join(if is_folder { Path::new(log.file_name()?) } else { log });
+        fs.list(place.parent()?).is_ok().then_some(place)
+    })
 }

@@ -2,6 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::api::StateMark;
+use crate::servers::content::is_leftover;
 use crate::servers::{Commands, Facts, Log, Owner, Recognised, Site};
 use raftlog_model::remedy::{Obstacle, ProcedureStep, Remedy};
 use raftlog_model::{Finding, Findings, IndexRange, LogId, LogState, Rule, Server, Term};
@@ -77,6 +79,8 @@ pub struct Claim {
     pub evidence: &'static str,
     /// The id of the node, if a file records it.
     pub node: Option<String>,
+    /// Its address, if a file records it.
+    pub address: Option<String>,
     /// Whether the claim of any other server comes first.
     pub is_weak: bool,
     pub finding: Option<Finding>,
@@ -115,6 +119,8 @@ pub enum Effect {
     Harmless,
     /// It starts. The last write is incomplete, which after a crash costs nothing.
     Torn,
+    /// It starts with all its data, but may refuse requests, or fail later.
+    Limited,
     /// raftlog does not know.
     Unknown,
     /// It starts, but without some of its entries.
@@ -146,6 +152,10 @@ pub struct Case<'c> {
     pub lacks_entries: bool,
     /// Whether the node is known to be the only voter.
     pub is_only_voter: bool,
+    /// Whether it is about an entry that the server applies again when it starts.
+    pub is_replayed: bool,
+    /// Whether it is about entries that the snapshot holds, and all later ones are there.
+    pub is_covered: bool,
 }
 
 /// What speaks against a start. With nothing but harmless effects, the answer is yes.
@@ -171,13 +181,26 @@ impl<'c> Case<'c> {
     /// A finding about a node that is otherwise sound.
     pub fn new(finding: &'c Finding) -> Case<'c> {
         let (has_snapshot, is_log_damaged, lacks_entries, is_only_voter) = Default::default();
-        Case { finding, has_snapshot, is_log_damaged, lacks_entries, is_only_voter }
+        let (is_replayed, is_covered) = Default::default();
+        Case {
+            finding,
+            has_snapshot,
+            is_log_damaged,
+            lacks_entries,
+            is_only_voter,
+            is_replayed,
+            is_covered,
+        }
     }
 
     /// A finding about `log`.
     pub fn in_log(finding: &'c Finding, log: &Log) -> Case<'c> {
-        let has_snapshot = log.state.snapshot.is_some();
+        let snapshot = log.state.snapshot.as_ref().map(|snapshot| snapshot.index);
+        let has_snapshot = snapshot.is_some();
+        let is_continued = log.gaps().is_empty() && log.last.map(|last| last.index) > snapshot;
         Case {
+            is_replayed: finding.index > snapshot,
+            is_covered: finding.index.is_some() && finding.index <= snapshot && is_continued,
             finding,
             has_snapshot,
             is_log_damaged: log.is_damaged,
@@ -200,6 +223,16 @@ impl<'c> Case<'c> {
     pub(super) fn is_below(self, folder: &str) -> bool {
         let is_folder = |dir: &Path| dir.ends_with(folder);
         self.finding.file().is_some_and(|file| file.ancestors().take(3).any(is_folder))
+    }
+
+    /// For a finding of which the server knows nothing else: a file that a run has left behind does
+    /// no harm.
+    pub(super) fn effect_of_leftover(self) -> Effect {
+        let is_leftover = self.finding.file().is_some_and(is_leftover);
+        match self.code() {
+            (Rule::STRAY_FILES, false) if is_leftover => Effect::Harmless,
+            _ => Effect::Unknown,
+        }
     }
 
     /// Whether the server finds no log, and so begins an empty one.
@@ -233,6 +266,8 @@ pub enum Need<'n> {
     StateIsAhead(&'n dyn Fs),
     /// As `StateIsAhead`, and nothing of the log can be saved.
     OnlyState(&'n dyn Fs),
+    /// The node has this address now, and its log has these members.
+    Address(&'n Server, &'n [Server]),
     /// Anything else.
     Other,
 }
@@ -255,6 +290,8 @@ pub struct Peer<'p> {
     pub notes: &'p Findings,
     /// The last entry before the terms of its log fall, if they do.
     pub before_fall: Option<LogId>,
+    /// What its state database holds, if that was read.
+    pub state: Option<StateMark>,
 }
 
 /// Where two logs first differ.
@@ -276,6 +313,13 @@ pub struct Objection {
     pub keep_only: Option<Vec<String>>,
     /// Whether it explains why the logs differ, in a way that Raft cannot resolve.
     pub explains_conflict: bool,
+}
+
+impl Objection {
+    /// One that changes nothing about who may lead.
+    pub fn of(finding: Finding) -> Objection {
+        Objection { finding, keep_only: None, explains_conflict: false }
+    }
 }
 
 /// The node from which a cluster is recovered.

@@ -2,13 +2,13 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::api::{Format, StoreFile, leftover};
+use crate::api::{Format, StoreFile, leftover, place_of};
 use crate::formats::driver_of;
-use crate::io::shell::unused_name;
-use crate::servers::questions::Clue;
-use crate::servers::{Commands, Owner, Site, all, data_dir, has_usual_name};
-use raftlog_model::remedy::{FileChange, Remedy};
-use raftlog_model::{Finding, Severity};
+use crate::io::shell::{quoted_path, unused_name};
+use crate::servers::questions::{Clue, Need, Plight};
+use crate::servers::{Commands, Log, Owner, Site, all, data_dir, has_usual_name};
+use raftlog_model::remedy::{FileChange, Loss, Procedure, Remedy, Word};
+use raftlog_model::{Finding, Rule, Server, Severity};
 use raftlog_vfs::{Fs, parent_of};
 
 /// Suffixes that people use for copies.
@@ -24,6 +24,8 @@ pub struct Ownership {
     pub server: Owner,
     /// The node name, if the directory records it.
     pub node: Option<String>,
+    /// Its address, if the directory records it.
+    pub address: Option<String>,
     /// What shows that it is this server, in one line.
     pub evidence: &'static str,
 }
@@ -167,6 +169,7 @@ impl Recognised {
             // A fork has the files of its original.
             if !ownership.server.is_known {
                 ownership.evidence = claim.evidence;
+                ownership.node = ownership.node.take().or(claim.node);
             }
             ownership.server = server;
         }
@@ -182,6 +185,55 @@ impl Recognised {
         for check in server.map_or(&[][..], |server| server.checks) {
             self.findings.extend(check(fs, self, log));
         }
+    }
+
+    /// The error for a node whose own files give it another address than its `log` does.
+    pub fn new_address(&self, log: &Log) -> Option<Finding> {
+        let Ownership { server, node, address, .. } = self.ownership.as_ref()?;
+        let (members, address) = (&log.membership.as_ref()?.servers, address.as_ref()?);
+        let listed =
+            members.iter().find(|it| Some(&it.id) == node.as_ref() && it.address != *address)?;
+        let message = format!(
+            "{} gives this node the address {address}, but in its log it has {}. Every node dials the \
+             address in the log, so this one never serves",
+            server.id_source, listed.address
+        );
+        let finding = Finding::expecting(
+            Rule::DOUBTFUL_MEMBERS,
+            message,
+            &listed.address,
+            Some(address.clone()),
+        );
+        let moved = Server { address: address.clone(), ..listed.clone() };
+        let plight = Plight {
+            description: self,
+            need: Need::Address(&moved, members),
+            general: Remedy::KeepOne,
+        };
+        let finding = finding.at(place_of(&self.store.join(server.id_source)));
+        Some(finding.as_severity(Severity::Error).with_remedy(server.ask().remedy(&plight)))
+    }
+
+    /// The warning, for a log that has lost entries, that a file beside it may still have their data.
+    pub fn state_copy(&self, fs: &dyn Fs) -> Option<Finding> {
+        let (name, what) = self.server()?.state_copy?;
+        let file = Some(self.store.join(name)).filter(|file| fs.metadata(file).is_ok())?;
+        let found = format!("{name} is {what}. It may be newer than the repaired log");
+        let text = "Save it before the server starts and overwrites it, and read what is missing from the copy";
+        let command = [
+            Word::shell("mkdir -p "),
+            Word::Aside,
+            Word::Shell(format!(" && cp -p {}* ", quoted_path(&file))),
+            Word::Aside,
+        ];
+        let save = Procedure::new("save-copy", Loss::Nothing)
+            .ending(format!(". {text}"))
+            .step(text, command);
+        Some(
+            Finding::note(Rule::STRAY_FILES, found)
+                .at(place_of(&file))
+                .with_remedy(Remedy::from(save.local())),
+        )
     }
 
     /// Whether the log is a stale copy, which no server should use.

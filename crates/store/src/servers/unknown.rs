@@ -5,9 +5,10 @@ use crate::servers::dkron::NOT_FASTLOG;
 use crate::servers::facts::{Expected, Spot};
 use crate::servers::families::raft_dir;
 use crate::servers::nomad::WAL_BESIDE_OTHER;
-use crate::servers::questions::{Claim, Clue};
+use crate::servers::questions::{Checkup, Claim, Clue, Effect, Outlook};
 use crate::servers::releases::{LogStore, PeersFile, Releases};
 use crate::servers::{Facts, Owner, Questions};
+use raftlog_model::Rule;
 
 static FACTS: Facts = Facts {
     id: "hashicorp",
@@ -94,6 +95,14 @@ impl Questions for OnHashicorpRaft {
         let has_snapshots = site.exists(&site.store.with_file_name("snapshots"));
         (FACTS.opens(site.format, site.store) && has_snapshots)
             .then(|| Claim::weakly("snapshots beside the log"))
+    }
+
+    /// No program has its data with a log that does not open.
+    fn start(&self, node: &Checkup<'_>) -> Outlook {
+        node.outlook(|case| match case.code() {
+            (Rule::DAMAGED_DATABASE, true) if case.lacks_entries => Effect::Fails,
+            _ => Effect::Unknown,
+        })
     }
 }
 

@@ -67,6 +67,7 @@ static FACTS: Facts = Facts {
     reserved_bytes: RESERVED_BYTES,
     state_file: Some(STATE_FILE),
     checks: &[lost_state],
+    when_empty: "it is not initialised",
     id_file: Some(IdFile { needs_uuid: false, can_be_configured: true }),
     writes_own_first_entry: true,
     recovers: Recovers::BySteps,
@@ -106,7 +107,7 @@ impl Questions for Vault {
     }
 
     fn recognise(&self, clue: Clue<'_>) -> Option<Claim> {
-        let wrote = |log: Commands<'_>| log.all(is_vault_command) && !log.any(is_openbao_command);
+        let wrote = |log: Commands<'_>| log.most(is_vault_command) && !log.any(is_openbao_command);
         match clue {
             // The name is enough: if the file is damaged, its content may not show what it is.
             Clue::Directory(site) => {
@@ -146,7 +147,7 @@ pub(super) fn lost_state(
 ) -> Option<Finding> {
     // The file says nothing about a log that is named alone.
     let dir = node.data_dir.as_ref().filter(|_| node.store != node.path)?;
-    if !matches!(snapshot(fs, dir), Ok(None)) || !log?.all(is_vault_command) {
+    if !matches!(snapshot(fs, dir), Ok(None)) || !log?.most(is_vault_command) {
         return None;
     }
     let path = dir.join(STATE);

@@ -29,6 +29,12 @@ pub struct Comparison {
     pub obstacles: Obstacles,
     /// What the summaries among the nodes cannot tell.
     pub untold: Vec<Untold>,
+    /// What was compared besides the logs.
+    pub compared_state: Option<&'static str>,
+    /// See [`Facts::without_voter`](crate::store::servers::Facts::without_voter).
+    pub(super) without_voter: Option<&'static str>,
+    /// Whether a log has a change of the members that raftlog cannot follow.
+    pub(super) has_outdated_voters: bool,
     /// How the server of the nodes recovers a quorum, if it has a way of its own.
     pub(super) own_recovery: Option<&'static str>,
 }
@@ -98,7 +104,21 @@ impl Comparison {
             );
             return Err(Refusal::Doubtful { path: path.clone(), why });
         }
-        recover::choice_with_joint_groups(&self.outcome.cluster, &self.joint_groups)
+        let cluster = &self.outcome.cluster;
+        match (recover::choice_with_joint_groups(cluster, &self.joint_groups), self.without_voter) {
+            (Err(Refusal::CanLead(paths)), _) if self.has_outdated_voters => {
+                let why = "its log changes the members in a way that raftlog cannot follow, so it cannot \
+                           tell whether the cluster needs a recovery. Start all its nodes first";
+                Err(Refusal::Doubtful { path: paths.join(", "), why: why.to_owned() })
+            }
+            (Ok((verdict, best)), Some(why)) if !best.votes => {
+                let voters = cluster.nodes.iter().filter(|node| node.votes).rev();
+                let voter = voters.max_by_key(|node| (node.last_term, node.last_index));
+                let refusal = || Refusal::Doubtful { path: best.path.clone(), why: why.to_owned() };
+                Ok((verdict, recover::startable(voter.ok_or_else(refusal)?)?))
+            }
+            (choice, _) => choice,
+        }
     }
 
     /// The verdict.

@@ -31,6 +31,7 @@ pub(super) fn fields(nodes: &[ComparedNode<'_>]) -> Fields {
         term: terms,
         extensions: nodes.iter().all(|node| node.source.traits().holds_extensions),
         appended_at: false,
+        payload: !nodes.iter().any(|node| node.content.encrypts_entries()),
         ..EntryFields::MEANING
     };
     let own_first_entry = nodes.iter().any(|node| node.content.writes_own_first_entry());
@@ -38,13 +39,17 @@ pub(super) fn fields(nodes: &[ComparedNode<'_>]) -> Fields {
 }
 
 impl Fields {
-    /// Fields that some node's format cannot hold.
+    /// Fields that some node's format cannot hold, or that each node encrypts by itself.
     pub(super) fn not_comparable(&self) -> Vec<String> {
-        [(self.entry.term, "term"), (self.entry.extensions, "extensions")]
-            .into_iter()
-            .filter(|(compared, _)| !compared)
-            .map(|(_, name)| name.to_owned())
-            .collect()
+        [
+            (self.entry.term, "term"),
+            (self.entry.extensions, "extensions"),
+            (self.entry.payload, "payload"),
+        ]
+        .into_iter()
+        .filter(|(compared, _)| !compared)
+        .map(|(_, name)| name.to_owned())
+        .collect()
     }
 }
 
@@ -175,6 +180,10 @@ impl<'n> LogMerge<'n> {
     /// Whether every node records terms.
     pub(super) fn has_terms(&self) -> bool {
         self.fields.terms
+    }
+
+    pub(super) fn compares_payloads(&self) -> bool {
+        self.fields.entry.payload
     }
 
     pub(super) fn has_own_first_entries(&self) -> bool {

@@ -20,6 +20,7 @@ pub(super) fn of(
             log: content.log(group)?,
             notes: &content.broken,
             before_fall: lane.before_fall,
+            state: content.state,
         })
     });
     let Some((server, nodes)) = server.zip(peers.collect()) else { return Vec::new() };

@@ -14,7 +14,7 @@ use crate::model::{
     LogIndex, LogState, Place, Rule, Server, SnapshotNote, StoredFinding, Suffrage, Term, Vote,
 };
 use crate::node::{Evidence, Identity, Keys, Log, Membership, NodeState, Recovery};
-use crate::store::{Format, Owner, Recognised};
+use crate::store::{Format, Owner, Recognised, StateMark};
 
 const VERSION: u64 = 1;
 /// The first field.
@@ -64,6 +64,52 @@ pub struct SummaryFile {
     /// Why the log could not be opened.
     unreadable: Option<String>,
     node: Option<NodeNote>,
+    /// What the node's state database holds. The first releases lack this field, so `checksum` does
+    /// not cover it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    state: Option<StateNote>,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
+struct StateNote {
+    applied: u64,
+    revision: u64,
+    /// Null, like the digest, while old values are being dropped.
+    compacted: Option<u64>,
+    /// In two halves, because many readers of JSON round larger numbers.
+    digest: Option<[u32; 2]>,
+    /// CRC-32 of the compact JSON of this object, with the checksum 0.
+    checksum: u32,
+}
+
+impl StateNote {
+    fn of(StateMark { applied, revision, contents }: StateMark) -> StateNote {
+        let half = |number: u64| u32::try_from(number & 0xffff_ffff).unwrap_or_default();
+        let digest = contents.map(|(_, digest)| [half(digest >> 32), half(digest)]);
+        let note = StateNote {
+            applied,
+            revision,
+            compacted: contents.map(|it| it.0),
+            digest,
+            checksum: 0,
+        };
+        StateNote {
+            checksum: crc32fast::hash(&serde_json::to_vec(&note).unwrap_or_default()),
+            ..note
+        }
+    }
+
+    fn read(self) -> Result<StateMark, NoSummary> {
+        let digest = self.digest.map(|[high, low]| u64::from(high) << 32 | u64::from(low));
+        let mark = StateMark {
+            applied: self.applied,
+            revision: self.revision,
+            contents: self.compacted.zip(digest),
+        };
+        (StateNote::of(mark).checksum == self.checksum)
+            .then_some(mark)
+            .ok_or_else(|| invalid("state"))
+    }
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -181,8 +227,10 @@ impl Summary {
             live: self.is_live,
             unreadable: self.read.as_ref().err().cloned(),
             node: self.read.as_deref().ok().map(NodeNote::of),
+            state: None,
         };
         file.checksum = crc32fast::hash(file.compact().as_bytes());
+        file.state = self.read.as_ref().ok().and_then(|read| read.node.state).map(StateNote::of);
         file.compact() + "\n"
     }
 
@@ -215,12 +263,13 @@ impl Summary {
         }
         let mut file = SummaryFile::deserialize(&mut json()).map_err(damaged)?;
         let expected = std::mem::take(&mut file.checksum);
+        let state = file.state.take().map(StateNote::read).transpose()?;
         let found = crc32fast::hash(file.compact().as_bytes());
         if expected != found {
             return Err(NoSummary::Damaged(format!("its checksum is {found}, not {expected}")));
         }
         let SummaryFile { host, path, made_unix_s, live: is_live, unreadable, node, .. } = file;
-        let read = node.map(|node| node.read(&host).map(Box::new)).transpose()?;
+        let read = node.map(|node| node.read(&host, state).map(Box::new)).transpose()?;
         Ok(Summary {
             host,
             path,
@@ -340,7 +389,7 @@ impl NodeNote {
         }
     }
 
-    fn read(self, host: &str) -> Result<Summarized, NoSummary> {
+    fn read(self, host: &str, state: Option<StateMark>) -> Result<Summarized, NoSummary> {
         let format = named(&Format::ALL, Format::as_str, &self.format)?;
         let identity = |[id, evidence, why]: [String; 3]| {
             Ok(Identity { id, why, evidence: named(&EVIDENCE, |(_, name)| name, &evidence)?.0 })
@@ -369,6 +418,7 @@ impl NodeNote {
         let node = NodeState {
             server: self.server.map(server).transpose()?,
             keys,
+            state,
             identity: self.member.map(identity).transpose()?,
             cluster: self.cluster.as_deref().map(number_of).transpose()?,
             logs: logs.into_iter().map(|(log, _)| log).collect(),

@@ -6,6 +6,7 @@
 //! [`split()`] writes them into a new redb file, and [`log_only`] shows the log that remains. [`Join`]
 //! writes a log and the other tables of a file into one new file.
 
+mod applied;
 pub(crate) mod ends;
 mod file;
 mod join;
@@ -15,7 +16,6 @@ mod view;
 
 use std::ops::ControlFlow;
 
-pub(in crate::formats::redb) use file::RedbFile;
 pub use join::Join;
 #[doc(hidden)]
 pub use keys::RESTART_KEY;
@@ -26,6 +26,7 @@ pub use keys::{
 };
 pub use split::{Split, split};
 pub use view::{LogView, log_only};
+pub(in crate::formats::redb) use {applied::fault_if_behind, file::RedbFile};
 
 /// Is told how many more bytes were read, and can return `Break` to stop the work.
 pub type Progress<'p> = dyn FnMut(u64) -> ControlFlow<()> + 'p;

@@ -21,6 +21,7 @@ use crate::formats::redb::format::{HEADER_BYTES, Header, PAGE_BYTES, Slot};
 use crate::formats::redb::heads::{HeadCollector, KnownHeads};
 use crate::formats::redb::layout::Layout;
 use crate::formats::redb::note::RedbNote;
+use crate::formats::redb::other_tables::fault_if_behind;
 use crate::formats::redb::page::Leaf;
 use crate::formats::redb::page_reader::{Pages, Visit};
 use crate::formats::redb::schema::{AssignedTables, GroupTables, TableRoles};
@@ -29,7 +30,9 @@ use crate::formats::redb::survey::{ReadPage, survey};
 use crate::formats::redb::tables::{Table, read_tables};
 use crate::formats::redb::{scan, stable};
 use crate::io::handover::hand_over;
-use raftlog_model::{Code, Fault, FaultKind, GroupId, IndexRange, KnownFaults, LogIndex, LogState};
+use raftlog_model::{
+    Code, Fault, FaultKind, GroupId, IndexRange, KnownFaults, LogIndex, LogState, Severity,
+};
 use raftlog_vfs::{Fs, Held, OpenMode};
 
 /// A redb file that is open for reading. Its lock keeps writers out.
@@ -38,6 +41,8 @@ pub struct RedbStore {
     header: Header,
     commit: Slot,
     assigned: AssignedTables,
+    /// The tables that do not belong to the log.
+    others: Vec<Table>,
     roles: TableRoles,
     /// Details that the schema does not determine: layout, file format and file names.
     note: RedbNote,
@@ -155,7 +160,10 @@ impl RedbStore {
             faults.extend(record_faults);
         }
         let format = RedbFormat::of_number(commit.version).unwrap_or_default();
+        let names_of_others = assigned.other_contents();
+        let is_other = |table: &Table| names_of_others.iter().any(|(name, _)| *name == table.name);
         Ok(RedbStore {
+            others: tables.into_iter().filter(is_other).collect(),
             header,
             commit,
             roles: assigned.roles(),
@@ -460,6 +468,13 @@ impl Store for RedbStore {
             let found = format!("{} more pages are damaged", found.unreported_damage);
             let whole_file = self.pages.place(0, self.pages.size_bytes());
             checked.faults.push(fault_with_message(Code::DAMAGED_DATABASE, found).at(whole_file));
+        }
+        if checked.faults.iter().all(|fault| fault.severity < Severity::Error)
+            && self.assigned.groups.keys().eq([&GroupId::Unnamed])
+            && let Ok(state) = self.state(&GroupId::Unnamed)
+        {
+            let codec = self.assigned.schema.codec;
+            checked.faults.extend(fault_if_behind(&self.pages, &self.others, &state, codec)?);
         }
         checked.checked_bytes = found.used_bytes + HEADER_BYTES as u64;
         checked.counts = vec![

@@ -316,6 +316,11 @@ impl Store for BoltDbStore {
                 .map(Remedy::Repair),
             // Zeroed sectors in an entry: the only damage that is a mere suspicion.
             (Code::DAMAGED_DATABASE, Severity::Info, Some(_)) => Some(Remedy::Compare),
+            (Code::DAMAGED_DATABASE, Severity::Error, None) => {
+                let freelist = self.metas.used.freelist.map(|page| self.pages.page_place(page));
+                (freelist.is_some() && fault.place == freelist)
+                    .then_some(Remedy::Repair(RepairEffect::RenewsFreelist))
+            }
             _ => None,
         }
     }

@@ -315,6 +315,7 @@ impl Store for DEngineStore {
         let torn_bytes = if is_torn { self.source.size_bytes - self.log.end } else { 0 };
         let notes = self.unverifiable_notes().map(Finding::from);
         Ok(Examined {
+            state: None,
             findings: self.findings.iter().cloned().chain(notes).collect(),
             checked_bytes: self.log.end,
             torn_bytes,

@@ -346,6 +346,7 @@ impl Store for DgraphStore {
         let _too_late_to_stop = progress(checked_bytes);
         let notes = self.unverifiable_notes().into_iter().map(Finding::from);
         Ok(Examined {
+            state: None,
             findings: self.findings.iter().cloned().chain(notes).collect(),
             checked_bytes,
             torn_bytes: 0,

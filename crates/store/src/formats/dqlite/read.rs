@@ -169,6 +169,7 @@ impl Store for DqliteStore {
         ];
         let torn = self.faults.iter().filter(|fault| fault.code == Code::TORN_WRITE);
         Ok(Examined {
+            state: None,
             findings: self
                 .findings
                 .iter()

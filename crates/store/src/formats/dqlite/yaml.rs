@@ -40,6 +40,15 @@ impl Yaml {
     }
 }
 
+/// The first address in the file at `path`.
+pub fn address(fs: &dyn Fs, path: &Path) -> Option<String> {
+    let text = String::from_utf8(bytes_at(fs, path, 0, BYTES_MAX).ok()??).ok()?;
+    let lines = text.lines().filter_map(|line| line.split(" #").next());
+    let mut values = lines
+        .filter_map(|line| line.trim_start_matches('\u{feff}').trim().strip_prefix("Address: "));
+    Some(values.next()?.trim().trim_matches(['"', '\'']).to_owned())
+}
+
 /// The ids, if every node has a line for each of its three fields.
 fn ids(text: &str) -> Option<Vec<u64>> {
     let (mut ids, mut addresses, mut roles) = (Vec::new(), 0, 0);

@@ -1,11 +1,12 @@
 //! etcd's key-value store, the BoltDB file `snap/db`. raftlog checks its pages and compares the
 //! last applied entry with the log. etcd reads the members from this file when it starts.
-//! A backup made by `etcdctl snapshot save` is a copy of this file, so it is read here too.
 //!
 //! | bucket | key | value |
 //! |---|---|---|
 //! | `meta` | `consistent_index` | the last applied entry, u64, big-endian |
 //! | `meta` | `storageVersion` | the release whose layout this file has; only written since 3.6 |
+//! | `meta` | `scheduledCompactRev`, `finishedCompactRev` | the revision before which old values are dropped |
+//! | `alarm` | member and kind | nothing |
 //! | `cluster` | `clusterVersion` | the lowest release among the members |
 //! | `members` | id in hexadecimal | the member as JSON |
 //! | `members_removed` | id | any value: this id was removed and can never be a member again |
@@ -18,12 +19,16 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use crate::api::release::Release;
-use crate::api::{StoreError, fault_with_expected, fault_with_message, indexes, io_error};
+use crate::api::{
+    StateMark, StoreError, fault_with_expected, fault_with_message, indexes, io_error,
+};
 use crate::containers::bolt::{
-    Bucket, Metas, PageId, Pages, Root, Visit, Walk, buckets, read_metas, survey,
+    Bucket, Leaf, Metas, PageId, Pages, Root, Visit, Walk, buckets, read_metas, survey,
 };
 use crate::containers::etcd_snap as etcd;
 use crate::formats::etcd_wal::log::Log;
+use crate::formats::etcd_wal::past::is_put;
+use crate::formats::etcd_wal::values::{Change, Values, revision_of};
 use crate::io::files::metadata;
 use raftlog_model::bytes::{Field, fields};
 use raftlog_model::{Code, EntryKind, Fault, LogIndex, Server, Severity, Suffrage};
@@ -44,19 +49,23 @@ const REMOVED_MEMBERS_BUCKET: &str = "members_removed";
 /// How many pages are searched for etcd's keys if the root bucket is damaged.
 const PAGES_SEARCHED: u64 = 64;
 
+/// A key and its value.
+type Row = (Vec<u8>, Vec<u8>);
+
 /// An opened key-value store.
 pub struct Database {
     pages: Pages,
     metas: Metas,
+    list: Vec<Bucket>,
     /// The last applied index, if the file records it.
     pub applied: Option<u64>,
     /// The members after the last applied entry; empty if they cannot be read.
     pub members: Vec<Server>,
     /// The ids of former members.
     removed: Vec<String>,
-    /// The etcd release that the file records. The release that actually wrote the file may be
-    /// newer.
-    pub release: Release,
+    /// The etcd release that the file records, if it does. The release that actually wrote the file
+    /// may be newer.
+    pub release: Option<Release>,
     /// Faults in the meta pages and the root bucket.
     pub faults: Vec<Fault>,
 }
@@ -80,7 +89,7 @@ pub fn was_received(fs: &dyn Fs, snap: &Path, index: u64) -> Result<bool, StoreE
 }
 
 /// Like [`open`], for the file at `path`.
-fn open_file(fs: &dyn Fs, path: &Path) -> Result<Result<Database, Box<Fault>>, StoreError> {
+pub fn open_file(fs: &dyn Fs, path: &Path) -> Result<Result<Database, Box<Fault>>, StoreError> {
     let file = fs.open(path, OpenMode::Read).map_err(io_error("open", path))?;
     let size_bytes = file.size().map_err(io_error("access", path))?;
     let name: Arc<Path> = Arc::from(path);
@@ -92,46 +101,19 @@ fn open_file(fs: &dyn Fs, path: &Path) -> Result<Result<Database, Box<Fault>>, S
         let applied = buckets.value("meta", "consistent_index")?;
         let applied =
             applied.and_then(|value| value.first_chunk().copied().map(u64::from_be_bytes));
-        let mut release = OLDEST;
+        let mut release = None;
         for (bucket, key) in [("meta", "storageVersion"), ("cluster", "clusterVersion")] {
             let value = buckets.value(bucket, key)?.unwrap_or_default();
-            release = release.max(parse_release(&value).unwrap_or(OLDEST));
+            release = release.max(parse_release(&value));
         }
         let (members, removed) = buckets.members()?;
-        Ok(Database { pages, metas, applied, members, removed, release, faults })
+        Ok(Database { pages, metas, list, applied, members, removed, release, faults })
     });
     match opened {
         Ok(database) => Ok(Ok(database)),
         Err(StoreError::Fault(fault)) => Ok(Err(fault)),
         Err(error) => Err(error),
     }
-}
-
-/// What raftlog reads from a backup made by `etcdctl snapshot save`.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct EtcdctlBackup {
-    /// The newest revision of all keys.
-    pub revision: Option<u64>,
-    /// The members; empty if they cannot be read.
-    pub members: Vec<Server>,
-    /// Size of the file up to the end of its last used page.
-    pub used_bytes: u64,
-}
-
-/// Reads the `etcdctl snapshot save` backup at `path`. `None` if another program wrote the file, or
-/// if the file is so damaged that it cannot be opened as a BoltDB file.
-///
-/// # Errors
-/// When it cannot be read.
-pub fn read_etcdctl_backup(fs: &dyn Fs, path: &Path) -> Result<Option<EtcdctlBackup>, StoreError> {
-    let Ok(Database { pages, metas, members, .. }) = open_file(fs, path)? else { return Ok(None) };
-    let (list, _) = buckets(&pages, Root::Page(metas.used.root))?;
-    if !is_etcd_database(&pages, &list)? {
-        return Ok(None);
-    }
-    let used_bytes = metas.used.end.0.saturating_mul(metas.used.page_bytes);
-    let revision = Buckets { pages: &pages, list: &list }.revision()?;
-    Ok(Some(EtcdctlBackup { revision, members, used_bytes }))
 }
 
 /// Whether a BoltDB file with the buckets `list` belongs to etcd. `list` is empty if the root
@@ -154,11 +136,11 @@ pub fn is_etcd_database(pages: &Pages, list: &[Bucket]) -> Result<bool, StoreErr
     Ok(false)
 }
 
-/// The release that is assumed if the store records none.
-const OLDEST: Release = Release(3, 0, 0);
+/// The release that is assumed if nothing records one.
+pub const OLDEST: Release = Release(3, 0, 0);
 
 /// Parses a release such as `3.7.0`. The file always has 0 as the patch number.
-fn parse_release(text: &[u8]) -> Option<Release> {
+pub fn parse_release(text: &[u8]) -> Option<Release> {
     let mut numbers = std::str::from_utf8(text).ok()?.split('.').map(str::parse);
     Some(Release(numbers.next()?.ok()?, numbers.next()?.ok()?, 0))
 }
@@ -171,8 +153,7 @@ struct Buckets<'p> {
 
 impl Buckets<'_> {
     /// The first key-value pairs of a bucket, and whether every page read was intact.
-    #[allow(clippy::type_complexity)]
-    fn rows(&self, name: &str) -> Result<(Vec<(Vec<u8>, Vec<u8>)>, bool), StoreError> {
+    fn rows(&self, name: &str) -> Result<(Vec<Row>, bool), StoreError> {
         let (mut rows, mut is_undamaged) = (Vec::new(), true);
         let bucket = self.list.iter().find(|bucket| bucket.name == name.as_bytes());
         let mut walk = bucket.map(|bucket| Walk::new(self.pages, bucket.root.clone()));
@@ -199,22 +180,6 @@ impl Buckets<'_> {
         Ok(rows.into_iter().find(|(name, _)| name == key.as_bytes()).map(|(_, value)| value))
     }
 
-    /// The newest revision in the bucket `key`.
-    fn revision(&self) -> Result<Option<u64>, StoreError> {
-        let bucket = self.list.iter().find(|bucket| bucket.name == b"key");
-        let Some(bucket) = bucket else { return Ok(None) };
-        // Start at the last page, which holds the highest revisions.
-        let mut walk = Walk::new(self.pages, bucket.root.clone()).starting_at(&[0xff; 8]);
-        let mut newest = None;
-        while let Some(visited) = walk.step() {
-            if let Visit::Leaf(leaf) = visited? {
-                let last = leaf.element_count().checked_sub(1).map(|last| leaf.key(last));
-                newest = last.and_then(|key| key.first_chunk().copied().map(u64::from_be_bytes));
-            }
-        }
-        Ok(newest)
-    }
-
     /// The members as etcd reads them when it starts, and the ids of former members. The member
     /// list is empty if any member cannot be read.
     fn members(&self) -> Result<(Vec<Server>, Vec<String>), StoreError> {
@@ -234,7 +199,7 @@ impl Buckets<'_> {
 }
 
 /// Parses a member from JSON.
-fn member(json: &[u8]) -> Option<Server> {
+pub fn member(json: &[u8]) -> Option<Server> {
     let member: Value = serde_json::from_slice(json).ok()?;
     let address = member.pointer("/peerURLs/0").and_then(Value::as_str).unwrap_or_default();
     let suffrage = match member.get("isLearner").and_then(Value::as_bool) {
@@ -273,16 +238,72 @@ impl Database {
         self.pages.size_bytes()
     }
 
-    /// Checks all pages. Returns the number of bytes read, or `None` if `progress` cancelled the
-    /// check.
+    /// Size of the file up to the end of its last used page.
+    pub fn used_bytes(&self) -> u64 {
+        self.metas.used.end.0.saturating_mul(self.metas.used.page_bytes)
+    }
+
+    /// Whether the file is a saved snapshot, which ends with a SHA-256.
+    pub fn is_saved_snapshot(&self) -> bool {
+        self.size_bytes() % 512 == 32
+    }
+
+    pub fn is_etcds(&self) -> Result<bool, StoreError> {
+        is_etcd_database(&self.pages, &self.list)
+    }
+
+    fn buckets(&self) -> Buckets<'_> {
+        Buckets { pages: &self.pages, list: &self.list }
+    }
+
+    /// The keys of a small bucket.
+    pub fn keys_of(&self, bucket: &str) -> Result<Vec<Vec<u8>>, StoreError> {
+        Ok(self.buckets().rows(bucket)?.0.into_iter().map(|(key, _)| key).collect())
+    }
+
+    /// The row of the newest revision.
+    pub fn newest_row(&self) -> Result<Option<Row>, StoreError> {
+        let bucket = self.list.iter().find(|bucket| bucket.name == b"key");
+        let Some(bucket) = bucket else { return Ok(None) };
+        // Start at the last page, which holds the highest revisions.
+        let mut walk = Walk::new(&self.pages, bucket.root.clone()).starting_at(&[0xff; 8]);
+        let mut newest = None;
+        while let Some(visited) = walk.step() {
+            if let Visit::Leaf(leaf) = visited? {
+                let last = leaf.elements().last();
+                newest =
+                    last.map(|it| (leaf.slice(&it.key).to_vec(), leaf.slice(&it.value).to_vec()));
+            }
+        }
+        Ok(newest)
+    }
+
+    /// Checks all pages and values. Returns the number of bytes read and, if the store is sound, what
+    /// it is compared by. `None` if `progress` cancelled the check.
     pub fn check(
         &self,
         faults: &mut Vec<Fault>,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
-    ) -> Result<Option<u64>, StoreError> {
-        let Some(found) = survey(&self.pages, &self.metas.used, &mut |_, _| {}, progress)? else {
+    ) -> Result<Option<(u64, Option<StateMark>)>, StoreError> {
+        let compaction = |key| {
+            let value = self.buckets().value("meta", key)?;
+            Ok::<_, StoreError>(value.as_deref().and_then(revision_of).unwrap_or_default())
+        };
+        let (begun, compacted) =
+            (compaction("scheduledCompactRev")?, compaction("finishedCompactRev")?);
+        let mut values = Values::new(&self.pages, compacted);
+        let see = &mut |bucket: &[u8], leaf: &Leaf| values.see_leaf(bucket, leaf);
+        let Some(mut found) = survey(&self.pages, &self.metas.used, see, progress)? else {
             return Ok(None);
         };
+        found.faults.append(&mut values.faults);
+        let is_sound = found.faults.iter().all(|fault| fault.severity < Severity::Error);
+        let mark = self.applied.filter(|_| is_sound).map(|applied| StateMark {
+            applied,
+            // An empty store is at revision 1.
+            revision: values.newest_revision.max(begun).max(compacted).max(1),
+            contents: (begun <= compacted).then(|| (compacted, values.digest())),
+        });
         faults.extend(found.faults.into_iter().filter(|fault| !self.faults.contains(fault)));
         if found.unreported_faults > 0 {
             let found =
@@ -292,7 +313,41 @@ impl Database {
                     .at(self.pages.place(0, self.size_bytes())),
             );
         }
-        Ok(Some(found.used_bytes))
+        Ok(Some((found.used_bytes, mark)))
+    }
+
+    /// For a saved snapshot: whether its newest key comes from none of the entries that it claims to
+    /// have applied, although these write keys.
+    pub fn contradicts(&self, log: &Log) -> Result<bool, StoreError> {
+        let (Some(range), Some((_, value))) =
+            (indexes(1, self.applied.unwrap_or_default()), self.newest_row()?)
+        else {
+            return Ok(false);
+        };
+        let Some(newest) = Change::read(&value).filter(|it| it.revision > 0) else {
+            return Ok(false);
+        };
+        let mut has_writes = false;
+        for located in log.walk(range, &[]).entries() {
+            let entry = match located {
+                Ok(located) => located.entry,
+                Err(StoreError::Fault(_)) => return Ok(false),
+                Err(error) => return Err(error),
+            };
+            if entry.payload_bytes().windows(newest.key.len()).any(|bytes| bytes == newest.key) {
+                return Ok(false);
+            }
+            has_writes |= entry.kind == EntryKind::Command && is_put(entry.payload_bytes());
+        }
+        Ok(has_writes)
+    }
+
+    /// The voters. Learners are left out only if the `own` member is known to be none.
+    pub fn voters_for(&self, own: Option<u64>) -> Vec<&Server> {
+        let votes = |member: &&Server| member.suffrage == Suffrage::Voter;
+        let own = own.map(|id| format!("{id:x}"));
+        let is_voter = self.members.iter().filter(votes).any(|it| Some(&it.id) == own.as_ref());
+        self.members.iter().filter(|member| !is_voter || votes(member)).collect()
     }
 
     /// Whether the node is or was a member.

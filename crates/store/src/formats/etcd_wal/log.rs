@@ -3,11 +3,13 @@
 //! covers; the snapshot itself is a separate file.
 
 use crate::api::{OpeningWatch, StoreError, fault_with_expected, indexes};
-use crate::formats::etcd_wal::frames::EntryFrames;
-use crate::formats::etcd_wal::replay::{EntryFacts, LocatedMarker, Replay, replay};
+use crate::formats::etcd_wal::format::SEGMENT_BYTES;
+use crate::formats::etcd_wal::frames::{EntryFrames, Frames, Stop};
+use crate::formats::etcd_wal::replay::{EntryFacts, LocatedMarker, Replay, SegmentTail, replay};
 use crate::formats::etcd_wal::segments::Segment;
 use crate::io::sparse_index::{FilePosition, Hole, PieceFacts, Pieces, Walk};
 use raftlog_model::{Code, Fault, IndexRange, LogIndex, Place, Term};
+use raftlog_vfs::parent_of;
 
 /// How many of the newest markers are compared with the terms of their entries.
 const MARKERS_COMPARED: usize = 64;
@@ -36,6 +38,19 @@ impl Log {
     /// `start`. `None` if the name of every segment contains an index above `start`.
     pub fn first_segment(&self, start: u64) -> Option<usize> {
         self.segments.iter().rposition(|segment| segment.name.index <= start)
+    }
+
+    /// Whether the file of the newest segment ends inside a record. A server reserves the space of a
+    /// segment, so a crash does not do that, and acknowledged entries may have followed.
+    pub fn was_cut(&self) -> bool {
+        let newest = self.segments.last().zip(self.replay.ends.last());
+        let is_of_server = self.replay.past.version().is_some()
+            || self.segments.iter().any(|it| parent_of(&it.source.path).ends_with("member/wal"));
+        newest.is_some_and(|(Segment { source, .. }, end)| {
+            let stop = || Frames::new(source, end.at).step();
+            let is_short = end.rest == SegmentTail::Torn && source.size_bytes < SEGMENT_BYTES;
+            is_of_server && is_short && matches!(stop(), Ok(Err(Stop::PastEnd { .. })))
+        })
     }
 
     /// The commit index, or 0 if none is recorded.

@@ -16,18 +16,17 @@ use crate::formats::etcd_wal::db::{self, Database};
 use crate::formats::etcd_wal::format::{ENTRY, FIELD_1_VARINT, FIELD_2_VARINT};
 use crate::formats::etcd_wal::frames::{Frame, Frames, Stop};
 use crate::formats::etcd_wal::log::Log;
+use crate::formats::etcd_wal::replay::is_damage;
 use crate::formats::etcd_wal::segments::Segment;
 use crate::formats::etcd_wal::start::{self, Start};
 use crate::formats::etcd_wal::tail::has_zero_sector;
 use crate::io::files::metadata;
-use raftlog_model::remedy::{LostFile, Obstacle, Rejoin, Remedy, RepairEffect, WithoutBackup};
+use raftlog_model::remedy::{LostFile, Obstacle, Remedy, RepairEffect, WithoutBackup};
 use raftlog_model::{Finding, LogIndex, Place, Rule, Severity};
 use raftlog_vfs::{Fs, parent_of};
 
 /// etcd's message if the key-value store is older than the snapshot.
 const STATE_TOO_OLD: &str = "failed to recover v3 backend from snapshot";
-/// Maximum number of files that a message lists by name.
-const NAMES_MAX: usize = 8;
 
 /// The states of a directory that some releases of etcd's packages refuse.
 pub const REFUSALS: &[Refusal] = &[
@@ -100,8 +99,10 @@ impl MemberFiles {
         let applied = database.as_ref().and_then(|database| database.applied);
         let is_foreign = faults.iter().any(|fault| fault.code == Rule::DOUBTFUL_MEMBERS);
         let is_damaged = !faults.is_empty() && !is_foreign && applied.is_none();
-        let uses_markers = match &database {
-            Some(database) => !refuses(database.release, Trouble::NoSnapFile),
+        // A start that fails leaves a blank store, which names no release.
+        let release = database.as_ref().and_then(|it| it.release).or(log.replay.past.version());
+        let uses_markers = match release {
+            Some(release) => !refuses(release, Trouble::NoSnapFile),
             None => !log.segments.last().map_or(Ok(false), is_from_before_3_7)?,
         };
         let member = Member {
@@ -112,6 +113,7 @@ impl MemberFiles {
             is_damaged,
             log,
             uses_markers,
+            release,
         };
         let from_marker =
             database.is_some() && uses_markers && member.has_state(member.newest_marker())?;
@@ -122,7 +124,15 @@ impl MemberFiles {
         let is_from_server =
             (start.is_from_server || is_in_member) && log.replay.counts.padding_bytes > 0;
         if with_database && !is_foreign && (is_from_server || database.is_some()) {
-            faults.extend(member.refusal(&start)?);
+            let refusal = member.refusal(&start)?;
+            let is_refused = refusal.as_ref().is_some_and(Finding::is_error);
+            faults.extend(refusal);
+            if !is_refused {
+                faults.extend(member.harm_from_past(&start)?);
+            }
+        } else if with_database && snap.is_none() && release.is_some() && member.newest_marker() > 0
+        {
+            faults.push(log_alone_note(dir));
         }
         if start.has_no_snap_file() {
             let is_examined = with_database && (snap.is_some() || is_in_member);
@@ -131,10 +141,10 @@ impl MemberFiles {
         }
         let without_store = Member { database: None, is_damaged: true, ..member };
         let for_damaged_store =
-            match member.newest_marker() == 0 && without_store.has_all_entries(false)? {
+            match member.newest_marker() == 0 && without_store.can_replay_after(0)? {
+                _ if applied > Some(member.last_index()) => without_store.restoring(&start),
                 true => Remedy::MoveAway(Obstacle::EtcdStore, vec![member.snap.join(db::NAME)]),
-                false if database.is_some() => without_store.remedy(&start)?,
-                false => Remedy::Rejoin(Rejoin::default()),
+                false => without_store.remedy(&start)?,
             };
         Ok(MemberFiles { database, start, findings: faults, for_damaged_store })
     }
@@ -143,7 +153,14 @@ impl MemberFiles {
 /// Whether the server that wrote the directory `snap` reads its `.snap` files when it starts.
 pub fn reads_snap_files(fs: &dyn Fs, snap: &Path) -> Result<bool, StoreError> {
     let database = db::open(fs, snap)?.and_then(Result::ok);
-    Ok(database.is_none_or(|database| refuses(database.release, Trouble::NoSnapFile)))
+    Ok(database.and_then(|it| it.release).is_none_or(|it| refuses(it, Trouble::NoSnapFile)))
+}
+
+/// The note for the log of an etcd server that lies apart from its data directory.
+fn log_alone_note(dir: &Path) -> Finding {
+    let found = "this log needs a key-value store, and no directory snap lies beside it. If etcd runs \
+                 with --wal-dir, raftlog takes its data directory and the same flag";
+    Finding::note(Rule::UNSEEN_SNAPSHOT, found).at(place_of(dir))
 }
 
 /// Whether a segment was written by etcd 3.6 or older. Those releases always store the entry type;
@@ -204,9 +221,86 @@ struct Member<'m> {
     log: &'m Log,
     /// Whether the release that wrote the directory starts after the newest marker.
     uses_markers: bool,
+    /// That release, if the store or the log records it.
+    release: Option<Release>,
 }
 
 impl Member<'_> {
+    fn last_index(&self) -> u64 {
+        self.log.entries.bounds().map_or(0, |bounds| bounds.last().0).max(self.newest_marker())
+    }
+
+    /// Whether the store is a saved snapshot on a restored member. It may be the one from which the
+    /// member was made, and its applied index then belongs to the old cluster's log.
+    fn has_store_of_unknown_log(&self) -> bool {
+        self.log.replay.past.restored_at.is_some()
+            && self.database.is_some_and(Database::is_saved_snapshot)
+    }
+
+    /// Whether the store has the keys with which the member was restored, if it was.
+    fn has_restored_keys(&self) -> bool {
+        self.log.replay.past.restored_at.is_none_or(|index| index <= self.applied())
+    }
+
+    /// The entry that etcd cannot apply again, because the cluster was downgraded after it.
+    fn too_new_entry(&self) -> Option<(u64, Release)> {
+        self.log.replay.past.too_new_for(self.release?)
+    }
+
+    /// Whether the files prove that etcd gets all its data from its store and the entries after
+    /// `index`.
+    fn can_replay_after(&self, index: u64) -> Result<bool, StoreError> {
+        Ok(self.complete_after().max(self.log.replaced_up_to()?) <= index
+            && !self.log.replay.faults.iter().any(is_damage)
+            && !self.log.was_cut()
+            && self.has_restored_keys()
+            && !self.has_store_of_unknown_log()
+            && self.too_new_entry().is_none_or(|(at, _)| at <= index))
+    }
+
+    /// The finding for a member that passes etcd's own checks, but does not get its data back.
+    fn harm_from_past(&self, start: &Start) -> Result<Option<Finding>, StoreError> {
+        let too_new = self.too_new_entry().filter(|(at, _)| *at > start.index());
+        let (message, severity) = match (too_new, self.database) {
+            _ if !self.has_restored_keys() && !self.has_state(self.newest_marker())? => (
+                "this member was restored from a snapshot, and the restored keys were only in its \
+                 key-value store. etcd starts without them, and reports no error"
+                    .to_owned(),
+                Severity::Error,
+            ),
+            (Some((at, version)), _) => (
+                format!(
+                    "etcd must apply entry {at} again, which sets the cluster's version to {version}. \
+                     The cluster was downgraded since, so etcd dies with \"invalid downgrade\""
+                ),
+                Severity::Error,
+            ),
+            (_, Some(database)) if self.has_store_of_unknown_log() => {
+                let applied = self.applied();
+                let begin = "the key-value store is a saved snapshot, and this member was restored";
+                match database.contradicts(self.log)? {
+                    true => (
+                        format!(
+                            "{begin}. The snapshot is of the cluster before that, so etcd skips \
+                             the entries up to {applied} of the new log"
+                        ),
+                        Severity::Error,
+                    ),
+                    false => (
+                        format!(
+                            "{begin}. If the snapshot is of the cluster before that, etcd skips \
+                             the entries up to {applied} of the new log"
+                        ),
+                        Severity::Warning,
+                    ),
+                }
+            }
+            _ => return Ok(None),
+        };
+        let finding = Finding::note(Rule::HARMFUL_START, message).as_severity(severity);
+        Ok(Some(finding.at(place_of(&self.snap.join(db::NAME))).with_remedy(self.restoring(start))))
+    }
+
     /// Index of the newest committed marker, or 0.
     fn newest_marker(&self) -> u64 {
         self.log.committed_snapshot_markers().next_back().map_or(0, |marker| marker.index)
@@ -257,7 +351,7 @@ impl Member<'_> {
         };
         Ok(match (can_start_from_marker, can_start_from_file) {
             (from_marker, true) if self.is_damaged && (from_marker || !self.uses_markers) => {
-                Some(self.rebuildable_store_fault())
+                self.can_replay_after(start.index())?.then(|| self.rebuildable_store_fault())
             }
             (true, true) => None,
             (true, false) => self.snap_file_fault(start)?,
@@ -320,9 +414,8 @@ impl Member<'_> {
                 start_index = valid.map(|at| at.0).filter(|at| *at <= applied).max().unwrap_or(0);
             }
         }
-        let complete_after = self.complete_after().max(self.log.replaced_up_to()?);
-        if newer.is_empty() || newer.len() > NAMES_MAX || complete_after > start_index {
-            return Ok(Remedy::RestoreFile(LostFile::Store, store, self.without_backup(start)));
+        if newer.is_empty() || !self.can_replay_after(start_index)? {
+            return Ok(self.restoring(start));
         }
         let files = self.is_damaged.then_some(store).into_iter();
         let files = files.chain(newer.into_iter().map(|file| file.path)).collect();
@@ -330,15 +423,34 @@ impl Member<'_> {
         Ok(Remedy::MoveAway(what, files))
     }
 
+    fn restoring(&self, start: &Start) -> Remedy {
+        Remedy::RestoreFile(LostFile::Store, self.snap.join(db::NAME), self.without_backup(start))
+    }
+
     fn without_backup(&self, start: &Start) -> WithoutBackup {
-        let snapshot = start.snapshot.as_ref();
-        let is_alone = snapshot.is_some_and(|snapshot| etcd::members(&snapshot.note).len() == 1);
-        match self.database {
-            Some(database) if database.members.len() == 1 => {
-                WithoutBackup::NewMember(etcd_restore(database.release), self.applied())
+        let own = self.log.replay.metadata.map(|metadata| metadata.node);
+        match self.database.map_or(0, |database| database.voters_for(own).len()) {
+            1 if self.has_restored_keys() && !self.has_store_of_unknown_log() => {
+                WithoutBackup::NewMember(
+                    etcd_restore(self.release.unwrap_or(db::OLDEST)),
+                    self.applied(),
+                )
             }
-            None if is_alone => WithoutBackup::Nothing,
+            0 | 1 if self.is_alone(start) => WithoutBackup::Nothing,
             _ => WithoutBackup::Rejoin,
+        }
+    }
+
+    /// Whether the log alone shows that there is no other member.
+    fn is_alone(&self, start: &Start) -> bool {
+        let markers = self.log.committed_snapshot_markers().map(|it| (it.index, &it.members));
+        let lists = markers.chain(start.snapshot.as_ref().map(|it| (it.index.0, &it.note)));
+        let newest =
+            lists.filter(|(_, members)| !members.is_empty()).max_by_key(|(index, _)| *index);
+        let changed_at = self.log.replay.past.members_changed_at;
+        match newest {
+            Some((index, members)) if changed_at <= index => etcd::members(members).len() == 1,
+            _ => changed_at == 1 && self.complete_after() == 0 && self.log.replay.faults.is_empty(),
         }
     }
 

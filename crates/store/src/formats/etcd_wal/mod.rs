@@ -13,30 +13,36 @@ pub(crate) mod format;
 mod frames;
 mod log;
 mod member;
+mod past;
 mod read;
 mod renamed;
 mod replay;
 mod salvage;
+mod saved;
 mod scan;
 mod segments;
 mod start;
 mod tail;
+mod values;
 
 use crate::api::{Format, Holds, Profile, VoteForm};
 use raftlog_model::EntryKind;
 
 pub(crate) use db::is_etcd_database;
-pub use db::{EtcdctlBackup, read_etcdctl_backup};
 pub(crate) use driver::EtcdWalDriver;
 pub use format::{Metadata, is_segment};
 pub use member::etcd_restore;
 pub(crate) use member::{REFUSALS, reads_snap_files};
 pub use read::EtcdWalStore;
 pub(crate) use renamed::{DERIVED_NAMES_MAX, needed_names};
-pub(crate) use salvage::sound_or_damaged_store;
 pub use salvage::{EtcdWalSalvage, store_without_log};
+pub(crate) use salvage::{LoneStore, lone_store};
+#[doc(hidden)]
+pub use saved::check_etcdctl_backup;
+pub use saved::{EtcdctlBackup, read_etcdctl_backup};
 pub use segments::segment_paths;
 pub(crate) use start::snap_dir;
+pub(crate) use values::{Alarm, alarms};
 
 #[doc(hidden)]
 pub use crate::compat::etcd_wal::*;

@@ -16,20 +16,21 @@ use crate::formats::etcd_wal::follow::{EtcdWalFollower, Position};
 use crate::formats::etcd_wal::format::{SEGMENT_BYTES, State};
 use crate::formats::etcd_wal::log::Log;
 use crate::formats::etcd_wal::member::{MemberFiles, torn_record_warning};
-use crate::formats::etcd_wal::replay::{SegmentEnd, SegmentTail, is_damage};
+use crate::formats::etcd_wal::replay::{SegmentTail, is_damage};
 use crate::formats::etcd_wal::scan::scan;
 use crate::formats::etcd_wal::segments::{
     Segment, index_faults, leftovers, number_faults, open_segments,
 };
 use crate::formats::etcd_wal::start::{self, Start};
+use crate::formats::etcd_wal::tail::written_bytes;
 use crate::formats::etcd_wal::{CLUSTER_ID_KEY, NODE_ID_KEY, PROFILE};
 use crate::io::sparse_index::FilePosition;
-use raftlog_model::remedy::{Obstacle, Remedy, RepairEffect};
+use raftlog_model::remedy::{LostFile, Obstacle, Remedy, RepairEffect, WithoutBackup};
 use raftlog_model::{
     ByteOrder, Candidate, Code, Fault, FaultKind, Finding, GroupId, HardState, IndexRange, LogId,
-    LogIndex, LogState, Server, Severity, SharedBytes, StableMap, StableValue, Term, Vote,
+    LogIndex, LogState, Rule, Server, Severity, SharedBytes, StableMap, StableValue, Term, Vote,
 };
-use raftlog_vfs::{Fs, Held};
+use raftlog_vfs::{Fs, Held, parent_of};
 
 /// How many times raftlog tries to open a log that changes while it is being opened.
 const OPEN_ATTEMPTS_MAX: u32 = 3;
@@ -215,10 +216,34 @@ impl EtcdWalStore {
 
     /// Gives an error in the key-value store its remedy, unless it has one.
     fn with_store_remedy(&self, finding: Finding) -> Finding {
-        let is_in_store =
-            self.database.as_ref().is_some_and(|it| finding.file() == Some(&it.path()));
-        let needs_one = is_in_store && finding.is_error() && finding.advice.is_none();
+        let needs_one = self.is_error_in_store(&finding) && finding.advice.is_none();
         finding.with_remedy(needs_one.then(|| self.for_damaged_store.clone()))
+    }
+
+    fn is_error_in_store(&self, finding: &Finding) -> bool {
+        let store = parent_of(&self.dir).join(start::SNAP_DIR).join(db::NAME);
+        finding.is_error() && finding.file() == Some(&store)
+    }
+
+    /// Takes back every remedy that rests on the key-value store, if one of `findings` condemns it.
+    fn without_damaged_store(&self, findings: &mut [Finding]) {
+        let is_damage =
+            |it: &Finding| it.code == Rule::DAMAGED_DATABASE && self.is_error_in_store(it);
+        if !findings.iter().any(is_damage) {
+            return;
+        }
+        for finding in findings {
+            let remedy = match finding.remedy() {
+                Some(Remedy::RestoreFile(
+                    LostFile::Snapshot,
+                    file,
+                    WithoutBackup::NewMember(..),
+                )) => Remedy::RestoreFile(LostFile::Snapshot, file.clone(), WithoutBackup::Nothing),
+                _ if self.is_error_in_store(finding) => self.for_damaged_store.clone(),
+                _ => continue,
+            };
+            *finding = finding.clone().with_remedy(remedy);
+        }
     }
 
     /// Where the log begins, and which index the key-value store has applied, one line each.
@@ -361,10 +386,15 @@ impl EtcdWalStore {
         self.bounds().map_or(LogIndex(self.start.index()), IndexRange::last)
     }
 
-    /// Number of bytes after the records, in all segments that `is_counted` selects.
-    fn bytes_after_records(&self, is_counted: impl Fn(&SegmentEnd) -> bool) -> u64 {
+    /// The size of a torn write, without the reserved space behind it.
+    fn torn_bytes(&self) -> Result<u64, StoreError> {
+        let mut ends = self.log.segments.iter().zip(&self.log.replay.ends);
+        let torn = ends.rfind(|(_, end)| end.rest == SegmentTail::Torn);
+        torn.map_or(Ok(0), |(segment, end)| written_bytes(&segment.source, end.at))
+    }
+
+    fn bytes_after_records(&self) -> u64 {
         let ends = self.log.segments.iter().zip(&self.log.replay.ends);
-        let ends = ends.filter(|(_, end)| is_counted(end));
         ends.map(|(segment, end)| segment.source.size_bytes.saturating_sub(end.at)).sum()
     }
 }
@@ -511,19 +541,22 @@ impl Store for EtcdWalStore {
         let mut faults = self.faults.clone();
         faults.extend(self.unfinished_write_fault()?);
         faults.extend(self.missing_next_segment());
-        let mut checked_bytes = counts.frame_bytes;
+        let (mut checked_bytes, mut state) = (counts.frame_bytes, None);
         let database = self.database.as_ref();
         if let Some(database) = database.filter(|one| level.reads_whole(one.size_bytes())) {
             let mut reached = |bytes: u64| progress(counts.frame_bytes.saturating_add(bytes));
-            let read = database.check(&mut faults, &mut reached)?;
-            checked_bytes = checked_bytes.saturating_add(read.unwrap_or_default());
+            let (read, mark) = database.check(&mut faults, &mut reached)?.unwrap_or_default();
+            (checked_bytes, state) = (checked_bytes.saturating_add(read), mark);
         }
         let _too_late_to_stop = progress(checked_bytes);
         let later = faults.drain(self.findings.len()..).map(|it| self.with_store_remedy(it.into()));
+        let mut findings: Vec<Finding> = self.findings.iter().cloned().chain(later).collect();
+        self.without_damaged_store(&mut findings);
         Ok(Examined {
-            findings: self.findings.iter().cloned().chain(later).collect(),
+            findings,
             checked_bytes,
-            torn_bytes: self.bytes_after_records(|end| end.rest == SegmentTail::Torn),
+            state,
+            torn_bytes: self.torn_bytes()?,
             counts: vec![
                 ("segments", self.log.segments.len() as u64),
                 ("records", counts.records),
@@ -546,7 +579,7 @@ impl Store for EtcdWalStore {
                 Err(error) => return Err(error),
             };
         }
-        Ok(Space { file_bytes, live_bytes, free_bytes: Some(self.bytes_after_records(|_| true)) })
+        Ok(Space { file_bytes, live_bytes, free_bytes: Some(self.bytes_after_records()) })
     }
 
     fn starts_from(&self, snapshot: LogId) -> bool {

@@ -22,6 +22,7 @@ use crate::formats::etcd_wal::format::{
     CHECKSUM, ENTRY, EntryParts, METADATA, Metadata, SNAPSHOT, STATE, SnapshotRecord, State,
 };
 use crate::formats::etcd_wal::frames::{Frame, Frames, Stop};
+use crate::formats::etcd_wal::past::Past;
 use crate::formats::etcd_wal::segments::Segment;
 use crate::formats::etcd_wal::tail;
 use crate::io::sparse_index::{Builder, FilePosition, Piece, PieceFacts, Pieces};
@@ -176,6 +177,7 @@ pub struct Replay {
     pub skipped: Vec<(FilePosition, u64)>,
     pub faults: Vec<Fault>,
     pub counts: Counts,
+    pub past: Past,
 }
 
 impl Replay {
@@ -481,6 +483,7 @@ impl Replayer {
                 let state = self.replay.state.as_ref();
                 fault_if_not_entry(&parts, state, reached).map_or(Ok(()), Err)?;
                 self.replay.counts.entries += 1;
+                self.replay.past.see_entry(&parts, data);
                 let index = Some(parts.index);
                 self.reached = Reached { entry: index, entry_or_snapshot: index };
                 let run = Some(frame.entry(&parts).run());
@@ -510,6 +513,7 @@ impl Replayer {
                 let marker =
                     SnapshotRecord::read(data).map_err(|_| no_message("snapshot marker"))?;
                 self.replay.counts.markers += 1;
+                self.replay.past.see_marker(marker.index, marker.term);
                 let reached = &mut self.reached.entry_or_snapshot;
                 *reached = (*reached).max(Some(marker.index));
                 let is_kept = marker.members.len() < MEMBERS_BYTES_MAX;

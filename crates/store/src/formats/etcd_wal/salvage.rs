@@ -17,6 +17,7 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
 
+use crate::api::release::Release;
 use crate::api::{
     Entries, Format, LogSource, OpeningWatch, Store, StoreError, StoreFile, fault_with_message,
     indexes, io_error,
@@ -27,14 +28,15 @@ use crate::formats::etcd_wal::etcd_restore;
 use crate::formats::etcd_wal::read::{EtcdWalStore, OtherFiles};
 use crate::formats::etcd_wal::replay::{CHECKSUM_FRAME_BYTES, is_damage};
 use crate::formats::etcd_wal::salvage::correct::mend_records;
-use crate::formats::etcd_wal::segments::open_segments;
+use crate::formats::etcd_wal::segments::{member_of, open_segments};
 use crate::formats::etcd_wal::start;
 use crate::io::sparse_index::FilePosition;
 use crate::io::window::{Source, Window};
 use crate::salvage::{CorrectedView, DatabaseAheadOfLog, Salvage, Salvaged, StateOrigin};
 use crate::target::{Sealed, Target, remove_tree};
 use raftlog_model::{
-    Code, Fault, FaultKind, Finding, GroupId, IndexRange, LogIndex, LogState, Place, Severity,
+    Code, Fault, FaultKind, Finding, GroupId, IndexRange, LogIndex, LogState, Place, Server,
+    Severity,
 };
 use raftlog_vfs::{Fs, Held, OpenMode, VfsFile, parent_of};
 
@@ -280,8 +282,10 @@ impl Reader<'_, '_> {
         // etcd syncs the first records of a segment before it gives the file its name. An empty
         // segment must therefore have lost records.
         let newest_is_empty = end.offset_bytes <= CHECKSUM_FRAME_BYTES;
-        let end_may_be_lost =
-            newest_is_empty || missing_next_segment.is_some() || faults.iter().any(warns_of_loss);
+        let end_may_be_lost = newest_is_empty
+            || whole.log().was_cut()
+            || missing_next_segment.is_some()
+            || faults.iter().any(warns_of_loss);
         faults
             .into_iter()
             .chain(missing_next_segment)
@@ -471,14 +475,20 @@ pub fn store_without_log(
     fs: &dyn Fs,
     path: &Path,
 ) -> Result<Option<DatabaseAheadOfLog>, StoreError> {
-    Ok(sound_or_damaged_store(fs, path)?.map(|(store, _)| store))
+    Ok(lone_store(fs, path)?.map(|found| found.store))
 }
 
-/// Like [`store_without_log`], with the last index that the store has applied.
-pub(crate) fn sound_or_damaged_store(
-    fs: &dyn Fs,
-    path: &Path,
-) -> Result<Option<(DatabaseAheadOfLog, LogIndex)>, StoreError> {
+/// A key-value store from which a member may be made anew.
+pub(crate) struct LoneStore {
+    pub store: DatabaseAheadOfLog,
+    pub applied: LogIndex,
+    pub release: Option<Release>,
+    /// This member, if it is the only voter.
+    pub only_voter: Option<Server>,
+}
+
+/// Like [`store_without_log`], with more of what the store records.
+pub(crate) fn lone_store(fs: &dyn Fs, path: &Path) -> Result<Option<LoneStore>, StoreError> {
     let member = match path.ends_with("wal") {
         true => parent_of(path).to_owned(),
         false if fs.metadata(&path.join("member")).is_ok() => path.join("member"),
@@ -487,7 +497,10 @@ pub(crate) fn sound_or_damaged_store(
     match db::open(fs, &member.join(start::SNAP_DIR))? {
         Some(Ok(database)) if database.applied.is_some() => {
             let applied = LogIndex(database.applied.unwrap_or_default());
-            Ok(Some((describe_database_ahead(&database, &mut Salvaged::default())?, applied)))
+            let store = describe_database_ahead(&database, &mut Salvaged::default())?;
+            let voters = database.voters_for(member_of(fs, &member.join("wal")));
+            let only_voter = voters.first().filter(|_| voters.len() == 1).copied().cloned();
+            Ok(Some(LoneStore { store, applied, release: database.release, only_voter }))
         }
         _ => Ok(None),
     }
@@ -502,7 +515,7 @@ fn describe_database_ahead(
     let mut faults = database.faults.clone();
     database.check(&mut faults, &mut |_| ControlFlow::Continue(()))?;
     faults.retain(|fault| fault.severity == Severity::Error);
-    let restore = faults.is_empty().then(|| etcd_restore(database.release));
+    let restore = faults.is_empty().then(|| etcd_restore(database.release.unwrap_or(db::OLDEST)));
     faults.into_iter().for_each(|fault| salvaged.add_dropped(fault));
     Ok(DatabaseAheadOfLog { database: database.path(), members: database.members.clone(), restore })
 }

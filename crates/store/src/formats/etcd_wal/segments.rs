@@ -75,6 +75,12 @@ fn owner_of(source: &Source) -> Result<Option<Metadata>, StoreError> {
     Ok(owner.filter(|owner| owner.node != 0 && owner.cluster != 0))
 }
 
+/// The member that the first segment in `dir` names.
+pub fn member_of(fs: &dyn Fs, dir: &Path) -> Option<u64> {
+    let (_, first) = segment_paths(fs, dir).ok()?.into_iter().next()?;
+    Some(owner_of(&Source::open(fs, &first).ok()?).ok()??.node)
+}
+
 /// The data of a segment's metadata record, if it matches the segment's initial checksum.
 pub(super) fn intact_metadata(source: &Source) -> Result<Option<Vec<u8>>, StoreError> {
     let mut frames = Frames::new(source, 0);
@@ -228,7 +234,7 @@ fn leftovers_in(
 /// the name is not recognised.
 fn describe_log_dir_file(name: &str) -> Option<(String, Severity)> {
     let (words, severity) = if name.ends_with(".wal.broken") {
-        ("the copy that etcd's repair made before it cut the segment", Severity::Warning)
+        ("the copy that etcd's repair made before it cut the segment", Severity::Info)
     } else if name.ends_with(".tmp") {
         ("a segment that etcd has prepared but not yet used", Severity::Info)
     } else if SegmentName::read(name).is_some() {

@@ -397,3 +397,17 @@ fn is_plausible(kind: u64, data: &[u8]) -> bool {
         _ => false,
     }
 }
+
+/// The number of bytes from `at` up to the last one that is not zero.
+pub fn written_bytes(source: &Source, at: u64) -> Result<u64, StoreError> {
+    const STEP_BYTES: usize = 1 << 20;
+    let (mut window, mut next, mut end) = (Window::new(source), at, at);
+    while next < source.size_bytes {
+        let left = usize::try_from(source.size_bytes - next).unwrap_or(usize::MAX);
+        let bytes = window.at(next, left.min(STEP_BYTES))?;
+        let last = bytes.iter().rposition(|byte| *byte != 0);
+        end = last.map_or(end, |last| next + last as u64 + 1);
+        next += (bytes.len() as u64).max(1);
+    }
+    Ok(end.min(source.size_bytes) - at.min(end))
+}

@@ -2,7 +2,7 @@
 //! after a restart, because tidwall/raft-fastlog restores it while loading the file.
 //!
 //! On a healthy server, each compaction leaves one ghost before the start of the log. Such a ghost
-//! is harmless, so its fault is only a warning.
+//! is harmless, so it is only noted.
 
 use crate::api::{Reading, StoreError, fault_with_expected, fault_with_message, indexes};
 use crate::formats::raft_fastlog::records::Records;
@@ -42,7 +42,7 @@ pub fn faults(
         let fault = fault.in_group(&GroupId::Unnamed).at_index(index).at_term(term);
         let fault = fault.at(source.place(ghost.offset_bytes, ghost.len_bytes));
         faults.push(match is_harmless(index) {
-            true => fault.as_severity(Severity::Warning),
+            true => fault.as_severity(Severity::Info),
             false => fault,
         });
     }
@@ -52,7 +52,7 @@ pub fn faults(
         let fault = fault_with_message(Code::GHOST, found).in_group(&GroupId::Unnamed);
         // The unreported ghosts have the highest indexes. If the last is harmless, all of them are.
         faults.push(match ghosts.bounds().is_some_and(|ghosts| is_harmless(ghosts.last())) {
-            true => fault.as_severity(Severity::Warning),
+            true => fault.as_severity(Severity::Info),
             false => fault,
         });
     }

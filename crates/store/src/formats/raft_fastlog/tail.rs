@@ -13,7 +13,7 @@ use crate::formats::raft_fastlog::records::Stop;
 use crate::formats::raft_fastlog::replay::{Incomplete, Replay};
 use crate::formats::raft_fastlog::search::{Next, find_next};
 use crate::io::window::Source;
-use raftlog_model::{Code, Fault, FaultKind, GroupId};
+use raftlog_model::{Code, Fault, FaultKind, GroupId, Severity};
 
 const REFUSED: &str = "the server refuses such a file and does not start";
 
@@ -66,6 +66,8 @@ pub fn tail_fault(
             }
         },
     };
+    // Even a torn write is an error here, because it stops the server.
+    let fault = fault.as_severity(Severity::Error);
     Ok(Some(fault.at(source.rest(incomplete.record_at)).in_group(&GroupId::Unnamed)))
 }
 

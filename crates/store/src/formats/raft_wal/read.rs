@@ -394,7 +394,7 @@ impl Store for RaftWalStore {
     ) -> Result<Examined, StoreError> {
         let Checked { faults, checked_bytes, torn_bytes, counts } = self.check(level, progress)?;
         let findings = faults.into_iter().map(|fault| self.finding_of(fault)).collect();
-        Ok(Examined { findings, checked_bytes, torn_bytes, counts })
+        Ok(Examined { state: None, findings, checked_bytes, torn_bytes, counts })
     }
 
     /// Both levels read every segment completely, because no shorter check finds all damage.

@@ -7,11 +7,10 @@ use crate::api::leftover;
 use crate::api::{Format, RedbSchema, StoreError, StoreFile, io_error};
 use crate::open::detect::moved::is_imported;
 use crate::open::detect::redb_files::{Unrelated, is_database, is_lost_group};
-use crate::open::detect::walk::{
-    Candidate, directory_store, file_candidate, is_leftover, replaced_log,
-};
+use crate::open::detect::walk::{Candidate, directory_store, file_candidate};
 use crate::open::reads;
 use crate::servers::content::content;
+use crate::servers::content::{is_leftover, replaced_log};
 use crate::servers::questions::Clue;
 use crate::servers::{self, Owner, Site, UNKNOWN_PROGRAM, path_with_data_dir};
 use raftlog_model::{Finding, Severity};

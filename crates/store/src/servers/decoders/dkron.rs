@@ -93,6 +93,38 @@ pub(super) fn command(payload: &[u8]) -> Option<Value> {
     })
 }
 
+/// Whether Dkron cannot decode a command of a known type, or finds no job's name in it. Unlike
+/// [`command`], this accepts all that protobuf does, and builds nothing.
+pub(super) fn is_broken(payload: &[u8]) -> bool {
+    let has_name = |body| fields(body).any(|field| matches!(field, Ok((1, Field::Bytes([_, ..])))));
+    match payload.split_first() {
+        Some((0, body)) => !decodes(JOB, body) || !has_name(body),
+        Some((1 | 3, body)) => !decodes(JOB_NAME, body),
+        Some((2, body)) => !decodes(EXECUTION, body),
+        Some((4, body)) => !fields(body).all(|field| match field {
+            Ok((1, Field::Bytes(body))) => decodes(EXECUTION, body),
+            other => matches!(other, Ok((2.., _))),
+        }),
+        _ => false,
+    }
+}
+
+fn decodes(known: Fields, body: &[u8]) -> bool {
+    fields(body).all(|field| {
+        let Ok((number @ 1.., field)) = field else { return false };
+        match (known.iter().find(|(known, ..)| *known == number).map(|it| it.2), field) {
+            (None, _) | (Some(Kind::Bytes), Field::Bytes(_)) => true,
+            (Some(Kind::Signed | Kind::Flag), field) => matches!(field, Field::Number(_)),
+            (Some(Kind::Text | Kind::TextList), Field::Bytes(bytes)) => text(bytes).is_some(),
+            (Some(Kind::TextMap), Field::Bytes(bytes)) => {
+                pair(bytes).is_some_and(|(_, value)| text(value).is_some())
+            }
+            (Some(_), Field::Bytes(bytes)) => super::is_protobuf(bytes),
+            (Some(_), _) => false,
+        }
+    })
+}
+
 /// Decodes a command whose message holds only a job name.
 fn command_on_job(command: &str, body: &[u8]) -> Option<Value> {
     let mut value = message(JOB_NAME, body)?;

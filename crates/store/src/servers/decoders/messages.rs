@@ -4,7 +4,7 @@
 use data_encoding::BASE64;
 use serde_json::{Value, json};
 
-use crate::servers::decoders::msgpack;
+use crate::servers::decoders::{is_protobuf, msgpack};
 
 /// This bit of the type byte tells servers that do not know the type to ignore the command.
 const IGNORABLE: u8 = 0x80;
@@ -46,6 +46,14 @@ pub(super) fn decode_message(
         decoded.as_object_mut()?.insert("body".to_owned(), fields);
     }
     Some(decoded)
+}
+
+/// Whether a command of a known type has a body that is neither msgpack nor protobuf.
+pub(super) fn is_broken(name: fn(u8) -> Option<&'static str>, payload: &[u8]) -> bool {
+    let body = payload.get(1..).unwrap_or_default();
+    kind(payload).and_then(|(kind, _)| name(kind)).is_some()
+        && !msgpack::begins_with_container(body)
+        && !is_protobuf(body)
 }
 
 /// Replaces secrets with "(not shown)".

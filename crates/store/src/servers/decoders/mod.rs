@@ -51,6 +51,8 @@ pub struct Decoder {
     /// If the server stops at a type of request that it does not know: whether a known release has this
     /// one. The numbers that an enterprise edition uses count as known.
     pub is_known_type: Option<fn(u8) -> bool>,
+    /// If no checksum covers its entries: whether a command is one that the server cannot decode.
+    pub is_broken: Option<fn(&[u8]) -> bool>,
 }
 
 impl Decoder {
@@ -60,7 +62,7 @@ impl Decoder {
         command: fn(&[u8], Values) -> Option<Value>,
         request_type: fn(&[u8]) -> Option<RequestType>,
     ) -> Decoder {
-        let (writes_key, hidden_command, is_known_type) = (None, None, None);
+        let (writes_key, hidden_command, is_known_type, is_broken) = (None, None, None, None);
         Decoder {
             name,
             command,
@@ -70,6 +72,7 @@ impl Decoder {
             writes_empty_fields: false,
             hidden_command,
             is_known_type,
+            is_broken,
         }
     }
 
@@ -81,9 +84,14 @@ impl Decoder {
     }
 }
 
+fn is_protobuf(message: &[u8]) -> bool {
+    fields(message).all(|field| matches!(field, Ok((1.., _))))
+}
+
 /// A type byte and a protobuf message.
 pub(super) static DKRON: Decoder = Decoder {
     writes_key: Some(written_keys::of_dkron),
+    is_broken: Some(dkron::is_broken),
     ..Decoder::new("dkron", |it, _| dkron::command(it), |it| by_first_byte(names::dkron, it))
 };
 
@@ -92,6 +100,7 @@ pub(super) static CONSUL: Decoder = Decoder {
     writes_key: Some(written_keys::of_consul),
     writes_empty_fields: true,
     has_secrets: true,
+    is_broken: Some(|it| messages::is_broken(names::consul, it)),
     is_known_type: Some(|kind| names::consul(kind).is_some() || kind >= 64),
     ..Decoder::new(
         "consul",
@@ -105,6 +114,7 @@ pub(super) static NOMAD: Decoder = Decoder {
     writes_key: Some(written_keys::of_nomad),
     writes_empty_fields: true,
     has_secrets: true,
+    is_broken: Some(|it| messages::is_broken(names::nomad, it)),
     is_known_type: Some(|kind| names::nomad(kind).is_some() || (63..=74).contains(&kind)),
     ..Decoder::new(
         "nomad",
@@ -116,6 +126,7 @@ pub(super) static NOMAD: Decoder = Decoder {
 /// Protobuf operations, whose values are encrypted.
 pub(super) static VAULT: Decoder = Decoder {
     writes_key: Some(written_keys::of_vault),
+    is_broken: Some(|it| it != [16] && !is_protobuf(it)),
     ..Decoder::new(
         "vault",
         |it, _| decode_operations(names::vault, it),
@@ -126,6 +137,7 @@ pub(super) static VAULT: Decoder = Decoder {
 /// As [`VAULT`], with more operations.
 pub(super) static OPENBAO: Decoder = Decoder {
     writes_key: Some(written_keys::of_vault),
+    is_broken: Some(|it| it != [16] && !is_protobuf(it)),
     ..Decoder::new(
         "openbao",
         |it, _| decode_operations(names::openbao, it),

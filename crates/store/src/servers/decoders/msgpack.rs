@@ -29,6 +29,22 @@ pub fn go_struct(bytes: &[u8]) -> Option<Value> {
     decoded.or_else(|| consul_entry(bytes))
 }
 
+/// Whether `bytes` begin with a complete map, array or byte string. Nothing is built.
+pub fn begins_with_container(bytes: &[u8]) -> bool {
+    let (mut input, mut missing) = (Input { rest: bytes }, 1usize);
+    while let Some(left) = missing.checked_sub(1) {
+        let is_first = input.rest.len() == bytes.len();
+        missing = left.saturating_add(match input.token() {
+            Some(Token::Array(count)) => count,
+            Some(Token::Map(count)) => count.saturating_mul(2),
+            Some(Token::Text(_) | Token::Bytes(_) | Token::Nil) => 0,
+            Some(_) if !is_first => 0,
+            _ => return false,
+        });
+    }
+    true
+}
+
 /// Decodes a Consul configuration entry: a byte string that contains the entry's kind followed by a
 /// struct.
 fn consul_entry(bytes: &[u8]) -> Option<Value> {

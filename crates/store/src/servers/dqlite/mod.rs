@@ -1,20 +1,22 @@
 //! Programs on dqlite or its fork cowsql. The directory of the log holds all of their database.
 
 mod cluster;
+mod lxd;
+mod procedures;
 
 use std::path::Path;
 
 use crate::api::Format;
 use crate::formats::dqlite::PROFILE;
 use crate::formats::dqlite::procedures::refill;
-use crate::formats::dqlite::yaml::{INFO, Yaml};
-use crate::io::shell::quoted;
+use crate::formats::dqlite::yaml::{INFO, Yaml, address};
 use crate::servers::facts::Spot;
 use crate::servers::questions::{
-    Case, Checkup, Claim, Clue, Effect, Kept, Objection, Outlook, Peers, Plight, Way,
+    Case, Checkup, Claim, Clue, Effect, Kept, Need, Objection, Outlook, Peers, Plight, Way,
 };
 use crate::servers::releases::LogStore;
 use crate::servers::{Facts, Owner, Questions, Recovers, Site};
+use procedures::{new_address, reconfigure};
 use raftlog_model::remedy::{Rejoin, Remedy};
 use raftlog_model::{Finding, LogIndex, Rule, Server};
 
@@ -26,6 +28,7 @@ const FAMILY: Facts = Facts {
     lock_wait_s: Some(0),
     unread: &["what this program needs besides dqlite's directory"],
     harmless: &["the SQLite databases that the entries build"],
+    state_copy: Some(("db.bin", "a SQLite copy of the database from the last clean stop")),
     id_source: INFO,
     has_decimal_ids: true,
     recovers: Recovers::BySteps,
@@ -45,7 +48,11 @@ static ANY: Facts = Facts {
 static LXD: Facts = Facts {
     id: "lxd",
     name: "LXD",
-    source: "its guide on recovering a cluster; no LXD was run",
+    source: "its guide on recovering a cluster; LXD 5.0.2 was run on one machine",
+    checks: &[lxd::certificate, lxd::local_database],
+    unread: &[],
+    unread_files: &[("cluster.crt", "what a member of a cluster needs besides dqlite's directory")],
+    harmless: &["the SQLite databases that the entries build", "the pages of local.db"],
     stores: &[LogStore::only(Format::Dqlite, "by LXD")],
     ..FAMILY
 };
@@ -94,6 +101,7 @@ impl Questions for Dqlite {
                 let evidence = self.evidence(&std::path::absolute(site.store).ok()?)?;
                 Some(Claim {
                     is_weak: *self == Dqlite::Any,
+                    address: address(site.fs, &site.store.join(INFO)),
                     ..Claim::of_node(evidence, own_id(site))
                 })
             }
@@ -107,10 +115,25 @@ impl Questions for Dqlite {
     }
 
     fn start(&self, node: &Checkup<'_>) -> Outlook {
-        Outlook { unprovable: node.findings.iter().find_map(unprovable), ..node.outlook(effect) }
+        let is_lxd = *self == Dqlite::Lxd;
+        let outlook = node.outlook(|case| match case.finding.code {
+            // It tries to found a cluster.
+            Rule::MISSING_TERM if is_lxd => Effect::Fails,
+            _ => effect(case),
+        });
+        let unread =
+            FAMILY.unread.first().filter(|_| is_lxd && lxd::top(node.description).is_none());
+        Outlook {
+            unprovable: node.findings.iter().find_map(unprovable),
+            unread: unread.copied(),
+            ..outlook
+        }
     }
 
     fn remedy(&self, plight: &Plight<'_>) -> Option<Remedy> {
+        if let Need::Address(moved, members) = plight.need {
+            return Some(new_address(&plight.description.store, moved, members));
+        }
         matches!(plight.general, Remedy::Rejoin(Rejoin { is_only_voter: Some(false), .. }))
             .then(|| refill(&plight.description.store, None))
     }
@@ -167,6 +190,7 @@ fn effect(case: Case<'_>) -> Effect {
         // Without its first configuration, the server may also crash.
         (Rule::HARMFUL_START, _) if case.finding.index == Some(LogIndex(1)) => Effect::Fails,
         (Rule::HARMFUL_START, _) => Effect::Loses,
+        (Rule::DOUBTFUL_MEMBERS, true) if case.file_name() == INFO => Effect::Fails,
         (Rule::TORN_WRITE, _) => Effect::Torn,
         (Rule::MISSING_TERM, false) => Effect::Harmless,
         (Rule::HOLE | Rule::GAP_AFTER_SNAPSHOT | Rule::BROKEN_SNAPSHOT | Rule::DAMAGE, _)
@@ -192,14 +216,8 @@ fn unprovable(finding: &Finding) -> Option<&'static str> {
 }
 
 /// The step on the node to keep, whose log is in `dir`, and the step for the others.
-fn reconfiguration(dir: &Path, Server { id, address, .. }: &Server) -> [String; 2] {
-    let (address, file) = (quoted(address.as_ref()), dir.join("cluster.yaml"));
-    let order = quoted(format!(".reconfigure {} {}", dir.display(), file.display()).as_ref());
-    let run = format!(
-        "make it the only member: printf -- '- ID: %s\\n  Address: %s\\n  Role: 0\\n' {id} {address} > {} && \
-             dqlite -s {address} db {order}",
-        quoted(file.as_os_str())
-    );
+fn reconfiguration(dir: &Path, kept: &Server) -> [String; 2] {
+    let run = format!("make it the only member: {}", reconfigure(dir, std::slice::from_ref(kept)));
     let others = "never start another node on its old files: it could win the election with an older log. \
             Let it join with an empty directory. To keep it as a member instead, add it to cluster.yaml before \
             .reconfigure, remove its segments, snapshots and metadata files afterwards, and give it the \

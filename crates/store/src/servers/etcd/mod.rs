@@ -1,23 +1,27 @@
 //! etcd. It keeps its log in `member/wal`. The log begins where etcd's packages choose to start, so the
 //! format's reader checks `member/snap` too.
 
+mod cluster;
 pub(crate) mod procedures;
 
 use std::ops::RangeInclusive;
 use std::path::Path;
 
-use crate::api::Format;
-use crate::formats::etcd_wal::{CLUSTER_ID_KEY, REFUSALS, store_without_log};
+use crate::api::{Format, place_of};
+use crate::formats::etcd_wal::format::SEGMENT_BYTES;
+use crate::formats::etcd_wal::{Alarm, CLUSTER_ID_KEY, REFUSALS, alarms, lone_store, snap_dir};
 use crate::servers::facts::{Expected, Spot};
 use crate::servers::questions::{
-    Case, Checkup, Claim, Clue, Effect, Kept, Need, Outlook, Plight, Remains, Way,
+    Case, Checkup, Claim, Clue, Effect, Kept, Need, Objection, Outlook, Peers, Plight, Remains, Way,
 };
 use crate::servers::releases::{LogStore, Release};
-use crate::servers::{Facts, Owner, Questions, Recognised, Recovers, decoders};
+use crate::servers::{Commands, Facts, Owner, Questions, Recognised, Recovers, decoders};
 use crate::servers::{Saved, SavedForm};
-use procedures::{MOVE_AWAY, add_member_again, from_store, moving_away, new_member, without_log};
-use raftlog_model::Rule;
+use procedures::{
+    MOVE_AWAY, add_member_again, clear, from_store, moving_away, new_member, without_log,
+};
 use raftlog_model::remedy::Remedy;
+use raftlog_model::{Finding, Rule};
 use raftlog_vfs::Fs;
 
 static FACTS: Facts = Facts {
@@ -36,12 +40,22 @@ static FACTS: Facts = Facts {
     raft_state: &[LOG],
     // The key-value store, and damaged snapshots, which etcd has renamed.
     checked_with_log: &["snap/db", "snap/*.broken"],
+    checks: &[alarm],
+    needs_free_bytes: SEGMENT_BYTES,
+    state_elsewhere: Some("its key-value store"),
+    compared_state: Some("key-value stores"),
     unread: &[],
-    harmless: &["the values in db, which have no checksums"],
+    harmless: &["the contents of the values in db, which have no checksums"],
     has_hex_votes: true,
     decoder: Some(&decoders::ETCD),
     request_types: REQUESTS,
     recovers: Recovers::BySteps,
+    without_voter: Some(
+        "it is a learner, and etcd panics with \"removed all voters\" if one starts with \
+         --force-new-cluster. Make a new cluster from its store instead, which loses the entries \
+         that the store has not applied: etcdutl snapshot restore \
+         member/snap/db --skip-hash-check --bump-revision 1000000000 --mark-compacted --data-dir NEW",
+    ),
     snapshot_command: Some("etcdctl snapshot save backup.snap"),
     saved: Some(Saved {
         form: SavedForm::Database,
@@ -124,6 +138,10 @@ impl Questions for Etcd {
         }
     }
 
+    fn check_cluster(&self, nodes: &Peers<'_>) -> Vec<Objection> {
+        cluster::objections(nodes)
+    }
+
     fn recovery(&self, kept: &Kept<'_>) -> Option<Way> {
         let start = format!(
             "start etcd on {} with its usual flags and --force-new-cluster; when it answers, restart \
@@ -149,18 +167,44 @@ fn effect(case: Case<'_>) -> Effect {
         (Rule::DAMAGED_DATABASE, true) if case.file_name() == "db" => Effect::Fails,
         (Rule::HOLE | Rule::COMMIT_BEYOND_LOG | Rule::GAP_AFTER_SNAPSHOT, true) => Effect::Fails,
         (Rule::DAMAGE | Rule::MISSING_FILES | Rule::STATE_MISMATCH, true) => Effect::Fails,
+        (Rule::HARMFUL_START, true) => Effect::Fails,
+        (Rule::ALARM, _) => Effect::Limited,
         (Rule::TORN_WRITE, false) => Effect::Torn,
         (Rule::STRAY_FILES, false) if case.is_below("snap") => Effect::Harmless,
-        _ => Effect::Unknown,
+        _ => case.effect_of_leftover(),
     }
 }
 
-/// `None` unless the directory `path` has a key-value store that says what it has applied.
+/// The warning for the worst alarm in the key-value store.
+fn alarm(fs: &dyn Fs, node: &Recognised, _: Option<Commands<'_>>) -> Option<Finding> {
+    let snap = snap_dir(fs, &node.store)?;
+    let worst = alarms(fs, &snap).ok()?.into_iter().max()?;
+    let found = match worst {
+        Alarm::NoSpace(member) => format!(
+            "the alarm NOSPACE is set, because the store of member {member:x} has reached its \
+             quota: etcd refuses every write"
+        ),
+        Alarm::Corrupt(member) => format!(
+            "the alarm CORRUPT is set, because the store of member {member:x} differs from the \
+             others: etcd refuses reads and writes"
+        ),
+    };
+    Some(Finding::note(Rule::ALARM, found).at(place_of(&snap.join("db"))).with_remedy(clear(worst)))
+}
+
+/// `None` unless `path` is the directory of a member.
 fn remains(fs: &dyn Fs, path: &Path) -> Option<Remains> {
-    let of_only_member = from_store(fs, path)?;
+    let Some(of_only_member) = from_store(fs, path) else {
+        let has_files = |name| fs.list(&path.join(name)).is_ok_and(|names| !names.is_empty());
+        return (has_files("member/snap") || has_files(LOG)).then(|| Remains {
+            reason: "neither its log nor a usable key-value store is here",
+            remedy: add_member_again(),
+            search: None,
+        });
+    };
     let elsewhere = "the log may be on a disk that is not mounted, or in the directory set by etcd's \
-                     --wal-dir: look there before you follow a hint";
-    let steps = store_without_log(fs, path).ok().flatten().map(|store| match &of_only_member {
+                     --wal-dir: look there before you follow a hint. raftlog takes the same flag";
+    let steps = lone_store(fs, path).ok().flatten().map(|store| match &of_only_member {
         Some(Remedy::Procedure(procedure)) => procedure.steps.clone(),
         _ => without_log(&store).steps,
     });

@@ -2,13 +2,16 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::formats::etcd_wal::sound_or_damaged_store;
+use crate::api::release::Release;
+use crate::formats::etcd_wal::{Alarm, LoneStore, lone_store};
 use crate::io::shell::{quoted, quoted_path};
-use crate::salvage::DatabaseAheadOfLog;
 use raftlog_model::LogIndex;
 use raftlog_model::remedy::{Loss, Lost, Obstacle, Procedure, Remedy, Word};
 use raftlog_vfs::{Fs, parent_of};
 
+/// So many files are named in a message. The command has them all.
+const NAMES_MAX: usize = 8;
+const BUMP: &str = " --bump-revision 1000000000 --mark-compacted";
 pub(super) const MOVE_AWAY: &str = "move-away";
 const ADD_MEMBER: &str = "remove this member and add it again with an empty directory";
 const STORE_IS_AHEAD: &str = "etcd's key-value store has applied more entries, and etcd would drop new \
@@ -27,7 +30,7 @@ pub(crate) fn add_member_again() -> Remedy {
 pub(crate) fn new_member(is_only_member: bool) -> Remedy {
     let in_cluster = format!(
         "If the other members have a leader, {ADD_MEMBER}. If not, `etcdutl snapshot restore` \
-         with --skip-hash-check builds a new cluster from the store that applied the most entries"
+         with --skip-hash-check{BUMP} builds a new cluster from the store that applied the most entries"
     );
     let procedure = match is_only_member {
         true => Procedure::sentence("new-member", Loss::LaterWrites, FROM_STORE),
@@ -36,17 +39,46 @@ pub(crate) fn new_member(is_only_member: bool) -> Remedy {
     procedure.because(STORE_IS_AHEAD).released_as(Remedy::NewMember { is_only_member })
 }
 
-/// How the member in `path`, whose log is lost or ends too early, is made anew from its key-value store.
-/// `None` if it has no store that says what it has applied, and `Some(None)` unless that store is sound
-/// and lists no other member.
+/// For an only member whose log and key-value store are both of no use.
+fn restore_backup() -> Remedy {
+    let text = "Its key-value store is damaged too, and this is the only member: restore a backup";
+    Procedure::sentence("restore-backup", Loss::LaterWrites, text).because(STORE_IS_AHEAD).into()
+}
+
+/// How the member in `path`, whose log is lost or ends too early, goes on with its key-value store.
+/// `None` if it has no store that says what it has applied, and `Some(None)` if the other members
+/// decide.
 pub(super) fn from_store(fs: &dyn Fs, path: &Path) -> Option<Option<Remedy>> {
-    let (found, applied) = sound_or_damaged_store(fs, path).ok()??;
-    Some(match (found.members.as_slice(), found.restore) {
-        ([only], Some(restore)) => {
-            Some(only_member(restore, &found.database, &only.address, applied))
+    let LoneStore { store, applied, release, only_voter } = lone_store(fs, path).ok()??;
+    Some(match (only_voter, store.restore) {
+        (Some(only), Some(restore)) => {
+            let origin = Origin { release, wal_dir: wal_dir(fs, &store.database) };
+            Some(only_member(restore, &store.database, &only.address, applied, origin))
         }
-        _ => None,
+        (Some(_), None) => Some(restore_backup()),
+        (_, None) => Some(add_member_again()),
+        (_, Some(_)) => None,
     })
+}
+
+/// What else decides the commands that make a new member.
+#[derive(Default)]
+pub(crate) struct Origin {
+    release: Option<Release>,
+    wal_dir: Option<PathBuf>,
+}
+
+/// The directory of `--wal-dir`, for the member with this `store`.
+fn wal_dir(fs: &dyn Fs, store: &Path) -> Option<PathBuf> {
+    let usual = parent_of(parent_of(store)).join("wal");
+    let files = fs.list(&usual).ok()?;
+    Some(files.first()?.parent()?.to_owned()).filter(|dir| *dir != usual)
+}
+
+/// The flags that keep a restored cluster from handing out a revision twice. etcd has them from
+/// 3.5.10 on, but a store records no patch number.
+fn bump_flags(release: Option<Release>) -> &'static str {
+    if release >= Some(Release(3, 5, 0)) { BUMP } else { "" }
 }
 
 pub(crate) fn only_member(
@@ -54,23 +86,33 @@ pub(crate) fn only_member(
     store: &Path,
     peer: &str,
     applied: LogIndex,
+    Origin { release, wal_dir }: Origin,
 ) -> Remedy {
     let member = parent_of(parent_of(store));
     let unused = |suffix| Word::Unused(parent_of(member).to_owned(), suffix);
     let (new, old, member) = (unused(".restored"), unused(".damaged"), quoted_path(member));
-    let begin = format!("{restore} {} --skip-hash-check --data-dir ", quoted_path(store));
+    let bump = bump_flags(release);
+    let begin = format!("{restore} {} --skip-hash-check{bump} --data-dir ", quoted_path(store));
+    let if_older = match release {
+        Some(Release(3, 5, _)) => "before 3.5.10, leave out --bump-revision and --mark-compacted",
+        _ => "",
+    };
     let urls = match quoted(peer.as_ref()) {
         _ if peer.is_empty() => String::new(),
         url => format!(" --initial-cluster default={url} --initial-advertise-peer-urls {url}"),
     };
-    let away = [Word::Shell(format!("mv {member} ")), old];
+    let away = [Word::Shell(format!("mv {member} ")), old.clone()];
     let back = [Word::shell(" && mv "), new.clone(), Word::Shell(format!("/member {member}"))];
+    let logs = wal_dir.map(|dir| quoted_path(&dir)).map_or(Vec::new(), |dir| {
+        let new_log = Word::Shell(format!("/ && mv {member}/wal/* {dir}/ && rmdir {member}/wal"));
+        vec![Word::Shell(format!(" && mv {dir}/*.wal ")), old, new_log]
+    });
     let text = format!("{FROM_STORE}. That loses the entries after {applied}");
     let (store, peer) = (store.to_owned(), peer.to_owned());
     Procedure::sentence("new-member", Loss::LaterWrites, &text)
-        .step("", [Word::Shell(begin), new.clone(), Word::Shell(urls)])
+        .step(if_older, [Word::Shell(begin), new.clone(), Word::Shell(urls)])
         .step("", [Word::shell("raftlog verify "), new])
-        .step("", [&away[..], &back].concat())
+        .step("", [&away[..], &back, &logs].concat())
         .losing(Lost::After(applied))
         .because(STORE_IS_AHEAD)
         .local()
@@ -78,16 +120,17 @@ pub(crate) fn only_member(
 }
 
 /// For a member of a cluster that has only its `store` left.
-pub(super) fn without_log(store: &DatabaseAheadOfLog) -> Procedure {
+pub(super) fn without_log(LoneStore { store, release, .. }: &LoneStore) -> Procedure {
     let first = format!(
         "the log of this etcd member is missing. If the other members have a leader, {ADD_MEMBER}"
     );
     let procedure = Procedure::sentence("add-member-again", Loss::OwnCopyOrLaterWrites, &first);
     let Some(restore) = store.restore else { return procedure };
     let otherwise = format!(
-        "if the other members have no leader, `{restore} {} --skip-hash-check` makes a new cluster; use \
+        "if the other members have no leader, `{restore} {} --skip-hash-check{}` makes a new cluster; use \
          the store of the member that applied the most entries",
-        quoted_path(&store.database)
+        quoted_path(&store.database),
+        bump_flags(*release)
     );
     procedure.step(&otherwise, [])
 }
@@ -102,8 +145,11 @@ pub(crate) fn moving_away(obstacle: Obstacle, paths: &[PathBuf]) -> Option<Remed
         Obstacle::EtcdSnapshots { from, are_newer } => {
             let store = if paths.first()?.ends_with("db") { "db and " } else { "" };
             let snapshots = paths.iter().filter(|path| !path.ends_with("db"));
-            let names: Vec<_> =
+            let mut names: Vec<_> =
                 snapshots.filter_map(|path| Some(path.file_name()?.to_string_lossy())).collect();
+            if let Some(more @ 1..) = names.len().checked_sub(NAMES_MAX) {
+                names.splice(NAMES_MAX.., [format!("and {more} more").into()]);
+            }
             format!(
                 "; the log holds all entries from {from} on: move {store}the {}.snap files out of the \
                  directory, and etcd applies these entries again. The .snap files to move are {}",
@@ -119,4 +165,32 @@ pub(crate) fn moving_away(obstacle: Obstacle, paths: &[PathBuf]) -> Option<Remed
     let procedure = Procedure::new(MOVE_AWAY, Loss::Nothing).ending(ending).local();
     let procedure = procedure.step("move these out of the data directory", command);
     Some(procedure.released_as(Remedy::MoveAway(obstacle, paths.to_vec())))
+}
+
+pub(super) fn clear(alarm: Alarm) -> Remedy {
+    let (loses, first) = match alarm {
+        Alarm::NoSpace(_) => (
+            Loss::Nothing,
+            "Start etcd with a higher --quota-backend-bytes, or make room with `etcdctl compact \
+             REVISION` and `etcdctl defrag`",
+        ),
+        Alarm::Corrupt(_) => (
+            Loss::OwnCopyOrLaterWrites,
+            "Find the member that differs with `raftlog compare` or `etcdctl endpoint hashkv \
+             --cluster`, remove it, and add it again with an empty directory",
+        ),
+    };
+    let procedure = Procedure::sentence("clear-alarm", loses, first);
+    procedure.step("then, while etcd runs: `etcdctl alarm disarm`", []).local().into()
+}
+
+/// For members whose stores differ. `odd` is the one that differs from most others.
+pub(super) fn replace_odd_member(odd: Option<&str>) -> Remedy {
+    let text = match odd {
+        Some(path) => format!("{path} differs from most others. Back it up, {ADD_MEMBER}"),
+        None => format!(
+            "Back up all members, and find out which has the right data. On each other one, {ADD_MEMBER}"
+        ),
+    };
+    Procedure::sentence("add-member-again", Loss::OwnCopyOrLaterWrites, &text).into()
 }

@@ -502,7 +502,8 @@ impl Snapshots {
             let name = path.file_name().map(|name| name.to_string_lossy().into_owned());
             let name = name.unwrap_or_default();
             if name.ends_with(UNFINISHED_SUFFIX) {
-                self.faults.push(ignored_path_fault(&path, "a snapshot that was never finished"));
+                let finding = ignored_path_fault(&path, "a snapshot that was never finished");
+                self.faults.push(finding.as_severity(Severity::Info));
                 continue;
             }
             match self.read_snapshot(&path, &name)? {

@@ -176,7 +176,11 @@ fn snapshots_that_servers_ignore_are_warnings_and_refused_ones_are_errors() {
     let text = std::fs::read_to_string(&broken).expect("text");
     std::fs::write(&broken, text.replacen("\"Version\":1", "\"Version\":9", 1)).expect("text");
     let checked = directory.check(Level::Full);
-    assert_eq!((newest_id(&checked), codes(&checked)), (Some("4-4-1"), vec![IGNORED; 3]));
+    let unfinished = (Code::STRAY_FILES, Severity::Info);
+    assert_eq!(
+        (newest_id(&checked), codes(&checked)),
+        (Some("4-4-1"), vec![unfinished, IGNORED, IGNORED])
+    );
     // hashicorp/raft looks for the state in the directory whose name is the ID in `meta.json`, and
     // there is no such directory.
     std::fs::write(&broken, text.replacen("7-7-1", "7-7-2", 1)).expect("text");

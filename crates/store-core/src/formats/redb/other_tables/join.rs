@@ -11,10 +11,11 @@ use crate::api::{
 use crate::containers::btree::PageBuffer;
 use crate::formats::redb::discover::split_groups;
 use crate::formats::redb::entries::EntryWalk;
-use crate::formats::redb::layout::{KeyForm, Layout, ValueForm};
+use crate::formats::redb::layout::Layout;
 use crate::formats::redb::lock::lock_file;
 use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::Progress;
+use crate::formats::redb::other_tables::applied::{Row, rows_of_small_tables};
 use crate::formats::redb::other_tables::ends;
 use crate::formats::redb::other_tables::file::{KeptTables, RedbFile, compare_written};
 use crate::formats::redb::other_tables::keys::{Applied, LogKeys, applied, applied_in_row};
@@ -27,12 +28,6 @@ use crate::formats::redb::write::{RedbSink, TargetSchema};
 use crate::target::{LogSink, Sealed, Target};
 use raftlog_model::{Code, GroupId, IndexRange, LogState, StableMap};
 use raftlog_vfs::{Clock, FileKind, Fs, Held};
-
-/// A table with more rows holds data, and is not searched for the last applied index.
-const META_ROWS_MAX: u64 = 64;
-
-/// A key and its value.
-type Row = (Vec<u8>, Vec<u8>);
 
 /// A redb file whose other tables are to be joined with a log. It is locked, and never written.
 ///
@@ -106,7 +101,7 @@ impl Join {
                 state.bounds.is_some() || !target.had_no_table(&assigned.layout.logs.names, &state);
         }
         let mut rows =
-            if groups.len() == 1 { rows_of_small_tables(&file, &kept)? } else { Vec::new() };
+            if groups.len() == 1 { rows_of_small_tables(&file.pages, &kept)? } else { Vec::new() };
         let claims =
             rows.iter().filter_map(|(key, value)| applied_in_row(key, value, schema.codec));
         let applied_elsewhere = claims.max_by_key(|applied| applied.index);
@@ -292,26 +287,6 @@ fn tables_of_log(
         }
     }
     Ok((common.unwrap_or_else(|| target.schema.layout_for_new_log()), needed))
-}
-
-/// The rows of the small tables with text keys.
-fn rows_of_small_tables(file: &RedbFile, tables: &[Table]) -> Result<Vec<Row>, StoreError> {
-    /// Larger values are no indexes.
-    const VALUE_BYTES_MAX: usize = 4096;
-    let mut found = Vec::new();
-    for table in tables {
-        let is_small = table.definition.rows <= META_ROWS_MAX && !table.definition.is_multimap;
-        if is_small && KeyForm::of(table).is_some_and(KeyForm::is_text) {
-            let form = ValueForm::of(table).unwrap_or(ValueForm::Bytes);
-            file.rows(table, &mut |key, stored| {
-                let value = form.content(stored).and_then(|range| stored.get(range));
-                let value = value.filter(|value| value.len() <= VALUE_BYTES_MAX);
-                found.extend(value.map(|value| (key.to_vec(), value.to_vec())));
-                Ok(())
-            })?;
-        }
-    }
-    Ok(found)
 }
 
 /// Divides the tables of `file` into those of a log with this layout, and the others.

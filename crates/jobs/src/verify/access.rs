@@ -1,0 +1,85 @@
+//! Finds the files that a server's user cannot open, as after a tool was run as root.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use crate::model::remedy::{Loss, Procedure, Remedy, Word};
+use crate::model::{Finding, Rule};
+use crate::store::{Input, place_of, quoted_path};
+use crate::vfs::{FileKind, Fs, Metadata, Owner};
+
+/// So many names in the folder of the snapshots are looked at.
+const NAMES_MAX: usize = 1_000;
+const READ: u32 = 0o4;
+const WRITE: u32 = 0o2;
+const ENTER: u32 = 0o1;
+
+/// The warning for all such files of a known server. Its user is the first owner other than root. A
+/// server that runs as root opens everything.
+pub(super) fn finding(fs: &dyn Fs, source: Input<'_>) -> Option<Finding> {
+    let found = needed(fs, source)?.into_iter();
+    let found: Vec<(PathBuf, u32, Metadata)> = found
+        .filter_map(|(path, rights)| fs.metadata(&path).ok().map(|it| (path, rights, it)))
+        .collect();
+    let user = found.iter().map(|(.., it)| it.owner).find(|owner| owner.uid != 0)?;
+    // In a copy that was made read-only, the modes say nothing about the node.
+    let is_writable = |it: &Metadata| it.kind == FileKind::File && it.mode & 0o222 != 0;
+    let asked = if found.iter().any(|(.., it)| is_writable(it)) { !0 } else { !WRITE };
+    let is_closed = |(_, rights, it): &&(PathBuf, u32, Metadata)| {
+        let rights = if it.kind == FileKind::Dir { rights | ENTER } else { *rights } & asked;
+        granted(it, user) & rights != rights
+    };
+    let closed: Vec<_> = found.iter().filter(is_closed).collect();
+    let (first, _, metadata) = closed.first()?;
+    let others = match closed.len() - 1 {
+        0 => String::new(),
+        more => format!(" and {more} more"),
+    };
+    let message = format!(
+        "user {}, who owns the server's other files, cannot open this one{others}. Unless the server \
+         runs as root, it fails with \"permission denied\"",
+        user.uid
+    );
+    let seen = format!("owner {}, mode {:o}", metadata.owner, metadata.mode);
+    let paths = closed.iter().map(|(path, ..)| quoted_path(path)).collect::<Vec<_>>().join(" ");
+    let command = Word::Shell(format!("chown {user} {paths} && chmod u+rwX {paths}"));
+    let chown = Procedure::new("chown", Loss::Nothing).step("as root", [command]).local();
+    let finding = Finding::expecting(Rule::NO_ACCESS, message, format!("owner {user}"), Some(seen));
+    Some(finding.at(place_of(first)).with_remedy(Remedy::from(chown)))
+}
+
+/// No file shows the groups of a user, so what the group may do counts as granted.
+fn granted(file: &Metadata, user: Owner) -> u32 {
+    match file.owner.uid == user.uid {
+        true => file.mode >> 6,
+        false if file.mode & 0o020 != 0 || file.owner.gid == user.gid => file.mode >> 3 | file.mode,
+        false => file.mode,
+    }
+}
+
+/// What the server opens below its data directory, and with which rights. That directory itself is
+/// often made by somebody else.
+fn needed(fs: &dyn Fs, source: Input<'_>) -> Option<BTreeMap<PathBuf, u32>> {
+    let node = source.description;
+    let (server, top) = (node.server().filter(|it| it.is_known)?, node.data_dir.as_ref()?);
+    let beside = server.checked_with_log.iter().map(|name| node.store.with_file_name(name));
+    let state = server.state_file.map(|file| top.join(file.name));
+    let written =
+        source.store.files().iter().map(|file| file.path.clone()).chain(beside).chain(state);
+    let mut needed: BTreeMap<PathBuf, u32> = written.map(|path| (path, READ | WRITE)).collect();
+    needed.extend(server.id_path(&node.store).map(|path| (path, READ)));
+    if let Some(dir) = source.snapshots.map(|all| all.dir()).filter(|dir| *dir != top) {
+        let is_snapshot = |path: &Path| {
+            path.extension().is_some_and(|it| it == "snap")
+                || ["meta.json", "state.bin"].iter().any(|name| path.ends_with(name))
+        };
+        let names = fs.walk(dir, NAMES_MAX).unwrap_or_default().into_iter();
+        needed.extend(names.filter(|(path, _)| is_snapshot(path)).map(|(path, _)| (path, READ)));
+        needed.insert(dir.to_owned(), READ | WRITE);
+    }
+    let folders = node.store.ancestors().take_while(|dir| dir.starts_with(top) && dir != top);
+    for (depth, folder) in folders.enumerate() {
+        needed.entry(folder.to_owned()).or_insert(if depth < 2 { READ | WRITE } else { 0 });
+    }
+    Some(needed)
+}

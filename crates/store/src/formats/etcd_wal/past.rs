@@ -1,0 +1,83 @@
+//! What a log shows of its member's past. That decides whether the log alone can rebuild the
+//! key-value store.
+
+use crate::api::release::Release;
+use crate::formats::etcd_wal::db::parse_release;
+use crate::formats::etcd_wal::format::EntryParts;
+use raftlog_model::bytes::{Field, fields};
+
+/// An entry that sets the cluster's version is shorter.
+const VERSION_ENTRY_BYTES_MAX: usize = 128;
+/// So many changes of the version are kept. A cluster has one for each upgrade.
+const VERSIONS_MAX: usize = 256;
+const NORMAL_ENTRY: u64 = 0;
+
+/// Collected while the records are read.
+#[derive(Debug, Default)]
+pub struct Past {
+    /// The entries that set the cluster's version, by ascending index.
+    versions: Vec<(u64, Release)>,
+    /// The last entry that changes the members, or 0.
+    pub members_changed_at: u64,
+    /// If the member was restored from a saved snapshot: the entry up to which its store stands in
+    /// for the log. The restored keys are in no entry.
+    pub restored_at: Option<u64>,
+}
+
+impl Past {
+    #[inline]
+    pub fn see_entry(&mut self, entry: &EntryParts, record: &[u8]) {
+        // A new leader has replaced the entries from here on.
+        while self.versions.pop_if(|(index, _)| *index >= entry.index).is_some() {}
+        if entry.code != NORMAL_ENTRY {
+            self.members_changed_at = entry.index;
+        } else if record.len() < VERSION_ENTRY_BYTES_MAX
+            && let Some(version) = entry.payload.clone().and_then(|it| version_in(record.get(it)?))
+        {
+            self.versions.drain(..self.versions.len().saturating_sub(VERSIONS_MAX));
+            self.versions.push((entry.index, version));
+        }
+    }
+
+    /// A new cluster's first leader has term 2, so only a restore makes a snapshot of term 1.
+    pub fn see_marker(&mut self, index: u64, term: u64) {
+        if term == 1 && index > 0 {
+            self.restored_at.get_or_insert(index);
+        }
+    }
+
+    /// The newest version of the cluster, if the log still has the entry that set it.
+    pub fn version(&self) -> Option<Release> {
+        Some(self.versions.last()?.1)
+    }
+
+    /// The last entry that sets a version above `release`, with that version. etcd dies with "invalid
+    /// downgrade" if it applies such an entry.
+    pub fn too_new_for(&self, release: Release) -> Option<(u64, Release)> {
+        self.versions.iter().rev().find(|(_, version)| *version > release).copied()
+    }
+}
+
+fn bytes_field(message: &[u8], number: u64) -> Option<&[u8]> {
+    fields(message).map_while(Result::ok).find_map(|field| match field {
+        (found, Field::Bytes(bytes)) if found == number => Some(bytes),
+        _ => None,
+    })
+}
+
+/// The version that a request sets. Through 3.5 that is a write to the v2 store.
+fn version_in(request: &[u8]) -> Option<Release> {
+    const V2_ID: u8 = 0x08;
+    const HIGH_FIELD: u8 = 0xa2;
+    let text = match *request.first()? {
+        V2_ID if bytes_field(request, 3)? == b"/0/version" => bytes_field(request, 4),
+        HIGH_FIELD => bytes_field(bytes_field(request, 1300)?, 1),
+        _ => None,
+    };
+    parse_release(text?)
+}
+
+/// Whether a request is a plain write of one key.
+pub fn is_put(request: &[u8]) -> bool {
+    bytes_field(request, 4).is_some() && request.first() == Some(&0x22)
+}

@@ -1,0 +1,141 @@
+//! The values in etcd's key-value store. They have no checksums, but etcd decodes them all when it
+//! starts, and dies at one that does not decode.
+
+use std::path::Path;
+
+use xxhash_rust::xxh3::Xxh3;
+
+use crate::api::{StoreError, fault_with_expected};
+use crate::containers::bolt::{Leaf, Pages};
+use crate::formats::etcd_wal::db;
+use raftlog_model::bytes::{Field, fields};
+use raftlog_model::{Code, Fault};
+use raftlog_vfs::Fs;
+
+/// So many damaged values are reported.
+const FAULTS_MAX: usize = 64;
+/// The length of a key in the bucket `key`. That of a deletion has one more byte.
+const REVISION_BYTES: usize = 17;
+
+/// Looks at every row, in the order of its bucket.
+pub struct Values<'p> {
+    pages: &'p Pages,
+    /// Releases differ in whether they keep the deletions up to this revision.
+    compacted: u64,
+    digest: Xxh3,
+    pub newest_revision: u64,
+    pub faults: Vec<Fault>,
+}
+
+impl<'p> Values<'p> {
+    pub fn new(pages: &'p Pages, compacted: u64) -> Values<'p> {
+        Values { pages, compacted, digest: Xxh3::new(), newest_revision: 0, faults: Vec::new() }
+    }
+
+    pub fn digest(&self) -> u64 {
+        self.digest.digest()
+    }
+
+    pub fn see_leaf(&mut self, bucket: &[u8], leaf: &Leaf) {
+        for row in leaf.elements().filter(|row| !row.is_bucket) {
+            let (key, value) = (leaf.slice(&row.key), leaf.slice(&row.value));
+            let (decodes, expected) = match bucket {
+                b"key" => (self.see_change(key, value), "a key with its revision and value"),
+                b"lease" => (has_only_numbers(value), "a lease"),
+                b"alarm" => (has_only_numbers(key), "an alarm"),
+                b"authUsers" | b"authRoles" => (is_message(value), "a user or a role"),
+                b"members" => (db::member(value).is_some(), "a member"),
+                _ => return,
+            };
+            if !decodes && self.faults.len() < FAULTS_MAX {
+                let message = format!(
+                    "a value in the bucket {} does not decode. etcd reads every value when it starts",
+                    bucket.escape_ascii()
+                );
+                let fault = fault_with_expected(Code::DAMAGED_DATABASE, message, expected, None);
+                self.faults.push(fault.at(self.pages.value_place(leaf, &row)));
+            }
+        }
+    }
+
+    /// Returns whether the row decodes.
+    fn see_change(&mut self, key: &[u8], value: &[u8]) -> bool {
+        let Some(revision) = revision_of(key) else { return false };
+        self.newest_revision = self.newest_revision.max(revision);
+        // A restore with --bump-revision writes a row without a value.
+        if value.is_empty() {
+            return true;
+        }
+        let is_deletion = key.len() > REVISION_BYTES;
+        if !is_deletion || revision > self.compacted {
+            self.digest.update(key);
+            self.digest.update(value);
+        }
+        Change::read(value).is_some_and(|change| is_deletion || change.revision == revision)
+    }
+}
+
+/// The revision in a key of the bucket `key`, or in a value that records a compaction.
+pub fn revision_of(bytes: &[u8]) -> Option<u64> {
+    let is_revision = matches!(bytes.len(), REVISION_BYTES | 18) && bytes.get(8) == Some(&b'_');
+    bytes.first_chunk().copied().map(u64::from_be_bytes).filter(|_| is_revision)
+}
+
+/// A value of the bucket `key`.
+pub struct Change<'v> {
+    pub key: &'v [u8],
+    /// 0 in a deletion.
+    pub revision: u64,
+}
+
+impl Change<'_> {
+    pub fn read(value: &[u8]) -> Option<Change<'_>> {
+        let mut change = Change { key: &[], revision: 0 };
+        for field in fields(value) {
+            match field.ok()? {
+                (1, Field::Bytes(key)) => change.key = key,
+                (3, Field::Number(revision)) => change.revision = revision,
+                (2 | 4 | 6, Field::Number(_)) | (5, Field::Bytes(_)) | (7.., _) => {}
+                _ => return None,
+            }
+        }
+        (!change.key.is_empty()).then_some(change)
+    }
+}
+
+fn is_message(bytes: &[u8]) -> bool {
+    fields(bytes).all(|field| matches!(field, Ok((1.., _))))
+}
+
+fn has_only_numbers(bytes: &[u8]) -> bool {
+    fields(bytes).all(|field| matches!(field, Ok((1..=3, Field::Number(_)) | (4.., _))))
+}
+
+/// An alarm that is set. Every member stores those of all members.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Alarm {
+    /// The store of this member has reached its quota.
+    NoSpace(u64),
+    /// The store of this member differs from those of the others.
+    Corrupt(u64),
+}
+
+/// The alarms in the store in the directory `snap`.
+pub fn alarms(fs: &dyn Fs, snap: &Path) -> Result<Vec<Alarm>, StoreError> {
+    let Some(Ok(database)) = db::open(fs, snap)? else { return Ok(Vec::new()) };
+    let alarm = |key: &Vec<u8>| {
+        let number = |wanted| {
+            fields(key).map_while(Result::ok).find_map(|field| match field {
+                (found, Field::Number(number)) if found == wanted => Some(number),
+                _ => None,
+            })
+        };
+        let member = number(1).unwrap_or_default();
+        match number(2)? {
+            1 => Some(Alarm::NoSpace(member)),
+            2 => Some(Alarm::Corrupt(member)),
+            _ => None,
+        }
+    };
+    Ok(database.keys_of("alarm")?.iter().filter_map(alarm).collect())
+}

@@ -1,0 +1,97 @@
+//! Reads the kinds of files that several servers keep beside their log.
+
+use std::ops::ControlFlow;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use data_encoding::BASE64;
+
+use crate::api::{StoreError, place_of};
+use crate::containers::bolt::{Pages, read_metas, survey};
+use crate::io::files::bytes_at;
+use crate::io::shell::quoted_path;
+use raftlog_model::remedy::{Loss, Procedure, Remedy, Word};
+use raftlog_model::{Finding, Rule, Severity};
+use raftlog_vfs::{Fs, OpenMode};
+
+const SMALL_BYTES_MAX: usize = 1 << 20;
+
+/// The bytes of a small file; `None` if it is missing.
+pub(super) fn read(fs: &dyn Fs, file: &Path) -> Option<Vec<u8>> {
+    bytes_at(fs, file, 0, SMALL_BYTES_MAX).ok()?
+}
+
+/// The error for a file with which its server does not start.
+pub(super) fn refused(file: &Path, found: &str) -> Finding {
+    Finding::note(Rule::REFUSED_DATA, found).at(place_of(file)).as_severity(Severity::Error)
+}
+
+/// Moves `files` away. `then` says what the server does without them.
+pub(super) fn do_without(files: &[PathBuf], then: &str) -> Remedy {
+    let files: Vec<String> = files.iter().map(|file| quoted_path(file)).collect();
+    let files = Word::Shell(format!(" && mv {} ", files.join(" ")));
+    let command = [Word::shell("mkdir -p "), Word::Aside, files, Word::Aside, Word::shell("/")];
+    let procedure = Procedure::new("move-away", Loss::Nothing).ending(format!(". {then}"));
+    procedure.step("move these out of the data directory", command).local().into()
+}
+
+/// Whether a BoltDB file that is not empty has damaged pages.
+pub(super) fn is_damaged_boltdb(fs: &dyn Fs, path: &Path) -> bool {
+    let check = || {
+        let file = fs.open(path, OpenMode::Read).ok()?;
+        let (size_bytes, name) = (file.size().ok().filter(|size| *size > 0)?, Arc::from(path));
+        let found = read_metas(file.as_ref(), &name, size_bytes).and_then(|metas| {
+            let pages = Pages::new(file, name, size_bytes, &metas.used);
+            survey(&pages, &metas.used, &mut |_, _| {}, &mut |_| ControlFlow::Continue(()))
+        });
+        Some(match found {
+            Ok(found) => found?.faults.iter().any(|fault| fault.severity == Severity::Error),
+            Err(error) => matches!(error, StoreError::Fault(_)),
+        })
+    };
+    check() == Some(true)
+}
+
+/// Whether a SQLite file that is not empty lacks its header, or pages that the header counts.
+pub(super) fn is_damaged_sqlite(fs: &dyn Fs, path: &Path) -> bool {
+    let check = || {
+        let head = read(fs, path).filter(|bytes| !bytes.is_empty())?;
+        let number = |at: usize, len| {
+            let bytes = head.get(at..at + len)?;
+            Some(bytes.iter().fold(0, |number, byte| number << 8 | u64::from(*byte)))
+        };
+        let (Some(page_bytes), Some(pages)) = (number(16, 2), number(28, 4)) else {
+            return Some(true);
+        };
+        // A write-ahead log may hold the pages that are missing.
+        let wal = PathBuf::from(format!("{}-wal", path.display()));
+        let has_wal = fs.metadata(&wal).is_ok_and(|found| found.size_bytes > 0);
+        let is_cut = !has_wal && fs.metadata(path).ok()?.size_bytes < page_bytes * pages;
+        Some(is_cut || !head.starts_with(b"SQLite format 3\0"))
+    };
+    check() == Some(true)
+}
+
+/// The first block of a PEM file.
+pub(super) struct Pem {
+    headers: Vec<(String, String)>,
+    pub bytes: Vec<u8>,
+}
+
+impl Pem {
+    pub fn read(file: &[u8]) -> Option<Pem> {
+        let (_, rest) = std::str::from_utf8(file).ok()?.split_once("-----BEGIN ")?;
+        let lines = rest.split_once("-----END ")?.0.lines().skip(1);
+        let (headers, body): (Vec<_>, Vec<_>) = lines.partition(|line| line.contains(':'));
+        let header = |line: &str| {
+            line.split_once(':').map(|(name, value)| (name.into(), value.trim().into()))
+        };
+        let body: String = body.into_iter().map(str::trim).collect();
+        let bytes = BASE64.decode(body.as_bytes()).ok().filter(|bytes| !bytes.is_empty())?;
+        Some(Pem { headers: headers.into_iter().filter_map(header).collect(), bytes })
+    }
+
+    pub fn header(&self, wanted: &str) -> Option<&str> {
+        self.headers.iter().find(|(name, _)| name == wanted).map(|(_, value)| value.as_str())
+    }
+}

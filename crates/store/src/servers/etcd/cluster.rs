@@ -1,0 +1,74 @@
+//! Compares the key-value stores of etcd's members. Equal logs do not prove equal data.
+
+use crate::api::StateMark;
+use crate::servers::etcd::procedures::replace_odd_member;
+use crate::servers::questions::{Objection, Peer, Peers};
+use raftlog_model::{Finding, Rule};
+
+/// How far two stores could be compared.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Depth {
+    Revisions,
+    Contents,
+}
+
+pub(super) fn objections(peers: &Peers<'_>) -> Vec<Objection> {
+    let stores: Vec<(&Peer<'_>, StateMark)> =
+        peers.nodes.iter().filter_map(|peer| Some((peer, peer.state?))).collect();
+    let (mut depth, mut first, mut odd) = (Depth::Contents, None, Vec::new());
+    for (at, (peer, one)) in stores.iter().enumerate() {
+        let mut differences = 0;
+        for (_, (other_peer, other)) in stores.iter().enumerate().filter(|(it, _)| *it != at) {
+            match compare(*one, *other) {
+                Ok(reached) => depth = depth.min(reached),
+                Err(how) => {
+                    differences += 1;
+                    first.get_or_insert_with(|| {
+                        format!("{} and {} differ: {how}", peer.path, other_peer.path)
+                    });
+                }
+            }
+        }
+        odd.extend((differences * 2 > stores.len()).then_some(peer.path));
+    }
+    let mut findings = Vec::from_iter(first.map(|first| {
+        let finding =
+            Finding::note(Rule::STATES_DIFFER, format!("the key-value stores of {first}"));
+        finding.with_remedy(replace_odd_member(odd.first().copied().filter(|_| odd.len() == 1)))
+    }));
+    if findings.is_empty() && peers.nodes.len() > 1 {
+        let unread = peers.nodes.iter().filter(|peer| peer.state.is_none()).map(|peer| peer.path);
+        let found = match (unread.collect::<Vec<_>>().as_slice(), depth) {
+            ([], Depth::Contents) => None,
+            ([], Depth::Revisions) => Some(
+                "the key-value stores are at different points of the log. Their revisions fit \
+                 together, but not all their contents could be compared"
+                    .to_owned(),
+            ),
+            (paths, _) => {
+                Some(format!("the key-value store of {} was not compared", paths.join(", ")))
+            }
+        };
+        findings.extend(found.map(|found| Finding::note(Rule::UNCHECKED, found)));
+    }
+    findings.into_iter().map(Objection::of).collect()
+}
+
+/// The error says how they differ.
+fn compare(one: StateMark, other: StateMark) -> Result<Depth, String> {
+    let (early, late) = if one.applied <= other.applied { (one, other) } else { (other, one) };
+    let steps = late.revision.checked_sub(early.revision);
+    if steps.is_none_or(|steps| steps > late.applied - early.applied) {
+        return Err(format!(
+            "one is at revision {} after entry {}, and the other at {} after entry {}",
+            one.revision, one.applied, other.revision, other.applied
+        ));
+    }
+    match (steps, one.contents.zip(other.contents)) {
+        (Some(0), Some((one, other))) if one == other => Ok(Depth::Contents),
+        (Some(0), Some(((one, _), (other, _)))) if one == other => {
+            Err(format!("both are at revision {}, but have other keys or values", late.revision))
+        }
+        _ => Ok(Depth::Revisions),
+    }
+}

@@ -1,0 +1,124 @@
+//! A manager of Docker Swarm. Its log is etcd's, but the data of every entry is encrypted.
+
+mod files;
+
+use std::path::Path;
+
+use crate::api::{Format, place_of};
+use crate::formats::etcd_wal::format::SEGMENT_BYTES;
+use crate::servers::etcd::procedures::moving_away;
+use crate::servers::facts::{Expected, Spot};
+use crate::servers::questions::{
+    Case, Checkup, Claim, Clue, Effect, Need, Outlook, Plight, Remains,
+};
+use crate::servers::releases::LogStore;
+use crate::servers::{Commands, Facts, Owner, Questions, Recognised, Recovers};
+use raftlog_model::remedy::{Loss, Precaution, Procedure, Remedy};
+use raftlog_model::{Finding, Rule};
+use raftlog_vfs::Fs;
+
+const LOG: Spot = Spot::of(Format::EtcdWal, "wal-v3-encrypted");
+
+static FACTS: Facts = Facts {
+    id: "swarm",
+    name: "Docker Swarm",
+    stores: &[LogStore::only(Format::EtcdWal, "by Docker Swarm")],
+    source: "swarmkit 2.0.0, manager/state/raft/storage; Docker 20.10.24 was run",
+    process: Some("dockerd"),
+    opens: &[LOG],
+    homes: &[Spot::of(Format::EtcdWal, "raft/wal-v3-encrypted"), LOG],
+    expects: &[Expected { dir: Some("raft"), has: &[&["snap-v3-encrypted"]], log: LOG.path }],
+    checks: &[encryption, files::keys, files::states, files::tasks, files::snapshot_ahead],
+    always_needed: &[files::CERTIFICATES, files::DAEMON_STATE],
+    needs_free_bytes: SEGMENT_BYTES,
+    valid_until: Some(files::valid_until),
+    unread: &[],
+    harmless: &["the signatures of its certificates", "its addresses in docker-state.json"],
+    encrypts_entries: true,
+    recovers: Recovers::OwnWay(
+        "Docker Swarm has its own way: back up the managers, and on the one with the newest log run \
+             `docker swarm init --force-new-cluster --advertise-addr ADDRESS`. The others then leave and join again",
+    ),
+    ..Facts::NONE
+};
+
+struct Swarm;
+
+pub(super) const SERVERS: &[Owner] = &[Owner(&Swarm)];
+
+impl Questions for Swarm {
+    fn facts(&self) -> &'static Facts {
+        &FACTS
+    }
+
+    fn recognise(&self, clue: Clue<'_>) -> Option<Claim> {
+        let claim = Claim::by("the log is in wal-v3-encrypted");
+        match clue {
+            Clue::Directory(site) => site.store.ends_with(LOG.path).then_some(claim),
+            Clue::MissingLog(log) => {
+                log.ends_with(LOG.path).then(|| Claim { finding: Some(missing_log(log)), ..claim })
+            }
+            Clue::Remains(fs, path) => {
+                fs.metadata(&path.join("raft").join(LOG.path)).is_ok().then(|| {
+                    let remains =
+                        Remains { reason: "its log is empty", remedy: rejoin(), search: None };
+                    Claim { remains: Some(remains), ..claim }
+                })
+            }
+            _ => None,
+        }
+    }
+
+    fn start(&self, node: &Checkup<'_>) -> Outlook {
+        let is_tried = files::are_in_view(node.description)
+            && !node.findings.iter().any(files::is_untried_key);
+        let unread = (!is_tried).then_some("its key, without which it cannot read the log");
+        Outlook { unread, ..node.outlook(effect) }
+    }
+
+    fn remedy(&self, plight: &Plight<'_>) -> Option<Remedy> {
+        match (plight.need, &plight.general) {
+            (_, Remedy::MoveAway(obstacle, paths)) => moving_away(*obstacle, paths),
+            (_, Remedy::Rejoin(_) | Remedy::RestoreFile(..)) => Some(rejoin()),
+            (Need::Entries, general) => (*general != Remedy::RestoreOrContinue).then(rejoin),
+            _ => None,
+        }
+    }
+}
+
+fn effect(case: Case<'_>) -> Effect {
+    match case.code() {
+        (Rule::DAMAGED_DATABASE, true) if case.file_name() == LOG.path => Effect::Loses,
+        (Rule::REFUSED_DATA | Rule::DAMAGE | Rule::MISSING_FILES, true) => Effect::Fails,
+        (Rule::HOLE | Rule::COMMIT_BEYOND_LOG | Rule::GAP_AFTER_SNAPSHOT, true) => Effect::Fails,
+        // It sets the file aside. If it needs the file, entries are missing too.
+        (Rule::BROKEN_SNAPSHOT, _)
+            if !case.lacks_entries && case.file_name().ends_with(".snap") =>
+        {
+            Effect::Harmless
+        }
+        (Rule::TORN_WRITE, false) => Effect::Torn,
+        _ => case.effect_of_leftover(),
+    }
+}
+
+fn missing_log(log: &Path) -> Finding {
+    let harm = "it would ignore the snapshots, and found an empty swarm";
+    Finding::expecting(Rule::DAMAGED_DATABASE, "the log is missing", "a Raft log", None)
+        .minding(Precaution::StayStopped { server: "Docker", harm })
+        .at(place_of(log))
+        .with_remedy(rejoin())
+}
+
+pub(crate) fn rejoin() -> Remedy {
+    let text = "If the other managers have a leader, run `docker node demote NODE` and `docker node rm NODE` on one \
+                of them, and here `docker swarm leave --force` and `docker swarm join`. An only manager needs a \
+                backup of its directory, and then `docker swarm init --force-new-cluster`";
+    Procedure::sentence("rejoin-swarm", Loss::OwnCopyOrLaterWrites, text)
+        .released_as(Remedy::RejoinSwarm)
+}
+
+fn encryption(_: &dyn Fs, node: &Recognised, _: Option<Commands<'_>>) -> Option<Finding> {
+    let message = "in a log of Docker Swarm, payloads and members are encrypted. raftlog checks their checksums, but cannot show them";
+    Some(Finding::note(Rule::UNCHECKED, message).at(place_of(&node.store)))
+}

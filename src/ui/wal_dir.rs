@@ -1,0 +1,38 @@
+//! `--wal-dir`: shows each node with its log where that usually lies, so that no job has to know.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use crate::store::servers::usual_place_of_log;
+use crate::ui::failure::{Failure, Kind, Result};
+use crate::ui::session::Session;
+use crate::vfs::graft::Graft;
+
+impl Session {
+    /// The session for a command that reads these `nodes`.
+    pub fn for_nodes<P: AsRef<Path>>(mut self, nodes: &[P]) -> Result<Session> {
+        let dirs = self.flags.wal_dir.clone();
+        if !dirs.is_empty() && dirs.len() != nodes.len() {
+            let message =
+                format!("expected --wal-dir {} times, found it {} times", nodes.len(), dirs.len());
+            return Err(Failure::new(Kind::Usage, message)
+                .hint("give it once for each node, in their order"));
+        }
+        for (node, dir) in nodes.iter().map(AsRef::as_ref).zip(&dirs) {
+            self.fs.list(dir).map_err(self.io_failure("list", dir))?;
+            let Some(place) = usual_place_of_log(self.fs.as_ref(), node) else {
+                let message = format!(
+                    "{}: --wal-dir is for a data directory, and this has no folder member",
+                    node.display()
+                );
+                return Err(Failure::new(Kind::Usage, message)
+                    .hint("name etcd's --data-dir, or the log alone without this flag"));
+            };
+            if self.fs.canonicalize(&place).ok() != self.fs.canonicalize(dir).ok() {
+                let graft = Graft::new(Arc::clone(&self.fs), &place, dir);
+                self.fs = Arc::new(graft.map_err(self.io_failure("access", node))?);
+            }
+        }
+        Ok(self)
+    }
+}

@@ -1,0 +1,182 @@
+//! etcd 3.5 to 3.7, on members that were restored, downgraded or started in vain.
+
+use std::os::unix::fs::{MetadataExt, chown};
+
+use raftlog::vfs::Fs;
+use raftlog::vfs::os::OsFs;
+
+use super::Case;
+
+#[test]
+fn the_log_of_a_restored_member_never_rebuilds_its_store() {
+    // With the store moved away, etcd serves 20 of 90 keys.
+    for (name, verdict) in [
+        ("etcd-1a-restored-bad-page-3.6", "no unknown restore-file later-writes"),
+        ("etcd-1b-restored-one-of-three-3.5", "no unknown restore-file own-copy"),
+    ] {
+        let case = Case::of(name);
+        assert_eq!(case.verdict("."), verdict);
+        case.remove("member/snap");
+        case.says("verify . --before-start", 1, &["R130", "the restored keys were only in its"]);
+    }
+    assert_eq!(Case::of("etcd-1c-restored-store-gone-3.5").start(".")["answer"], "no");
+}
+
+#[test]
+fn the_index_in_a_saved_snapshot_proves_nothing_on_a_restored_member() {
+    let case = Case::of("etcd-1d-restored-backup-over-store-3.5");
+    assert_eq!(case.verdict("."), "no no restore-file later-writes");
+    case.remove("member/snap/0000000000000002-0000000000000067.snap");
+    let printed = case.says("verify .", 1, &["skips the entries up to 74 of the new log"]);
+    assert!(!printed.contains("--skip-hash-check"), "{printed}");
+}
+
+#[test]
+fn a_saved_snapshot_is_checked_page_by_page() {
+    let name = "2-snapshot-of-damaged-store-3.6.db";
+    Case::of(&format!("etcd-{name}")).says(&format!("verify {name}"), 1, &["R119"]);
+    let case = Case::of("etcd-5-value-3.6");
+    case.says("verify member/snap/db", 1, &["does not decode"]);
+}
+
+#[test]
+fn the_log_names_the_release_if_the_store_does_not() {
+    for name in ["3a-restarted-store-gone", "3b-restarted-snap-dir-gone", "3c-store-cut"] {
+        let case = Case::of(&format!("etcd-{name}-3.7"));
+        assert_eq!(case.verdict("."), "no no restore-file later-writes", "{name}");
+        case.says("verify . --before-start", 1, &["This is the only member"]);
+    }
+}
+
+#[test]
+fn a_learner_is_not_forced_into_a_new_cluster() {
+    Case::of("etcd-4-learner-3.6").says("recover .", 12, &["learner", "snapshot restore"]);
+}
+
+#[test]
+fn every_value_must_decode() {
+    let case = Case::of("etcd-5-value-3.6");
+    case.says("verify .", 1, &["a value in the bucket key does not decode"]);
+    assert_eq!(case.verdict("."), "no unknown move-away nothing");
+}
+
+#[test]
+fn a_plan_takes_both_troubles_into_account() {
+    let case = Case::of("etcd-6a-log-and-store-3.6");
+    let out = tempfile::tempdir().unwrap();
+    let repair = case.json(&format!("repair . --out {}/new", out.path().display()));
+    assert_eq!(repair["remedy"]["name"], "restore-backup");
+    let case = Case::of("etcd-6b-torn-and-old-store-3.7");
+    assert_eq!(case.verdict("."), "no no restore-file later-writes");
+}
+
+#[test]
+fn a_store_of_another_owner_gets_a_chown() {
+    let case = Case::of("etcd-7-owner-3.6");
+    if case.dir.metadata().unwrap().uid() != 0 {
+        return skipped_tests::skip("only root can give files away");
+    }
+    assert_eq!(case.verdict("."), "yes yes");
+    for (path, _) in OsFs.walk(&case.dir, 100).unwrap().iter().filter(|it| !it.0.ends_with("db")) {
+        chown(path, Some(4711), Some(4711)).unwrap();
+    }
+    case.says("verify .", 3, &["R132", "chown 4711:4711 ./member/snap/db"]);
+    assert_eq!(case.verdict("."), "unknown unknown chown nothing");
+    // The alarm does not hide it, nor does it hide the alarm.
+    let alarm = Case::of("etcd-11b-alarm-nospace-3.6");
+    chown(alarm.dir.join("member/wal"), Some(4711), None).unwrap();
+    let steps = alarm.start(".")["remedy"]["steps"].to_string();
+    assert!(steps.contains("chown") && steps.contains("alarm disarm"), "{steps}");
+}
+
+#[test]
+fn a_downgraded_member_does_not_replay_a_newer_version() {
+    let case = Case::of("etcd-8-downgraded-3.5");
+    assert_eq!(case.verdict("."), "no unknown restore-file later-writes");
+    case.remove("member/snap");
+    case.says("verify .", 1, &["invalid downgrade"]);
+}
+
+#[test]
+fn the_log_may_lie_in_a_directory_of_its_own() {
+    let case = Case::of("etcd-9-wal-dir-3.6");
+    case.says("verify data", 10, &["raftlog takes the same flag"]);
+    for flags in ["", " --before-start", " --live"] {
+        case.says(&format!("verify data --wal-dir wal{flags}"), 0, &["yes: etcd will start"]);
+    }
+    case.says("inspect data --wal-dir wal --records", 0, &["\nwal/0000"]);
+    case.says("summary data --wal-dir wal", 0, &["\"revision\""]);
+    case.says("compare data --wal-dir wal --wal-dir wal", 2, &["once for each node"]);
+    case.says("backup wal alone.tar.zst", 3, &["needs its key-value store"]);
+    case.says("backup data all.tar.zst --wal-dir wal", 0, &[]);
+    case.says("restore all.tar.zst back", 0, &[]);
+    assert_eq!(case.verdict("back"), "yes yes");
+}
+
+#[test]
+fn the_stores_of_members_are_compared() {
+    Case::of("etcd-10a-stores-differ-3.6").says("compare n1 n2 n3", 1, &["R133", "n2 differs"]);
+    let case = Case::of("etcd-10b-one-value-differs-3.6");
+    case.says("compare n1 n3", 0, &["compared: the logs and the key-value stores"]);
+    let summary = crate::support::raftlog_in(&case.dir, &["summary", "n2"]).1;
+    std::fs::write(case.dir.join("n2.summary"), summary).unwrap();
+    case.says("compare n1 n2.summary n3", 1, &["other keys or values", "n2.summary differs"]);
+}
+
+#[test]
+fn alarms_are_named() {
+    for (name, alarm) in [("11a-alarm-corrupt", "CORRUPT"), ("11b-alarm-nospace", "NOSPACE")] {
+        let case = Case::of(&format!("etcd-{name}-3.6"));
+        case.says("verify .", 3, &["R131", alarm, "etcdctl alarm disarm"]);
+        case.says("inspect .", 3, &[alarm]);
+        assert!(case.verdict(".").starts_with("unknown yes clear-alarm"));
+    }
+}
+
+#[test]
+fn a_new_member_hands_out_no_revision_twice() {
+    let out = tempfile::tempdir().unwrap();
+    let command = format!("repair . --out {}/new", out.path().display());
+    let flags = "--bump-revision 1000000000 --mark-compacted";
+    Case::of("etcd-12-revision-goes-back-3.7").says(&command, 4, &[flags]);
+}
+
+#[test]
+fn any_number_of_snapshots_can_be_moved_away() {
+    let case = Case::of("etcd-13-many-snaps-3.6");
+    assert_eq!(case.verdict("."), "no no move-away nothing");
+    assert_eq!(
+        case.start(".")["remedy"]["steps"][0]["command"].to_string().matches(".snap").count(),
+        9
+    );
+}
+
+#[test]
+fn a_leftover_of_etcds_own_repair_is_no_doubt() {
+    let case = Case::of("etcd-15-self-repaired-3.6");
+    case.says("verify .", 0, &[".broken", "yes: etcd will start"]);
+    std::fs::create_dir(case.dir.join("default.etcd")).unwrap();
+    std::fs::rename(case.dir.join("member"), case.dir.join("default.etcd/member")).unwrap();
+    case.says("verify .", 0, &["yes: etcd on ./default.etcd will start"]);
+}
+
+#[test]
+fn a_torn_record_has_its_own_size() {
+    let stores =
+        Case::of("etcd-6b-torn-and-old-store-3.7").json("verify .")["result"]["stores"].take();
+    assert!((1..4096).contains(&stores[0]["torn_bytes"].as_u64().unwrap()), "{stores}");
+}
+
+#[test]
+fn a_segment_that_ends_inside_a_record_was_cut() {
+    let case = Case::of("etcd-5-value-3.6");
+    let segment = case.dir.join("member/wal/0000000000000000-0000000000000000.wal");
+    std::fs::File::options().write(true).open(segment).unwrap().set_len(9_001).unwrap();
+    assert!(!case.verdict(".").contains("nothing"));
+    let out = tempfile::tempdir().unwrap();
+    let repair = case.json(&format!("repair . --out {}/new", out.path().display()));
+    assert_eq!(repair["result"]["open_end"], true);
+    case.remove("member/wal");
+    case.remove("member/snap/db");
+    assert_eq!(case.json("verify .")["result"]["stores"][0]["start"]["answer"], "no");
+}
