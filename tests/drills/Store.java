@@ -46,7 +46,8 @@ public class Store extends StateMachineAdapter {
     @Override
     public void onApply(Iterator entries) {
         for (; entries.hasNext(); entries.next()) {
-            put(StandardCharsets.UTF_8.decode(entries.getData()).toString());
+            // Decoding uses a buffer up, and the leader may still have to send this one to a slow follower.
+            put(StandardCharsets.UTF_8.decode(entries.getData().duplicate()).toString());
             if (entries.done() != null) {
                 entries.done().run(Status.OK());
             }

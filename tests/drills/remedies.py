@@ -10,7 +10,7 @@ from scene import Scene
 from tools import Broken, raftlog, start_of
 
 # After these remedies the node's own files are given up.
-GIVING_UP = ("rejoin", "rejoin-swarm", "add-member-again", "restore-file", "restore-log", "restore-backup")
+GIVING_UP = ("rejoin", "rejoin-swarm", "add-member-again", "restore-file", "restore-log", "restore-snapshot", "restore-backup")
 # After these the node goes on without the entries that they list, unless a backup has more.
 GOING_ON = ("start", "restore-or-continue")
 
@@ -58,6 +58,8 @@ class Operator:
             self.write_node_id(remedy["steps"][0]["say"])
         if name == "write-yaml":
             self.write_yaml()
+        if name == "write-state" and not remedy["steps"][0]["command"]:
+            (self.cluster.data(1) / "docker-state.json").write_text(json.dumps(self.cluster.listening(1)))
         self.follow(remedy["steps"])
         following = start_of(self.ask("verify", self.path)).get("remedy")
         # `verify` goes on naming a loss that the operator has accepted.

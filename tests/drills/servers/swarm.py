@@ -2,6 +2,7 @@
 
 import base64
 import json
+import re
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -48,7 +49,7 @@ class Swarm(Unshared):
         if status == 200:
             swarm = json.loads(answer)["Swarm"]
             return f"the daemon runs, its swarm is {swarm['LocalNodeState']}: {swarm['Error'][:200]}"
-        lines = [line for line in self.output(node).splitlines() if "panic" in line or "level=fatal" in line]
+        lines = [line for line in self.output(node).splitlines() if re.search("^panic|^fatal|level=(panic|fatal)", line)]
         return (lines or self.output(node).splitlines()[-1:] or [""])[0][:300]
 
     def listening(self, node: int) -> dict[str, str]:
