@@ -23,7 +23,7 @@ from servers import SERVERS
 from servers.cluster import PORTS
 from tools import Broken, copy
 
-COLUMNS = ["drills", "two troubles", "failed start", "yes", "no", "unknown", "for its owner", "broken"]
+COLUMNS = ["drills", "two troubles", "failed start", "yes", "no", "unknown", "cannot tell", "broken"]
 
 
 def shapes(server: str, seed: int) -> list[Shape]:
@@ -47,6 +47,13 @@ def keep(directory: Path, name: str, options: argparse.Namespace) -> str:
     return f" (kept in {target})"
 
 
+def can_files_tell(drill: Drill) -> bool:
+    """No file says which user a server runs as, or whether a killed dqlite had another open segment."""
+    shape = drill.scene.shape
+    is_open_ended = shape.server in ("dqlite", "lxd") and shape.is_killed and drill.starts == "yes"
+    return not (drill.case.has("wrong-owner") or is_open_ended)
+
+
 def run(drill: Drill, options: argparse.Namespace) -> Counter:
     name, verdict = f"{drill.scene.shape}: {drill.case}", "ok"
     try:
@@ -60,8 +67,7 @@ def run(drill: Drill, options: argparse.Namespace) -> Counter:
     marks = {
         "two troubles": len(drill.case.troubles) == 2,
         "failed start": drill.has_failed_start,
-        # No file says which user the server runs as.
-        "for its owner": drill.answer == "unknown" and drill.case.has("wrong-owner"),
+        "cannot tell": drill.answer == "unknown" and not can_files_tell(drill),
         "broken": verdict != "ok",
     }
     return Counter(["drills", drill.answer, *(mark for mark, is_so in marks.items() if is_so)])

@@ -125,7 +125,7 @@ def main() -> None:
             for name in arguments.servers.split(","):
                 server = SERVERS[name.removesuffix("-wal")]
                 if not server.is_installed():
-                    print(f"skipped: {name} is not installed; `. .ci/servers` installs it")
+                    print(f"skipped: {name} is not installed; `. .ci/servers all` installs it")
                     continue
                 tally = Tally()
                 for done in range(0, arguments.backups, ROUND):

@@ -96,7 +96,9 @@ def alert(machine: Machine) -> None:
     settings = {"global": times, "rule_files": ["etc/prometheus/raftlog.rules.yml"], "scrape_configs": [job]}
     (machine.root / "prometheus.yml").write_text(json.dumps(settings))
     port = int(os.environ.get("PORT", "21690"))
-    server = subprocess.Popen(["prometheus", f"--web.listen-address=127.0.0.1:{port}"], cwd=machine.root, stderr=subprocess.DEVNULL)
+    # Its files would otherwise go to `data`, which the recipes use.
+    command = ["prometheus", f"--web.listen-address=127.0.0.1:{port}", "--storage.tsdb.path=prometheus"]
+    server = subprocess.Popen(command, cwd=machine.root, stderr=subprocess.DEVNULL)
     try:
         assert wait(lambda: len(ask("raftlog_last_index==613")) == 2, 60) and not alerts()
         machine.run("rm var/backups/raft/*.zst && SOURCE_DATE_EPOCH=1 usr/local/bin/raft-backup && usr/local/bin/raft-metrics")

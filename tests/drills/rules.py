@@ -22,7 +22,7 @@ class Drill:
         self.operator = Operator(scene)
         # A copy of the stage as raftlog was asked about it.
         self.troubled = scene.root / "troubled"
-        self.answer = "unknown"
+        self.answer = self.starts = "unknown"
         self.has_failed_start = False
         self.notes: list[str] = []
 
@@ -34,7 +34,7 @@ class Drill:
         elif self.case.is_tried:
             self.try_to_start()
         start = self.verify()
-        self.answer = start["answer"]
+        self.answer, self.starts = start["answer"], start["starts"]
         if not self.case.troubles:
             self.judge_health()
         if self.case.has("no-quorum"):

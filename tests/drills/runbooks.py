@@ -11,12 +11,13 @@ import sys
 import tempfile
 import threading
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from scene import Scene, Shape
 from servers import SERVERS
-from servers.cluster import ENVIRONMENT
+from servers.cluster import ENVIRONMENT, PORTS
 
 
 class Manager:
@@ -167,21 +168,27 @@ def too_old(manager: Manager) -> None:
     print(f"{name} plan: refuses this release")
 
 
+def play(name: str, check: Callable[[Manager], None], port: int) -> None:
+    if not SERVERS[name].is_installed():
+        print(f"skipped: {name} is not installed; `. .ci/servers all` installs it")
+        return
+    with tempfile.TemporaryDirectory() as temporary:
+        scene = Scene(Shape(name, 3), Path(temporary), port)
+        try:
+            scene.cluster.found()
+            check(Manager(scene))
+        finally:
+            scene.cluster.kill()
+
+
 def main() -> None:
     checks = [("vault", through_and_back), ("vault", rolling), ("consul", finds_leader), ("nomad", finds_leader)]
-    for at, (name, check) in enumerate(checks):
-        if sys.argv[1:] and check.__name__ not in sys.argv[1:]:
-            continue
-        if not SERVERS[name].is_installed():
-            print(f"skipped: {name} is not installed; `. .ci/servers` installs it")
-            continue
-        with tempfile.TemporaryDirectory() as temporary:
-            scene = Scene(Shape(name, 3), Path(temporary), int(os.environ.get("PORT", "21500")) + 20 * at)
-            try:
-                scene.cluster.found()
-                check(Manager(scene))
-            finally:
-                scene.cluster.kill()
+    chosen = [(name, check) for name, check in checks if not sys.argv[1:] or check.__name__ in sys.argv[1:]]
+    port = int(os.environ.get("PORT", "21500"))
+    # They mostly wait for elections, so they run side by side.
+    with ThreadPoolExecutor() as pool:
+        for played in [pool.submit(play, name, check, port + PORTS * at) for at, (name, check) in enumerate(chosen)]:
+            played.result()
 
 
 if __name__ == "__main__":
