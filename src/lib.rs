@@ -38,9 +38,9 @@ mod ui;
 pub use raftlog_fastlog as fastlog;
 use raftlog_jobs::histogram;
 #[doc(hidden)]
-pub use raftlog_jobs::{archive, compact, decode, dual, node, runbook};
+pub use raftlog_jobs::{archive, compact, decode, dual, export, node, runbook};
 #[doc(no_inline)]
-pub use raftlog_jobs::{backup, compare, inspect, live, migrate, repair, verify};
+pub use raftlog_jobs::{backup, compare, inspect, live, migrate, repair, rewind, verify};
 #[doc(no_inline)]
 pub use raftlog_model::{self as model, event};
 #[doc(hidden)]

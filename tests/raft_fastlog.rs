@@ -290,9 +290,7 @@ fn a_torn_tail_is_left_out_and_reported_with_its_consequence() {
     // several entries.
     for cut in [24_830, 24_790, 24_100, 23_000] {
         std::fs::write(&path, &whole[..cut]).expect("write");
-        // The deletion at 24,715 makes entry 300 a ghost, which is an error.
-        let code = if cut > 24_715 { 1 } else { 3 };
-        let report = json(code, &["verify", "--json", text(&path)]);
+        let report = json(1, &["verify", "--json", text(&path)]);
         let torn = findings(&report, TORN_TAIL);
         assert_eq!(torn.len(), 1, "cut at {cut}: {report}");
         assert!(torn[0].1.contains("server refuses"), "{}", torn[0].1);
@@ -306,7 +304,7 @@ fn a_torn_tail_is_left_out_and_reported_with_its_consequence() {
         std::fs::remove_file(target).expect("remove");
     }
     let verdict = expect_exit(1, &["verify", text(&path)]).0;
-    assert!(verdict.contains("findings to look at: "), "{verdict}");
+    assert!(verdict.contains("NOT SOUND: "), "{verdict}");
     let zeros = [&whole[..], &[0; 5000]].concat();
     std::fs::write(&path, zeros).expect("write");
     let report = json(1, &["verify", "--json", text(&path)]);

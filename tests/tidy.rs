@@ -33,9 +33,12 @@ const HOUSES: [(&str, Floors); 4] = [
         &[
             &["archive", "copy", "decode", "histogram"],
             &["node"],
-            &["compact", "compare", "dual", "inspect", "live", "migrate", "repair", "runbook"],
+            &[
+                "compact", "compare", "dual", "export", "inspect", "live", "migrate", "repair",
+                "runbook",
+            ],
             &["backup"],
-            &["verify"],
+            &["rewind", "verify"],
         ],
     ),
     ("src", &[&["bench"], &["ui"], &["commands"]]),

@@ -8,6 +8,7 @@ use clap::Args;
 
 use crate::compare::nodes::{Comparison, Standing};
 use crate::compare::nodes::{Conflict, ConflictKind};
+use crate::model::Remedy;
 use crate::store::servers::Recovers;
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
@@ -135,7 +136,11 @@ fn next_steps(
 ) -> Next {
     let (mut next, flags) = (Next::default(), session.flags.redb.as_flags());
     match comparison.serious_conflict() {
-        Some(conflict) => next.steps(inspect_steps(conflict, nodes, &flags)),
+        Some(conflict) => {
+            next.steps(inspect_steps(conflict, nodes, &flags));
+            let is_local = |remedy: &Remedy| matches!(remedy, Remedy::Procedure(it) if it.is_local);
+            next.extend(remedy::command_for(&comparison.outcome.findings, &flags, is_local));
+        }
         None => {
             let compared =
                 comparison.outcome.cluster.nodes.iter().filter(|node| node.left_out.is_none());
@@ -146,7 +151,8 @@ fn next_steps(
                 &flags,
             ));
             next.steps(
-                recover_step(arguments, nodes, &flags).filter(|_| comparison.lacks_majority()),
+                recover_step(arguments, comparison, nodes, &flags)
+                    .filter(|_| comparison.lacks_majority()),
             );
         }
     }
@@ -185,14 +191,21 @@ fn verify_steps(mut nodes: Vec<&Given>, flags: &str) -> Vec<Step> {
 
 /// The command for a cluster that lost its majority for good. `None` if raftlog cannot recover the
 /// cluster.
-fn recover_step(arguments: &Compare, nodes: &[Given], flags: &str) -> Option<Step> {
+fn recover_step(
+    arguments: &Compare,
+    comparison: &Comparison,
+    nodes: &[Given],
+    flags: &str,
+) -> Option<Step> {
     let mut servers = nodes.iter().filter_map(|node| node.server()?);
     let paths: Vec<String> = arguments.nodes.iter().map(|path| quoted_path(path)).collect();
     let (paths, group) = (paths.join(" "), group_flag(arguments.group.chosen().as_ref()));
+    let is_nameless = comparison.node_to_keep().is_ok_and(|(_, node)| node.member.is_none());
+    let member = if is_nameless { " --member ID" } else { "" };
     servers.any(|server| server.recovers == Recovers::BySteps).then(|| {
         Step::both(
             "if the other voters are lost for good",
-            format!("raftlog recover {paths}{group}{flags}"),
+            format!("raftlog recover {paths}{group}{flags}{member}"),
         )
     })
 }

@@ -250,7 +250,7 @@ fn stream(
         false => Items::Entries(options.payload),
     };
     let mut source = source_at(path);
-    let (opened, has_group_names) = match open(session, arguments, &options, &mut source) {
+    let (mut opened, has_group_names) = match open(session, arguments, &options, &mut source) {
         Ok(opened) => opened,
         Err(failure) if form == Form::Jsonl => {
             return Ok(report_unopened(session, items, &source, &failure));
@@ -258,6 +258,10 @@ fn stream(
         Err(failure) => return Err(failure),
     };
     options.server = opened.description.server();
+    if options.filter.selects_by_contents() && !arguments.follow {
+        opened.store.reach_back();
+    }
+    let beginning = beginning_note(&opened, &options);
     let description = opened.description.clone();
     let mut stream = Stream::new(Output::stdout(), form, items, has_group_names, session.out);
     stream.highlight(&options.filter);
@@ -275,7 +279,9 @@ fn stream(
         Err(error) => Err(Failure::new(Kind::Io, "cannot start a thread").cause(error)),
     };
     let (worst, notes, mut failure) = match streamed {
-        Ok(streamed) => (streamed.worst(), search_notes(&options.filter, &streamed), None),
+        Ok(streamed) => {
+            (streamed.worst(), search_notes(&options.filter, &streamed) + &beginning, None)
+        }
         Err(failure) => (None, String::new(), Some(failure)),
     };
     if failure.is_none()
@@ -366,6 +372,20 @@ fn search_notes(filter: &Filter, streamed: &Streamed) -> String {
     text
 }
 
+/// The note after a search of a log that does not begin with the first entry.
+fn beginning_note(opened: &OpenStore, query: &EntryQuery) -> String {
+    let state = opened.store.state(&query.group.clone().unwrap_or_default()).unwrap_or_default();
+    let has_snapshot = opened.snapshots.as_ref().is_some_and(|all| !all.list().is_empty())
+        || state.covered_id().is_some();
+    let begins = match state.bounds.map(|bounds| bounds.first()) {
+        _ if !query.filter.selects_by_contents() => return String::new(),
+        Some(first) if first.0 > 1 => format!("begins at entry {first}"),
+        None if has_snapshot => "is empty".to_owned(),
+        _ => return String::new(),
+    };
+    format!("note: the log {begins}; older writes are only in a snapshot\n")
+}
+
 fn print_items(
     session: &Session,
     arguments: &Inspect,
@@ -385,7 +405,18 @@ fn print_items(
             let options = RecordOptions { group: options.group.clone(), limit: options.limit };
             inspect::records(store, &options, &mut |item| stream.record(&item), watch)
         }
-        false => inspect::show_entries(store, options, &mut |item| stream.entry(&item), watch),
+        false => {
+            inspect::search_snapshots(
+                opened.into(),
+                options,
+                &mut |row| stream.snapshot_row(row),
+                watch,
+            )?;
+            let rows = stream.shown_count();
+            let streamed =
+                inspect::show_entries(store, options, &mut |item| stream.entry(&item), watch)?;
+            Ok(Streamed { items: streamed.items + rows, ..streamed })
+        }
     }
 }
 

@@ -9,6 +9,7 @@ mod compare;
 mod completions;
 mod diff;
 mod explain;
+mod export;
 mod formats;
 mod help;
 mod inspect;
@@ -17,6 +18,7 @@ mod migrate;
 mod recover;
 mod repair;
 mod restore;
+mod rewind;
 mod runbook;
 mod schema;
 mod simulate;
@@ -83,6 +85,10 @@ enum Command {
     Recover(recover::Recover),
     /// Copy whatever is still readable from a damaged store into a new one
     Repair(repair::Arguments),
+    /// Write a copy of a node as it was before an entry, or without one entry
+    Rewind(rewind::Rewind),
+    /// Print Dkron's jobs as JSON, without a server
+    Export(export::Export),
     /// Print a script that moves a whole cluster to another log format, and back
     Runbook(runbook::Runbook),
     /// Measure log engines and commands on this machine
@@ -102,7 +108,7 @@ enum Command {
     /// Print the JSON Schema of a command's output
     Schema {
         /// A command that prints JSON
-        #[arg(value_name = "NAME", value_parser = crate::ui::report::schema::NAMES)]
+        #[arg(value_name = "NAME", value_parser = crate::ui::report::schema::ALL_NAMES)]
         name: String,
     },
     /// Print the completion script for a shell
@@ -215,6 +221,12 @@ fn dispatch(session: &Session, command: Command) -> Result<Exit> {
             given,
         ),
         Command::Repair(given) => repair::run(&plain(&given.store, &[&given.source])?, given),
+        Command::Rewind(given) => {
+            rewind::run(&plain(&given.store, &[&given.node])?.with_live(given.live), given)
+        }
+        Command::Export(given) => {
+            export::run(&plain(&given.store, &[&given.node])?.with_live(given.live), given)
+        }
         Command::Runbook(given) => runbook::run(session, given),
         Command::Bench(given) => bench::run(&with_output(given.output, given.messages), given),
         Command::Formats { output } => formats::run(&with_output(*output, MessageArgs::default())),

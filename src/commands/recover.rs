@@ -1,18 +1,20 @@
 //! `recover`: plans the recovery of a cluster that lost a majority of its voters, and writes the
 //! `peers.json` that gives the surviving server its new membership.
 
+use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 use clap::Args;
 
 use crate::commands::compare::{self, Compare, node_called};
+use crate::compare::addresses::{Address, new_members};
 use crate::compare::nodes::Comparison;
-use crate::compare::recover::{self, Peers, Recovery, Refusal, Survivor};
+use crate::compare::recover::{self, Peers, Plan, Recovery, Refusal, Survivor};
 use crate::compare::summary::relocated;
 use crate::model::remedy::{Advice, Remedy};
 use crate::node::NodeState;
 use crate::store::servers::{Facts, UNKNOWN_PROGRAM, listed};
-use crate::store::{Level, Owner};
+use crate::store::{Level, Owner, Recognised};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::one_of;
@@ -34,6 +36,12 @@ pub struct Recover {
     /// Id of the node to keep, if its files do not record it
     #[arg(long, value_name = "ID")]
     pub member: Option<String>,
+    /// A member's new address, or a new id with its address; once for each member that moves
+    ///
+    /// All members stay, also if the quorum is whole. But one address for a node that is given without
+    /// a majority makes it the only member: to move a cluster machine by machine, name all members.
+    #[arg(long, value_name = "ID=HOST:PORT", value_parser = address)]
+    pub address: Vec<Address>,
     /// The server that owns the nodes, if nothing in them shows it
     #[arg(long, value_name = "NAME", hide_short_help = true)]
     #[arg(value_parser = one_of(&SERVERS, Owner::id))]
@@ -42,8 +50,24 @@ pub struct Recover {
     pub compare: Compare,
 }
 
+fn address(text: &str) -> Result<Address, String> {
+    let has_port = |(_, address): &(&str, &str)| {
+        address
+            .rsplit_once(':')
+            .is_some_and(|(host, port)| !host.is_empty() && port.parse::<u16>().is_ok())
+    };
+    let parts = text.split_once('=').filter(|(id, _)| !id.is_empty()).filter(has_port);
+    let (id, address) = parts.ok_or("expected ID=HOST:PORT, such as n1=10.0.0.5:8300")?;
+    Ok((id.to_owned(), address.to_owned()))
+}
+
 pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
     session.run("recover", |answer| {
+        let ids: BTreeSet<&String> = arguments.address.iter().map(|(id, _)| id).collect();
+        if ids.len() < arguments.address.len() {
+            return Err(Failure::new(Kind::Usage, "--address names a member twice")
+                .hint("give each id once"));
+        }
         let (comparison, nodes) =
             compare::open_and_compare(session, &arguments.compare, &mut answer.sources)?;
         let refused = |why: &Refusal| refused(session, why, arguments, &nodes);
@@ -72,12 +96,16 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
             return Err(Failure::new(Kind::Refused, message).command(hint));
         }
         let planned = plan(session, arguments, &comparison, &nodes);
-        let mut recovery = planned.inspect_err(|_| {
+        let new_addresses =
+            planned.as_ref().map(|(_, addresses)| addresses.clone()).unwrap_or_default();
+        let planned = planned.map(|(plan, _)| plan);
+        let mut plan = planned.inspect_err(|_| {
             let errors = comparison.outcome.findings.iter().filter(|finding| finding.is_error());
             let unopened = unopened.iter().map(|(_, advice)| advice.as_ref());
             answer.advice =
                 unopened.chain(errors.map(|error| error.advice.as_ref())).flatten().next().cloned();
         })?;
+        let Plan { recovery, other_peers, .. } = &mut plan;
         let kept = node_called(&nodes, &recovery.keep);
         let home = kept.and_then(|node| node.home.as_ref());
         // On its own machine, the node is the only one given.
@@ -85,15 +113,26 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
             let member =
                 arguments.member.iter().map(|id| format!(" --member {}", quoted(id.as_ref())));
             let server = arguments.server.map(|server| format!(" --server {}", server.id()));
+            let address = |(id, address): &Address| {
+                format!(" --address {}", quoted(format!("{id}={address}").as_ref()))
+            };
+            let addresses = new_addresses.iter().map(address);
             node.at_home(
                 "recover",
-                &member.chain(server).chain([" --write".to_owned()]).collect::<String>(),
+                &member
+                    .chain(server)
+                    .chain(addresses)
+                    .chain([" --write".to_owned()])
+                    .collect::<String>(),
             )
         });
-        if let Some(step) = write_there.clone().filter(|_| arguments.write) {
+        let elsewhere = nodes.iter().find(|node| node.home.is_some() && !other_peers.is_empty());
+        let not_here =
+            write_there.clone().or(elsewhere.map(|_| Step::say("run the command without --write")));
+        if let Some(step) = not_here.filter(|_| arguments.write) {
             let message = format!(
                 "{} is not the node's directory, so peers.json cannot be written here",
-                recovery.keep
+                elsewhere.map_or(recovery.keep.clone(), |node| node.name.display().to_string())
             );
             return Err(Failure::new(Kind::Refused, message).hints([step]));
         }
@@ -103,9 +142,11 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
                                command without --write";
                 return Err(Failure::new(Kind::Usage, message));
             };
-            write(session, peers)?;
+            std::iter::once(peers)
+                .chain(&mut *other_peers)
+                .try_for_each(|peers| write(session, peers))?;
         }
-        answer.text = text(&recovery, home, session.out);
+        answer.text = text(recovery, other_peers, home, session.out);
         answer.exit = if recovery.lost.is_empty() { Exit::Ok } else { Exit::Warnings };
         let lost = recovery.lost.iter().find(|lost| Some(lost.last()) <= recovery.last_index);
         answer.next.steps(lost.zip(kept).map(|(lost, node)| {
@@ -119,26 +160,33 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
             node.at_home("backup", &format!(" NEW{number}.tar.gz"))
         }));
         answer.next.steps(write_there);
-        let located = Located::new(recovery, &nodes, comparison.untold);
+        let located = Located::new(plan, &nodes, comparison.untold);
         answer.text += &session.out.folded(&located.text());
         answer.result = Some(located);
         Ok(())
     })
 }
 
-/// Chooses the node to keep, and reads its identity from its files.
+/// Chooses the node to keep, and reads its identity from its files. With `--address`, also returns all
+/// members from now on.
 fn plan(
     session: &Session,
     arguments: &Recover,
     comparison: &Comparison,
     nodes: &[Given],
-) -> Result<Recovery> {
+) -> Result<(Plan, Vec<Address>)> {
     let refused = |why| refused(session, &why, arguments, nodes);
     let member = arguments.member.as_deref();
     let renamed = member.and_then(|id| recover::renamed_voter(&comparison.outcome.cluster, id));
-    let (verdict, best) = renamed.map_or_else(|| comparison.node_to_keep(), Ok).map_err(refused)?;
+    let (verdict, best) = match renamed {
+        _ if !arguments.address.is_empty() => comparison.node_to_move(),
+        Some(renamed) => Ok(renamed),
+        None => comparison.node_to_keep(),
+    }
+    .map_err(refused)?;
     let kept = node_called(nodes, &best.path).ok_or_else(|| refused(Refusal::NoLog))?;
-    let (mut node, description) = match &kept.read {
+    let description = at_home(kept).ok_or_else(|| refused(Refusal::NoLog))?;
+    let mut node = match &kept.read {
         Ok(Stored::Opened(opened)) => {
             let node = NodeState::read(
                 opened.as_ref().into(),
@@ -150,15 +198,10 @@ fn plan(
             .map_err(|error| {
                 errors::for_store(error, &session.context(&kept.name).of(&opened.description))
             })?;
-            let mut description = opened.description.clone();
-            if let Some(home) = &kept.home {
-                description.store = relocated(&description.store, &description.path, &home.path);
-            }
-            (node, description)
+            node
         }
         Ok(Stored::Summary(summary)) => {
-            let (node, description) = summary.node_state().map_err(|_| refused(Refusal::NoLog))?;
-            (node.clone(), description.clone())
+            summary.node_state().map_err(|_| refused(Refusal::NoLog))?.0.clone()
         }
         Err(_) => return Err(refused(Refusal::NoLog)),
     };
@@ -170,7 +213,18 @@ fn plan(
     let is_spread = nodes.iter().any(|node| node.home.is_some());
     let others = nodes.iter().filter(|node| is_spread && node.name != kept.name);
     let others: Vec<String> = others.map(place).collect();
-    Survivor {
+    let mut views: Vec<_> = comparison.outcome.cluster.nodes.iter().collect();
+    views.sort_by_key(|view| view.path != best.path);
+    let members = (!arguments.address.is_empty())
+        .then(|| new_members(verdict, &views, &node, member, &arguments.address));
+    let members = members.transpose().map_err(refused)?;
+    let staying =
+        views.iter().skip(1).filter(|_| members.as_ref().is_some_and(|all| all.len() > 1));
+    let staying: Vec<Recognised> =
+        staying.filter_map(|view| at_home(node_called(nodes, &view.path)?)).collect();
+    let survivor = Survivor {
+        members: members.as_deref(),
+        staying: &Vec::from_iter(&staying),
         verdict,
         view: best,
         node: &node,
@@ -178,9 +232,26 @@ fn plan(
         member,
         place: &place(kept),
         others: &others,
+    };
+    let mut plan = survivor.plan().map_err(refused)?;
+    if renamed.is_some() && members.is_none() {
+        let step = "the file keeps its old address, which nodes that join will dial: if that has changed too, give \
+                    --address ID=HOST:PORT";
+        plan.recovery.steps.insert(1, step.to_owned());
     }
-    .plan()
-    .map_err(refused)
+    Ok((plan, members.into_iter().flatten().map(|it| (it.id, it.address)).collect()))
+}
+
+/// The store of a node, with the path that it has on its own machine.
+fn at_home(node: &Given) -> Option<Recognised> {
+    let mut description = match node.read.as_ref().ok()? {
+        Stored::Opened(opened) => opened.description.clone(),
+        Stored::Summary(summary) => return Some(summary.node_state().ok()?.1.clone()),
+    };
+    if let Some(home) = &node.home {
+        description.store = relocated(&description.store, &description.path, &home.path);
+    }
+    Some(description)
 }
 
 fn refused(session: &Session, why: &Refusal, arguments: &Recover, nodes: &[Given]) -> Box<Failure> {
@@ -194,10 +265,12 @@ fn refused(session: &Session, why: &Refusal, arguments: &Recover, nodes: &[Given
     let flags = session.flags.redb.as_flags();
     Failure::new(kind, why.to_string()).hints([match why {
         Refusal::UnknownMember { .. } => Step::say("say which member the node is: --member ID"),
-        Refusal::NoSuchMember { .. } => Step::say("name one of these members: --member ID"),
+        Refusal::NoSuchMember { .. } => Step::say(
+            "name one of these members with --member ID. A new id needs --address ID=HOST:PORT: for one node alone, or for all members",
+        ),
         Refusal::UnknownProgram => Step::say("if one of these servers owns the nodes, name it: --server NAME"),
         Refusal::CanLead(nodes) if nodes.len() == 1 && arguments.compare.nodes.len() == 1 => Step::say(
-            "if the id in its configuration has changed, set it back, or give the new one: --member ID",
+            "if the id in its configuration has changed, set it back, or give the new one: --member ID. For a new address: --address ID=HOST:PORT",
         ),
         Refusal::Unreadable { path } if let Some(node) = node_called(nodes, path) => match node.read {
             // A summary does not say whether a repair can help.
@@ -228,7 +301,7 @@ fn write(session: &Session, peers: &mut Peers) -> Result<()> {
     Ok(())
 }
 
-fn text(recovery: &Recovery, home: Option<&Home>, paint: Paint) -> String {
+fn text(recovery: &Recovery, other_peers: &[Peers], home: Option<&Home>, paint: Paint) -> String {
     let last_entry = match (recovery.last_index, recovery.last_term) {
         (Some(index), Some(term)) => {
             format!("its log ends with entry {} of term {term}", words::grouped(index.0))
@@ -257,6 +330,13 @@ fn text(recovery: &Recovery, home: Option<&Home>, paint: Paint) -> String {
     steps.splice(
         1..1,
         recovery.peers.as_ref().map(|peers| (peers_step(peers, home), peers.text.as_str())),
+    );
+    steps.splice(
+        2..2,
+        other_peers.iter().map(|peers| {
+            let verb = if peers.written { "is written too" } else { "needs the same text" };
+            (format!("{} {verb}", words::path(&peers.path)), "")
+        }),
     );
     let restore = home.filter(|home| home.kind == "backup").map(|home| {
         let (backup, place) = (quoted(home.node.as_ref()), home.words());

@@ -15,6 +15,8 @@ pub mod decode;
 #[doc(hidden)]
 pub mod dual;
 #[doc(hidden)]
+pub mod export;
+#[doc(hidden)]
 pub mod histogram;
 pub mod inspect;
 pub mod live;
@@ -22,6 +24,7 @@ pub mod migrate;
 #[doc(hidden)]
 pub mod node;
 pub mod repair;
+pub mod rewind;
 #[doc(hidden)]
 pub mod runbook;
 pub mod verify;

@@ -69,6 +69,6 @@ pub use servers::{Owner, Recognised};
 pub use target::{LogSink, SpaceEstimator};
 
 #[doc(hidden)]
-pub use api::{StateMark, place_of};
+pub use api::{Reach, StateMark, place_of};
 #[doc(hidden)]
 pub use compat::root::*;

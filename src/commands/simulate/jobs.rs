@@ -11,13 +11,16 @@ use crate::event::Unobserved;
 use crate::fastlog::format::GroupNo;
 use crate::fastlog::{self, AppliedAndSynced, ArchiveDir, Batch, FastLog, Stepping};
 use crate::migrate::{self, ACCEPTABLE, LossName, RealTargets};
-use crate::model::{Entry, LogId};
-use crate::repair;
+use crate::model::{Entry, EntryKind, GroupId, HardState, LogId, LogIndex, LogState, Term};
 use crate::simulate::{TargetJob, save_image};
+use crate::store::open::create_sink;
 use crate::store::target::Target;
-use crate::store::{DamagedStore, Format, OpenOptions, OpenStore, RedbSchema, unwatched};
+use crate::store::{
+    DamagedStore, Format, OpenOptions, OpenStore, RedbSchema, SinkOptions, unwatched,
+};
 use crate::vfs::sim::{SimClock, SimFs};
-use crate::vfs::{Fs, OpenMode, Vfs, read_exact_at};
+use crate::vfs::{Fs, OpenMode, Vfs, parent_of, read_exact_at};
+use crate::{repair, rewind};
 
 /// The FastLog that exists when a job begins.
 const LOG: &str = "/log";
@@ -25,6 +28,8 @@ const LOG: &str = "/log";
 const REDB: &str = "/raft.redb";
 /// A backup of the log, which `restore` reads.
 const BACKUP: &str = "/log.tar.gz";
+/// A data directory with a list of jobs, which `rewind` reads.
+const NODE: &str = "/node";
 /// Where a job writes its result.
 const TARGET: &str = "/made/raft";
 /// A compacted copy of the log, which the job `archive` purges. The purge moves old segments to an
@@ -33,7 +38,7 @@ const PURGED: &str = "/purged";
 /// Every job begins on a disk without an unfinished target, so there is none to replace.
 const REPLACE_PARTIAL: bool = false;
 
-const ALL: [TargetJob; 10] = [
+const ALL: [TargetJob; 11] = [
     migration("migrate-fastlog", |fs| migrate(fs, LOG, Format::FastLog, TARGET)),
     migration("migrate-redb", |fs| migrate(fs, LOG, Format::Redb, TARGET)),
     migration("migrate-boltdb", |fs| migrate(fs, LOG, Format::BoltDb, TARGET)),
@@ -61,6 +66,7 @@ const ALL: [TargetJob; 10] = [
         prepare: make_corrupt_redb,
         run: repair,
     },
+    TargetJob { name: "rewind", source: NODE, target: TARGET, prepare: make_node, run: rewind },
     TargetJob {
         name: "archive",
         source: LOG,
@@ -133,6 +139,41 @@ fn restore(fs: &SimFs) -> Result<(), String> {
     let target = Path::new(TARGET);
     let done = backup::restore(&shared(fs), source, target, options, &mut Unobserved);
     done.map(drop).map_err(error_text)
+}
+
+fn make_node(fs: &SimFs) -> Result<(), String> {
+    const MEMBERS: &[u8] = b"\x81\xa7Servers\x91\x83\xa7Address\xa3a:1\xa2ID\xa1a\xa8Suffrage\x00";
+    let (raft, term) = (Path::new(NODE).join("raft"), Term(1));
+    for dir in [Path::new(NODE), &raft] {
+        fs.create_dir(dir).and_then(|()| fs.sync_dir(parent_of(dir))).map_err(error_text)?;
+    }
+    let job = |index| Entry::command(LogIndex(index), term, b"\x00\x0a\x03job");
+    let first =
+        Entry { kind: EntryKind::Configuration, ..Entry::command(LogIndex(1), term, MEMBERS) };
+    let state = LogState {
+        hard: HardState { term: Some(term), ..HardState::default() },
+        ..LogState::default()
+    };
+    let write = || {
+        let target = Target::check(shared(fs), &raft.join("raft.db"), REPLACE_PARTIAL)?;
+        let mut sink = create_sink(Format::BoltDb, target, &SinkOptions::default())?;
+        sink.begin_group(&GroupId::Unnamed, &state)?;
+        sink.append(&[first, job(2), job(3), job(4)])?;
+        sink.seal()?.publish()
+    };
+    write().map(drop).map_err(error_text)
+}
+
+fn rewind(fs: &SimFs) -> Result<(), String> {
+    let target =
+        Target::check(shared(fs), Path::new(TARGET), REPLACE_PARTIAL).map_err(error_text)?;
+    let mut request = rewind::Request::new(rewind::Cut::Before(LogIndex(4)));
+    // With another id, the copy gets a `peers.json` too.
+    request.member = Some("b".to_owned());
+    request
+        .run(&shared(fs), &SimClock::new(), Path::new(NODE), target, &mut Unobserved)
+        .map(drop)
+        .map_err(error_text)
 }
 
 /// Copies the log to a redb file, and changes a byte of an entry there.

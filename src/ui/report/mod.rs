@@ -17,6 +17,7 @@ pub mod output;
 pub mod overview;
 pub mod progress;
 pub mod repaired;
+pub(crate) mod rewound;
 pub mod schema;
 pub mod simulation;
 pub(crate) mod start;

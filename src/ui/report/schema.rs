@@ -11,6 +11,12 @@ use crate::ui::report::{
 use crate::{backup, bench, compare, inspect, migrate, repair, simulate};
 
 /// Commands that print JSON.
+pub(crate) const ALL_NAMES: [&str; 15] = [
+    "inspect", "verify", "migrate", "compact", "backup", "restore", "diff", "compare", "recover",
+    "simulate", "repair", "formats", "bench", "summary", "rewind",
+];
+
+/// Those of the first releases. The length is part of its type.
 pub const NAMES: [&str; 14] = [
     "inspect", "verify", "migrate", "compact", "backup", "restore", "diff", "compare", "recover",
     "simulate", "repair", "formats", "bench", "summary",
@@ -25,6 +31,7 @@ enum Inspect {
     Source(SourceLine),
     Entry(Box<inspect::EntryLine>),
     Record(Box<inspect::RecordLine>),
+    Snapshot(Box<inspect::SnapshotLine>),
     Finding(Box<Advised<ShownLine>>),
     Summary(SummaryLine),
 }
@@ -39,9 +46,10 @@ pub fn of(command: &str) -> Option<Schema> {
         "restore" => schema_for!(AdvisedEnvelope<backup::RestoreResult>),
         "diff" => schema_for!(AdvisedEnvelope<compare::Difference>),
         "compare" => schema_for!(AdvisedEnvelope<Located<compare::nodes::Cluster>>),
-        "recover" => schema_for!(AdvisedEnvelope<Located<compare::recover::Recovery>>),
+        "recover" => schema_for!(AdvisedEnvelope<Located<compare::recover::Plan>>),
         "summary" => schema_for!(compare::summary::SummaryFile),
         "repair" => schema_for!(AdvisedEnvelope<repair::Repair>),
+        "rewind" => schema_for!(AdvisedEnvelope<crate::rewind::Rewound>),
         "formats" => schema_for!(AdvisedEnvelope<Formats>),
         "simulate" => schema_for!(
             Envelope<simulate::Simulated, simulate::Summary, simulate::Finding>
@@ -59,7 +67,7 @@ mod tests {
 
     #[test]
     fn only_commands_that_print_json_have_a_schema() {
-        for name in NAMES {
+        for name in ALL_NAMES {
             let schema = of(name).expect("a schema");
             assert!(schema.as_object().is_some_and(|schema| schema.len() > 2), "{name}");
         }

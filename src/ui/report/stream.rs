@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::inspect::{
     Base64, Checksum, Data, EntryItem, EntryLine, Filter, Hex, PayloadMode, PayloadView,
-    RecordItem, RecordLine, Status, json_escaped,
+    RecordItem, RecordLine, SnapshotLine, Status, json_escaped,
 };
 use crate::model::{EntryKind, Finding, Findings, Place};
 use crate::ui::report::Advised;
@@ -122,6 +122,20 @@ impl Stream {
             EntryItem::Finding(fault) => self.finding(&(*fault).clone().into(), ""),
             EntryItem::Entry(entry) => self.item(*entry, entry_cells),
         }
+    }
+
+    pub(crate) fn snapshot_row(&mut self, row: &SnapshotLine) -> ControlFlow<()> {
+        self.item(row, |row, text| {
+            let (index, term, size) =
+                (row.index.to_string(), row.term.to_string(), words::size(row.size_bytes));
+            let data = words::escaped_except_backslashes(&format!("{} {}", row.key, row.data));
+            let data = if text.paint.is_colored() {
+                highlight(&data, &text.highlighted, text.paint)
+            } else {
+                data
+            };
+            vec![index, term, row.kind.to_owned(), size, "-".to_owned(), "-".to_owned(), data]
+        })
     }
 
     /// Prints an item for `--records`. Returns `Break` when nothing more can be written.

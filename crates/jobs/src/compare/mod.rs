@@ -2,6 +2,8 @@
 //! ([`diff`]), or the nodes of a cluster, which have to agree only as far as Raft demands
 //! ([`nodes`]).
 
+#[doc(hidden)]
+pub mod addresses;
 mod fields;
 mod group;
 pub mod nodes;

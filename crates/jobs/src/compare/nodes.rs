@@ -14,6 +14,7 @@ mod left_out;
 mod merge;
 mod objections;
 mod outlines;
+mod procedures;
 pub(crate) mod subject;
 mod twins;
 mod verdict;
@@ -504,7 +505,11 @@ fn compare_logs(
         Recovers::Unknown | Recovers::BySteps => None,
     });
     let server = nodes.iter().find_map(|node| node.content.server);
-    let has_states = nodes.len() > 1 && nodes.iter().all(|node| node.content.state.is_some());
+    let has_states = nodes.len() > 1
+        && nodes.iter().all(|node| {
+            node.content.state.is_some()
+                || server.is_some_and(|it| it.has_jobs) && node.source.store().is_some()
+        });
     Ok(Comparison {
         outcome,
         joint_groups,

@@ -9,7 +9,7 @@ use serde::Serialize;
 use crate::compare::nodes::{
     Cluster, ConflictKind, GroupVerdict, JointGroups, LeftOut, LeftOutKind, NodeView, WhyNotKind,
 };
-use crate::model::{IndexRange, LogIndex, Server, Term};
+use crate::model::{IndexRange, LogIndex, Server, Suffrage, Term};
 use crate::node::{Evidence, NodeState};
 use crate::store::servers::questions::{Kept, PeersJson};
 use crate::store::servers::{self, Recovers, UNKNOWN_PROGRAM};
@@ -145,6 +145,21 @@ pub fn is_hopeless(mut servers: impl Iterator<Item = Option<Owner>>) -> bool {
 }
 
 impl Peers {
+    pub(crate) fn of(dir: &Path, PeersJson { needs_info, members, .. }: &PeersJson) -> Peers {
+        let line = |server: &Server| {
+            let [id, address] =
+                [&server.id, &server.address].map(|text| serde_json::Value::from(&**text));
+            let non_voter = server.suffrage != Suffrage::Voter && members.len() > 1;
+            format!("  {{\"id\": {id}, \"address\": {address}, \"non_voter\": {non_voter}}}")
+        };
+        Peers {
+            path: dir.join("peers.json"),
+            text: format!("[\n{}\n]\n", members.iter().map(line).collect::<Vec<_>>().join(",\n")),
+            beside: needs_info.then(|| dir.join("peers.info")),
+            written: false,
+        }
+    }
+
     /// The files to write with their text, in this order. Some servers delete `peers.json` unless
     /// there is a `peers.info` next to it.
     pub fn files(&self, fs: &dyn Fs) -> Vec<(&Path, &str)> {
@@ -170,31 +185,7 @@ pub(crate) fn choice_with_joint_groups<'c>(
     cluster: &'c Cluster,
     joint_groups: &JointGroups,
 ) -> Result<(&'c GroupVerdict, &'c NodeView), Refusal> {
-    let unreadable = cluster.nodes.iter().find(|node| {
-        node.left_out.as_ref().is_some_and(|left_out| left_out.kind == LeftOutKind::Unreadable)
-    });
-    if let Some(node) = unreadable {
-        return Err(Refusal::Unreadable { path: node.path.clone() });
-    }
-    let prepared = cluster.nodes.iter().find_map(|node| Some((node, node.recovery.clone()?)));
-    if let Some((node, told)) = prepared {
-        return Err(Refusal::Prepared { path: node.path.clone(), told });
-    }
-    // The steps tell the operator to move away the data of all other nodes, so a node of another
-    // cluster must not be among them.
-    let left_out = cluster.nodes.iter().find_map(|node| Some((node, node.left_out.as_ref()?)));
-    if let Some((node, LeftOut { kind, reason })) = left_out {
-        let advice = match kind {
-            LeftOutKind::Copy => "If it is a copy, leave it out of the command",
-            _ => "Leave it out of the command, and keep its directory",
-        };
-        let why = format!("{reason}. {advice}");
-        return Err(Refusal::Doubtful { path: node.path.clone(), why });
-    }
-    let verdict = cluster.groups.first().ok_or(Refusal::NoLog)?;
-    if verdict.conflict.as_ref().is_some_and(|one| one.kind != ConflictKind::Diverged) {
-        return Err(Refusal::TwoHistories);
-    }
+    let verdict = one_history(cluster)?;
     if let Some(path) = verdict.may_lead.first().filter(|_| verdict.voters.is_none()) {
         let why = "no log or snapshot says who the voters are, so raftlog cannot tell whether the \
                    cluster needs a recovery. Start all its nodes first";
@@ -224,6 +215,36 @@ pub(crate) fn choice_with_joint_groups<'c>(
         startable(node)?;
     }
     Ok((verdict, best))
+}
+
+/// The verdict on nodes that can all be read, and are of one cluster with one history.
+pub(crate) fn one_history(cluster: &Cluster) -> Result<&GroupVerdict, Refusal> {
+    let unreadable = cluster.nodes.iter().find(|node| {
+        node.left_out.as_ref().is_some_and(|left_out| left_out.kind == LeftOutKind::Unreadable)
+    });
+    if let Some(node) = unreadable {
+        return Err(Refusal::Unreadable { path: node.path.clone() });
+    }
+    let prepared = cluster.nodes.iter().find_map(|node| Some((node, node.recovery.clone()?)));
+    if let Some((node, told)) = prepared {
+        return Err(Refusal::Prepared { path: node.path.clone(), told });
+    }
+    // The steps tell the operator to move away the data of all other nodes, so a node of another
+    // cluster must not be among them.
+    let left_out = cluster.nodes.iter().find_map(|node| Some((node, node.left_out.as_ref()?)));
+    if let Some((node, LeftOut { kind, reason })) = left_out {
+        let advice = match kind {
+            LeftOutKind::Copy => "If it is a copy, leave it out of the command",
+            _ => "Leave it out of the command, and keep its directory",
+        };
+        let why = format!("{reason}. {advice}");
+        return Err(Refusal::Doubtful { path: node.path.clone(), why });
+    }
+    let verdict = cluster.groups.first().ok_or(Refusal::NoLog)?;
+    if verdict.conflict.as_ref().is_some_and(|one| one.kind != ConflictKind::Diverged) {
+        return Err(Refusal::TwoHistories);
+    }
+    Ok(verdict)
 }
 
 pub(crate) fn startable(node: &NodeView) -> Result<&NodeView, Refusal> {
@@ -265,6 +286,22 @@ pub struct Survivor<'s> {
     pub place: &'s str,
     /// What they call the other nodes, if those are on other machines.
     pub others: &'s [String],
+    /// The members from now on, this node first, if the operator has given addresses.
+    pub members: Option<&'s [Server]>,
+    /// The stores of the other nodes among them, in their order.
+    pub staying: &'s [&'s Recognised],
+}
+
+/// The result of `recover`.
+#[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
+#[non_exhaustive]
+#[doc(hidden)]
+pub struct Plan {
+    #[serde(flatten)]
+    pub recovery: Recovery,
+    /// The same `peers.json` for each other node that stays a member.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub other_peers: Vec<Peers>,
 }
 
 impl Survivor<'_> {
@@ -272,8 +309,9 @@ impl Survivor<'_> {
     ///
     /// # Errors
     /// If its server or its id is not known.
-    pub fn plan(&self) -> Result<Recovery, Refusal> {
-        let Survivor { verdict, view, node, description, member, place, others } = *self;
+    pub fn plan(&self) -> Result<Plan, Refusal> {
+        let Survivor { verdict, view, node, description, member, place, others, members, staying } =
+            *self;
         let server = node.server.ok_or(Refusal::UnknownProgram)?;
         match server.recovers {
             Recovers::Unknown => return Err(Refusal::UnknownProgram),
@@ -283,22 +321,23 @@ impl Survivor<'_> {
             Recovers::BySteps => {}
         }
         let own = own_server(node, view, member);
+        let alone = Vec::from_iter(own.clone().ok());
+        let members = members.unwrap_or(&alone);
         let Some(way) =
-            server.ask().recovery(&Kept { description, place, member: own.as_ref().ok() })
+            server.ask().recovery(&Kept { description, place, members, others: staying })
         else {
             return Err(own.err().unwrap_or(Refusal::UnknownProgram));
         };
-        let peers = |PeersJson { dir, needs_info, member }| Peers {
-            path: dir.join("peers.json"),
-            text: peers_json(&member),
-            beside: needs_info.then(|| dir.join("peers.info")),
-            written: false,
+        let in_place = |it: &&Recognised| {
+            Some(Peers::of(&server.peers_dir(&it.store), way.peers_json.as_ref()?))
         };
+        let other_peers = staying.iter().filter_map(in_place).collect();
         let commit = node.log(&view.group).and_then(|log| log.state.hard.commit);
         let commit = commit.filter(|_| way.drops_uncommitted);
         let discarded = commit.and_then(|commit| IndexRange::new(commit.next()?, view.last_index?));
         let join = match others {
             [] => way.join,
+            _ if members.len() > 1 => way.join,
             _ => {
                 format!("{}. Of the nodes that you gave, these are {}", way.join, others.join(", "))
             }
@@ -306,15 +345,16 @@ impl Survivor<'_> {
         let backup = "back up every node that is left, before you start one".to_owned();
         let steps =
             [backup, way.start, join].into_iter().chain(server.after_start.map(str::to_owned));
-        Ok(Recovery {
+        let recovery = Recovery {
             keep: view.path.clone(),
             last_index: view.last_index,
             last_term: view.last_term,
             lost: discarded.into_iter().chain(view.lacks.iter().copied()).collect(),
             missing_voters: verdict.servers.saturating_sub(verdict.given),
-            peers: way.peers_json.map(peers),
+            peers: way.peers_json.map(|file| Peers::of(&file.dir, &file)),
             steps: steps.collect(),
-        })
+        };
+        Ok(Plan { recovery, other_peers })
     }
 }
 
@@ -359,10 +399,4 @@ fn own_server(node: &NodeState, best: &NodeView, member: Option<&str>) -> Result
             None => Refusal::UnknownMember { path, members },
         }),
     }
-}
-
-/// A `peers.json` with one voter.
-fn peers_json(server: &Server) -> String {
-    let [id, address] = [&server.id, &server.address].map(|text| serde_json::Value::from(&**text));
-    format!("[\n  {{\"id\": {id}, \"address\": {address}, \"non_voter\": false}}\n]\n")
 }

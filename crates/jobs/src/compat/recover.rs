@@ -40,6 +40,9 @@ pub fn plan_across(
         member,
         place,
         others,
+        members: None,
+        staying: &[],
     }
     .plan()
+    .map(|plan| plan.recovery)
 }

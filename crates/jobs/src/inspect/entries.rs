@@ -5,13 +5,13 @@ use std::ops::ControlFlow;
 use crate::decode::RawSearch;
 use crate::event::{EntryCount, Meter, Observer, Phase};
 use crate::inspect::{
-    EntryItem, EntryLine, EntryQuery, Error, PayloadMode, PayloadView, Streamed, UtcTime,
+    Data, EntryItem, EntryLine, EntryQuery, Error, PayloadMode, PayloadView, Streamed, UtcTime,
     chosen_groups, fault_or_error, without_unusual_index_faults,
 };
 use crate::model::{Dialect, Entry, Fault, GroupId, IndexRange, LogIndex, Selection, Term};
 use crate::store::ahead::read_ahead;
 use crate::store::open::memberships;
-use crate::store::servers::decoders::Decoder;
+use crate::store::servers::decoders::{Decoder, Trail};
 use crate::store::servers::{owner_of_keys, owner_of_requests};
 use crate::store::{HeadPiece, Located, Store};
 
@@ -186,6 +186,8 @@ pub(super) struct Stream<'v> {
     withheld_bytes: Option<u64>,
     /// For the text of the filter.
     search: Option<RawSearch>,
+    /// For the key of the filter.
+    trail: Option<Trail>,
 }
 
 /// The program that wrote the commands, and how memberships are encoded.
@@ -224,6 +226,7 @@ impl<'v> Stream<'v> {
             decoding: (None, Dialect::Any),
             withheld_bytes: None,
             search: options.filter.text.as_deref().map(RawSearch::new),
+            trail: None,
         }
     }
 
@@ -245,6 +248,13 @@ impl<'v> Stream<'v> {
         }
         let payload = PayloadView::decoded(entry, PayloadMode::Readable, self.decoding);
         let is_selected = self.options.filter.selects(self.decoding.0, entry.kind, &payload);
+        if let (Some(key), Some(Data::Decoded(command))) = (&self.options.filter.key, &payload.data)
+        {
+            self.trail = self.trail.take().or_else(|| self.decoding.0?.trail());
+            if self.trail.as_mut().is_some_and(|trail| trail.ends_holder(command, key)) {
+                return Some(payload);
+            }
+        }
         self.streamed.keyless += u64::from(is_selected.is_none());
         (is_selected == Some(true)).then_some(payload)
     }

@@ -61,7 +61,7 @@ impl Filter {
 }
 
 /// Whether `data` contains `text`, either verbatim or JSON-escaped.
-fn has_text(data: &Option<Data>, text: &str) -> bool {
+pub(super) fn has_text(data: &Option<Data>, text: &str) -> bool {
     match data {
         None => text.is_empty(),
         Some(Data::Text(data)) => data.contains(text),

@@ -7,6 +7,7 @@ mod item;
 mod overview;
 mod records;
 mod requests;
+mod snapshots;
 mod view;
 
 use crate::event::Stopped;
@@ -25,13 +26,16 @@ pub use item::PayloadMode;
 pub use item::{Base64, Checksum, Data, Hex, PayloadView, RecordItem, RecordLine, Status, UtcTime};
 pub use item::{EntryItem, EntryLine};
 pub use overview::overview_of;
-#[doc(hidden)]
-pub use records::records;
 pub use view::Overview;
 #[doc(hidden)]
 pub use view::{
     GroupView, LogIdView, MembershipView, RequestStats, SizeBucket, SizeStats, SpaceView,
     StableView, Stats, TermStats, TimesView,
+};
+#[doc(hidden)]
+pub use {
+    records::records,
+    snapshots::{SnapshotLine, search_snapshots},
 };
 
 #[doc(hidden)]

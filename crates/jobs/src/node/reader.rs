@@ -265,7 +265,7 @@ impl<'s> Reader<'s> {
     }
 
     /// Adds what only all `logs` together show, and gives each finding its remedy.
-    fn into_node(self, logs: Vec<Log>) -> NodeState {
+    pub(crate) fn into_node(self, logs: Vec<Log>) -> NodeState {
         let Input { description, snapshots, .. } = self.source;
         let (identity, cluster) = identity::find(description, &logs);
         let memberships = logs.iter().flat_map(|log| log.membership.iter().chain(&log.earlier));

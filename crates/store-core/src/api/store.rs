@@ -165,6 +165,12 @@ pub trait Store: LogSource + RecordScan {
     fn is_of_redb_2_in_format_3(&self) -> bool {
         false
     }
+    /// From now on, also shows the entries before the snapshot that the files still hold. `None` if
+    /// it has shown all of them anyway.
+    #[doc(hidden)]
+    fn reach_back(&mut self) -> Option<Reach> {
+        None
+    }
     /// If a second encoding fits the log as well as the one in which it is read, a sentence that
     /// says so.
     fn encoding_doubt(&self) -> Option<String> {
@@ -235,4 +241,14 @@ pub struct StoreFile {
     pub path: PathBuf,
     /// The file size.
     pub size_bytes: u64,
+}
+
+/// What [`Store::reach_back`] knows of the earlier entries.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[doc(hidden)]
+pub struct Reach {
+    /// Entries up to this one may never have been committed.
+    pub doubtful_to: u64,
+    /// Entries up to this one cannot be applied again: the server needs a state that has them.
+    pub needs_state_at: u64,
 }

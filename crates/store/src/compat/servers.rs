@@ -475,7 +475,12 @@ impl Server for View {
     ) -> Option<[String; 2]> {
         let server = Owner::from(self.0);
         let description = &Recognised::of(dir, server.somewhere().format);
-        let way = server.ask().recovery(&Kept { description, place: "", member: own });
+        let way = server.ask().recovery(&Kept {
+            description,
+            place: "",
+            members: own.map_or(&[], std::slice::from_ref),
+            others: &[],
+        });
         let way = way.filter(|_| self.recovery() == Some(Recovery::Reconfigure))?;
         Some([way.start.split_once(", ")?.1.to_owned(), way.join])
     }

@@ -6,7 +6,7 @@ use std::ops::ControlFlow;
 use crate::api::follow::Follow;
 use crate::api::{
     Checked, Entries, Examined, Format, GroupSnapshot, HeadRuns, Heads, Level, LogSource, Profile,
-    Record, RecordScan, Space, Store, StoreError, StoreFile,
+    Reach, Record, RecordScan, Space, Store, StoreError, StoreFile,
 };
 use raftlog_model::remedy::Remedy;
 use raftlog_model::{Fault, Finding, GroupId, IndexRange, LogId, LogIndex, LogState, Server};
@@ -147,6 +147,10 @@ impl Store for StoreView {
 
     fn is_of_redb_2_in_format_3(&self) -> bool {
         self.store.is_of_redb_2_in_format_3()
+    }
+
+    fn reach_back(&mut self) -> Option<Reach> {
+        self.store.reach_back()
     }
 
     fn encoding_doubt(&self) -> Option<String> {

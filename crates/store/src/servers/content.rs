@@ -9,7 +9,8 @@ use crate::formats::boltdb::has_buckets;
 use crate::formats::content::{by_format, is_text, plain_content, with_start};
 use crate::formats::driver::FileStart;
 use crate::io::window::Source;
-use crate::servers::all;
+use crate::servers::snapshots::{META, STATE};
+use crate::servers::{Recognised, all};
 use raftlog_vfs::{Fs, OpenMode, parent_of};
 
 pub(crate) use raftlog_store_core::formats::content::Content;
@@ -28,6 +29,9 @@ pub(crate) fn content(fs: &dyn Fs, path: &Path) -> Result<Content, StoreError> {
 fn without_format(start: &FileStart<'_>) -> Result<Content, StoreError> {
     let FileStart { fs, path, size_bytes, head } = *start;
     let plain = plain_content(head);
+    if path.ends_with(STATE) && fs.metadata(&path.with_file_name(META)).is_ok() {
+        return Ok(Content::Other(snapshot_state(fs, path)));
+    }
     if matches!(plain, Content::Archive(_)) {
         return Ok(plain);
     }
@@ -88,4 +92,16 @@ pub(crate) fn replaced_log(path: &Path) -> Option<&'static str> {
     let name = path.file_name()?.to_string_lossy();
     let mut known = super::all().filter_map(|server| server.replaced_log);
     known.find(|(part, _)| name.contains(part)).map(|(_, words)| words)
+}
+
+/// Describes the `state.bin` of a snapshot, with the commands that show what fills it.
+fn snapshot_state(fs: &dyn Fs, path: &Path) -> String {
+    let log = path.ancestors().nth(3).map(|raft| Recognised::around(fs, &raft.join("raft.db")));
+    let owner = log.and_then(|log| log.server()).filter(|server| server.is_known);
+    let viewers = all().filter(|server| owner.is_none_or(|owner| owner == *server));
+    let viewers = viewers.filter_map(|it| Some(format!("`{}` for {}", it.state_viewer?, it.name)));
+    match viewers.collect::<Vec<_>>().join(" or ") {
+        viewers if viewers.is_empty() => "the data of a snapshot, not a log".to_owned(),
+        viewers => format!("the data of a snapshot, not a log; {viewers} shows what fills it"),
+    }
 }

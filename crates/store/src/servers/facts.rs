@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use crate::api::Format;
 use crate::servers::decoders::Decoder;
 use crate::servers::releases::{LogStore, PeersFile, Refusal, Release, Releases, Trouble};
-use crate::servers::{Commands, Owner, Recognised};
+use crate::servers::{Commands, Owner, Recognised, Undo};
 use raftlog_model::{Finding, TimeForm};
 use raftlog_vfs::Fs;
 
@@ -149,6 +149,14 @@ pub struct Facts {
     pub without_voter: Option<&'static str>,
     /// What [`Questions::check_cluster`](super::Questions::check_cluster) compares besides the logs.
     pub compared_state: Option<&'static str>,
+    /// `None` unless drills have taken its nodes back to an earlier entry.
+    pub undo: Option<&'static Undo>,
+    /// Whether its state is a [list of jobs](super::jobs).
+    pub has_jobs: bool,
+    /// Its own way to give a node another address, if raftlog has no steps for that.
+    pub new_address: Option<&'static str>,
+    /// The command that shows what fills the file `state.bin` of a snapshot.
+    pub state_viewer: Option<&'static str>,
     /// What a node needs after its start, as a sentence.
     pub after_start: Option<&'static str>,
     /// The command that saves the state of a running server into a file that raftlog can verify.
@@ -301,6 +309,10 @@ impl Facts {
         recovers: Recovers::Unknown,
         without_voter: None,
         compared_state: None,
+        undo: None,
+        has_jobs: false,
+        new_address: None,
+        state_viewer: None,
         after_start: None,
         snapshot_command: None,
         saved: None,

@@ -27,6 +27,7 @@ pub mod releases;
 pub mod services;
 #[doc(hidden)]
 pub mod snapshots;
+mod undo;
 
 #[doc(hidden)]
 pub use advice::Advisor;
@@ -47,13 +48,13 @@ pub use owner::{
     Site, listed, names, owner_of_directory, owner_of_keys, usual_format_at, usual_place_of_log,
 };
 pub(crate) use owner::{check_also_covers, data_dir, has_usual_name};
-#[doc(hidden)]
-pub use questions::Questions;
 pub(crate) use recognised::{COPY_SUFFIXES, is_in_copied_folder, path_with_data_dir};
 pub use recognised::{Ownership, Recognised};
 pub(crate) use unknown::IN_RAFT_FOLDER;
 #[doc(hidden)]
 pub use unknown::UNKNOWN_PROGRAM;
+#[doc(hidden)]
+pub use {dkron::jobs, questions::Questions, undo::Undo};
 
 #[doc(hidden)]
 pub use crate::compat::servers::*;

@@ -2,8 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::api::StateMark;
+use crate::api::{StateMark, Store};
 use crate::servers::content::is_leftover;
+use crate::servers::snapshots::Snapshots;
 use crate::servers::{Commands, Facts, Log, Owner, Recognised, Site};
 use raftlog_model::remedy::{Obstacle, ProcedureStep, Remedy};
 use raftlog_model::{Finding, Findings, IndexRange, LogId, LogState, Rule, Server, Term};
@@ -35,19 +36,9 @@ pub trait Questions: Sync {
 
     /// How is the cluster recovered? It is asked only if the facts say
     /// [`BySteps`](super::Recovers::BySteps). The default is a `peers.json`. `None` if the steps need
-    /// [`Kept::member`], which is not known.
+    /// [`Kept::members`], which are not known.
     fn recovery(&self, kept: &Kept<'_>) -> Option<Way> {
-        let facts = self.facts();
-        let peers_json = PeersJson {
-            dir: facts.peers_dir(&kept.description.store),
-            needs_info: facts.peers?.needs_info,
-            member: kept.member?.clone(),
-        };
-        let start =
-            format!("start {} on {}, alone, and wait until it leads", facts.name, kept.place);
-        let join = "move the data directories of the other nodes away and start them: they join and \
-                    receive everything";
-        Some(Way { peers_json: Some(peers_json), ..Way::new(start, join) })
+        Way::by_peers_json(self.facts(), kept)
     }
 }
 
@@ -292,6 +283,8 @@ pub struct Peer<'p> {
     pub before_fall: Option<LogId>,
     /// What its state database holds, if that was read.
     pub state: Option<StateMark>,
+    /// Its store and its snapshots, unless it is a summary.
+    pub files: Option<(&'p dyn Store, Option<&'p Snapshots>)>,
 }
 
 /// Where two logs first differ.
@@ -327,8 +320,10 @@ pub struct Kept<'k> {
     pub description: &'k Recognised,
     /// What the steps call it.
     pub place: &'k str,
-    /// Its id and address.
-    pub member: Option<&'k Server>,
+    /// The members from now on, this node first. Empty if its id is not known.
+    pub members: &'k [Server],
+    /// The stores of the other nodes that stay members.
+    pub others: &'k [&'k Recognised],
 }
 
 /// The steps of a recovery.
@@ -343,15 +338,42 @@ pub struct Way {
     pub drops_uncommitted: bool,
 }
 
-/// A `peers.json` with one voter.
+/// A `peers.json`.
 pub struct PeersJson {
     pub dir: PathBuf,
     /// Whether the server ignores it without a `peers.info`.
     pub needs_info: bool,
-    pub member: Server,
+    pub members: Vec<Server>,
 }
 
 impl Way {
+    /// The way of hashicorp/raft.
+    pub(super) fn by_peers_json(facts: &Facts, kept: &Kept<'_>) -> Option<Way> {
+        let peers_json = PeersJson {
+            dir: facts.peers_dir(&kept.description.store),
+            needs_info: facts.peers?.needs_info,
+            members: Some(kept.members.to_vec()).filter(|members| !members.is_empty())?,
+        };
+        let (name, place) = (facts.name, kept.place);
+        let way = match kept.members.len() {
+            1 => Way::new(
+                format!("start {name} on {place}, alone, and wait until it leads"),
+                "move the data directories of the other nodes away and start them: they join and \
+                 receive everything",
+            ),
+            // With this file a node takes all its entries for committed, so a shorter log must not win.
+            count => Way::new(
+                format!(
+                    "put the new ids and addresses into the configurations. Start {name} on {place} and on only {} \
+                     of the others, and wait for a leader",
+                    count / 2
+                ),
+                "start the remaining nodes. Each needs the same peers.json, or an empty directory",
+            ),
+        };
+        Some(Way { peers_json: Some(peers_json), ..way })
+    }
+
     pub fn new(start: String, join: impl Into<String>) -> Way {
         Way { peers_json: None, start, join: join.into(), drops_uncommitted: false }
     }

@@ -6,6 +6,7 @@ use crate::compare::group::{GroupState, Log as Entries, Side};
 use crate::compare::nodes::{ComparedNode, Conflict, ConflictKind, ConflictSide, Failure};
 use crate::decode::same_meaning;
 use crate::event::{Meter, Observer};
+use crate::model::EntryKind;
 use crate::model::{
     Dialect, Entry, EntryFields, Field, GroupId, IndexRange, LogId, LogIndex, LogState, Term,
 };
@@ -135,6 +136,8 @@ pub(super) struct LogMerge<'n> {
     /// For the positions of two nodes, the lower one first: where their logs part.
     pub(super) partings: BTreeMap<(usize, usize), Parting>,
     has_conflict: bool,
+    /// The first index at which one node has a no-op and another a command of the same term, and these nodes.
+    pub(super) skipped: Option<(LogIndex, usize, usize)>,
     /// The first conflict that is not [`ConflictKind::Impossible`].
     pub(super) diverged: Option<Conflict>,
     /// Set at the first index where some node's entry has a higher term than the most common entry.
@@ -168,6 +171,7 @@ impl<'n> LogMerge<'n> {
             lanes: nodes.iter().map(|node| Lane::new(node.content.log(group))).collect(),
             partings: BTreeMap::new(),
             has_conflict: false,
+            skipped: None,
             diverged: None,
             higher_term_in_minority: None,
             impossible: None,
@@ -394,6 +398,11 @@ impl<'n> LogMerge<'n> {
                     (false, false, _) => ConflictKind::Diverged,
                     (_, true, _) => continue,
                 };
+                self.skipped = self.skipped.or(match (entry_a.kind, entry_b.kind) {
+                    (EntryKind::Noop, EntryKind::Command) if is_same_term => Some((index, a, b)),
+                    (EntryKind::Command, EntryKind::Noop) if is_same_term => Some((index, b, a)),
+                    _ => None,
+                });
                 let sides = [(a, entry_a.term), (b, entry_b.term)];
                 let within =
                     self.previous.and_then(|before| IndexRange::new(before.next()?, index));

@@ -1,16 +1,25 @@
 //! Asks the server of a cluster whether its nodes fit together.
 
 use crate::compare::nodes::merge::LogMerge;
+use crate::compare::nodes::procedures::forgotten_skip;
 use crate::compare::nodes::{ComparedNode, ConflictKind, Outcome};
 use crate::model::GroupId;
 use crate::store::servers::questions::{Objection, Peer, Peers};
 
-/// Empty unless all nodes run the same server, and have a log of `group`.
 pub(super) fn of(
     nodes: &[ComparedNode<'_>],
     group: &GroupId,
     merge: &LogMerge<'_>,
 ) -> Vec<Objection> {
+    let mut objections = of_server(nodes, group, merge);
+    objections.extend(merge.skipped.and_then(|(index, skipper, other)| {
+        Some(Objection::of(forgotten_skip(index, nodes.get(skipper)?.path, nodes.get(other)?.path)))
+    }));
+    objections
+}
+
+/// Empty unless all nodes run the same server, and have a log of `group`.
+fn of_server(nodes: &[ComparedNode<'_>], group: &GroupId, merge: &LogMerge<'_>) -> Vec<Objection> {
     let server = nodes.first().and_then(|first| first.content.server);
     let peers = nodes.iter().zip(&merge.lanes).map(|(node, lane)| {
         let content = Some(node.content).filter(|content| content.server == server)?;
@@ -21,6 +30,7 @@ pub(super) fn of(
             notes: &content.broken,
             before_fall: lane.before_fall,
             state: content.state,
+            files: node.source.store().map(|source| (source.store, source.snapshots)),
         })
     });
     let Some((server, nodes)) = server.zip(peers.collect()) else { return Vec::new() };

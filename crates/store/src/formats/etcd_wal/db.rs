@@ -27,8 +27,7 @@ use crate::containers::bolt::{
 };
 use crate::containers::etcd_snap as etcd;
 use crate::formats::etcd_wal::log::Log;
-use crate::formats::etcd_wal::past::is_put;
-use crate::formats::etcd_wal::values::{Change, Values, revision_of};
+use crate::formats::etcd_wal::values::{Values, revision_of};
 use crate::io::files::metadata;
 use raftlog_model::bytes::{Field, fields};
 use raftlog_model::{Code, EntryKind, Fault, LogIndex, Server, Severity, Suffrage};
@@ -256,9 +255,9 @@ impl Database {
         Buckets { pages: &self.pages, list: &self.list }
     }
 
-    /// The keys of a small bucket.
-    pub fn keys_of(&self, bucket: &str) -> Result<Vec<Vec<u8>>, StoreError> {
-        Ok(self.buckets().rows(bucket)?.0.into_iter().map(|(key, _)| key).collect())
+    /// The rows of a small bucket.
+    pub fn rows_of(&self, bucket: &str) -> Result<Vec<Row>, StoreError> {
+        Ok(self.buckets().rows(bucket)?.0)
     }
 
     /// The row of the newest revision.
@@ -314,32 +313,6 @@ impl Database {
             );
         }
         Ok(Some((found.used_bytes, mark)))
-    }
-
-    /// For a saved snapshot: whether its newest key comes from none of the entries that it claims to
-    /// have applied, although these write keys.
-    pub fn contradicts(&self, log: &Log) -> Result<bool, StoreError> {
-        let (Some(range), Some((_, value))) =
-            (indexes(1, self.applied.unwrap_or_default()), self.newest_row()?)
-        else {
-            return Ok(false);
-        };
-        let Some(newest) = Change::read(&value).filter(|it| it.revision > 0) else {
-            return Ok(false);
-        };
-        let mut has_writes = false;
-        for located in log.walk(range, &[]).entries() {
-            let entry = match located {
-                Ok(located) => located.entry,
-                Err(StoreError::Fault(_)) => return Ok(false),
-                Err(error) => return Err(error),
-            };
-            if entry.payload_bytes().windows(newest.key.len()).any(|bytes| bytes == newest.key) {
-                return Ok(false);
-            }
-            has_writes |= entry.kind == EntryKind::Command && is_put(entry.payload_bytes());
-        }
-        Ok(has_writes)
     }
 
     /// The voters. Learners are left out only if the `own` member is known to be none.

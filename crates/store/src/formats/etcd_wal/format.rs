@@ -319,9 +319,11 @@ impl Metadata {
 /// The current term, the vote and the commit index.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct State {
+    /// The current term.
     pub term: u64,
     /// The member voted for; 0 for nobody.
     pub vote: u64,
+    /// The commit index.
     pub commit: u64,
 }
 

@@ -9,14 +9,15 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::api::StoreError;
-use crate::api::place_of;
 use crate::api::release::{Refusal, Release, Releases, Trouble};
+use crate::api::{indexes, place_of};
 use crate::containers::etcd_snap as etcd;
 use crate::formats::etcd_wal::db::{self, Database};
 use crate::formats::etcd_wal::format::{ENTRY, FIELD_1_VARINT, FIELD_2_VARINT};
 use crate::formats::etcd_wal::frames::{Frame, Frames, Stop};
 use crate::formats::etcd_wal::log::Log;
 use crate::formats::etcd_wal::replay::is_damage;
+use crate::formats::etcd_wal::saved::contradicts;
 use crate::formats::etcd_wal::segments::Segment;
 use crate::formats::etcd_wal::start::{self, Start};
 use crate::formats::etcd_wal::tail::has_zero_sector;
@@ -278,7 +279,9 @@ impl Member<'_> {
             (_, Some(database)) if self.has_store_of_unknown_log() => {
                 let applied = self.applied();
                 let begin = "the key-value store is a saved snapshot, and this member was restored";
-                match database.contradicts(self.log)? {
+                let entries =
+                    indexes(1, applied).into_iter().flat_map(|it| self.log.walk(it, &[]).entries());
+                match contradicts(database, entries.map(|it| Ok(it?.entry)))? {
                     true => (
                         format!(
                             "{begin}. The snapshot is of the cluster before that, so etcd skips \

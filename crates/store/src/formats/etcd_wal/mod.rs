@@ -24,6 +24,8 @@ mod segments;
 mod start;
 mod tail;
 mod values;
+#[doc(hidden)]
+pub mod write;
 
 use crate::api::{Format, Holds, Profile, VoteForm};
 use raftlog_model::EntryKind;
@@ -37,9 +39,9 @@ pub use read::EtcdWalStore;
 pub(crate) use renamed::{DERIVED_NAMES_MAX, needed_names};
 pub use salvage::{EtcdWalSalvage, store_without_log};
 pub(crate) use salvage::{LoneStore, lone_store};
-#[doc(hidden)]
-pub use saved::check_etcdctl_backup;
 pub use saved::{EtcdctlBackup, read_etcdctl_backup};
+#[doc(hidden)]
+pub use saved::{SavedStore, check_etcdctl_backup};
 pub use segments::segment_paths;
 pub(crate) use start::snap_dir;
 pub(crate) use values::{Alarm, alarms};

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use crate::api::follow::Follow;
 use crate::api::{
     Checked, Entries, Examined, Format, HeadPiece, HeadRuns, Heads, Level, LocatedHead, LogSource,
-    OpeningWatch, Profile, Record, RecordScan, SUPERSEDED_RECORDS, Space, Store, StoreError,
+    OpeningWatch, Profile, Reach, Record, RecordScan, SUPERSEDED_RECORDS, Space, Store, StoreError,
     StoreFile, fault_with_message, reject_named_group,
 };
 use crate::formats::etcd_wal::db::{self, Database};
@@ -589,6 +589,16 @@ impl Store for EtcdWalStore {
 
     fn unfinished_from(&self, _group: &GroupId) -> Option<LogIndex> {
         self.unfinished_write_fault().ok().flatten().and_then(|fault| fault.index)
+    }
+
+    fn reach_back(&mut self) -> Option<Reach> {
+        let (start, first_segment, past) = (0, 0, &self.log.replay.past);
+        let release = self.database.as_ref().and_then(|it| it.release).or(past.version());
+        let too_new = release.and_then(|release| past.too_new_for(release)).map(|(at, _)| at);
+        let needs_state_at = too_new.max(past.restored_at).unwrap_or_default();
+        self.log.entries = self.log.replay.entries_after(start, first_segment);
+        let doubtful_to = self.log.replaced_up_to().unwrap_or(self.start.index());
+        Some(Reach { doubtful_to, needs_state_at })
     }
 
     fn applied(&self) -> Option<LogIndex> {

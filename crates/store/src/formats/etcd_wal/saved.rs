@@ -3,9 +3,15 @@
 use std::ops::ControlFlow;
 use std::path::Path;
 
+use serde_json::{Map, Value, json};
+
 use crate::api::StoreError;
-use crate::formats::etcd_wal::db::open_file;
-use raftlog_model::{Fault, Server};
+use crate::formats::etcd_wal::db::{Database, open_file};
+use crate::formats::etcd_wal::past::is_put;
+use crate::formats::etcd_wal::values::Change;
+use crate::formats::etcd_wal::write::{put_bytes, put_number};
+use raftlog_model::bytes::crc32c_resumed;
+use raftlog_model::{Entry, EntryKind, Fault, LogId, Server, SharedBytes, SnapshotNote, Suffrage};
 use raftlog_vfs::Fs;
 
 /// What raftlog reads from a backup made by `etcdctl snapshot save`.
@@ -52,4 +58,136 @@ pub fn check_etcdctl_backup(
     let mut faults = database.faults.clone();
     database.check(&mut faults, progress)?.ok_or(StoreError::Stopped)?;
     Ok(faults)
+}
+
+/// Such a backup, as the state from which a member starts.
+pub struct SavedStore(Database);
+
+impl SavedStore {
+    /// `None` unless the file at `path` says what it has applied.
+    ///
+    /// # Errors
+    /// When it cannot be read.
+    pub fn open(fs: &dyn Fs, path: &Path) -> Result<Option<SavedStore>, StoreError> {
+        Ok(open_file(fs, path)?.ok().filter(|it| it.applied.is_some()).map(SavedStore))
+    }
+
+    /// The last entry that it holds.
+    pub fn applied(&self) -> u64 {
+        self.0.applied.unwrap_or_default()
+    }
+
+    /// The members at that entry.
+    pub fn members(&self) -> &[Server] {
+        &self.0.members
+    }
+
+    /// The size of the store, without the SHA-256.
+    pub fn store_bytes(&self) -> u64 {
+        self.0.size_bytes() / 512 * 512
+    }
+
+    /// Whether its newest key comes from none of `entries`, which end with the last one that it claims to
+    /// have applied, although they write keys.
+    ///
+    /// # Errors
+    /// When it or an entry cannot be read.
+    pub fn contradicts(
+        &self,
+        entries: impl Iterator<Item = Result<Entry, StoreError>>,
+    ) -> Result<bool, StoreError> {
+        contradicts(&self.0, entries)
+    }
+
+    /// A snapshot at `id` with the members in this store, and its `.snap` file. As after a restore, the v2
+    /// store in it has nothing else.
+    ///
+    /// # Errors
+    /// When the store cannot be read.
+    pub fn snapshot(&self, id: LogId) -> Result<(SnapshotNote, Vec<u8>), StoreError> {
+        let mut conf_state = Vec::new();
+        for member in self.members() {
+            let field = if member.suffrage == Suffrage::Voter { 1 } else { 2 };
+            put_number(
+                &mut conf_state,
+                field,
+                u64::from_str_radix(&member.id, 16).unwrap_or_default(),
+            );
+        }
+        let (mut metadata, mut snapshot, mut file) = Default::default();
+        put_bytes(&mut metadata, 1, &conf_state);
+        put_number(&mut metadata, 2, id.index.0);
+        put_number(&mut metadata, 3, id.term.0);
+        put_bytes(&mut snapshot, 1, self.v2_store()?.as_bytes());
+        put_bytes(&mut snapshot, 2, &metadata);
+        put_number(&mut file, 1, crc32c_resumed(0, &snapshot).into());
+        put_bytes(&mut file, 2, &snapshot);
+        let name = format!("{:016x}-{:016x}.snap", id.term.0, id.index.0);
+        let note = SharedBytes::from(conf_state);
+        Ok((SnapshotNote { index: id.index, term: id.term, id: Some(name), note }, file))
+    }
+
+    fn v2_store(&self) -> Result<String, StoreError> {
+        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+        let (mut members, mut removed) = (Map::new(), Map::new());
+        for (id, member) in self.0.rows_of("members")? {
+            let member: Value = serde_json::from_slice(&member).unwrap_or_default();
+            let part = |names: [&str; 2]| {
+                let present = names
+                    .into_iter()
+                    .filter_map(|name| Some((name.to_owned(), member.get(name)?.clone())));
+                Value::Object(present.collect()).to_string()
+            };
+            let (raft, other) = (part(["peerURLs", "isLearner"]), part(["name", "clientURLs"]));
+            members.insert(text(&id), json!({ "raftAttributes": raft, "attributes": other }));
+        }
+        for (id, _) in self.0.rows_of("members_removed")? {
+            members.remove(&text(&id));
+            removed.insert(text(&id), "".into());
+        }
+        let version =
+            self.0.rows_of("cluster")?.into_iter().find(|(key, _)| key == b"clusterVersion");
+        let mut cluster =
+            Map::from_iter(version.map(|(_, it)| ("version".to_owned(), text(&it).into())));
+        cluster.extend([
+            ("members".to_owned(), members.into()),
+            ("removed_members".to_owned(), removed.into()),
+        ]);
+        let root = v2_node("/", &json!({ "0": cluster, "1": {} }));
+        Ok(format!("{{\"Root\":{root},\"CurrentIndex\":1,\"CurrentVersion\":2}}"))
+    }
+}
+
+/// A directory of the v2 store for an object, and otherwise a file.
+fn v2_node(path: &str, content: &Value) -> Value {
+    let child = |(name, content): (&String, &Value)| {
+        (name.clone(), v2_node(&format!("{}/{name}", path.trim_end_matches('/')), content))
+    };
+    let children = content.as_object().map(|names| names.iter().map(child).collect::<Map<_, _>>());
+    let value = content.as_str().unwrap_or_default();
+    json!({ "Path": path, "CreatedIndex": 1, "ModifiedIndex": 1, "Value": value, "Children": children })
+}
+
+/// See [`SavedStore::contradicts`].
+pub(super) fn contradicts(
+    database: &Database,
+    entries: impl Iterator<Item = Result<Entry, StoreError>>,
+) -> Result<bool, StoreError> {
+    let Some((_, value)) = database.newest_row()? else { return Ok(false) };
+    let Some(newest) = Change::read(&value).filter(|it| it.revision > 0) else { return Ok(false) };
+    let mut has_writes = false;
+    for entry in entries {
+        let entry = match entry {
+            Err(StoreError::Fault(_)) => return Ok(false),
+            entry => entry?,
+        };
+        let has = |part: &[u8]| {
+            part.is_empty() || entry.payload_bytes().windows(part.len()).any(|it| it == part)
+        };
+        if has(newest.key) && has(newest.value) {
+            return Ok(false);
+        }
+        has_writes |= entry.kind == EntryKind::Command && is_put(entry.payload_bytes());
+    }
+    Ok(has_writes)
 }

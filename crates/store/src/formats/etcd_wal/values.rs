@@ -84,18 +84,20 @@ pub fn revision_of(bytes: &[u8]) -> Option<u64> {
 /// A value of the bucket `key`.
 pub struct Change<'v> {
     pub key: &'v [u8],
+    pub value: &'v [u8],
     /// 0 in a deletion.
     pub revision: u64,
 }
 
 impl Change<'_> {
     pub fn read(value: &[u8]) -> Option<Change<'_>> {
-        let mut change = Change { key: &[], revision: 0 };
+        let mut change = Change { key: &[], value: &[], revision: 0 };
         for field in fields(value) {
             match field.ok()? {
                 (1, Field::Bytes(key)) => change.key = key,
                 (3, Field::Number(revision)) => change.revision = revision,
-                (2 | 4 | 6, Field::Number(_)) | (5, Field::Bytes(_)) | (7.., _) => {}
+                (5, Field::Bytes(value)) => change.value = value,
+                (2 | 4 | 6, Field::Number(_)) | (7.., _) => {}
                 _ => return None,
             }
         }
@@ -123,7 +125,7 @@ pub enum Alarm {
 /// The alarms in the store in the directory `snap`.
 pub fn alarms(fs: &dyn Fs, snap: &Path) -> Result<Vec<Alarm>, StoreError> {
     let Some(Ok(database)) = db::open(fs, snap)? else { return Ok(Vec::new()) };
-    let alarm = |key: &Vec<u8>| {
+    let alarm = |(key, _): &(Vec<u8>, Vec<u8>)| {
         let number = |wanted| {
             fields(key).map_while(Result::ok).find_map(|field| match field {
                 (found, Field::Number(number)) if found == wanted => Some(number),
@@ -137,5 +139,5 @@ pub fn alarms(fs: &dyn Fs, snap: &Path) -> Result<Vec<Alarm>, StoreError> {
             _ => None,
         }
     };
-    Ok(database.keys_of("alarm")?.iter().filter_map(alarm).collect())
+    Ok(database.rows_of("alarm")?.iter().filter_map(alarm).collect())
 }

@@ -6,10 +6,12 @@
 mod dgraph;
 mod dkron;
 mod etcd;
+mod headlines;
 mod messages;
 pub mod msgpack;
 mod names;
 pub mod readable;
+mod sessions;
 mod written_keys;
 
 use std::borrow::Cow;
@@ -19,7 +21,7 @@ use serde_json::{Map, Value, json};
 use raftlog_model::bytes::{Field, fields};
 
 use messages::decode_message;
-pub use written_keys::contains_key;
+pub use {headlines::Headline, sessions::Trail, written_keys::contains_key};
 
 /// How values in decoded requests are shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,6 +43,10 @@ pub struct Decoder {
     pub request_type: fn(&[u8]) -> Option<RequestType>,
     /// Whether a decoded command writes or deletes a key. `None` if decoded commands have no keys.
     pub writes_key: Option<fn(&Value, &str) -> bool>,
+    /// The request in a decoded command, if it is more exact than its type, and its keys.
+    headline: Option<fn(&Value) -> Headline>,
+    /// Whether a key can be held by a session, and go with it.
+    has_sessions: bool,
     /// Whether commands may hold tokens, passwords or keys that only this decoder can find and hide.
     pub has_secrets: bool,
     /// Whether its messages have every field of every struct, so that a short form leaves the empty
@@ -68,12 +74,31 @@ impl Decoder {
             command,
             request_type,
             writes_key,
+            headline: None,
+            has_sessions: false,
             has_secrets: false,
             writes_empty_fields: false,
             hidden_command,
             is_known_type,
             is_broken,
         }
+    }
+
+    /// What a command does, in a few words and without a secret. `None` if it has no type.
+    pub fn headline(&self, payload: &[u8]) -> Option<Headline> {
+        let name = (self.request_type)(payload)?.name;
+        let decoded =
+            self.headline.and_then(|of| Some(of(&(self.command)(payload, Values::Sizes)?)));
+        let Headline { request, keys } = decoded.unwrap_or_default();
+        Some(Headline {
+            request: if request.is_empty() { name.into_owned() } else { request },
+            keys,
+        })
+    }
+
+    /// Follows one key through the commands, if some change it without naming it.
+    pub fn trail(&self) -> Option<Trail> {
+        self.has_sessions.then(Trail::default)
     }
 
     /// The type of a request, if no known release has it and it must not be skipped.
@@ -91,6 +116,7 @@ fn is_protobuf(message: &[u8]) -> bool {
 /// A type byte and a protobuf message.
 pub(super) static DKRON: Decoder = Decoder {
     writes_key: Some(written_keys::of_dkron),
+    headline: Some(headlines::of_dkron),
     is_broken: Some(dkron::is_broken),
     ..Decoder::new("dkron", |it, _| dkron::command(it), |it| by_first_byte(names::dkron, it))
 };
@@ -98,6 +124,8 @@ pub(super) static DKRON: Decoder = Decoder {
 /// A type byte and msgpack, or protobuf for newer types.
 pub(super) static CONSUL: Decoder = Decoder {
     writes_key: Some(written_keys::of_consul),
+    headline: Some(headlines::of_consul),
+    has_sessions: true,
     writes_empty_fields: true,
     has_secrets: true,
     is_broken: Some(|it| messages::is_broken(names::consul, it)),
@@ -112,6 +140,7 @@ pub(super) static CONSUL: Decoder = Decoder {
 /// A type byte and msgpack.
 pub(super) static NOMAD: Decoder = Decoder {
     writes_key: Some(written_keys::of_nomad),
+    headline: Some(headlines::of_nomad),
     writes_empty_fields: true,
     has_secrets: true,
     is_broken: Some(|it| messages::is_broken(names::nomad, it)),
@@ -126,6 +155,7 @@ pub(super) static NOMAD: Decoder = Decoder {
 /// Protobuf operations, whose values are encrypted.
 pub(super) static VAULT: Decoder = Decoder {
     writes_key: Some(written_keys::of_vault),
+    headline: Some(headlines::of_vault),
     is_broken: Some(|it| it != [16] && !is_protobuf(it)),
     ..Decoder::new(
         "vault",
@@ -137,6 +167,7 @@ pub(super) static VAULT: Decoder = Decoder {
 /// As [`VAULT`], with more operations.
 pub(super) static OPENBAO: Decoder = Decoder {
     writes_key: Some(written_keys::of_vault),
+    headline: Some(headlines::of_vault),
     is_broken: Some(|it| it != [16] && !is_protobuf(it)),
     ..Decoder::new(
         "openbao",
@@ -148,6 +179,7 @@ pub(super) static OPENBAO: Decoder = Decoder {
 /// Protobuf requests.
 pub(super) static ETCD: Decoder = Decoder {
     writes_key: Some(written_keys::of_etcd),
+    headline: Some(headlines::of_etcd),
     has_secrets: true,
     hidden_command: Some(etcd::hidden_request),
     ..Decoder::new("etcd", etcd::request, etcd::request_type)

@@ -6,10 +6,10 @@ use serde_json::Value;
 /// For each command type, the field paths of the keys that it writes. The path `Job.ID` is the
 /// field `ID` in the field `Job`. If a field is a list, each element is searched. If the field at
 /// the end of a path is an object, its field names are searched.
-type KeyPaths = &'static [(&'static str, &'static [&'static str])];
+pub(super) type KeyPaths = &'static [(&'static str, &'static [&'static str])];
 
 /// Taken from the structs in Nomad's `nomad/structs`.
-const NOMAD: KeyPaths = &[
+pub(super) const NOMAD: KeyPaths = &[
     ("JobRegister", &["Job.ID"]),
     ("JobDeregister", &["JobID"]),
     ("JobBatchDeregister", &["Jobs"]),
@@ -40,7 +40,7 @@ const NOMAD: KeyPaths = &[
 ];
 
 /// Taken from the structs in Consul's `agent/structs`.
-const CONSUL: KeyPaths = &[
+pub(super) const CONSUL: KeyPaths = &[
     ("KVS", &["DirEnt.Key"]),
     ("Register", &["Node", "Service.Service", "Service.ID"]),
     ("Deregister", &["Node", "ServiceID"]),
@@ -53,7 +53,7 @@ const CONSUL: KeyPaths = &[
 ];
 
 /// The paths of the job name in Dkron commands.
-const DKRON: [&str; 3] = ["job.name", "job_name", "execution.job_name"];
+pub(super) const DKRON: [&str; 3] = ["job.name", "job_name", "execution.job_name"];
 
 /// The read-only operations of Vault, OpenBao, Consul and etcd.
 const READ_OPERATIONS: [&str; 10] = [
@@ -110,12 +110,12 @@ pub fn contains_key(value: &Value, key: &str) -> bool {
 }
 
 /// The key as Vault users see it. Vault stores it as `logical/<mount UUID>/KEY`.
-fn key_below_mount(stored: &str) -> Option<&str> {
+pub(super) fn key_below_mount(stored: &str) -> Option<&str> {
     let (_, key) = stored.strip_prefix("logical/")?.split_once('/')?;
     Some(key)
 }
 
-fn is_read(operation: &Value) -> bool {
+pub(super) fn is_read(operation: &Value) -> bool {
     operation.as_str().is_some_and(|operation| READ_OPERATIONS.contains(&operation))
 }
 

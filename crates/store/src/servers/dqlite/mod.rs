@@ -16,7 +16,7 @@ use crate::servers::questions::{
 };
 use crate::servers::releases::LogStore;
 use crate::servers::{Facts, Owner, Questions, Recovers, Site};
-use procedures::{new_address, reconfigure};
+use procedures::{moving_all, new_address, reconfigure, write_info};
 use raftlog_model::remedy::{Rejoin, Remedy};
 use raftlog_model::{Finding, LogIndex, Rule, Server};
 
@@ -49,6 +49,7 @@ static LXD: Facts = Facts {
     id: "lxd",
     name: "LXD",
     source: "its guide on recovering a cluster; LXD 5.0.2 was run on one machine",
+    new_address: Some("LXD has its own way: stop all members, and run `lxd cluster edit` on each"),
     checks: &[lxd::certificate, lxd::local_database],
     unread: &[],
     unread_files: &[("cluster.crt", "what a member of a cluster needs besides dqlite's directory")],
@@ -61,6 +62,9 @@ static INCUS: Facts = Facts {
     id: "incus",
     name: "Incus",
     source: "its guide on recovering a cluster; no Incus was run",
+    new_address: Some(
+        "Incus has its own way: stop all members, and run `incus admin cluster edit` on each",
+    ),
     stores: &[LogStore::only(Format::Dqlite, "by Incus")],
     ..FAMILY
 };
@@ -152,9 +156,11 @@ impl Questions for Dqlite {
         let [step, join] = match self {
             Dqlite::Lxd => wrapped("lxd cluster", "lxc cluster remove"),
             Dqlite::Incus => wrapped("incus admin cluster", "incus cluster remove"),
-            Dqlite::MicroK8s | Dqlite::Any => {
-                reconfiguration(&kept.description.store, kept.member?)
-            }
+            Dqlite::MicroK8s | Dqlite::Any => match kept.members {
+                [] => return None,
+                [own] => reconfiguration(&kept.description.store, own),
+                _ => moving_all(kept),
+            },
         };
         Some(Way::new(format!("stop every node. Before you start {}, {step}", kept.place), join))
     }
@@ -217,7 +223,11 @@ fn unprovable(finding: &Finding) -> Option<&'static str> {
 
 /// The step on the node to keep, whose log is in `dir`, and the step for the others.
 fn reconfiguration(dir: &Path, kept: &Server) -> [String; 2] {
-    let run = format!("make it the only member: {}", reconfigure(dir, std::slice::from_ref(kept)));
+    let run = format!(
+        "make it the only member: {} && {}",
+        write_info(dir, kept),
+        reconfigure(dir, std::slice::from_ref(kept))
+    );
     let others = "never start another node on its old files: it could win the election with an older log. \
             Let it join with an empty directory. To keep it as a member instead, add it to cluster.yaml before \
             .reconfigure, remove its segments, snapshots and metadata files afterwards, and give it the \

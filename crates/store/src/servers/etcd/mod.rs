@@ -10,6 +10,7 @@ use std::path::Path;
 use crate::api::{Format, place_of};
 use crate::formats::etcd_wal::format::SEGMENT_BYTES;
 use crate::formats::etcd_wal::{Alarm, CLUSTER_ID_KEY, REFUSALS, alarms, lone_store, snap_dir};
+use crate::servers::Undo;
 use crate::servers::facts::{Expected, Spot};
 use crate::servers::questions::{
     Case, Checkup, Claim, Clue, Effect, Kept, Need, Objection, Outlook, Peers, Plight, Remains, Way,
@@ -50,6 +51,25 @@ static FACTS: Facts = Facts {
     decoder: Some(&decoders::ETCD),
     request_types: REQUESTS,
     recovers: Recovers::BySteps,
+    undo: Some(&Undo {
+        carried: &[],
+        peer_lists: &[],
+        isolate: "Start the copy with other client and peer ports, so that no client takes it for the cluster. It has \
+                  a new cluster id, so the old members cannot change it",
+        beware: Some("Leases run out on the copy, and take their keys with them"),
+        take_back: [
+            "`etcdctl get KEY` on the copy, and `etcdctl put KEY VALUE` on the cluster",
+            "`etcdctl snapshot save back.snap` on the copy; then stop all members, and on each run `etcdutl snapshot \
+             restore back.snap --bump-revision 1000000000 --mark-compacted` with its own flags. These two flags, which \
+             etcdutl has from 3.5.10 on, keep revisions from going back for clients",
+        ],
+        has_loose_snapshots: false,
+    }),
+    new_address: Some(
+        "etcd has its own way. While the cluster has a quorum, run `etcdctl member update ID \
+         --peer-urls=http://HOST:PORT`, and start that member on its new address. Without a quorum, start one member \
+         with --force-new-cluster, update it in the same way, and add the others again",
+    ),
     without_voter: Some(
         "it is a learner, and etcd panics with \"removed all voters\" if one starts with \
          --force-new-cluster. Make a new cluster from its store instead, which loses the entries \

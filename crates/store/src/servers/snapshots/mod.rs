@@ -22,6 +22,7 @@ pub mod etcd;
 mod meta;
 mod peers;
 mod state;
+pub mod state_file;
 pub(super) mod vault;
 
 use std::io;
@@ -34,6 +35,7 @@ use crate::api::{Format, Level, StoreError, io_error};
 pub use crate::compat::snapshots::*;
 use crate::formats::etcd_wal::{reads_snap_files, snap_dir};
 use crate::io::files::bytes_at;
+use crate::io::window::Source;
 use crate::servers::Recognised;
 use crate::servers::content::{Content, content};
 use crate::servers::snapshots::peers::Recovery;
@@ -49,9 +51,9 @@ use raftlog_vfs::{FileKind, Fs, parent_of};
 /// The snapshot directory, next to the log.
 const DIR: &str = "snapshots";
 /// The file that describes a snapshot.
-const META: &str = "meta.json";
+pub const META: &str = "meta.json";
 /// The file that holds a snapshot's state machine data.
-const STATE: &str = "state.bin";
+pub const STATE: &str = "state.bin";
 /// Suffix of an unfinished snapshot's name.
 const UNFINISHED_SUFFIX: &str = ".tmp";
 /// Only this many of the newest snapshots are checked. Servers keep two or three.
@@ -392,6 +394,33 @@ impl Snapshots {
     /// Whether there is neither a snapshot nor a fault.
     pub(crate) fn is_empty(&self) -> bool {
         self.list.is_empty() && self.faults.is_empty() && self.renamed_directory.is_none()
+    }
+
+    /// The folder or file of `snapshot`.
+    pub fn path_of(&self, snapshot: &Snapshot) -> PathBuf {
+        match &snapshot.verify_method {
+            Some(VerifyMethod::Vault(path)) => path.clone(),
+            _ => self.dir.join(&snapshot.id),
+        }
+    }
+
+    /// Whether none of `findings` says that `snapshot` is damaged.
+    pub fn is_sound<'f>(
+        &self,
+        snapshot: &Snapshot,
+        findings: impl IntoIterator<Item = &'f Finding>,
+    ) -> bool {
+        let path = self.path_of(snapshot);
+        let mut errors = findings.into_iter().filter(|finding| finding.is_error());
+        !errors.any(|finding| finding.file().is_some_and(|file| file.starts_with(&path)))
+    }
+
+    /// Opens the `state.bin` of `snapshot`.
+    ///
+    /// # Errors
+    /// When it cannot be opened.
+    pub fn open_state(&self, snapshot: &Snapshot) -> Result<Source, StoreError> {
+        Source::open(self.fs.as_ref(), &self.path_of(snapshot).join(STATE))
     }
 
     /// All snapshots, newest first, including damaged ones.

@@ -22,11 +22,11 @@ use raftlog_vfs::{FileKind, Fs, OpenMode};
 /// The name of the state file in the data directory.
 pub(crate) const STATE: &str = "vault.db";
 /// The bucket that holds the Raft metadata.
-const CONFIG: &[u8] = b"config";
+pub(super) const CONFIG: &[u8] = b"config";
 /// The key for the index and term of the last applied entry.
-const INDEXES: &[u8] = b"latest_indexes";
+pub(super) const INDEXES: &[u8] = b"latest_indexes";
 /// The key for the last applied membership.
-const MEMBERSHIP: &[u8] = b"latest_config";
+pub(super) const MEMBERSHIP: &[u8] = b"latest_config";
 /// Values larger than this are not read.
 const VALUE_BYTES_MAX: usize = 1 << 20;
 

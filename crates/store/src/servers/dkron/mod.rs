@@ -1,12 +1,19 @@
 //! Dkron. Its directory has nothing of its own, so it is recognised by the commands in its log,
 //! or by the keys in a snapshot.
 
+mod cluster;
+pub mod jobs;
+mod procedures;
+
 use std::path::PathBuf;
 
 use crate::api::Format;
 use crate::io::files::bytes_at;
+use crate::servers::Undo;
 use crate::servers::families::{by_commands, on_hashicorp_raft, raft_dir};
-use crate::servers::questions::{Case, Checkup, Claim, Clue, Effect, Outlook};
+use crate::servers::questions::{
+    Case, Checkup, Claim, Clue, Effect, Kept, Objection, Outlook, Peers, Way,
+};
 use crate::servers::releases::{LogStore, PeersFile, Releases, refuses_times};
 use crate::servers::{Facts, Owner, Questions, Recovers, Site, UNKNOWN_PROGRAM, decoders};
 use raftlog_model::bytes::fields;
@@ -52,6 +59,23 @@ static FACTS: Facts = Facts {
     harmless: &["whether the schedule and the other settings of each job are valid"],
     decoder: Some(&decoders::DKRON),
     recovers: Recovers::BySteps,
+    undo: Some(&Undo {
+        carried: &[],
+        peer_lists: &[],
+        isolate: "Start the copy on a machine or in a network namespace that cannot reach the cluster, with only its own \
+                  address in retry-join. Once it reaches the old leader, it follows it, and the accident happens again",
+        beware: Some(
+            "The copy begins to run its jobs at once. An export of the jobs needs no server, and is safer",
+        ),
+        take_back: [
+            "GET /v1/jobs/NAME on the copy, and POST it to /v1/jobs on the cluster",
+            "GET /v1/jobs on the copy, and POST it to /v1/restore on the cluster, as the form field file",
+        ],
+        has_loose_snapshots: true,
+    }),
+    has_jobs: true,
+    state_viewer: Some(procedures::STATE_VIEWER),
+    compared_state: Some("names of the jobs"),
     ..Facts::NONE
 };
 
@@ -93,6 +117,19 @@ impl Questions for Dkron {
         let unread =
             is_of_pro.then_some("whether it is started with --fast: only Dkron Pro has that");
         Outlook { unread, ..node.outlook(effect) }
+    }
+
+    fn check_cluster(&self, nodes: &Peers<'_>) -> Vec<Objection> {
+        cluster::objections(nodes)
+    }
+
+    fn recovery(&self, kept: &Kept<'_>) -> Option<Way> {
+        let mut way = Way::by_peers_json(&FACTS, kept)?;
+        way.start += ". Dkron opens Raft only after a join has succeeded, so add its own address to retry-join";
+        if kept.members.len() == 1 {
+            way.join += ". The leader looks for new members once a minute";
+        }
+        Some(way)
     }
 }
 

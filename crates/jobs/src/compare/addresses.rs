@@ -1,0 +1,122 @@
+//! Gives the members of a cluster new addresses or ids.
+
+use crate::compare::nodes::{Comparison, GroupVerdict, NodeView};
+use crate::compare::recover::{Refusal, one_history};
+use crate::model::{Rule, Server, Suffrage};
+use crate::node::{Evidence, NodeState};
+use crate::store::servers::Recovers;
+
+/// The id and the address that a member has from now on.
+pub type Address = (String, String);
+
+impl Comparison {
+    /// The node with the most complete log, whether or not the nodes can elect a leader as they are.
+    ///
+    /// # Errors
+    /// See [`Refusal`].
+    pub fn node_to_move(&self) -> Result<(&GroupVerdict, &NodeView), Refusal> {
+        let cluster = &self.outcome.cluster;
+        let verdict = one_history(cluster)?;
+        // An address that does not fit is what this mends.
+        let mut obstacles =
+            self.obstacles.iter().filter(|it| Rule::from(it.1.code) != Rule::DOUBTFUL_MEMBERS);
+        if let Some(((path, _), fault)) = obstacles.next() {
+            return Err(Refusal::DoesNotStart { path: path.clone(), why: fault.to_string() });
+        }
+        let best = cluster.nodes.iter().filter(|node| verdict.most_complete.contains(&node.path));
+        let best = best.min_by_key(|node| !node.votes).ok_or(Refusal::NoLog)?;
+        // Each node takes all its entries for committed.
+        if let Some(conflict) = &verdict.conflict {
+            let other = [&conflict.a, &conflict.b].into_iter().find(|side| side.path != best.path);
+            let why = format!(
+                "it has entries from {} on that the others have replaced. Leave it out, and let it join again",
+                conflict.index
+            );
+            return Err(Refusal::Doubtful {
+                path: other.map(|it| it.path.clone()).unwrap_or_default(),
+                why,
+            });
+        }
+        Ok((verdict, best))
+    }
+}
+
+/// The members from now on, beginning with the `given` nodes in their order, as far as their ids are
+/// known. The first of them was read as `node`, and the operator may have called it `member`.
+///
+/// One address for a node without a majority makes that node the only member. Otherwise all members stay.
+///
+/// # Errors
+/// See [`Refusal`].
+pub fn new_members(
+    verdict: &GroupVerdict,
+    given: &[&NodeView],
+    node: &NodeState,
+    member: Option<&str>,
+    addresses: &[Address],
+) -> Result<Vec<Server>, Refusal> {
+    let view = given.first().ok_or(Refusal::NoLog)?;
+    let doubtful = |why: &str| Refusal::Doubtful { path: view.path.clone(), why: why.to_owned() };
+    let server = node.server.ok_or(Refusal::UnknownProgram)?;
+    if let Some(way) = server.new_address {
+        return Err(doubtful(way));
+    }
+    if server.recovers != Recovers::BySteps {
+        return Err(if server.is_known {
+            doubtful("raftlog does not know how this server gets a new address")
+        } else {
+            Refusal::UnknownProgram
+        });
+    }
+    let old = node.log(&view.group).and_then(|log| log.membership.as_ref());
+    let old = &old.ok_or_else(|| doubtful("no log or snapshot says who the members are"))?.servers;
+    let ids = || old.iter().map(|it| it.id.clone()).collect();
+    let voter = |(id, address): &Address| Server {
+        id: id.clone(),
+        address: address.clone(),
+        suffrage: Suffrage::Voter,
+    };
+    let new_id = addresses.iter().map(|it| &it.0).find(|id| old.iter().all(|it| it.id != **id));
+    let by_files =
+        node.identity.as_ref().filter(|it| it.evidence == Evidence::Files).map(|it| it.id.as_str());
+    let own = member.or(by_files).or(view.member.as_deref());
+    let is_alone = given.len() == 1 && (old.len() == 1 || verdict.given < verdict.majority);
+    if let ([only], true) = (addresses, is_alone) {
+        let can_rename =
+            new_id.is_some() && server.id_file.is_none_or(|file| file.can_be_configured);
+        return match own.filter(|own| *own != only.0 && (member.is_some() || !can_rename)) {
+            Some(id) => Err(Refusal::OtherMember {
+                path: view.path.clone(),
+                id: id.to_owned(),
+                members: ids(),
+            }),
+            None => Ok(vec![voter(only)]),
+        };
+    }
+    let moved = |server: &Server| {
+        let address =
+            addresses.iter().find(|(id, _)| *id == server.id).map_or(&server.address, |it| &it.1);
+        Server { address: address.clone(), ..server.clone() }
+    };
+    let mut members: Vec<Server> = match new_id {
+        None => old.iter().map(moved).collect(),
+        // Only a whole list shows which members the new ids replace.
+        Some(_) if addresses.len() == old.len() => addresses.iter().map(voter).collect(),
+        Some(id) => return Err(Refusal::NoSuchMember { member: id.clone(), members: ids() }),
+    };
+    let position =
+        |server: &Server| given.iter().position(|it| it.member.as_ref() == Some(&server.id));
+    members.sort_by_key(|server| position(server).unwrap_or(usize::MAX));
+    // dqlite's steps pair each directory with a member.
+    if server.peers.is_none() && members.iter().filter_map(position).count() < given.len() {
+        return Err(doubtful("each node must keep its id, and its files must say which that is"));
+    }
+    if members
+        .iter()
+        .enumerate()
+        .any(|(at, one)| members.iter().take(at).any(|it| it.address == one.address))
+    {
+        return Err(doubtful("two members would have the same address"));
+    }
+    Ok(members)
+}

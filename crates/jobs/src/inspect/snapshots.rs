@@ -1,0 +1,96 @@
+//! Searches the snapshots of a server whose state raftlog can read.
+
+use std::ops::ControlFlow;
+
+use schemars::JsonSchema;
+use serde::Serialize;
+use serde_json::Value;
+
+use crate::event::{Meter, Observer, Phase};
+use crate::inspect::filter::has_text;
+use crate::inspect::{Data, EntryQuery, Error};
+use crate::model::{LogIndex, Selection, Term};
+use crate::store::servers::jobs;
+use crate::store::{Input, StoreError};
+
+/// A row of a snapshot as a line of the stream.
+#[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
+#[serde(tag = "type", rename = "snapshot")]
+pub struct SnapshotLine {
+    /// The name of the snapshot.
+    pub snapshot: String,
+    /// The last index that it covers.
+    pub index: LogIndex,
+    /// The term at that index.
+    pub term: Term,
+    /// Always `snapshot`.
+    pub kind: &'static str,
+    /// The key of the row.
+    pub key: String,
+    /// The size of its value.
+    pub size_bytes: u64,
+    /// Its value. A job has the form that the server's API takes.
+    pub data: Value,
+}
+
+/// Passes the rows that `query` selects to `visit`, from the oldest snapshot on. Returns whether the
+/// snapshots were searched. A row has no index and no time, so a query that asks for one finds none.
+///
+/// # Errors
+/// When a snapshot cannot be read, or the observer stops the job.
+pub fn search_snapshots(
+    source: Input<'_>,
+    query: &EntryQuery,
+    visit: &mut dyn FnMut(&SnapshotLine) -> ControlFlow<()>,
+    observer: &mut dyn Observer,
+) -> Result<bool, Error> {
+    let EntryQuery { filter, index, term, kinds, limit, .. } = query;
+    let asks_for_entries =
+        [*index, *term] != [Selection::ALL; 2] || !kinds.is_empty() || limit.is_some();
+    let has_jobs = source.description.server().is_some_and(|server| server.has_jobs);
+    let is_search = filter.selects_by_contents() && !filter.selects_by_time() && !asks_for_entries;
+    let Some(snapshots) = source.snapshots.filter(|_| has_jobs && is_search) else {
+        return Ok(false);
+    };
+    for snapshot in snapshots.list().iter().rev() {
+        // The overview reports a snapshot without its state.
+        let Ok(state) = snapshots.open_state(snapshot) else { continue };
+        let mut has_left = false;
+        let search = |progress: &mut dyn FnMut(u64) -> ControlFlow<()>| {
+            jobs::rows(&state, &mut |key, value, at| {
+                let name = key.strip_prefix(jobs::KEY_PREFIX);
+                if filter.key.as_deref().is_none_or(|wanted| name == Some(wanted)) {
+                    let job = name.and_then(|_| jobs::from_snapshot(value));
+                    let data =
+                        job.or_else(|| serde_json::from_slice(value).ok()).unwrap_or_default();
+                    if filter
+                        .text
+                        .as_ref()
+                        .is_none_or(|text| has_text(&Some(Data::Decoded(data.clone())), text))
+                    {
+                        let (index, term, size_bytes) =
+                            (snapshot.index, snapshot.term, value.len() as u64);
+                        let (snapshot, kind, key) =
+                            (snapshot.id.clone(), "snapshot", key.to_owned());
+                        has_left = visit(&SnapshotLine {
+                            snapshot,
+                            index,
+                            term,
+                            kind,
+                            key,
+                            size_bytes,
+                            data,
+                        })
+                        .is_break();
+                    }
+                }
+                if has_left { ControlFlow::Break(()) } else { progress(at) }
+            })
+        };
+        match Meter::over(Phase::Reading, state.size_bytes, observer, search)? {
+            Err(StoreError::Stopped) if has_left => break,
+            searched => searched?,
+        }
+    }
+    Ok(true)
+}

@@ -1,0 +1,347 @@
+//! Writes the new data directory, and checks it.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::archive::BLOCK_BYTES;
+use crate::compare::recover::Peers;
+use crate::copy::BatchWriter;
+use crate::event::{EntryCount, Meter, Observer, Phase};
+use crate::model::bytes::first_nonzero;
+use crate::model::{Entry, Findings, GroupId, IoError, LogState, Server, Suffrage};
+use crate::node::{EntryVisitor, NodeState, Reader};
+use crate::rewind::member::Member;
+use crate::rewind::supply::{Files, Kind};
+use crate::rewind::{Error, Plan, Refusal, are_inherited, saved};
+use crate::store::open::create_sink;
+use crate::store::servers::questions::PeersJson;
+use crate::store::target::Target;
+use crate::store::{Level, OpenOptions, OpenStore, SinkOptions, StoreError, unwatched};
+use crate::vfs::{Clock, FileKind, Fs, OpenMode, parent_of};
+
+const NAMES_MAX: usize = 10_000;
+
+/// What a new directory gets besides its state and its entries.
+pub(super) enum Directory {
+    /// That of a server on hashicorp/raft, with the id under which it is alone, and the member for a
+    /// `peers.json` if it needs one.
+    Plain(Option<String>, Option<Server>),
+    Member(Member),
+}
+
+impl Directory {
+    pub fn of(plan: &Plan<'_>, member: Option<&str>) -> Result<Directory, Refusal> {
+        let Some((_, node)) = plan.node().log.as_ref().filter(|_| plan.skipped.is_none()) else {
+            return Ok(Directory::Plain(None, None));
+        };
+        let lists = node.logs.iter().flat_map(|log| log.membership.iter().chain(&log.earlier));
+        let known: Vec<&Server> =
+            lists.flat_map(|it| &it.servers).chain(&plan.state.members).collect();
+        let current = node.logs.first().and_then(|log| log.last_known_membership());
+        let ids = || current.iter().flat_map(|it| &it.servers).map(|it| it.id.clone()).collect();
+        let id = member.or(node.identity.as_ref().map(|identity| identity.id.as_str()));
+        let id = id.ok_or_else(|| Refusal::UnknownMember(ids()))?;
+        // A lone voter never dials its own address, so under a new id any address will do.
+        let own = known.iter().find(|it| it.id == id).or(known.first()).ok_or(Refusal::NoMember)?;
+        // The log of a base may have members that the node has forgotten.
+        let is_alone = known.iter().all(|it| it.id == id) && plan.node().first() <= plan.after + 1;
+        let own =
+            Server { id: id.to_owned(), address: own.address.clone(), suffrage: Suffrage::Voter };
+        Ok(Directory::Plain(Some(id.to_owned()), (!is_alone).then_some(own)))
+    }
+
+    pub fn member(&self) -> Option<String> {
+        match self {
+            Directory::Plain(id, _) => id.clone(),
+            Directory::Member(member) => member.lone_id(),
+        }
+    }
+
+    fn added(&self) -> &[Entry] {
+        match self {
+            Directory::Plain(..) => &[],
+            Directory::Member(member) => &member.added,
+        }
+    }
+
+    /// Fills the empty directory `top`, and syncs it.
+    pub fn write(
+        &self,
+        plan: &Plan<'_>,
+        (fs, top): (&Arc<dyn Fs>, &Path),
+        observer: &mut dyn Observer,
+    ) -> Result<(), Error> {
+        let opened = plan.node().opened().ok_or(Error::OtherServer)?;
+        let store = &opened.description.store;
+        let below = plan
+            .node()
+            .data_dir()
+            .and_then(|dir| store.strip_prefix(dir).ok())
+            .ok_or(Error::OtherServer)?;
+        let log = top.join(below);
+        create_dirs(fs.as_ref(), parent_of(&log))?;
+        match self {
+            Directory::Member(member) => member.write(plan, fs.as_ref(), &log, observer)?,
+            Directory::Plain(_, peer) => {
+                write_state(plan, fs.as_ref(), &log, observer)?;
+                write_log(plan, opened, Target::check(Arc::clone(fs), &log, false)?, observer)?;
+                carry_over(plan, store, fs.as_ref(), &log, observer)?;
+                if let Some((own, file)) = peer.clone().zip(plan.server.peers) {
+                    let dir = plan.server.peers_dir(&log);
+                    let peers = Peers::of(
+                        &dir.clone(),
+                        &PeersJson { dir, needs_info: file.needs_info, members: vec![own] },
+                    );
+                    let files = peers.files(fs.as_ref());
+                    files.into_iter().try_for_each(|(path, text)| {
+                        write_file(fs.as_ref(), path, text.as_bytes())
+                    })?;
+                }
+            }
+        }
+        for (dir, _) in
+            walk(fs.as_ref(), top)?.iter().filter(|(_, found)| found.kind == FileKind::Dir)
+        {
+            fs.sync_dir(dir).map_err(|error| IoError::new("sync", dir, error))?;
+        }
+        Ok(())
+    }
+
+    /// Verifies the new directory, and compares every entry with the plan.
+    pub fn check(
+        &self,
+        plan: &Plan<'_>,
+        (fs, top): (&Arc<dyn Fs>, &Path),
+        clock: &dyn Clock,
+        observer: &mut dyn Observer,
+    ) -> Result<Findings, Error> {
+        let opened = OpenStore::open(fs, clock, top, &OpenOptions::default(), &mut unwatched);
+        let opened = opened.map_err(|error| Error::Mismatch(error.to_string()))?;
+        let start = opened.store.state(&GroupId::Unnamed)?.compacted.map(|id| id.index);
+        let planned = plan.entries().chain(self.added().iter().cloned().map(Ok));
+        let mut planned =
+            planned.skip_while(|entry| entry.as_ref().is_ok_and(|it| Some(it.index) <= start));
+        let mut wrong = None;
+        let mut compare = |found: &Entry| {
+            let is_same = |it: &Entry| {
+                (it.id(), it.kind, it.payload_bytes())
+                    == (found.id(), found.kind, found.payload_bytes())
+            };
+            if !planned.next().is_some_and(|it| it.as_ref().is_ok_and(is_same)) {
+                wrong.get_or_insert(found.index);
+            }
+        };
+        let mut reader = Reader::new((&opened).into(), Level::Full, None, observer)?;
+        let mut meter = Meter::start(Phase::Comparing, None, Some(plan.count()), observer)?;
+        let state = reader.state(&GroupId::Unnamed)?;
+        let log = reader.log(
+            GroupId::Unnamed,
+            state,
+            &|_| {},
+            EntryVisitor::Entry(&mut compare),
+            &mut meter,
+            observer,
+        )?;
+        meter.finish(observer)?;
+        let node: NodeState = reader.into_node(vec![log]);
+        if let Some(index) = wrong.or(planned.next().transpose()?.map(|entry| entry.index)) {
+            return Err(Error::Mismatch(format!("entry {index} differs")));
+        }
+        let mut findings = node.findings();
+        if !are_inherited(&findings) {
+            let error = findings.iter().find(|finding| finding.is_error());
+            return Err(Error::Mismatch(error.map(ToString::to_string).unwrap_or_default()));
+        }
+        // They would name the temporary directory.
+        findings.update(|finding| (finding.place, finding.advice) = (None, None));
+        Ok(findings
+            .iter()
+            .filter(|it| it.severity > crate::model::Severity::Info)
+            .cloned()
+            .collect())
+    }
+}
+
+impl Plan<'_> {
+    pub(super) fn count(&self) -> EntryCount {
+        EntryCount(self.last.saturating_sub(self.after))
+    }
+
+    /// Passes each entry of the new log to `write`.
+    pub(super) fn copy_entries(
+        &self,
+        observer: &mut dyn Observer,
+        write: &mut dyn FnMut(Entry) -> Result<(), StoreError>,
+    ) -> Result<(), Error> {
+        let mut meter = Meter::start(Phase::Copying, None, Some(self.count()), observer)?;
+        for entry in self.entries() {
+            let entry = entry?;
+            meter.entry(entry.payload_bytes().len() as u64, observer)?;
+            write(entry)?;
+        }
+        Ok(meter.finish(observer)?)
+    }
+}
+
+fn write_state(
+    plan: &Plan<'_>,
+    fs: &dyn Fs,
+    log: &Path,
+    observer: &mut dyn Observer,
+) -> Result<(), Error> {
+    let snapshots = log.with_file_name("snapshots");
+    create_dirs(fs, &snapshots)?;
+    let Some(files) = &plan.state.files else { return Ok(()) };
+    let state_file = plan.server.state_file.map(|file| parent_of(log).with_file_name(file.name));
+    match (&files.kind, state_file) {
+        (Kind::Archive(_), Some(file)) => saved::write_state_file(files, fs, &file, observer),
+        (Kind::Archive(_), None) => saved::write_snapshot(files, fs, &snapshots, observer),
+        (_, file) => {
+            let Files { fs: from, path, .. } = files;
+            let to = file.unwrap_or_else(|| snapshots.join(path.file_name().unwrap_or_default()));
+            copy_tree((from.as_ref(), path), (fs, &to), observer)
+        }
+    }
+}
+
+fn write_log(
+    plan: &Plan<'_>,
+    node: &OpenStore,
+    target: Target,
+    observer: &mut dyn Observer,
+) -> Result<(), Error> {
+    let (page_bytes, segment_bytes) = (node.store.page_bytes(), node.store.segment_bytes());
+    let options = SinkOptions { page_bytes, segment_bytes, ..SinkOptions::default() };
+    let mut sink = create_sink(node.description.format, target, &options)?;
+    let state =
+        LogState { snapshot: None, compacted: None, ..node.store.state(&GroupId::Unnamed)? };
+    sink.begin_group(&GroupId::Unnamed, &state)?;
+    let mut writer = BatchWriter::new(sink);
+    plan.copy_entries(observer, &mut |entry| writer.add(entry))?;
+    writer.write_batch()?;
+    writer.seal()?.publish()?;
+    Ok(())
+}
+
+/// Copies the small files that the node needs. A copy that is to be alone forgets where the others are.
+fn carry_over(
+    plan: &Plan<'_>,
+    store: &Path,
+    fs: &dyn Fs,
+    log: &Path,
+    observer: &mut dyn Observer,
+) -> Result<(), Error> {
+    let (from, Some(undo)) = (plan.node().fs.as_ref(), plan.server.undo) else { return Ok(()) };
+    for name in undo.carried.iter().chain(undo.peer_lists) {
+        let [old, new] = [store, log].map(|log| parent_of(log).with_file_name(name));
+        let is_forgotten = plan.skipped.is_none() && undo.peer_lists.contains(name);
+        if from.metadata(&old).is_ok() {
+            create_dirs(fs, parent_of(&new))?;
+            if is_forgotten {
+                write_file(fs, &new, &[])?
+            } else {
+                copy_tree((from, &old), (fs, &new), observer)?
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Gives everything the owner of the node's log, as far as this process may, and hides it from others.
+pub(super) fn hand_over(plan: &Plan<'_>, fs: &dyn Fs, top: &Path) -> Result<(), IoError> {
+    let log = plan
+        .node()
+        .opened()
+        .filter(|_| !plan.node().is_backup)
+        .map(|it| parent_of(&it.description.store));
+    let owner = log.and_then(|dir| plan.node().fs.metadata(dir).ok()).map(|found| found.owner);
+    let own = fs.metadata(top).map_err(|error| IoError::new("access", top, error))?;
+    for (path, found) in walk(fs, top)?.into_iter().chain([(top.to_owned(), own)]) {
+        let mode = if found.kind == FileKind::Dir { 0o700 } else { 0o600 };
+        if owner.is_none_or(|owner| fs.hand_over(&path, owner, mode).is_err()) {
+            fs.set_attributes(&path, mode, found.modified_unix_ns)
+                .map_err(|error| IoError::new("set the mode of", &path, error))?;
+        }
+    }
+    Ok(())
+}
+
+fn walk(fs: &dyn Fs, dir: &Path) -> Result<Vec<(PathBuf, crate::vfs::Metadata)>, IoError> {
+    fs.walk(dir, NAMES_MAX).map_err(|error| IoError::new("list", dir, error))
+}
+
+pub(super) fn create_dirs(fs: &dyn Fs, dir: &Path) -> Result<(), IoError> {
+    let missing: Vec<&Path> = dir
+        .ancestors()
+        .take_while(|it| !it.as_os_str().is_empty() && fs.metadata(it).is_err())
+        .collect();
+    missing
+        .into_iter()
+        .rev()
+        .try_for_each(|dir| fs.create_dir(dir).map_err(|error| IoError::new("create", dir, error)))
+}
+
+pub(super) fn write_file(fs: &dyn Fs, path: &Path, bytes: &[u8]) -> Result<(), IoError> {
+    let written = fs
+        .open(path, OpenMode::CreateNew)
+        .and_then(|file| file.write_at(0, bytes).and_then(|()| file.sync()));
+    written.map_err(|error| IoError::new("write", path, error))
+}
+
+/// Copies a file, or a directory with its files.
+fn copy_tree(
+    (from, old): (&dyn Fs, &Path),
+    (fs, new): (&dyn Fs, &Path),
+    observer: &mut dyn Observer,
+) -> Result<(), Error> {
+    let found = from.metadata(old).map_err(|error| IoError::new("access", old, error))?;
+    if found.kind == FileKind::File {
+        return copy_file((from, old), (fs, new), found.size_bytes, observer);
+    }
+    create_dirs(fs, new)?;
+    for (path, found) in walk(from, old)? {
+        let new = new.join(path.strip_prefix(old).unwrap_or(&path));
+        match found.kind {
+            FileKind::Dir => create_dirs(fs, &new)?,
+            FileKind::File => copy_file((from, &path), (fs, &new), found.size_bytes, observer)?,
+            FileKind::Link | FileKind::Other => {}
+        }
+    }
+    Ok(())
+}
+
+/// Copies the first `size_bytes` of a file, syncs the copy, and compares it.
+pub(super) fn copy_file(
+    (from, old): (&dyn Fs, &Path),
+    (fs, new): (&dyn Fs, &Path),
+    size_bytes: u64,
+    observer: &mut dyn Observer,
+) -> Result<(), Error> {
+    let (unread, unwritten) =
+        (|error| IoError::new("read", old, error), |error| IoError::new("write", new, error));
+    let source = from.open(old, OpenMode::Read).map_err(unread)?;
+    let copy = fs.open(new, OpenMode::CreateNew).map_err(unwritten)?;
+    copy.set_size(size_bytes).map_err(unwritten)?;
+    let mut meter = Meter::start(Phase::Unpacking, None, None, observer)?;
+    let (mut block, mut again) = (Vec::new(), Vec::new());
+    for at in (0..size_bytes).step_by(BLOCK_BYTES) {
+        let len = usize::try_from(size_bytes - at).unwrap_or(BLOCK_BYTES).min(BLOCK_BYTES);
+        block.resize(len, 0);
+        again.resize(len, 0);
+        crate::vfs::read_exact_at(source.as_ref(), at, &mut block).map_err(unread)?;
+        if first_nonzero(&block).is_some() {
+            copy.write_at(at, &block).map_err(unwritten)?;
+            crate::vfs::read_exact_at(copy.as_ref(), at, &mut again).map_err(unwritten)?;
+            if block != again {
+                return Err(Error::Mismatch(format!(
+                    "{} differs from {}",
+                    new.display(),
+                    old.display()
+                )));
+            }
+        }
+        meter.reached(at, observer)?;
+    }
+    copy.sync().map_err(unwritten)?;
+    Ok(meter.finish(observer)?)
+}

@@ -1,0 +1,214 @@
+//! Writes a new data directory on which a node starts as it was before an entry, or without one entry.
+//! The server itself replays the log: this job only puts an earlier state and the right entries together.
+
+mod chain;
+mod directory;
+mod member;
+mod outcome;
+mod procedures;
+mod saved;
+mod supply;
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::event::Observer;
+use crate::inspect::UtcTime;
+use crate::live;
+use crate::model::{Entry, EntryKind, Findings, LogIndex, Rule};
+use crate::store::target::{PartialTarget, Target};
+use crate::store::{Format, OpenOptions, Owner};
+use crate::vfs::{Clock, Fs};
+use chain::Chain;
+use directory::Directory;
+use supply::{State, Supply};
+
+pub use outcome::{Error, LeftOut, Refusal, Rewound};
+
+/// Where the log changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Cut {
+    /// It ends just before this entry, and the node is the only member.
+    Before(LogIndex),
+    /// As `Before`, for the first entry that was appended after this time.
+    Until(UtcTime),
+    /// A no-op takes the place of this entry. The members and all later entries stay.
+    Skip(LogIndex),
+}
+
+/// A rewind as an operator asks for it.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Request {
+    /// What is undone.
+    pub cut: Cut,
+    /// Backups, data directories and saved snapshots that have earlier states and entries.
+    pub bases: Vec<PathBuf>,
+    /// The node's id, if its files do not record it.
+    pub member: Option<String>,
+    /// How the stores are opened.
+    pub open: OpenOptions,
+    /// How the node's files are caught, if its server may be running.
+    pub live: Option<live::Options>,
+    /// Where backups are unpacked.
+    pub scratch: PathBuf,
+}
+
+/// What is written.
+struct Plan<'p> {
+    server: Owner,
+    chain: &'p Chain<'p>,
+    state: &'p State,
+    /// The entries of the new log are those after this index, up to `last`.
+    after: u64,
+    last: u64,
+    skipped: Option<LogIndex>,
+}
+
+impl Plan<'_> {
+    fn node(&self) -> &Supply {
+        self.chain.node
+    }
+
+    fn entries(&self) -> impl Iterator<Item = Result<Entry, crate::store::StoreError>> {
+        self.chain.entries(self.after + 1, self.last).map(|entry| {
+            let mut entry = entry?;
+            if Some(entry.index) == self.skipped {
+                (entry.kind, entry.kind_code, entry.payload) = (EntryKind::Noop, None, None);
+                entry.extra.extensions = None;
+            }
+            Ok(entry)
+        })
+    }
+}
+
+impl Request {
+    /// A request without bases.
+    pub fn new(cut: Cut) -> Request {
+        let (bases, member, open, live) = Default::default();
+        Request { cut, bases, member, open, live, scratch: std::env::temp_dir() }
+    }
+
+    /// Reads the data directory or backup `node`, and writes `target`. No source is written.
+    ///
+    /// # Errors
+    /// See [`Error`]. The target does not exist then.
+    pub fn run(
+        &self,
+        fs: &Arc<dyn Fs>,
+        clock: &dyn Clock,
+        node: &Path,
+        target: Target,
+        observer: &mut dyn Observer,
+    ) -> Result<Rewound, Error> {
+        self.rewind(fs, clock, node, Some(target), observer)
+    }
+
+    /// Says what [`Request::run`] would do.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub fn dry_run(
+        &self,
+        fs: &Arc<dyn Fs>,
+        clock: &dyn Clock,
+        node: &Path,
+        observer: &mut dyn Observer,
+    ) -> Result<Rewound, Error> {
+        self.rewind(fs, clock, node, None, observer)
+    }
+
+    fn rewind(
+        &self,
+        fs: &Arc<dyn Fs>,
+        clock: &dyn Clock,
+        node: &Path,
+        target: Option<Target>,
+        observer: &mut dyn Observer,
+    ) -> Result<Rewound, Error> {
+        let caught =
+            self.live.as_ref().map(|it| live::catch(fs, clock, (node, &self.open), it, observer));
+        let own = Supply::open(
+            &caught.transpose()?.unwrap_or(Arc::clone(fs)),
+            clock,
+            node,
+            self,
+            observer,
+        )?;
+        let server = own.server().filter(|it| it.undo.is_some()).ok_or(Error::OtherServer)?;
+        let top = own.data_dir().ok_or_else(|| Refusal::NoNode(node.to_owned()))?;
+        let bases = self.bases.iter().map(|base| Supply::open(fs, clock, base, self, observer));
+        let bases = bases.collect::<Result<Vec<_>, _>>()?;
+        let chain = Chain::of(&own, &bases, observer)?;
+        let plan = self.plan(server, &chain, observer)?;
+        let mut rewound = Rewound::of(&plan, observer)?;
+        let directory = match own.format() {
+            Some(Format::EtcdWal) => Directory::Member(member::Member::of(&plan)?),
+            _ => Directory::of(&plan, self.member.as_deref())?,
+        };
+        rewound.member = directory.member();
+        let Some(target) = target else { return Ok(rewound) };
+        let mut sources =
+            self.bases.iter().map(PathBuf::as_path).chain([if own.is_backup { node } else { top }]);
+        sources.try_for_each(|source| target.refuse_overlap(source))?;
+        rewound.steps = procedures::steps(&plan, target.path(), rewound.member.as_deref());
+        let partial = PartialTarget::directory(target)?;
+        directory.write(&plan, (fs, partial.path()), observer)?;
+        rewound.findings = directory.check(&plan, (fs, partial.path()), clock, observer)?;
+        directory::hand_over(&plan, fs.as_ref(), partial.path())?;
+        rewound.out = Some(partial.seal(0, 0)?.publish()?.to_string_lossy().into_owned());
+        Ok(rewound)
+    }
+
+    fn plan<'p>(
+        &self,
+        server: Owner,
+        chain: &'p Chain<'p>,
+        observer: &mut dyn Observer,
+    ) -> Result<Plan<'p>, Error> {
+        let end = chain.node.last();
+        let (cut, skipped) = match self.cut {
+            Cut::Before(index) => (index.0, None),
+            Cut::Until(time) => (chain.first_after(time, observer)?, None),
+            Cut::Skip(index) => (index.0, Some(index)),
+        };
+        if cut > end + u64::from(skipped.is_none()) {
+            return Err(Refusal::BeyondLog { index: LogIndex(cut), last: LogIndex(end) }.into());
+        }
+        if let Some(index) = skipped {
+            let kind = chain.entry(cut)?.map(|entry| entry.kind);
+            if let Some(kind) = kind.filter(|kind| *kind != EntryKind::Command) {
+                return Err(Refusal::NoCommand { index, kind }.into());
+            }
+            // Other nodes may have applied it too, so to go behind that state must be a decision.
+            if let Some(applied) =
+                chain.node.applied.filter(|it| *it >= cut && self.bases.is_empty())
+            {
+                return Err(Refusal::Applied { index, applied: LogIndex(applied) }.into());
+            }
+        }
+        let last = if skipped.is_some() { end } else { cut.saturating_sub(1) };
+        let prefers_oldest = server.undo.is_some_and(|undo| undo.has_loose_snapshots);
+        let state = chain.state_before(cut, last, prefers_oldest)?;
+        let after = match (chain.node.format(), skipped) {
+            (Some(Format::EtcdWal), _) => state.needs_after,
+            // A follower that lags may need the earlier entries.
+            (_, Some(_)) => chain
+                .complete_after(last)
+                .max(chain.node.first().saturating_sub(1))
+                .min(state.needs_after),
+            // A log that ends with its snapshot's entry shows that it has lost nothing.
+            (_, None) => chain
+                .complete_after(last)
+                .max(state.needs_after.saturating_sub(1))
+                .min(state.needs_after),
+        };
+        Ok(Plan { server, chain, state, after, last, skipped })
+    }
+}
+
+/// Whether findings about the new directory are only about requests that its sources have too.
+fn are_inherited(findings: &Findings) -> bool {
+    findings.iter().filter(|it| it.is_error()).all(|it| it.code == Rule::UNDECODABLE)
+}

@@ -1,0 +1,180 @@
+//! The result of a rewind, and why there may be none.
+
+use std::path::PathBuf;
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::event::{Meter, Observer, Phase, Stopped};
+use crate::inspect::UtcTime;
+use crate::model::remedy::ProcedureStep;
+use crate::model::{EntryKind, Findings, IndexRange, IoError, LogIndex};
+use crate::rewind::Plan;
+use crate::store::servers::{listed, names};
+use crate::store::{OpenError, StoreError};
+use crate::{backup, live};
+
+/// So many of the entries that are left out are listed.
+const LISTED_MAX: usize = 1_000;
+const KEYS_MAX: usize = 64;
+
+/// The `result` object in the JSON output of `rewind`.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[non_exhaustive]
+pub struct Rewound {
+    /// Path of the new data directory; null after a dry run.
+    pub out: Option<String>,
+    /// The server.
+    pub server: &'static str,
+    /// The id under which the copy is the only member; null if the members stay.
+    pub member: Option<String>,
+    /// The entry that is now a no-op; null if the log was cut.
+    pub skipped: Option<LogIndex>,
+    /// The last entry that was kept.
+    pub last_index: LogIndex,
+    /// Where the state that the server starts from was taken; null if it starts from nothing.
+    pub state_from: Option<String>,
+    /// The last entry in that state.
+    pub state_index: LogIndex,
+    /// The lowest index before which these sources allow a cut.
+    pub earliest_index: Option<LogIndex>,
+    /// The entries that are left out; null if there are none.
+    pub left_out_range: Option<IndexRange>,
+    /// The first 1,000 of them that can be read.
+    pub left_out: Vec<LeftOut>,
+    /// What `verify` finds in the new directory.
+    #[serde(skip)]
+    pub findings: Findings,
+    /// How to start the node, and how the data comes back.
+    #[serde(skip)]
+    pub steps: Vec<ProcedureStep>,
+}
+
+/// An entry that is not in the new directory.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[non_exhaustive]
+pub struct LeftOut {
+    /// Its index.
+    pub index: LogIndex,
+    /// When it was appended, if the log records that.
+    pub appended_at: Option<UtcTime>,
+    /// Its request, or else its kind.
+    pub request: String,
+    /// The first 64 keys that it writes or deletes.
+    pub keys: Vec<String>,
+}
+
+impl Rewound {
+    pub(super) fn of(plan: &Plan<'_>, observer: &mut dyn Observer) -> Result<Rewound, Error> {
+        let Plan { server, chain, state, last, skipped, .. } = *plan;
+        let range = skipped
+            .map(IndexRange::single)
+            .or(IndexRange::new(LogIndex(last + 1), LogIndex(chain.node.last())));
+        let (mut meter, mut left_out) =
+            (Meter::start(Phase::Reading, None, None, observer)?, Vec::new());
+        for entry in
+            range.iter().flat_map(|it| chain.entries(it.first().0, it.last().0)).take(LISTED_MAX)
+        {
+            let entry = entry?;
+            meter.entry(entry.payload_bytes().len() as u64, observer)?;
+            let decoder = server.decoder.filter(|_| entry.kind == EntryKind::Command);
+            let headline = decoder.and_then(|it| it.headline(entry.payload_bytes()));
+            let (request, mut keys) = headline
+                .map_or((entry.kind.as_str().to_owned(), Vec::new()), |it| (it.request, it.keys));
+            keys.truncate(KEYS_MAX);
+            let appended_at = entry.extra.appended_at.instant().and_then(UtcTime::of);
+            left_out.push(LeftOut { index: entry.index, appended_at, request, keys });
+        }
+        meter.finish(observer)?;
+        Ok(Rewound {
+            out: None,
+            server: server.id,
+            member: None,
+            skipped,
+            last_index: LogIndex(last),
+            state_from: state
+                .files
+                .as_ref()
+                .map(|files| files.source.to_string_lossy().into_owned()),
+            state_index: LogIndex(state.files.as_ref().map_or(0, |_| state.index)),
+            earliest_index: chain.earliest(),
+            left_out_range: range,
+            left_out,
+            findings: Findings::default(),
+            steps: Vec::new(),
+        })
+    }
+}
+
+/// Why nothing was written.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Error {
+    /// The sources do not allow it.
+    #[error(transparent)]
+    Refused(#[from] Refusal),
+    /// The node is not of a server that raftlog can take back.
+    #[error("raftlog can rewind the data directories of {}", names(&listed(|it| it.undo.is_some()), "and"))]
+    OtherServer,
+    /// This source cannot be opened.
+    #[error("{1}")]
+    Source(PathBuf, Box<OpenError>),
+    /// This backup cannot be read.
+    #[error("{1}")]
+    Archive(PathBuf, Box<backup::Error>),
+    /// The files of a running server cannot be caught.
+    #[error(transparent)]
+    Live(#[from] live::Error),
+    /// Reading or writing has failed, or the observer has stopped it.
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    /// The new directory is not what it should be, and was removed.
+    #[error("the new directory is wrong, and was removed: {0}")]
+    Mismatch(String),
+}
+
+impl From<Stopped> for Error {
+    fn from(_: Stopped) -> Error {
+        StoreError::Stopped.into()
+    }
+}
+
+impl From<IoError> for Error {
+    fn from(error: IoError) -> Error {
+        Error::Store(error.into())
+    }
+}
+
+/// Why the sources do not allow a rewind.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+#[allow(missing_docs, reason = "the messages say what the fields are")]
+pub enum Refusal {
+    #[error("{} is not the data directory of a node, or a backup of one", .0.display())]
+    NoNode(PathBuf),
+    #[error("there is no entry {index}: the log ends at {last}")]
+    BeyondLog { index: LogIndex, last: LogIndex },
+    #[error(
+        "no sound state is from before entry {index}, and a later one would cancel the cut{}",
+        earliest.map_or(String::new(), |it| format!(". The earliest index that can be reached is {it}"))
+    )]
+    NoState { index: LogIndex, earliest: Option<LogIndex> },
+    #[error("the state in {} ends at entry {index}, but no log has {} after it", from.display(), missing.words())]
+    Missing { from: PathBuf, index: LogIndex, missing: IndexRange },
+    #[error("{} is not of this log's history: {why}", base.display())]
+    Foreign { base: PathBuf, why: String },
+    #[error("the entries of this log have no times")]
+    NoTimes,
+    #[error(
+        "entry {0} is the first that can be read after a gap, and is already later than that time"
+    )]
+    TimeInGap(LogIndex),
+    #[error("entry {index} is of the kind {}, and only a command can be skipped", kind.as_str())]
+    NoCommand { index: LogIndex, kind: EntryKind },
+    #[error("the node's state reaches entry {applied}, and so already holds entry {index}")]
+    Applied { index: LogIndex, applied: LogIndex },
+    #[error("no file says which member this node is. The members are {}", .0.join(", "))]
+    UnknownMember(Vec<String>),
+    #[error("this node was not a member at that time")]
+    NoMember,
+}

@@ -1,0 +1,169 @@
+//! Reads the archive that a server on hashicorp/raft saves, as the state from which a node starts.
+
+use std::io::{self, BufRead, BufReader, Read};
+use std::path::Path;
+
+use data_encoding::BASE64;
+use serde_json::json;
+
+use crate::archive::{self, BLOCK_BYTES, Content, FileReader, Member, Unpacker};
+use crate::event::{Meter, Observer, Phase};
+use crate::model::bytes::Crc64;
+use crate::model::{Entry, EntryKind, IoError, Suffrage};
+use crate::rewind::Error;
+use crate::rewind::directory::write_file;
+use crate::rewind::supply::Files;
+use crate::store::StoreError;
+use crate::store::snapshots::{META, Meta, STATE, read_meta, state_file};
+use crate::vfs::{Fs, OpenMode};
+
+const META_BYTES_MAX: u64 = 4 << 20;
+
+/// Ends the reading of an archive.
+enum Halt<T> {
+    Done(io::Result<T>),
+    Failed(archive::Error),
+}
+
+impl<T> From<archive::Error> for Halt<T> {
+    fn from(error: archive::Error) -> Halt<T> {
+        Halt::Failed(error)
+    }
+}
+
+/// A member as a stream. `progress` gets the number of bytes so far, and returns whether to go on.
+struct Stream<'s, 'c> {
+    content: &'s mut Content<'c>,
+    read_bytes: u64,
+    progress: &'s mut dyn FnMut(u64) -> bool,
+}
+
+impl Read for Stream<'_, '_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let read = self.content.read(buffer).map_err(io::Error::other)?;
+        self.read_bytes += read as u64;
+        if (self.progress)(self.read_bytes) { Ok(read) } else { Err(io::Error::other("stopped")) }
+    }
+}
+
+/// Lets `read` read the member `name` of the archive at `path`, which was verified before.
+fn with_member<T>(
+    (fs, path): (&dyn Fs, &Path),
+    name: &str,
+    progress: &mut dyn FnMut(u64) -> bool,
+    mut read: impl FnMut(&Member, &mut dyn BufRead) -> io::Result<T>,
+) -> Result<T, IoError> {
+    let failed = |error| IoError::new("unpack", path, error);
+    let file = fs.open(path, OpenMode::Read).map_err(failed)?;
+    let unpacker = Unpacker::new(Box::new(FileReader::new(file)), path)
+        .map_err(io::Error::other)
+        .map_err(failed)?;
+    let ended =
+        unpacker.read(&mut |member, content| match Path::new(&member.name).ends_with(name) {
+            true => {
+                let stream = Stream { content, read_bytes: 0, progress };
+                Err(Halt::Done(read(member, &mut BufReader::with_capacity(BLOCK_BYTES, stream))))
+            }
+            false => Ok(()),
+        });
+    match ended {
+        Err(Halt::Done(read)) => read,
+        Err(Halt::Failed(error)) => Err(io::Error::other(error)),
+        Ok(_) => Err(io::Error::other(format!("it has no {name}"))),
+    }
+    .map_err(failed)
+}
+
+/// What the archive says of itself, and when it was saved.
+pub(super) fn meta(fs: &dyn Fs, path: &Path) -> Result<(Meta, u64), IoError> {
+    with_member((fs, path), META, &mut |_| true, |member, text| {
+        let mut bytes = Vec::new();
+        text.take(META_BYTES_MAX).read_to_end(&mut bytes)?;
+        Ok((read_meta(&bytes).map_err(io::Error::other)?, member.mtime_s))
+    })
+}
+
+fn with_state<T>(
+    files: &Files,
+    observer: &mut dyn Observer,
+    read: impl FnMut(&Member, &mut dyn BufRead) -> io::Result<T>,
+) -> Result<T, Error> {
+    let (mut meter, mut stopped) = (Meter::start(Phase::Unpacking, None, None, observer)?, Ok(()));
+    let mut progress = |bytes| {
+        stopped = meter.reached(bytes, observer);
+        stopped.is_ok()
+    };
+    let read = with_member((files.fs.as_ref(), &files.path), STATE, &mut progress, read);
+    stopped?;
+    meter.finish(observer)?;
+    Ok(read?)
+}
+
+/// Whether the last command among `entries` writes one value that the state lacks. Values are encrypted
+/// with a random nonce, so only a state of the same history has it.
+pub(super) fn lacks_last_write(
+    files: &Files,
+    entries: impl Iterator<Item = Result<Entry, StoreError>>,
+) -> Result<bool, Error> {
+    let last = entries.flatten().filter(|entry| entry.kind == EntryKind::Command).last();
+    let whole = last.as_ref().filter(|entry| entry.extensions_bytes().is_empty());
+    let Some(written) = whole.and_then(|entry| state_file::only_write(entry.payload_bytes()))
+    else {
+        return Ok(false);
+    };
+    let mut is_found = false;
+    with_state(files, &mut crate::event::Unobserved, |_, state| {
+        state_file::rows(state, &mut |key, value| {
+            is_found |= (key, value) == written;
+            Ok(())
+        })
+    })?;
+    Ok(!is_found)
+}
+
+/// Writes the state as the file `to`.
+pub(super) fn write_state_file(
+    files: &Files,
+    fs: &dyn Fs,
+    to: &Path,
+    observer: &mut dyn Observer,
+) -> Result<(), Error> {
+    let (meta, _) = meta(files.fs.as_ref(), &files.path)?;
+    with_state(files, observer, |_, state| {
+        state_file::write(fs.open(to, OpenMode::CreateNew)?, &meta, state)
+    })
+}
+
+/// Writes the state as a snapshot in the folder `snapshots`.
+pub(super) fn write_snapshot(
+    files: &Files,
+    fs: &dyn Fs,
+    snapshots: &Path,
+    observer: &mut dyn Observer,
+) -> Result<(), Error> {
+    let (meta, unix_s) = meta(files.fs.as_ref(), &files.path)?;
+    let id = format!("{}-{}-{unix_s}000", meta.term, meta.index);
+    let dir = snapshots.join(&id);
+    fs.create_dir(&dir).map_err(|error| IoError::new("create", &dir, error))?;
+    let (size, crc) = with_state(files, observer, |_, state| {
+        let (file, mut crc, mut size) =
+            (fs.open(&dir.join(STATE), OpenMode::CreateNew)?, Crc64::new(), 0);
+        while let bytes @ [_, ..] = state.fill_buf()? {
+            file.write_at(size, bytes)?;
+            crc.update(bytes);
+            let len = bytes.len();
+            state.consume(len);
+            size += len as u64;
+        }
+        file.sync().map(|()| (size, crc.value()))
+    })?;
+    let servers = meta.servers.iter().map(|it| {
+        json!({ "Suffrage": u8::from(it.suffrage != Suffrage::Voter), "ID": it.id, "Address": it.address })
+    });
+    let text = json!({
+        "Version": 1, "ID": id, "Index": meta.index, "Term": meta.term, "Size": size,
+        "Configuration": { "Servers": servers.collect::<Vec<_>>() }, "ConfigurationIndex": meta.membership_index,
+        "CRC": BASE64.encode(&crc.to_be_bytes()),
+    });
+    Ok(write_file(fs, &dir.join(META), text.to_string().as_bytes())?)
+}

@@ -1,0 +1,276 @@
+//! Opens the node or a base, and lists the states and the entries that it can supply.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::backup::{self, Foreign};
+use crate::event::Observer;
+use crate::model::{
+    EntryKind, Finding, GroupId, HeadRun, LogIndex, LogState, Server, SnapshotNote, Term,
+};
+use crate::node::{NodeState, check_snapshots, watching};
+use crate::rewind::{Error, Refusal, Request, saved};
+use crate::store::etcd_wal::SavedStore;
+use crate::store::open::recognise;
+use crate::store::servers::SavedForm;
+use crate::store::{
+    Format, Found, HeadPiece, Level, OpenStore, Owner, Reach, Snapshot, Snapshots, StoreError,
+};
+use crate::vfs::{Clock, Fs, parent_of};
+
+/// Of a log with more holes, only the newest parts are used.
+const PARTS_MAX: usize = 1_000;
+/// A cluster changes its members a few times a year.
+const CHANGES_MAX: usize = 4_096;
+
+/// A state from which a server can start.
+pub(super) struct State {
+    /// The last entry that it holds. For the empty state, the last of those that found the cluster.
+    pub index: u64,
+    /// The server needs all entries after this one.
+    pub needs_after: u64,
+    pub term: Option<Term>,
+    pub members: Vec<Server>,
+    /// `None` for the empty state.
+    pub files: Option<Files>,
+}
+
+pub(super) struct Files {
+    /// As the operator named it.
+    pub source: PathBuf,
+    pub fs: Arc<dyn Fs>,
+    pub path: PathBuf,
+    pub kind: Kind,
+}
+
+pub(super) enum Kind {
+    /// The folder of a snapshot, or the file with the state.
+    InPlace,
+    /// An archive that the server has saved at this time, in seconds since 1970.
+    Archive(u64),
+    /// A key-value store, with the snapshot after which its log begins.
+    Store(Option<SnapshotNote>),
+    SavedStore(Box<SavedStore>),
+}
+
+/// The node, or a base.
+pub(super) struct Supply {
+    /// As the operator named it.
+    pub name: PathBuf,
+    pub fs: Arc<dyn Fs>,
+    pub is_backup: bool,
+    /// Its log, with what was read of it.
+    pub log: Option<(OpenStore, NodeState)>,
+    /// For a saved file: which servers write such a one.
+    pub saved: Option<SavedForm>,
+    /// The first and the last index of each part of the log that has no hole.
+    pub parts: Vec<(u64, u64)>,
+    /// The entries that change the members.
+    pub changes: Vec<u64>,
+    pub reach: Reach,
+    /// The last entry in its newest state, sound or not.
+    pub applied: Option<u64>,
+    /// The sound ones.
+    pub states: Vec<State>,
+}
+
+impl Supply {
+    pub fn open(
+        fs: &Arc<dyn Fs>,
+        clock: &dyn Clock,
+        name: &Path,
+        request: &Request,
+        observer: &mut dyn Observer,
+    ) -> Result<Supply, Error> {
+        let unopened = |error| Error::Source(name.to_owned(), Box::new(error));
+        let (is_backup, log, saved, parts, changes, reach, applied, states) = Default::default();
+        let (name, mut path) = (name.to_owned(), name.to_owned());
+        let mut supply = Supply {
+            name,
+            fs: Arc::clone(fs),
+            is_backup,
+            log,
+            saved,
+            parts,
+            changes,
+            reach,
+            applied,
+            states,
+        };
+        match recognise(fs, &path, &request.open) {
+            Ok(Found::Archive(_)) => match backup::mount(fs, &path, &request.scratch, observer) {
+                Ok(mounted) => {
+                    (supply.fs, path, supply.is_backup) = (mounted.fs, mounted.path, true)
+                }
+                Err(backup::Error::Foreign {
+                    foreign: Foreign::Snapshot { .. } | Foreign::Etcd(_),
+                    ..
+                }) => {
+                    return supply.with_saved_file(observer);
+                }
+                Err(error) => return Err(Error::Archive(path, Box::new(error))),
+            },
+            Ok(_) => {}
+            Err(error) => {
+                let copy = Snapshots::of_state_file(fs, &path)?.ok_or_else(|| unopened(error))?;
+                let findings = check_snapshots(Some(&copy), Level::Full, observer)?.findings;
+                supply.add_snapshots(&copy, &findings);
+                return Ok(Supply { saved: Some(SavedForm::Sealed), ..supply });
+            }
+        }
+        let opened = watching(observer, |watch| {
+            OpenStore::open(&supply.fs, clock, &path, &request.open, watch)
+        });
+        supply.with_log(opened.map_err(unopened)?, observer)
+    }
+
+    fn with_saved_file(mut self, observer: &mut dyn Observer) -> Result<Supply, Error> {
+        let path = self.name.clone();
+        let unread = |error| Error::Archive(path.clone(), Box::new(error));
+        let checked = backup::verify(&self.fs, &path, Level::Full, observer).map_err(unread)?;
+        if checked.findings.errors() > 0 {
+            return Err(unread(backup::Error::Damaged {
+                path: path.clone(),
+                findings: checked.findings,
+            }));
+        }
+        let (index, term, members, kind) =
+            if let Some(Foreign::Snapshot { sealed, .. }) = checked.foreign {
+                self.saved = Some(if sealed { SavedForm::Sealed } else { SavedForm::Plain });
+                let (meta, unix_s) = saved::meta(self.fs.as_ref(), &path)?;
+                (meta.index.0, Some(meta.term), meta.servers, Kind::Archive(unix_s))
+            } else {
+                self.saved = Some(SavedForm::Database);
+                let why = "it does not say which entries it has applied".to_owned();
+                let store = SavedStore::open(self.fs.as_ref(), &path)?;
+                let store = store.ok_or_else(|| Refusal::Foreign { base: path.clone(), why })?;
+                (store.applied(), None, store.members().to_vec(), Kind::SavedStore(Box::new(store)))
+            };
+        let files = Some(self.files(path, kind));
+        self.states.push(State { index, needs_after: index, term, members, files });
+        Ok(self)
+    }
+
+    fn with_log(
+        mut self,
+        mut opened: OpenStore,
+        observer: &mut dyn Observer,
+    ) -> Result<Supply, Error> {
+        let node = NodeState::read((&opened).into(), Level::Full, None, None, observer)?;
+        let findings: Vec<Finding> = node.findings().iter().cloned().collect();
+        match (&opened.snapshots, opened.description.format) {
+            (_, Format::EtcdWal) => self.add_store(&opened, &findings)?,
+            (Some(snapshots), _) => self.add_snapshots(snapshots, &findings),
+            (None, _) => {}
+        }
+        self.reach = opened.store.reach_back().unwrap_or_default();
+        for piece in opened
+            .store
+            .head_runs(&GroupId::Unnamed, crate::model::IndexRange::ALL)
+            .into_iter()
+            .flatten()
+        {
+            match piece {
+                Ok(HeadPiece::Run(run)) => self.add_run(&run),
+                Ok(HeadPiece::One(one)) => self.add_run(&HeadRun::single(&one.head)),
+                Err(StoreError::Fault(_)) => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
+        // Such a server reads its log only after its state has unsealed it.
+        let needs_state =
+            opened.description.server().is_some_and(|server| server.state_file.is_some());
+        if self.first() == 1 && !needs_state && self.reach.needs_state_at == 0 {
+            let founding =
+                self.changes.iter().zip(1..).take_while(|(index, at)| *index == at).count();
+            let index = (founding as u64).max(1);
+            self.states.push(State {
+                index,
+                needs_after: 0,
+                term: None,
+                members: Vec::new(),
+                files: None,
+            });
+        }
+        Ok(Supply { log: Some((opened, node)), ..self })
+    }
+
+    fn add_run(&mut self, run: &HeadRun) {
+        let (first, last) =
+            (run.range.first().0.max(self.reach.doubtful_to + 1), run.range.last().0);
+        match self.parts.last_mut() {
+            _ if first > last => return,
+            Some((_, end)) if end.saturating_add(1) == first => *end = last,
+            _ => self.parts.push((first, last)),
+        }
+        self.parts.drain(..self.parts.len().saturating_sub(PARTS_MAX));
+        if run.kind == EntryKind::ConfChange {
+            self.changes
+                .extend((first..=last).take(CHANGES_MAX.saturating_sub(self.changes.len())));
+        }
+    }
+
+    fn add_snapshots(&mut self, snapshots: &Snapshots, findings: &[Finding]) {
+        self.applied = snapshots.list().iter().map(|snapshot| snapshot.index.0).max();
+        for snapshot in snapshots.list().iter().filter(|it| snapshots.is_sound(it, findings)) {
+            let Snapshot { index: LogIndex(index), term, servers, .. } = snapshot.clone();
+            let files = Some(self.files(snapshots.path_of(snapshot), Kind::InPlace));
+            self.states.push(State {
+                index,
+                needs_after: index,
+                term: Some(term),
+                members: servers,
+                files,
+            });
+        }
+    }
+
+    fn add_store(&mut self, opened: &OpenStore, findings: &[Finding]) -> Result<(), StoreError> {
+        let path = parent_of(&opened.description.store).join("snap/db");
+        let LogState { snapshot, compacted, .. } = opened.store.state(&GroupId::Unnamed)?;
+        let needs_after = compacted.map_or(0, |id| id.index.0);
+        self.applied = opened.store.applied().map(|index| index.0);
+        let is_doubted = |it: &Finding| {
+            it.severity > crate::model::Severity::Info && it.code != crate::model::Rule::ALARM
+        };
+        let is_sound = !findings.iter().any(|it| it.file() == Some(&path) && is_doubted(it));
+        if let Some(index) = self.applied.filter(|applied| is_sound && *applied >= needs_after) {
+            let (members, files) =
+                (opened.store.applied_members(), Some(self.files(path, Kind::Store(snapshot))));
+            self.states.push(State { index, needs_after, term: None, members, files });
+        }
+        Ok(())
+    }
+
+    fn files(&self, path: PathBuf, kind: Kind) -> Files {
+        Files { source: self.name.clone(), fs: Arc::clone(&self.fs), path, kind }
+    }
+
+    pub fn opened(&self) -> Option<&OpenStore> {
+        Some(&self.log.as_ref()?.0)
+    }
+
+    pub fn server(&self) -> Option<Owner> {
+        let by_file = || self.saved?.servers().first().copied();
+        self.opened().map_or_else(by_file, |opened| opened.description.server())
+    }
+
+    pub fn format(&self) -> Option<Format> {
+        Some(self.opened()?.description.format)
+    }
+
+    pub fn data_dir(&self) -> Option<&Path> {
+        self.opened()?.description.data_dir.as_deref()
+    }
+
+    /// The first entry, or 0.
+    pub fn first(&self) -> u64 {
+        self.parts.first().map_or(0, |part| part.0)
+    }
+
+    /// The last entry in its log or its state.
+    pub fn last(&self) -> u64 {
+        let of_states = self.states.iter().map(|state| state.index).max();
+        self.parts.last().map(|part| part.1).max(of_states).unwrap_or_default()
+    }
+}

@@ -1,0 +1,75 @@
+//! `export`: prints the jobs of a node as the JSON array that its server restores.
+
+use std::path::PathBuf;
+
+use clap::Args;
+
+use crate::export::{Error, export};
+use crate::model::LogIndex;
+use crate::store::OpenOptions;
+use crate::ui::errors;
+use crate::ui::failure::{Failure, Kind, Result};
+use crate::ui::flags::{LiveArgs, StoreArgs};
+use crate::ui::quote::quoted_path;
+use crate::ui::report::output::tell;
+use crate::ui::report::{Exit, document, words};
+use crate::ui::session::{Session, write_out};
+
+#[derive(Debug, Args)]
+pub struct Export {
+    /// A data directory or a backup
+    pub node: PathBuf,
+    /// The jobs as they were just before this entry
+    #[arg(long, value_name = "INDEX")]
+    pub before: Option<u64>,
+    #[command(flatten)]
+    pub live: LiveArgs,
+    #[command(flatten)]
+    pub store: StoreArgs,
+}
+
+pub fn run(session: &Session, arguments: &Export) -> Result<Exit> {
+    session.flags.output.refuse_stream("export")?;
+    let (path, before) = (&arguments.node, arguments.before.map(LogIndex));
+    let reached = session.reach(path, &session.open_options())?;
+    let is_locked = |error: &Error| matches!(error, Error::Open(error) if error.is_locked());
+    let exported = session.retry_while_locked(is_locked, |lock_timeout| {
+        let options = OpenOptions { lock_timeout, ..session.open_options() };
+        export(
+            &reached.session.fs,
+            &session.clock,
+            &reached.path,
+            &options,
+            before,
+            &mut session.watch(),
+        )
+    });
+    let exported = exported.map_err(|error| {
+        let rewind =
+            |more| format!("raftlog rewind {} --before {more} --out NEW", quoted_path(path));
+        let message = format!("{}: {error}", words::path(path));
+        match error {
+            Error::Open(error) => errors::for_store(error, &session.context(path)),
+            Error::TooEarly { before, .. } => Failure::new(Kind::Refused, message)
+                .command(rewind(format!("{before} --base BACKUP"))),
+            _ => Failure::new(
+                Kind::Unsupported,
+                message + ". Another server shows its own, on a copy of the node",
+            )
+            .command(rewind(before.map_or("INDEX".to_owned(), |it| it.to_string()))),
+        }
+    })?;
+    let written = write_out(&document(&exported.jobs));
+    let count = words::count(exported.jobs.len() as u64, "job", "jobs");
+    let mut text = format!("{count} after entry {}\n", exported.last_index);
+    if exported.doubts.is_empty() {
+        tell(if session.flags.messages.quiet { "" } else { &text });
+        return Ok(session.exit_after(written, Exit::Ok));
+    }
+    text.push_str("PARTIAL: jobs may be missing, outdated, or deleted since\n");
+    text.extend(
+        exported.doubts.iter().map(|it| format!("  {}\n", words::escaped_except_backslashes(it))),
+    );
+    tell(&session.err.folded(&text));
+    Ok(session.exit_after(written, Exit::Partial))
+}

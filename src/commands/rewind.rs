@@ -1,0 +1,159 @@
+//! `rewind`: writes a copy of a node as it was before an entry, or without one entry.
+
+use std::path::PathBuf;
+
+use clap::{ArgGroup, Args};
+
+use crate::inspect::UtcTime;
+use crate::model::LogIndex;
+use crate::rewind::{Cut, Error, Refusal, Request};
+use crate::store::OpenOptions;
+use crate::ui::failure::{Failure, Kind, Result};
+use crate::ui::flags::{LiveArgs, StoreArgs, TargetArgs};
+use crate::ui::opening::source_at;
+use crate::ui::quote::quoted_path;
+use crate::ui::report::output::tell;
+use crate::ui::report::rewound::{SHOWN_MAX, text};
+use crate::ui::report::stream::shown_time;
+use crate::ui::report::{Exit, Sources, words};
+use crate::ui::session::{Session, exit_for_severity};
+use crate::ui::step::Step;
+use crate::ui::when::When;
+use crate::ui::{errors, remedy};
+use crate::vfs::Clock;
+
+#[derive(Debug, Args)]
+#[command(group = ArgGroup::new("cut").args(["before", "until", "skip"]).required(true))]
+pub struct Rewind {
+    /// A data directory or a backup of Dkron, Consul, Nomad, Vault, OpenBao or etcd
+    pub node: PathBuf,
+    /// End the log just before this entry; the copy is then the only member
+    #[arg(long, value_name = "INDEX")]
+    pub before: Option<u64>,
+    /// As --before, for the first entry after this time: 14:04, "2026-12-20 14:04", 2h
+    #[arg(long, value_name = "TIME", value_parser = When::of, allow_hyphen_values = true)]
+    pub until: Option<When>,
+    /// Put a no-op in the place of this entry; keep the members and all later entries
+    #[arg(long, value_name = "INDEX")]
+    pub skip: Option<u64>,
+    /// The new data directory
+    #[arg(long, value_name = "DIR", required_unless_present = "dry_run")]
+    pub out: Option<PathBuf>,
+    /// A backup or the server's own snapshot file, with an earlier state or entries; may be repeated
+    #[arg(long, value_name = "BACKUP")]
+    pub base: Vec<PathBuf>,
+    /// Id of the node, if its files do not record it
+    #[arg(long, value_name = "ID", conflicts_with = "skip")]
+    pub member: Option<String>,
+    #[command(flatten)]
+    pub target_args: TargetArgs,
+    #[command(flatten)]
+    pub live: LiveArgs,
+    #[command(flatten)]
+    pub store: StoreArgs,
+}
+
+pub fn run(session: &Session, arguments: &Rewind) -> Result<Exit> {
+    let mut request = Request::new(cut(session, arguments)?);
+    request.bases.clone_from(&arguments.base);
+    request.member.clone_from(&arguments.member);
+    (request.live, request.scratch) = (session.live_options(), session.scratch_dir());
+    let (node, dry_run) = (&arguments.node, arguments.target_args.dry_run);
+    session.run("rewind", |answer| {
+        answer.sources = Sources::One(source_at(node));
+        let target = arguments
+            .out
+            .as_ref()
+            .map(|out| session.target(out, arguments.target_args.yes))
+            .transpose()?;
+        let is_locked =
+            |error: &Error| matches!(error, Error::Source(_, error) if error.is_locked());
+        let rewound = session.retry_while_locked(is_locked, |lock_timeout| {
+            request.open = OpenOptions { lock_timeout, ..session.open_options() };
+            let (fs, clock, watch) = (&session.fs, &session.clock, &mut session.watch());
+            match target.clone().filter(|_| !dry_run) {
+                Some(target) => request.run(fs, clock, node, target, watch),
+                None => request.dry_run(fs, clock, node, watch),
+            }
+        });
+        let rewound = rewound.map_err(|error| failure(session, arguments, error))?;
+        answer.text = text(&rewound, node, session.out);
+        (answer.is_plan, answer.exit) =
+            (dry_run, exit_for_severity(rewound.findings.worst(), false));
+        if let Some(range) = rewound.left_out_range.filter(|it| it.count() > SHOWN_MAX as u64) {
+            let live = if session.live.live { " --live" } else { "" };
+            let list = session.context(node).on_path("inspect");
+            answer.next.push(format!("{list} --entries --index {}..{live}", range.first()));
+        }
+        match arguments.out.as_ref() {
+            Some(out) if !dry_run => {
+                answer.next.steps(remedy::steps_of(&rewound.steps, node));
+                answer.chown = session
+                    .chown_hint(node, out)
+                    .filter(|_| node.is_dir() && rewound.skipped.is_some());
+            }
+            Some(_) => answer.next.push(session.context(node).without_dry_run()),
+            None => answer.next.push(session.context(node).without_dry_run() + " --out NEW"),
+        }
+        answer.findings = rewound.findings.clone();
+        answer.result = Some(rewound);
+        Ok(())
+    })
+}
+
+fn cut(session: &Session, arguments: &Rewind) -> Result<Cut> {
+    let Some(when) = &arguments.until else {
+        return Ok(arguments
+            .skip
+            .map(LogIndex)
+            .map_or(Cut::Before(LogIndex(arguments.before.unwrap_or_default())), Cut::Skip));
+    };
+    let time = when.resolve_to_end(session.clock.wall()).map(UtcTime::from);
+    let time = time.ok_or_else(|| Failure::new(Kind::Usage, "--until is out of range"))?;
+    if when.lacks_zone() && !session.flags.messages.quiet {
+        tell(&format!(
+            "note: --until {}: times without a zone are in UTC\n",
+            shown_time(&time.to_string())
+        ));
+    }
+    Ok(Cut::Until(time))
+}
+
+fn failure(session: &Session, arguments: &Rewind, error: Error) -> Box<Failure> {
+    let (context, node) = (session.context(&arguments.node), words::path(&arguments.node));
+    let message = format!("{node}: {error}");
+    let list = || Step::run(context.on_path("inspect") + " --entries --index ~20");
+    let with_base =
+        |what: &str| Step::say(format!("give {what}: {}", context.rerun_with("--base BACKUP")));
+    let hint = match error {
+        Error::Source(path, error) => return errors::for_store(*error, &session.context(&path)),
+        Error::Archive(path, error) => return errors::for_backup(*error, &session.context(&path)),
+        Error::Live(error) => return errors::for_live(error, &context),
+        Error::Store(error) => return errors::for_store(error, &context),
+        Error::OtherServer => {
+            return Failure::new(Kind::Unsupported, message).command(context.on_path("inspect"));
+        }
+        Error::Refused(Refusal::Missing { missing, .. }) => {
+            with_base(&format!("also a backup whose log has {}", missing.words()))
+        }
+        Error::Refused(
+            Refusal::NoState { .. } | Refusal::Applied { .. } | Refusal::TimeInGap(_),
+        ) => with_base("a backup or a saved snapshot from before that"),
+        Error::Refused(Refusal::Foreign { base, .. }) => {
+            Step::say(format!("leave out --base {}", quoted_path(&base)))
+        }
+        Error::Refused(Refusal::UnknownMember(_)) => {
+            Step::say("say which member the node is: --member ID")
+        }
+        Error::Refused(Refusal::NoMember) => Step::say("rewind another node"),
+        Error::Refused(Refusal::NoNode(_)) => {
+            Step::say("name the whole data directory; a saved snapshot goes after --base")
+        }
+        Error::Refused(Refusal::NoTimes) => Step::say(
+            context.on_path("inspect") + " --entries --key KEY    finds the index for --before",
+        ),
+        Error::Refused(_) => list(),
+        _ => return Failure::new(Kind::Mismatch, message).command(context.on_path("verify")),
+    };
+    Failure::new(Kind::Refused, message).hints([hint])
+}
