@@ -233,7 +233,9 @@ fn plan(
         place: &place(kept),
         others: &others,
     };
-    let mut plan = survivor.plan().map_err(refused)?;
+    let mut plan = survivor
+        .plan()
+        .map_err(|why| Box::new(Failure { advice: survivor.own_way(), ..*refused(why) }))?;
     if renamed.is_some() && members.is_none() {
         let step = "the file keeps its old address, which nodes that join will dial: if that has changed too, give \
                     --address ID=HOST:PORT";

@@ -7,7 +7,7 @@ use std::process::Command;
 use crate::docs::readme::{blocks, without_time};
 use crate::support::{archives, result_of};
 
-const PAGES: [&str; 6] = ["backup", "clusters", "inspect", "migrate", "repair", "trouble"];
+const PAGES: [&str; 7] = ["backup", "clusters", "inspect", "migrate", "repair", "trouble", "undo"];
 
 /// Creates a directory with the files that the examples refer to.
 fn example_data() -> tempfile::TempDir {
@@ -18,6 +18,8 @@ fn example_data() -> tempfile::TempDir {
         archives::unpack(fixture, temp.path());
         fs::rename(path(fixture), path(name)).expect("renamed");
     }
+    archives::unpack("consul-key-and-snapshot", temp.path());
+    fs::rename(path("consul-key-and-snapshot/consul"), path("consul")).expect("renamed");
     archives::unpack("dkron-3node", temp.path());
     for node in ["n1", "n2", "n3"] {
         fs::rename(path("dkron-3node").join(node), path(node)).expect("renamed");

@@ -5,6 +5,7 @@ mod drilled_servers;
 mod etcd_pasts;
 mod files_beside;
 mod other_servers;
+mod undo;
 
 use std::path::PathBuf;
 

@@ -32,7 +32,11 @@ pub fn text(rewound: &Rewound, node: &Path, paint: Paint) -> String {
             format!("up to entry {state_index}, from {it}")
         }),
     );
-    text.extend(earliest_index.map(|index| detail("earliest", &format!("--before {index}"))));
+    let every = rewound.every_index_from.filter(|it| Some(*it) != *earliest_index);
+    let every = every.map_or(String::new(), |it| format!(", and every index from {it} on"));
+    text.extend(
+        earliest_index.map(|index| detail("earliest", &format!("--before {index}{every}"))),
+    );
     let count = rewound.left_out_range.map_or(0, |range| range.count());
     text += &detail("left out", &words::count(count, "entry", "entries"));
     for LeftOut { index, appended_at, request, keys, .. } in left_out.iter().take(SHOWN_MAX) {

@@ -1,7 +1,7 @@
 //! Plans the recovery of a cluster that has permanently lost a majority of its voters: which node
 //! is kept, which members its server starts with, and which entries are lost.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -9,13 +9,13 @@ use serde::Serialize;
 use crate::compare::nodes::{
     Cluster, ConflictKind, GroupVerdict, JointGroups, LeftOut, LeftOutKind, NodeView, WhyNotKind,
 };
+use crate::model::remedy::{Advice, Loss, Lost, Procedure};
 use crate::model::{IndexRange, LogIndex, Server, Suffrage, Term};
 use crate::node::{Evidence, NodeState};
 use crate::store::servers::questions::{Kept, PeersJson};
 use crate::store::servers::{self, Recovers, UNKNOWN_PROGRAM};
 use crate::store::{Owner, Recognised, rejoin};
 use crate::vfs::Fs;
-use std::path::Path;
 
 #[doc(hidden)]
 pub use crate::compat::recover::*;
@@ -305,6 +305,20 @@ pub struct Plan {
 }
 
 impl Survivor<'_> {
+    /// The entries after its stored commit index.
+    fn uncommitted(&self) -> Option<IndexRange> {
+        let commit = self.node.log(&self.view.group)?.state.hard.commit?;
+        IndexRange::new(commit.next()?, self.view.last_index?)
+    }
+
+    /// The recovery of a server that needs no help from raftlog, as a remedy.
+    pub fn own_way(&self) -> Option<Advice> {
+        let Recovers::OwnWay(way) = self.node.server?.recovers else { return None };
+        let mut way = Procedure::sentence("own-recovery", Loss::LaterWrites, way);
+        way.lost.extend(self.uncommitted().map(Lost::Range));
+        Some(Advice::usual(way.into(), self.description.path.as_path().into()))
+    }
+
     /// Plans how to restart it as a cluster of one.
     ///
     /// # Errors
@@ -316,7 +330,11 @@ impl Survivor<'_> {
         match server.recovers {
             Recovers::Unknown => return Err(Refusal::UnknownProgram),
             Recovers::OwnWay(way) => {
-                return Err(Refusal::Doubtful { path: view.path.clone(), why: way.to_owned() });
+                let dropped = self.uncommitted().map(|it| {
+                    format!(". That drops {}, which may have been acknowledged", it.words())
+                });
+                let why = way.to_owned() + &dropped.unwrap_or_default();
+                return Err(Refusal::Doubtful { path: view.path.clone(), why });
             }
             Recovers::BySteps => {}
         }
@@ -332,9 +350,7 @@ impl Survivor<'_> {
             Some(Peers::of(&server.peers_dir(&it.store), way.peers_json.as_ref()?))
         };
         let other_peers = staying.iter().filter_map(in_place).collect();
-        let commit = node.log(&view.group).and_then(|log| log.state.hard.commit);
-        let commit = commit.filter(|_| way.drops_uncommitted);
-        let discarded = commit.and_then(|commit| IndexRange::new(commit.next()?, view.last_index?));
+        let discarded = self.uncommitted().filter(|_| way.drops_uncommitted);
         let join = match others {
             [] => way.join,
             _ if members.len() > 1 => way.join,

@@ -189,6 +189,9 @@ impl<'e> Electorate<'e> {
 
     /// The non-voters that a node without a certain id could be.
     fn possible_nonvoters(&self, given: Given<'_>) -> BTreeSet<String> {
+        if self.is_lone_leader(given) {
+            return BTreeSet::new();
+        }
         let candidates = self.members_to_choose_from(given);
         let can_be = |(id, non_voter): &(&String, &NonVoter)| {
             !self.ids.iter().flatten().any(|taken| taken == *id)
@@ -196,6 +199,22 @@ impl<'e> Electorate<'e> {
                 && non_voter.can_own(given.log)
         };
         self.non_voters.iter().filter(can_be).map(|(id, _)| id.clone()).collect()
+    }
+
+    /// Whether the node must be the only voter, beside one non-voter. That voter was elected, and so has
+    /// stored a vote. Another node with entries has none, so that one is the non-voter.
+    fn is_lone_leader(&self, given: Given<'_>) -> bool {
+        let is_hex = self.logs().all(has_hex_ids);
+        let mut servers = self.membership.iter().flat_map(|it| &it.servers);
+        let voter = servers.find(|it| !self.non_voters.contains_key(&it.id));
+        let is_elected = given.log.zip(voter).is_some_and(|(log, voter)| {
+            let vote = log.state.hard.vote.as_ref();
+            let vote = vote.filter(|vote| vote.term == log.recency().map(|(term, _)| term));
+            vote.is_some_and(|vote| is_vote_for(vote, voter, is_hex))
+        });
+        (self.voter_count, self.non_voters.len()) == (1, 1)
+            && is_elected
+            && self.logs().any(|log| log.recency().is_some() && log.state.hard.vote.is_none())
     }
 
     /// A node with a `peers.json` is one of the members that the file lists. If it has already started

@@ -308,6 +308,13 @@ impl<'s> Chain<'s> {
         usable.map(|state| LogIndex(state.index + 1)).min()
     }
 
+    /// The lowest index from which on a cut is possible before every entry.
+    pub fn every_index_from(&self) -> Option<LogIndex> {
+        let after = self.complete_after(self.node.last());
+        let usable = self.states.iter().filter(|state| after <= state.needs_after);
+        usable.map(|state| LogIndex(state.index + 1)).min()
+    }
+
     /// A state from before the entry `cut`, after which every entry up to `last` is there.
     pub fn state_before(
         &self,

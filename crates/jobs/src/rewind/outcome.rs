@@ -38,6 +38,8 @@ pub struct Rewound {
     pub state_index: LogIndex,
     /// The lowest index before which these sources allow a cut.
     pub earliest_index: Option<LogIndex>,
+    /// From this index on, they allow a cut before every entry.
+    pub every_index_from: Option<LogIndex>,
     /// The entries that are left out; null if there are none.
     pub left_out_range: Option<IndexRange>,
     /// The first 1,000 of them that can be read.
@@ -98,6 +100,7 @@ impl Rewound {
                 .map(|files| files.source.to_string_lossy().into_owned()),
             state_index: LogIndex(state.files.as_ref().map_or(0, |_| state.index)),
             earliest_index: chain.earliest(),
+            every_index_from: chain.every_index_from(),
             left_out_range: range,
             left_out,
             findings: Findings::default(),

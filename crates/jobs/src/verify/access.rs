@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use crate::model::remedy::{Loss, Procedure, Remedy, Word};
 use crate::model::{Finding, Rule};
 use crate::store::{Input, place_of, quoted_path};
-use crate::vfs::{FileKind, Fs, Metadata, Owner};
+use crate::vfs::{FileKind, Fs, Metadata, Owner, parent_of};
 
 /// So many names in the folder of the snapshots are looked at.
 const NAMES_MAX: usize = 1_000;
@@ -63,9 +63,17 @@ fn needed(fs: &dyn Fs, source: Input<'_>) -> Option<BTreeMap<PathBuf, u32>> {
     let node = source.description;
     let (server, top) = (node.server().filter(|it| it.is_known)?, node.data_dir.as_ref()?);
     let beside = server.checked_with_log.iter().map(|name| node.store.with_file_name(name));
+    let rewritten =
+        server.written_at_start.iter().map(|name| parent_of(&node.store).with_file_name(name));
     let state = server.state_file.map(|file| top.join(file.name));
-    let written =
-        source.store.files().iter().map(|file| file.path.clone()).chain(beside).chain(state);
+    let written = source
+        .store
+        .files()
+        .iter()
+        .map(|file| file.path.clone())
+        .chain(beside)
+        .chain(state)
+        .chain(rewritten);
     let mut needed: BTreeMap<PathBuf, u32> = written.map(|path| (path, READ | WRITE)).collect();
     needed.extend(server.id_path(&node.store).map(|path| (path, READ)));
     if let Some(dir) = source.snapshots.map(|all| all.dir()).filter(|dir| *dir != top) {

@@ -102,6 +102,16 @@ impl Start {
                 doubt_of(server, description, case.finding, effect, log_of(case.finding))
             })
             .collect();
+        // A repair writes only the log, which is of no use without the server's state file.
+        let is_state = |it: &Finding| {
+            it.file().zip(server.state_file).is_some_and(|(path, file)| path.ends_with(file.name))
+        };
+        let is_rejoin = |it: &Finding| matches!(it.remedy(), Some(Remedy::Rejoin(_)));
+        if findings.iter().any(|it| it.is_error() && is_state(it) && is_rejoin(it)) {
+            for doubt in &mut doubts {
+                doubt.advice.take_if(|advice| matches!(advice.remedy, Remedy::Repair(_)));
+            }
+        }
         // A broken file explains a missing id or a short log, and has its own remedy.
         if doubts.iter().all(|doubt| doubt.effect <= Effect::Unknown) {
             doubts.extend(node.logs.iter().filter_map(|log| short_log(server, description, log)));
@@ -248,7 +258,7 @@ fn plan(doubts: &[Doubt], answer: Answer) -> Vec<Advice> {
     };
     let first = advice()
         .filter(is_possible)
-        .min_by_key(|(it, advice)| (!is_decisive(it), rank(&advice.remedy)));
+        .min_by_key(|(it, advice)| (!is_decisive(it), rank(&advice.remedy), is_continuing(advice)));
     let mut plan: Vec<Advice> = first.map(|(_, advice)| advice.clone()).into_iter().collect();
     // These replace the whole directory.
     if plan.first().is_some_and(|first| rank(&first.remedy) == REPLACES_NODE) {
@@ -260,6 +270,11 @@ fn plan(doubts: &[Doubt], answer: Answer) -> Vec<Advice> {
         }
     }
     plan
+}
+
+/// Whether it gives up single entries and mends nothing. A remedy that replaces the node must come first.
+fn is_continuing(advice: &Advice) -> bool {
+    advice.remedy.loses() == Loss::UnprovenEntries
 }
 
 fn is_local_and_lossless(remedy: &Remedy) -> bool {

@@ -3,8 +3,8 @@
 
 use crate::servers::questions::{Case, Effect, Need, Plight};
 use crate::servers::{Log, Recognised};
-use raftlog_model::remedy::{Advice, Rejoin, Remedy, RepairEffect};
-use raftlog_model::{Finding, Findings, Rule, Severity};
+use raftlog_model::remedy::{Advice, Loss, Lost, Procedure, Rejoin, Remedy, RepairEffect};
+use raftlog_model::{Finding, Findings, IndexRange, Rule, Severity};
 
 /// Errors after which a log that cannot be repaired is of no use to its node.
 const NEEDS_NEW_LOG: [Rule; 10] = [
@@ -52,6 +52,7 @@ impl<'a> Advisor<'a> {
             return;
         }
         let found = finding.advice.take().map(|advice| advice.remedy);
+        let found = self.for_skipped_command(finding).or(found);
         let found =
             found.or_else(|| self.for_node_id(finding)).or_else(|| self.for_stable_file(finding));
         // Damage may have taken the entries that added other voters.
@@ -90,6 +91,20 @@ impl<'a> Advisor<'a> {
         };
         let plight = Plight { description, need, general };
         server.and_then(|server| server.ask().remedy(&plight)).unwrap_or(plight.general)
+    }
+
+    /// An only voter that skips one command has more than its last backup.
+    fn for_skipped_command(&self, finding: &Finding) -> Option<Remedy> {
+        let index = finding.index.filter(|_| finding.code == Rule::UNDECODABLE)?;
+        let case = Case::in_log(finding, self.log_of(finding)?);
+        let effect = self.description.server()?.effect(self.description, case);
+        let text = format!(
+            "It skips the entry, and this node is the only voter. Start it as it is, and repeat that write: a \
+             backup that reaches entry {index} shows what it was"
+        );
+        let remedy = Procedure::sentence("restore-or-continue", Loss::UnprovenEntries, &text);
+        (case.is_only_voter && !case.is_log_damaged && effect == Effect::Loses)
+            .then(|| remedy.losing(Lost::Range(IndexRange::single(index))).into())
     }
 
     fn for_node_id(&self, finding: &Finding) -> Option<Remedy> {

@@ -70,6 +70,7 @@ static FACTS: Facts = Facts {
     decoder: Some(&decoders::CONSUL),
     request_field: Some(b"\xaaDatacenter"),
     request_types: REQUESTS,
+    written_at_start: &["serf/local.snapshot", "serf/remote.snapshot"],
     recovers: Recovers::BySteps,
     undo: Some(&Undo {
         carried: &[

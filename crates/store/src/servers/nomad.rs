@@ -57,6 +57,7 @@ static FACTS: Facts = Facts {
         "the log from before Nomad's own migration to raft-wal, which succeeded; no server opens it",
     )),
     checks: &[refused_id],
+    written_at_start: &["raft/version", "serf/snapshot"],
     unread: &[],
     unread_files: &[
         ("keystore", "the keys in keystore"),
