@@ -1,5 +1,5 @@
 """Runs raftlog's runbooks on real servers: Vault's through and back, also under load with --rolling,
-and `plan` on releases that are too old."""
+and `plan` on releases that are too old. Arguments name the checks to run; without any, all run."""
 
 import json
 import os
@@ -124,22 +124,33 @@ def rolling(manager: Manager) -> None:
     victim.wait()
     code, output = manager.run("vault-wal", "rollback", flags=["--rolling"], KEEP="wal")
     assert code == 0, output
-    for how in [manager.run] + [manager.play] * bool(shutil.which("ansible-playbook")):
-        for steps in [[], ["rollback"]]:
-            [leader] = [it for it in cluster.nodes if '"is_self":true' in cluster.ask(it, "GET", "/v1/sys/leader")[1]]
-            manager.stops.clear()
-            load = Load(scene)
-            code, output = how("vault-wal", *steps, flags=["--rolling"])
-            load.end()
-            assert code == 0, output
-            assert [others for _, others in manager.stops] == [2, 2, 2] and manager.stops[-1][0] == leader, manager.stops
-            assert all((cluster.data(node) / "raft/wal").exists() != bool(steps) for node in cluster.nodes)
-            assert not scene.missing(), output
-            print(
-                f"vault-wal --rolling, {how.__name__} {' '.join(steps)}: all {len(scene.acknowledged)} writes are there;",
-                f"the longest time between two was {load.longest_wait:.1f} s",
-                flush=True,
-            )
+    roll_there_and_back(manager, manager.run)
+
+
+def rolling_playbook(manager: Manager) -> None:
+    if shutil.which("ansible-playbook"):
+        roll_there_and_back(manager, manager.play)
+    else:
+        print("skipped: the rolling playbook, as Ansible is not installed")
+
+
+def roll_there_and_back(manager: Manager, how: Callable[..., tuple[int, str]]) -> None:
+    scene, cluster = manager.scene, manager.cluster
+    for steps in [[], ["rollback"]]:
+        [leader] = [it for it in cluster.nodes if '"is_self":true' in cluster.ask(it, "GET", "/v1/sys/leader")[1]]
+        manager.stops.clear()
+        load = Load(scene)
+        code, output = how("vault-wal", *steps, flags=["--rolling"])
+        load.end()
+        assert code == 0, output
+        assert [others for _, others in manager.stops] == [2, 2, 2] and manager.stops[-1][0] == leader, manager.stops
+        assert all((cluster.data(node) / "raft/wal").exists() != bool(steps) for node in cluster.nodes)
+        assert not scene.missing(), output
+        print(
+            f"vault-wal --rolling, {how.__name__} {' '.join(steps)}: all {len(scene.acknowledged)} writes are there;",
+            f"the longest time between two was {load.longest_wait:.1f} s",
+            flush=True,
+        )
 
 
 def through_and_back(manager: Manager) -> None:
@@ -182,7 +193,7 @@ def play(name: str, check: Callable[[Manager], None], port: int) -> None:
 
 
 def main() -> None:
-    checks = [("vault", through_and_back), ("vault", rolling), ("consul", finds_leader), ("nomad", finds_leader)]
+    checks = [("vault", through_and_back), ("vault", rolling), ("vault", rolling_playbook), ("consul", finds_leader), ("nomad", finds_leader)]
     chosen = [(name, check) for name, check in checks if not sys.argv[1:] or check.__name__ in sys.argv[1:]]
     port = int(os.environ.get("PORT", "21500"))
     # They mostly wait for elections, so they run side by side.
