@@ -114,7 +114,8 @@ class Drill:
         missing = (scene.missing() if has_started else scene.acknowledged) if can_serve else None
         has_started = has_started and cluster.is_alive(1)
         lacks = "" if missing is None else f" and lacks {len(missing)}" + ", and drops new writes" * drops_writes
-        self.notes.append(f"as it is, it starts{lacks}" if has_started else f"as it is, it ends: {cluster.last_words(1)}")
+        failure = "does not come up" if cluster.is_alive(1) else "ends"
+        self.notes.append(f"as it is, it starts{lacks}" if has_started else f"as it is, it {failure}: {cluster.last_words(1)}")
         if start["starts"] == ("no" if has_started else "yes"):
             raise Broken("rule 1: the start")
         if start["answer"] == "yes" and missing or is_condemned and not missing and not drops_writes:

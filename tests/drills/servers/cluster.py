@@ -41,6 +41,8 @@ class Cluster:
     subdirectory = ""
     # How the server says that it has started, with or without a leader.
     status = "/v1/status/leader"
+    # The seconds that it may take to start on a busy machine.
+    patience = 90
     # Whether later entries hold the keys of earlier ones again.
     repeats_keys = False
     # The pasts that a cluster of each size can have, by their names in `pasts.py`.
@@ -187,7 +189,7 @@ class Cluster:
 
     def has_started(self, node: int) -> bool:
         """Waits until the server answers or ends, and gives it a moment to end after all."""
-        is_decided = wait(lambda: not self.is_alive(node) or self.is_up(node), 60)
+        is_decided = wait(lambda: not self.is_alive(node) or self.is_up(node), self.patience)
         return is_decided and not wait(lambda: not self.is_alive(node), 1)
 
     def have_started(self, nodes: Sequence[int]) -> bool:

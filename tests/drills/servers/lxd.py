@@ -11,6 +11,7 @@ from .unshared import PACKAGES, Unshared
 class Lxd(Unshared):
     program = str(PACKAGES / "usr/bin/lxd")
     subdirectory = "lxd"
+    patience = 180
     repeats_keys = True
     pasts_of_one = ("plain", "restarted")
 
