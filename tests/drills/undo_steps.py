@@ -1,0 +1,138 @@
+"""Drills that follow the steps which `rewind` prints: to take data back, and to skip an entry on every node."""
+
+import json
+import re
+import shutil
+import subprocess
+import time
+
+from servers import Cluster
+from servers.cluster import ENVIRONMENT, PORTS
+from servers.etcd import search_path
+from tools import Broken
+from undo_clients import Client, client_of
+from undo_history import History, bring_up, state_after
+from undo_rewind import member_flags
+from undo_sources import base_flags, run, stamps
+
+
+def step_of(report: dict, beginning: str) -> str:
+    return next(it["say"] for it in report["next"] if (it["say"] or "").startswith(beginning))
+
+
+def commands_of(step: str) -> list[str]:
+    return re.findall("`(.*?)`", step)
+
+
+def chain_flags(history: History, first: str) -> list[object]:
+    """This base, and the backups that lead from it to the end of the log."""
+    names = [first, *["new backup"] * (first == "old backup"), *(it for it in history.bases if it.startswith("late"))]
+    return base_flags([history.bases[name] for name in names])
+
+
+def take_back(history: History) -> str:
+    """The copy runs on other ports beside the live cluster. First single keys come back, then everything."""
+    history.set_stage()
+    cluster, copy, node = history.cluster, history.copy("apart"), history.random.choice(history.cluster.nodes)
+    copy.first_port, copy.nodes = cluster.first_port + PORTS, [node]
+    bases = chain_flags(history, "old backup")
+    cut = ["--before", history.writes[history.accident].index, *member_flags(history, node)]
+    report = run(history.root, "rewind", cluster.data(node), *cut, *bases, "--out", copy.data(node))
+    bring_up(cluster, cluster.nodes, "the cluster")
+    bring_up(copy, [node], "the copy")
+    before, now = state_after(history.writes[: history.accident]), state_after(history.writes)
+    # An old leader that can reach the copy takes it over within this time.
+    time.sleep(15 * (len(cluster.nodes) > 1))
+    live, apart = client_of(cluster, 1).leader(), client_of(copy, node)
+    apart.expect(before, "on the copy")
+    live.expect(now, "beside the copy")
+    single = commands_of(step_of(report, "to take single keys"))
+    if history.shape.server == "nomad":
+        take_job(history, single, apart, live)
+    else:
+        for key in [it.key for it in history.writes[history.accident :][:5]]:
+            take_key(history, single, apart, live, key)
+            now[key] = before[key]
+        live.expect(now, "with single keys back")
+    revision = live.revision() if history.is_etcd else 0
+    take_all(history, step_of(report, "to take the whole cluster"), apart, live)
+    for it in cluster.nodes:
+        if not cluster.takes_writes(it, 60):
+            raise Broken(f"the restored cluster takes no write: {cluster.last_words(it)}")
+        if history.is_etcd and client_of(cluster, it).revision() <= revision:
+            raise Broken("the revision has gone back")
+        # Dkron's restore adds jobs, and deletes none.
+        kept = now if history.shape.server == "dkron" else {}
+        client_of(cluster, it).expect(kept | before, "with the whole cluster back", 20)
+    return "exact"
+
+
+def take_key(history: History, commands: list[str], apart: Client, live: Client, key: str) -> None:
+    server, root = history.shape.server, history.root
+    if server == "dkron":
+        live.call("POST", "/v1/jobs", apart.call("GET", f"/v1/jobs/{key}"))
+        return
+    get, put = (re.sub("PREFIX|KEY", key, it).replace("PATH", f"kv/{key}") for it in commands[:2])
+    value = apart.shell(get, root).split()[-1:]
+    live.shell(f"{put} v={value[0]}" if server == "vault" else put.replace("VALUE", "".join(value)), root)
+
+
+def take_job(history: History, commands: list[str], apart: Client, live: Client) -> None:
+    live.call("DELETE", "/v1/job/report?purge=true")
+    apart.shell(commands[0].replace("JOB", "report"), history.root)
+    live.shell(commands[1], history.root)
+    if live.call("GET", "/v1/job/report")["TaskGroups"] != apart.call("GET", "/v1/job/report")["TaskGroups"]:
+        raise Broken("the job has come back changed")
+
+
+def take_all(history: History, step: str, apart: Client, live: Client) -> None:
+    if history.shape.server == "dkron":
+        (history.root / "jobs.json").write_text(json.dumps(apart.jobs()))
+        live.restore(history.root / "jobs.json")
+        return
+    commands = commands_of(step)
+    apart.shell(commands[0], history.root)
+    if "stop the copy" in step:
+        apart.cluster.stop()
+    if history.is_etcd:
+        restore_members(history.cluster, commands[1].replace("back.snap", str(history.root / "back.snap")))
+    else:
+        live.shell(commands[1], history.root)
+        history.cluster.have_started(history.cluster.nodes)
+
+
+def restore_members(cluster: Cluster, command: str) -> None:
+    """etcd 3.4 has no etcdutl, and borrows that of 3.5."""
+    environment = ENVIRONMENT | {"PATH": search_path(max(cluster.release, "3.5"))}
+    cluster.stop()
+    for node in cluster.nodes:
+        cluster.set_aside(node)
+        subprocess.run([*command.split(), *cluster.identity(node)], env=environment, capture_output=True, check=True)
+    bring_up(cluster, cluster.nodes, "the restored cluster")
+
+
+def skip(history: History, base: str) -> str:
+    """Skips one write of the accident. The base is given only where raftlog asks for one."""
+    history.set_stage()
+    cluster, stage = history.cluster, history.cluster.root
+    skipped = history.writes[history.accident + history.random.randrange(5)]
+    codes = []
+    for node in history.random.sample(cluster.nodes, 3):
+        command, before = ["rewind", cluster.path(node), "--skip", skipped.index, "--out", f"new{node}"], stamps([cluster.data(node)])
+        report = run(stage, *command, codes=(0, 12))
+        if report["code"]:
+            report = run(stage, *command, *chain_flags(history, base))
+        if stamps([cluster.data(node)]) != before:
+            raise Broken("the source was written")
+        for step in filter(lambda it: it["command"], report["next"]):
+            history.client.shell(step["command"], stage)
+        shutil.rmtree(stage / f"new{node}")
+        run(stage, "verify", cluster.path(node))
+        codes.append(run(stage, "compare", *map(cluster.path, cluster.nodes), codes=(0, 1, 3))["code"])
+    bring_up(cluster, cluster.nodes, "the cluster")
+    expected = state_after([it for it in history.writes if it is not skipped])
+    for node in cluster.nodes:
+        client_of(cluster, node).expect(expected, f"on n{node}", 10)
+    if 0 in codes[:2] or codes[2]:
+        raise Broken(f"after one, two and three nodes, compare exits with {codes}")
+    return "exact"
