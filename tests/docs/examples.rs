@@ -48,7 +48,7 @@ fn zero_page(path: &Path, page: usize) {
 
 /// Runs a command in `temp`. The command must exit with 0, unless its shell comment names another
 /// code, as in `(exit 4)`. Returns stdout and stderr.
-fn run(command: &str, temp: &Path) -> String {
+pub fn run(command: &str, temp: &Path) -> String {
     let binary = Path::new(env!("CARGO_BIN_EXE_raftlog")).parent().expect("a directory");
     let path = format!("{}:{}", binary.display(), std::env::var("PATH").unwrap_or_default());
     let mut shell = Command::new("sh");

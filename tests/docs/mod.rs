@@ -1,4 +1,5 @@
 //! Tests that the README and the pages in `docs/` are correct.
 
 mod examples;
+mod picture;
 pub mod readme;

@@ -1,5 +1,5 @@
 //! Checks the README and the pages in `docs/`: their commands parse, their tables are correct, and
-//! their links are not broken. Also runs the README examples and the scripts in `docs/migrate.md`
+//! their links are not broken. Also runs the README examples and the scripts in `packaging/scripts`
 //! verbatim. `examples.rs` runs the examples in `docs/`.
 
 use std::fs;
@@ -15,7 +15,10 @@ use raftlog::store::{Format, Product, SinkOptions};
 use crate::support;
 use crate::support::result_of;
 
-fn page(name: &str) -> String {
+pub const TO_FASTLOG: &str = "packaging/scripts/to-fastlog.sh";
+pub const TO_REDB: &str = "packaging/scripts/to-redb.sh";
+
+pub fn page(name: &str) -> String {
     fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(name)).expect(name)
 }
 
@@ -52,7 +55,7 @@ fn run_script(script: &str, data: &Path, backups: &Path) -> Output {
 
 #[test]
 fn the_conversion_and_rollback_scripts_run_verbatim() {
-    let [convert, rollback] = &blocks("docs/migrate.md", "sh")[..] else { panic!("two scripts") };
+    let (convert, rollback) = (&page(TO_FASTLOG), &page(TO_REDB));
     let temp = tempfile::tempdir().expect("temporary directory");
     let (data, backups) = (temp.path().join("data"), temp.path().join("backups"));
     fs::create_dir_all(data.join("raft/snapshots")).expect("data directory");
@@ -76,8 +79,7 @@ fn the_conversion_and_rollback_scripts_run_verbatim() {
 
 #[test]
 fn the_way_back_finishes_for_node_ids_that_raftlog_cannot_decode() {
-    let rollback =
-        format!("KEYS='purged=last_purged vote=vote'\n{}", blocks("docs/migrate.md", "sh")[1]);
+    let rollback = format!("KEYS='purged=last_purged vote=vote'\n{}", page(TO_REDB));
     for name in ["u128", "std-string"] {
         let temp = tempfile::tempdir().expect("temporary directory");
         let packed = fs::File::open(support::fixtures().join("released/6641360-adapters.tar.gz"));
@@ -92,7 +94,7 @@ fn the_way_back_finishes_for_node_ids_that_raftlog_cannot_decode() {
         let by_hand = ["migrate", "data/raft/raft.db.fastlog", "copy.redb", "--to", "redb"];
         let (_, _, err) = support::raftlog_in(temp.path(), &by_hand);
         let next: Vec<_> = err.split("raftlog ").skip(1).collect();
-        assert_eq!(next.len(), 2, "{err}");
+        assert_eq!(next.len(), 1, "{err}");
         for command in next {
             let words: Vec<_> = command.split_whitespace().collect();
             let (code, out, err) = support::raftlog_in(temp.path(), &words);
@@ -109,7 +111,7 @@ fn the_way_back_finishes_for_node_ids_that_raftlog_cannot_decode() {
 /// durable until it is synced.
 #[test]
 fn the_conversion_script_keeps_the_old_log_if_its_copy_cannot_be_synced() {
-    let convert = &blocks("docs/migrate.md", "sh")[0];
+    let convert = page(TO_FASTLOG);
     let temp = tempfile::tempdir().expect("temporary directory");
     let (data, backups) = (temp.path().join("data"), temp.path().join("backups"));
     fs::create_dir_all(data.join("raft")).expect("data directory");
@@ -230,29 +232,15 @@ pub fn without_time(line: &str) -> &str {
 fn the_examples_print_what_the_readme_shows() {
     let temp = tempfile::tempdir().expect("temporary directory");
     std::os::unix::fs::symlink(support::fixtures(), temp.path().join("fixtures")).expect("a link");
-    let examples = blocks("README.md", "text").concat();
-    let mut commands = 0;
-    for example in examples.split("$ ").skip(1) {
+    let stories = blocks("README.md", "text");
+    assert_eq!(stories.len(), 3);
+    for example in stories.concat().split("$ ").skip(1) {
         let (command, shown) = example.split_once('\n').expect("a command and what it prints");
-        let binary = env!("CARGO_BIN_EXE_raftlog");
-        // The first example is a `tar` command, which stays unchanged.
-        let output = Command::new("sh")
-            .args([
-                "-c",
-                &command.replacen("raftlog", binary, usize::from(command.starts_with("raftlog"))),
-            ])
-            .current_dir(temp.path())
-            .env("COLUMNS", "120")
-            .output()
-            .expect("sh runs");
-        let (code, out, err) = result_of(&output);
-        assert_eq!(code, 0, "{command}: {err}");
-        let printed: Vec<&str> = out.lines().map(without_time).collect();
+        let printed = super::examples::run(command, temp.path());
+        let printed: Vec<&str> = printed.lines().map(without_time).collect();
         let shown: Vec<&str> = shown.trim_end().lines().map(without_time).collect();
         assert_eq!(shown, printed, "{command}");
-        commands += 1;
     }
-    assert_eq!(commands, 4);
 }
 
 /// The text of every page that has links and commands.
@@ -370,7 +358,7 @@ fn the_tables_of_exit_codes_and_snapshot_commands_are_complete() {
 
 #[test]
 fn every_format_has_a_section_and_a_correct_table_row() {
-    let (readme, formats) = (page("README.md"), page("docs/formats.md"));
+    let formats = page("docs/formats.md");
     let word = |does: bool| if does { "yes" } else { "no" };
     for format in Format::ALL {
         if !reads(format) {
@@ -378,9 +366,12 @@ fn every_format_has_a_section_and_a_correct_table_row() {
             continue;
         }
         assert!(formats.contains(&format!("\n## {format}\n")), "docs/formats.md: {format}");
-        let row = readme.lines().find(|line| line.starts_with(&format!("| `{format}` |")));
+        let row = formats.lines().find(|line| line.starts_with(&format!("| `{format}` |")));
         let writes = target_profile(format, &SinkOptions::default(), Path::new("")).is_ok();
         let wanted = format!("| yes | {} |", word(writes));
-        assert!(row.is_some_and(|row| row.ends_with(&wanted)), "README.md: {format} {wanted}");
+        assert!(
+            row.is_some_and(|row| row.ends_with(&wanted)),
+            "docs/formats.md: {format} {wanted}"
+        );
     }
 }

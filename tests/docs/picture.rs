@@ -1,0 +1,79 @@
+//! Draws the README's picture from real output. `UPDATE=1` writes it anew.
+
+use std::fmt::Write;
+use std::path::Path;
+
+use crate::support::{archives, raftlog_in};
+
+const COMMANDS: [&str; 3] = ["inspect dkron", "inspect dkron --entries --index ~3", "verify dkron"];
+const LINE_HEIGHT: usize = 18;
+const MARGIN: usize = 14;
+
+/// The style after an escape sequence with these parameters.
+fn style(before: &str, parameters: &str) -> String {
+    let one = |before: String, code: &str| match code {
+        "" | "0" => String::new(),
+        "1" => before + " font-weight=\"bold\"",
+        "32" => before + " fill=\"#7ee787\"",
+        _ => before,
+    };
+    parameters.split(';').fold(before.to_owned(), one)
+}
+
+/// A line with escape sequences as SVG, and its number of columns.
+fn spans(line: &str) -> (String, usize) {
+    let (mut svg, mut columns, mut current) = (String::new(), 0, String::new());
+    for piece in format!("m{line}").split("\x1b[") {
+        let (parameters, text) = piece.split_once('m').expect("a colour");
+        current = style(&current, parameters);
+        columns += text.chars().count();
+        let text = text.replace('&', "&amp;").replace('<', "&lt;");
+        if !text.is_empty() {
+            write!(svg, "<tspan{current}>{text}</tspan>").expect("a string");
+        }
+    }
+    (svg, columns)
+}
+
+fn picture(lines: &[String]) -> String {
+    let (mut body, mut widest) = (String::new(), 0);
+    for (line, row) in lines.iter().zip(1..) {
+        let (spans, columns) = spans(line);
+        widest = widest.max(columns);
+        let y = MARGIN / 2 + row * LINE_HEIGHT;
+        writeln!(body, "<text x=\"{MARGIN}\" y=\"{y}\" xml:space=\"preserve\">{spans}</text>")
+            .expect("a string");
+    }
+    let (width, height) = (widest * 8 + 2 * MARGIN, lines.len() * LINE_HEIGHT + 2 * MARGIN);
+    format!(
+        "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width}\" height=\"{height}\" viewBox=\"0 0 {width} {height}\" \
+         font-family=\"Menlo, Consolas, 'DejaVu Sans Mono', monospace\" font-size=\"13\" fill=\"#e6edf3\">\n\
+         <rect width=\"100%\" height=\"100%\" rx=\"6\" fill=\"#161b22\"/>\n{body}</svg>\n"
+    )
+}
+
+#[test]
+fn the_picture_shows_what_raftlog_prints() {
+    let temp = tempfile::tempdir().expect("directory");
+    archives::unpack("dkron-single", temp.path());
+    std::fs::rename(temp.path().join("dkron-single"), temp.path().join("dkron")).expect("renamed");
+    let mut lines = Vec::new();
+    for command in COMMANDS {
+        let arguments: Vec<&str> = command.split(' ').chain(["--color", "always"]).collect();
+        let (code, out, err) = raftlog_in(temp.path(), &arguments);
+        assert_eq!(code, 0, "{command}: {err}");
+        lines.extend((!lines.is_empty()).then(String::new));
+        lines.push(format!("\x1b[32m$\x1b[0m \x1b[1mraftlog {command}\x1b[0m"));
+        lines.extend(out.lines().map(str::to_owned));
+    }
+    let (path, drawn) =
+        (Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/terminal.svg"), picture(&lines));
+    if std::env::var_os("UPDATE").is_some() {
+        std::fs::write(&path, &drawn).expect("written");
+    }
+    let stored = std::fs::read_to_string(path).unwrap_or_default();
+    assert!(
+        stored == drawn,
+        "the picture is stale: UPDATE=1 cargo test --test suite docs::picture"
+    );
+}
