@@ -29,7 +29,7 @@ always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_needs_command" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_needs_command" -s V -l version -d 'Print version'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "inspect" -d 'Show a log, find its entries by key, text or time, or see what fills it'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "inspect" -d 'Show a log, what fills it, or its entries by key, text or time'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "verify" -d 'Check whether stores or backups are sound'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "migrate" -d 'Copy a log into another format, and compare the copy with the source'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "compact" -d 'Shrink a log file that is mostly free space'
@@ -37,11 +37,13 @@ complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "backup" -d 'Pack a 
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "restore" -d 'Verify an archive, then write its files into a new directory'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "diff" -d 'Compare two stores of any formats, entry by entry'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "simulate" -d 'Show what a power cut may destroy at each durability level'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "summary" -d 'Print a small file about a node, from which compare and recover work on another machine'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "summary" -d 'Print a small file about a node, for compare on another machine'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "compare" -d 'Compare the stopped nodes of a cluster, and say which may lead'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "recover" -d 'Bring back a cluster that lost most of its voters for good'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "recover" -d 'Bring back a cluster that lost its majority, or has new addresses'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "repair" -d 'Copy whatever is still readable from a damaged store into a new one'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "runbook" -d 'Print a script that moves a whole cluster to another log format, and back'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "rewind" -d 'Write a copy of a node as it was before an entry, or without one entry'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "export" -d 'Print Dkron\'s jobs as JSON, without a server'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "runbook" -d 'Print a script that moves a cluster to another log format, and back'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "bench" -d 'Measure log engines and commands on this machine'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "formats" -d 'List the formats that raftlog recognises, reads and writes'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "explain" -d 'Explain a code, an exit name or a loss, and what to do about it'
@@ -135,11 +137,10 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l redb-group-p
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
 json\t'One JSON object'
-jsonl\t'One JSON object per line (inspect --entries, --records)'
-csv\t'Comma-separated values (inspect --entries, --records)'
-prometheus\t'Metrics in Prometheus\'s text format (verify)'"
+jsonl\t'One JSON object per line (with --entries or --records)'
+csv\t'Comma-separated values (with --entries or --records)'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -154,9 +155,9 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l unnamed -d '
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l follow -d 'Keep printing new entries while the server writes them'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l live -d 'Work while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l alone -d 'Ignore snapshots and other files next to the store'
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l json -d 'Short for --output json, or jsonl with inspect --entries and --records'
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l json -d 'Short for --output json, or jsonl with --entries and --records'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -s q -l quiet -d 'Print only errors and what you asked for'
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -s v -l verbose -d 'Also print how the format was recognised and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l group -d 'Only the group with this name' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l level -d 'How thoroughly to check [default: full]' -r -f -a "quick\t''
@@ -224,11 +225,9 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l redb-group-pa
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
 json\t'One JSON object'
-jsonl\t'One JSON object per line (inspect --entries, --records)'
-csv\t'Comma-separated values (inspect --entries, --records)'
-prometheus\t'Metrics in Prometheus\'s text format (verify)'"
+prometheus\t'Metrics in Prometheus\'s text format'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -240,9 +239,9 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l strict -d 'Ex
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l before-start -d 'For a check before a server starts: exit with 0 on warnings, and for an empty directory'
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l live -d 'Work while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l alone -d 'Ignore snapshots and other files next to the store'
-complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l json -d 'Short for --output json, or jsonl with inspect --entries and --records'
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l json -d 'Short for --output json'
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -s q -l quiet -d 'Print only errors and what you asked for'
-complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -s v -l verbose -d 'Also print how the format was recognised and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l group-of -d 'Copy each store PATH into DST as the group NAME' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l from -d 'Override the detected format of SRC' -r -f -a "redb\t''
@@ -395,11 +394,8 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-group-p
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
-json\t'One JSON object'
-jsonl\t'One JSON object per line (inspect --entries, --records)'
-csv\t'Comma-separated values (inspect --entries, --records)'
-prometheus\t'Metrics in Prometheus\'s text format (verify)'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
+json\t'One JSON object'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -410,9 +406,9 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l unnamed -d '
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l dry-run -d 'Check everything and print the plan, but write nothing'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l yes -d 'Replace an interrupted run\'s output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l alone -d 'Ignore snapshots and other files next to the store'
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l json -d 'Short for --output json, or jsonl with inspect --entries and --records'
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l json -d 'Short for --output json'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -s q -l quiet -d 'Print only errors and what you asked for'
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -s v -l verbose -d 'Also print how the format was recognised and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l out -d 'Store to write; it must not exist yet' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l allow-loss -d 'Accept these losses' -r -f -a "appended-at\t''
@@ -499,11 +495,8 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l redb-group-p
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
-json\t'One JSON object'
-jsonl\t'One JSON object per line (inspect --entries, --records)'
-csv\t'Comma-separated values (inspect --entries, --records)'
-prometheus\t'Metrics in Prometheus\'s text format (verify)'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
+json\t'One JSON object'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -513,9 +506,9 @@ never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l in-place -d 'Replace the file, and keep the old one next to it'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l dry-run -d 'Check everything and print the plan, but write nothing'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l yes -d 'Replace an interrupted run\'s output'
-complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l json -d 'Short for --output json, or jsonl with inspect --entries and --records'
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l json -d 'Short for --output json'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -s q -l quiet -d 'Print only errors and what you asked for'
-complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -s v -l verbose -d 'Also print how the format was recognised and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l compression -d 'Compression, from 0 (fast) to 9 (small)' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l exclude -d 'Leave out what matches, such as alloc or \'*.log\'; may be repeated' -r
@@ -580,11 +573,8 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l redb-group-pa
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
-json\t'One JSON object'
-jsonl\t'One JSON object per line (inspect --entries, --records)'
-csv\t'Comma-separated values (inspect --entries, --records)'
-prometheus\t'Metrics in Prometheus\'s text format (verify)'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
+json\t'One JSON object'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -595,15 +585,12 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l alone -d 'Do 
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l live -d 'Work while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l dry-run -d 'Check everything and print the plan, but write nothing'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l yes -d 'Replace an interrupted run\'s output'
-complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l json -d 'Short for --output json, or jsonl with inspect --entries and --records'
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l json -d 'Short for --output json'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -s q -l quiet -d 'Print only errors and what you asked for'
-complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -s v -l verbose -d 'Also print how the format was recognised and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
-json\t'One JSON object'
-jsonl\t'One JSON object per line (inspect --entries, --records)'
-csv\t'Comma-separated values (inspect --entries, --records)'
-prometheus\t'Metrics in Prometheus\'s text format (verify)'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
+json\t'One JSON object'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -612,9 +599,9 @@ always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l dry-run -d 'Check everything and print the plan, but write nothing'
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l yes -d 'Replace an interrupted run\'s output'
-complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l json -d 'Short for --output json, or jsonl with inspect --entries and --records'
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l json -d 'Short for --output json'
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -s q -l quiet -d 'Print only errors and what you asked for'
-complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -s v -l verbose -d 'Also print how the format was recognised and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l group -d 'Only the group with this name' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l index -d 'Only these indexes: 100..200, ..200, 100.., 42, ~50 (the last 50)' -r
@@ -681,11 +668,8 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l redb-group-patt
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
-json\t'One JSON object'
-jsonl\t'One JSON object per line (inspect --entries, --records)'
-csv\t'Comma-separated values (inspect --entries, --records)'
-prometheus\t'Metrics in Prometheus\'s text format (verify)'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
+json\t'One JSON object'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -694,9 +678,9 @@ always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l alone -d 'Ignore snapshots and other files next to the store'
-complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l json -d 'Short for --output json, or jsonl with inspect --entries and --records'
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l json -d 'Short for --output json'
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -s q -l quiet -d 'Print only errors and what you asked for'
-complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -s v -l verbose -d 'Also print how the format was recognised and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l engine -d 'The log to test: FastLog, or tidwall/raft-fastlog for comparison' -r -f -a "fastlog\t''
 raft-fastlog\t''"
@@ -727,7 +711,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l shape -d 'R
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l process -d 'Instead of simulating, kill N real processes that write to --dir' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l dir -d 'Directory for --process (empty or new); for --disk measured, a directory on the disk to measure' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l child -d 'Run as a child process of --process, starting at this operation' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l jobs -d 'Commands during which the power is cut: migrate-FORMAT, backup, restore, repair, archive, or none [default: all]' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l jobs -d 'Commands during which the power is cut: migrate-FORMAT, backup, restore, repair, rewind, archive, or none [default: all]' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l report -d 'Also write the result as an HTML page into a new file' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l replay -d 'Run one case again, such as 7f3a:118:37 or 7f3a+sync-eio@42:9, with the flags printed next to it' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l keep -d 'With --replay: write what the crash left into a new directory, as real files' -r -F
@@ -791,11 +775,8 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l redb-group-
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
-json\t'One JSON object'
-jsonl\t'One JSON object per line (inspect --entries, --records)'
-csv\t'Comma-separated values (inspect --entries, --records)'
-prometheus\t'Metrics in Prometheus\'s text format (verify)'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
+json\t'One JSON object'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -806,9 +787,9 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l no-psow -d 
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l no-faults -d 'Test power cuts only, without failing devices and damaged files'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l details -d 'Print every mode, fault and job before the summary'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l strict -d 'Also exit with 1 on dangerous losses that the level allows, such as a lost vote'
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l json -d 'Short for --output json, or jsonl with inspect --entries and --records'
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l json -d 'Short for --output json'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -s q -l quiet -d 'Print only errors and what you asked for'
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -s v -l verbose -d 'Also print how the format was recognised and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l host -d 'The name of this machine in the steps of compare and recover [default: its host name]' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l pause -d 'If its files change too fast, pause the server for at most this long in all: 200ms' -r
@@ -872,11 +853,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l redb-group-p
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
-json\t'One JSON object'
-jsonl\t'One JSON object per line (inspect --entries, --records)'
-csv\t'Comma-separated values (inspect --entries, --records)'
-prometheus\t'Metrics in Prometheus\'s text format (verify)'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l output -d 'What to print (old name: --format)' -r -f -a "json\t'One JSON object'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -884,9 +861,9 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l color -d 'Wh
 always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l live -d 'Work while the server runs'
-complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l json -d 'Short for --output json, or jsonl with inspect --entries and --records'
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l json -d 'Short for --output json'
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -s q -l quiet -d 'Print only errors and what you asked for'
-complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -s v -l verbose -d 'Also print how the format was recognised and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l group -d 'Only the group with this name' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
@@ -949,11 +926,8 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l redb-group-p
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
-json\t'One JSON object'
-jsonl\t'One JSON object per line (inspect --entries, --records)'
-csv\t'Comma-separated values (inspect --entries, --records)'
-prometheus\t'Metrics in Prometheus\'s text format (verify)'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
+json\t'One JSON object'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -961,11 +935,12 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l color -d 'Wh
 always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
-complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l json -d 'Short for --output json, or jsonl with inspect --entries and --records'
+complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l json -d 'Short for --output json'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -s q -l quiet -d 'Print only errors and what you asked for'
-complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -s v -l verbose -d 'Also print how the format was recognised and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l member -d 'Id of the node to keep, if its files do not record it' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l address -d 'A member\'s new address, or a new id with its address; once for each member that moves' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l server -d 'The server that owns the nodes, if nothing in them shows it' -r -f -a "dkron\t''
 consul\t''
 nomad\t''
@@ -1032,11 +1007,8 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l redb-group-p
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
-json\t'One JSON object'
-jsonl\t'One JSON object per line (inspect --entries, --records)'
-csv\t'Comma-separated values (inspect --entries, --records)'
-prometheus\t'Metrics in Prometheus\'s text format (verify)'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
+json\t'One JSON object'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -1045,9 +1017,9 @@ always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l write -d 'Write peers.json next to the log of the node to keep'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
-complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l json -d 'Short for --output json, or jsonl with inspect --entries and --records'
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l json -d 'Short for --output json'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -s q -l quiet -d 'Print only errors and what you asked for'
-complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -s v -l verbose -d 'Also print how the format was recognised and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l out -d 'Store to write, in the same format; it must not exist yet' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l from -d 'Format of SRC, if too little is left to recognise it' -r -f -a "redb\t''
@@ -1124,11 +1096,8 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l redb-group-pa
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
-json\t'One JSON object'
-jsonl\t'One JSON object per line (inspect --entries, --records)'
-csv\t'Comma-separated values (inspect --entries, --records)'
-prometheus\t'Metrics in Prometheus\'s text format (verify)'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
+json\t'One JSON object'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -1137,10 +1106,166 @@ always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l dry-run -d 'Check everything and print the plan, but write nothing'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l yes -d 'Replace an interrupted run\'s output'
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l json -d 'Short for --output json, or jsonl with inspect --entries and --records'
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l json -d 'Short for --output json'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -s q -l quiet -d 'Print only errors and what you asked for'
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -s v -l verbose -d 'Also print how the format was recognised and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l before -d 'End the log just before this entry; the copy is then the only member' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l until -d 'As --before, for the first entry after this time: 14:04, "2026-12-20 14:04", 2h' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l skip -d 'Put a no-op in the place of this entry; keep the members and all later entries' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l out -d 'The new data directory' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l base -d 'A backup or the server\'s own snapshot file, with an earlier state or entries; may be repeated' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l member -d 'Id of the node, if its files do not record it' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l pause -d 'If its files change too fast, pause the server for at most this long in all: 200ms' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
+mocra\t''
+zlayer\t''
+rivven\t''
+tatara\t''
+nodedb\t''
+sorock\t''
+sorock-0.13\t''
+hirnd\t''
+aspen\t''
+blixard\t''
+arrow\t''
+raft-log\t''
+openraft-json\t''
+openraft-json-term\t''
+json-object\t''
+openraft-msgpack\t''
+openraft-msgpack-term\t''
+nodedb-any\t''
+raftpb\t''
+eraftpb\t''
+sorock-any\t''
+blixard-any\t''
+openraft-bincode\t''
+openraft-bincode-name\t''
+openraft-bincode-term\t''
+openraft-postcard\t''
+openraft-postcard-name\t''
+openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
+raw\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l redb-logs-table -d 'Table with the entries' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l redb-conf-table -d 'Table with vote and term; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l redb-codec -d 'Encoding of the entries' -r -f -a "raft-log\t''
+openraft-json\t''
+openraft-json-term\t''
+json-object\t''
+openraft-msgpack\t''
+openraft-msgpack-term\t''
+nodedb\t''
+raftpb\t''
+eraftpb\t''
+sorock\t''
+blixard\t''
+openraft-bincode\t''
+openraft-bincode-name\t''
+openraft-bincode-term\t''
+openraft-postcard\t''
+openraft-postcard-name\t''
+openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
+raw\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
+json\t'One JSON object'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
+always\t'Always'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l dry-run -d 'Check everything and print the plan, but write nothing'
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l yes -d 'Replace an interrupted run\'s output'
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l live -d 'Work while the server runs'
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l json -d 'Short for --output json'
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -s q -l quiet -d 'Print only errors and what you asked for'
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l before -d 'The jobs as they were just before this entry' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l pause -d 'If its files change too fast, pause the server for at most this long in all: 200ms' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
+mocra\t''
+zlayer\t''
+rivven\t''
+tatara\t''
+nodedb\t''
+sorock\t''
+sorock-0.13\t''
+hirnd\t''
+aspen\t''
+blixard\t''
+arrow\t''
+raft-log\t''
+openraft-json\t''
+openraft-json-term\t''
+json-object\t''
+openraft-msgpack\t''
+openraft-msgpack-term\t''
+nodedb-any\t''
+raftpb\t''
+eraftpb\t''
+sorock-any\t''
+blixard-any\t''
+openraft-bincode\t''
+openraft-bincode-name\t''
+openraft-bincode-term\t''
+openraft-postcard\t''
+openraft-postcard-name\t''
+openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
+raw\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l redb-logs-table -d 'Table with the entries' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l redb-conf-table -d 'Table with vote and term; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l redb-codec -d 'Encoding of the entries' -r -f -a "raft-log\t''
+openraft-json\t''
+openraft-json-term\t''
+json-object\t''
+openraft-msgpack\t''
+openraft-msgpack-term\t''
+nodedb\t''
+raftpb\t''
+eraftpb\t''
+sorock\t''
+blixard\t''
+openraft-bincode\t''
+openraft-bincode-name\t''
+openraft-bincode-term\t''
+openraft-postcard\t''
+openraft-postcard-name\t''
+openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
+raw\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l output -d 'What to print (old name: --format)' -r -f -a "json\t'One JSON object'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
+always\t'Always'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l live -d 'Work while the server runs'
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l json -d 'Short for --output json'
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -s q -l quiet -d 'Print only errors and what you asked for'
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l nodes -d 'The nodes of the cluster, as NAME or NAME=DATA_DIR [default: one node]' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l render -d 'What to print: sh for the script, md for the script with explanations, ansible for a playbook that runs it on each host, inventory for the hosts of that playbook [default: sh]' -r -f -a "sh\t''
 md\t''
@@ -1192,11 +1317,8 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l go -d 'With --
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l dir -d 'Directory to work in; bench removes what it creates there' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l report -d 'Also write the result as a page with charts into a new file' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l cell -d 'Run a single measurement (a cell) in this process, for example under a profiler. --dir must be empty. For each cell, bench starts a copy of itself with this flag' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
-json\t'One JSON object'
-jsonl\t'One JSON object per line (inspect --entries, --records)'
-csv\t'Comma-separated values (inspect --entries, --records)'
-prometheus\t'Metrics in Prometheus\'s text format (verify)'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
+json\t'One JSON object'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -1205,19 +1327,16 @@ always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l jobs -d 'Measure migrate, verify, inspect, backup and restore instead of engines'
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l ageing -d 'Measure a log with many groups over time: size, bytes written, waits and opening'
-complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l json -d 'Short for --output json, or jsonl with inspect --entries and --records'
+complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l json -d 'Short for --output json'
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -s q -l quiet -d 'Print only errors and what you asked for'
-complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -s v -l verbose -d 'Also print how the format was recognised and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c raftlog -n "__fish_raftlog_using_subcommand formats" -l output -d 'Print text, json, jsonl, csv or prometheus' -r -f -a "text\t'For people'
-json\t'One JSON object'
-jsonl\t'One JSON object per line (inspect --entries, --records)'
-csv\t'Comma-separated values (inspect --entries, --records)'
-prometheus\t'Metrics in Prometheus\'s text format (verify)'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand formats" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
+json\t'One JSON object'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand formats" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand formats" -l json -d 'Short for --output json, or jsonl with inspect --entries and --records'
+complete -c raftlog -n "__fish_raftlog_using_subcommand formats" -l json -d 'Short for --output json'
 complete -c raftlog -n "__fish_raftlog_using_subcommand formats" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand explain" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'

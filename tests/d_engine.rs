@@ -57,7 +57,7 @@ fn a_snapshot_next_to_the_log_covers_the_earlier_entries() {
     assert!(snapshot["index"] == 100 && snapshot["term"] == 2, "{report:#}");
     // A node may keep its snapshots elsewhere.
     fs::remove_dir_all(path.join("snapshots")).expect("removed");
-    let (code, out, err) = result_of(&raftlog(["verify", text(&path)]));
+    let (code, out, err) = result_of(&raftlog(["verify", "-v", text(&path)]));
     assert!(code == 0 && out.contains(no_snapshot), "{out}{err}");
 }
 

@@ -101,7 +101,7 @@ fn verify_reports_every_ghost_with_its_consequence() {
     for part in ["10 as the last index", "8 to 9 missing", "log not found", "ends at 7"] {
         assert!(message(1, "b.db").contains(part), "{}", message(1, "b.db"));
     }
-    assert!(message(3, "a.db").contains("harmless"), "{}", message(3, "a.db"));
+    assert!(message(0, "a.db").contains("harmless"), "{}", message(0, "a.db"));
     let (_, err) = expect_exit(1, &["verify", text(&dir.path().join("b.db"))]);
     assert!(err.contains("--to raft-fastlog"), "{err}");
 }
@@ -528,7 +528,7 @@ fn the_file_of_an_interrupted_rewrite_is_a_leftover() {
     let left = path.with_file_name("raft.db.shrink");
     std::fs::write(&left, b"(").expect("write");
     for path in [dir.path().join("dkron-fastlog-single"), path] {
-        let report = json(1, &["verify", "--json", text(&path)]);
+        let report = json(3, &["verify", "--json", text(&path)]);
         let leftovers = findings(&report, LEFTOVER);
         assert_eq!(leftovers.len(), 1, "{report}");
         assert!(leftovers[0].1.contains("raft.db.shrink"), "{leftovers:?}");

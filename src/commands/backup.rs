@@ -178,9 +178,6 @@ fn make_backup(
         answer.exit = Exit::Warnings;
     }
     answer.text = archive::packed_text(&path.to_string_lossy(), &done, &done.findings, session.out);
-    if !is_stream(dest) {
-        answer.next.push(format!("raftlog verify {}", quoted_path(dest)));
-    }
     Ok((done.result, done.description, done.findings))
 }
 

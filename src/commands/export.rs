@@ -50,6 +50,9 @@ pub fn run(session: &Session, arguments: &Export) -> Result<Exit> {
         let message = format!("{}: {error}", words::path(path));
         match error {
             Error::Open(error) => errors::for_store(error, &session.context(path)),
+            Error::TooLate { .. } => {
+                Failure::new(Kind::Refused, message).hint("leave out --before")
+            }
             Error::TooEarly { before, .. } => Failure::new(Kind::Refused, message)
                 .command(rewind(format!("{before} --base BACKUP"))),
             _ => Failure::new(

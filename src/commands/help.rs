@@ -2,15 +2,29 @@
 
 use std::ffi::OsString;
 
-use clap::CommandFactory;
+use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::error::{ContextKind, ContextValue};
+use clap::{CommandFactory, ValueEnum};
 
 use crate::commands::Arguments;
-use crate::ui::flags::ADVANCED;
+use crate::ui::flags::{ADVANCED, OutputFormat};
 
 /// The examples at the top of `--help`, one section per command. Each section starts with the most
 /// common use.
 const EXAMPLES: &str = include_str!("examples.txt");
+
+/// `{before-help}` holds the examples.
+const TEMPLATE_HEAD: &str = "{about-with-newline}\n{before-help}{usage-heading} {usage}\n\n";
+
+/// The commands, by what one wants.
+const GROUPS: [(&str, &[&str]); 6] = [
+    ("Look", &["inspect", "verify", "diff", "compare", "summary"]),
+    ("Save", &["backup", "restore", "export"]),
+    ("Move", &["migrate", "compact", "runbook"]),
+    ("Rescue", &["repair", "rewind", "recover"]),
+    ("Measure", &["simulate", "bench"]),
+    ("Reference", &["explain", "formats", "schema", "completions", "man"]),
+];
 
 const EXIT_CODES_SHORT: &str = "\
 Exit codes: 0 ok, 1 findings, 3 warnings, 11 locked; the others: --help";
@@ -30,23 +44,73 @@ pub fn command() -> clap::Command {
         command.get_subcommands().map(|command| command.get_name().to_owned()).collect();
     let command =
         names.into_iter().fold(command, |command, name| command.mut_subcommand(name, with_help));
-    with_help(command)
+    let template = format!(
+        "{TEMPLATE_HEAD}{}{}\n{{options}}{{after-help}}",
+        grouped_commands(&command),
+        heading(&command, "Options")
+    );
+    with_help(command).help_template(template)
+}
+
+fn heading(command: &clap::Command, text: &str) -> String {
+    let style = command.get_styles().get_header();
+    format!("{style}{text}:{style:#}")
+}
+
+/// `clap` knows only one list of commands.
+fn grouped_commands(program: &clap::Command) -> String {
+    let style = program.get_styles().get_literal();
+    let line = |name: &&str| {
+        let about = program.find_subcommand(name).and_then(clap::Command::get_about);
+        format!(
+            "  {style}{name:11}{style:#}  {}\n",
+            about.map(ToString::to_string).unwrap_or_default()
+        )
+    };
+    let group = |(title, names): &(&str, &[&str])| {
+        format!("{}\n{}\n", heading(program, title), names.iter().map(line).collect::<String>())
+    };
+    GROUPS.iter().map(group).collect()
+}
+
+/// Lets `--output` offer only the shapes that this command has. The others are still parsed, so that the
+/// command can say where they belong.
+fn with_own_shapes(flag: clap::Arg, command: &str) -> clap::Arg {
+    use OutputFormat::{Csv, Json, Jsonl, Prometheus, Text};
+    let offered: &[OutputFormat] = match command {
+        "inspect" => &[Text, Json, Jsonl, Csv],
+        "verify" => &[Text, Json, Prometheus],
+        "export" | "summary" => &[Json],
+        _ => &[Text, Json],
+    };
+    let shapes = OutputFormat::value_variants().iter();
+    let values = shapes.filter_map(|it| Some(it.to_possible_value()?.hide(!offered.contains(it))));
+    let ignore_case = false;
+    flag.value_parser(
+        PossibleValuesParser::new(values)
+            .try_map(move |name| OutputFormat::from_str(&name, ignore_case)),
+    )
 }
 
 /// Puts examples before the flags, and exit codes after them. Advanced flags appear only in the
 /// long help.
 fn with_help(command: clap::Command) -> clap::Command {
-    // `{before-help}` holds the examples.
-    const TEMPLATE: &str =
-        "{about-with-newline}\n{before-help}{usage-heading} {usage}\n\n{all-args}{after-help}";
-    let examples = examples(command.get_name());
+    let name = command.get_name().to_owned();
     command
         .mut_args(|flag| {
+            let is_output = flag.get_long() == Some("output");
+            let flag = if is_output { with_own_shapes(flag, &name) } else { flag };
+            let flag = match flag.get_long() {
+                Some("json") if name == "inspect" => {
+                    flag.help("Short for --output json, or jsonl with --entries and --records")
+                }
+                _ => flag,
+            };
             let is_advanced = flag.get_help_heading() == Some(ADVANCED);
             if is_advanced { flag.hide_short_help(true) } else { flag }
         })
-        .help_template(TEMPLATE)
-        .before_long_help(examples)
+        .help_template(format!("{TEMPLATE_HEAD}{{all-args}}{{after-help}}"))
+        .before_long_help(examples(&name))
         .after_help(EXIT_CODES_SHORT)
         .after_long_help(EXIT_CODES)
 }

@@ -265,6 +265,12 @@ fn stream(
     let description = opened.description.clone();
     let mut stream = Stream::new(Output::stdout(), form, items, has_group_names, session.out);
     stream.highlight(&options.filter);
+    if (form, items, arguments.payload) == (Form::Text, Items::Entries(PayloadMode::None), None)
+        && let Some(decoder) = inspect::decoder_for(opened.store.as_ref(), &options)
+    {
+        stream.show_requests(decoder);
+        options.payload = PayloadMode::Base64;
+    }
     let streamed = match stream.begin(&source) {
         Ok(ControlFlow::Break(())) => {
             let written = stream.end(0, Summary::default(), None, Exit::Ok);

@@ -23,7 +23,7 @@ use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::*;
 use crate::ui::opening::source_of;
-use crate::ui::quote::{group_flag, new_path, quoted_path, redb_flags};
+use crate::ui::quote::{new_path, quoted_path, redb_flags};
 use crate::ui::remedy;
 use crate::ui::replacement::steps_to_replace;
 use crate::ui::report::{Exit, findings, migration};
@@ -239,14 +239,10 @@ pub fn copy(
     if arguments.target_args.dry_run {
         answer.next.push(session.context(path).without_dry_run());
     } else {
-        // If the target is inside the source's data directory, that directory now holds two logs,
-        // so the suggested commands must name the source log itself.
-        let is_inside = target_path.starts_with(path);
-        let path = if is_inside { &opened.description.store } else { path };
-        answer.next.extend(next_commands(
+        answer.next.extend(reading_command(
             session,
             arguments,
-            (path, opened.store.format(), target_path),
+            (opened.store.format(), target_path),
             (&options.sink, &groups),
         ));
         answer.chown =
@@ -272,16 +268,14 @@ fn refuse_unreadable_format(request: &Request, opened: &OpenStore, target: &Path
     )))
 }
 
-/// The commands that verify a new target and compare it with its source. `groups` lists the groups
-/// in the target.
-fn next_commands(
+/// The command that reads a new target, if that needs flags. `groups` lists the groups in the target.
+fn reading_command(
     session: &Session,
     arguments: &Migrate,
-    (path, from, target): (&Path, Format, &Path),
+    (from, target): (Format, &Path),
     (sink, groups): (&SinkOptions, &[GroupId]),
-) -> Vec<String> {
+) -> Option<String> {
     let source_tables = session.flags.redb.schema();
-    let (source, target) = (quoted_path(path), quoted_path(target));
     // If each group has its own file, raftlog recognises the files by the numbers in their names.
     // For a single file, or for names without a number, the commands need `--redb-file-pattern`.
     let is_numbered = |names: &Names, group: &GroupId| {
@@ -296,30 +290,15 @@ fn next_commands(
     // The target uses either the source's tables or tables that raftlog detects without flags.
     let has_same_tables = arguments.to != Format::Redb || sink.redb == source_tables;
     let tables = if has_same_tables { source_tables.clone() } else { RedbSchema::default() };
-    // Rows that were copied as bytes can only be read as bytes. A FastLog ignores these flags.
+    // Rows that were copied as bytes can only be read as bytes.
     let is_in_bytes = (from, arguments.to) == (Format::FastLog, Format::Redb)
         && schemas::of_target(sink).codec == ValueCodec::Raw;
-    let flags_fit_both = is_in_bytes || tables == source_tables;
     let in_bytes = || RedbSchema { codec: Some(ValueCodec::Raw), ..sink.redb.clone() };
     let tables = if is_in_bytes { in_bytes() } else { tables };
     let file_pattern = pattern.or(tables.file_pattern.clone());
     let flags = redb_flags(&RedbSchema { file_pattern, ..tables });
-    let group = group_flag(arguments.group.chosen().as_ref());
-    let verify = match arguments.to {
-        Format::Redb => format!("raftlog verify {target}{flags}"),
-        _ => format!("raftlog verify {target}"),
-    };
-    // `diff` must read the same entries of the source as `migrate` did.
-    let alone = if arguments.reading.alone { " --alone" } else { "" };
-    let reading = match arguments.reading.reading.as_str() {
-        "meant" => String::new(),
-        reading => format!(" --reading {reading}"),
-    };
-    // `diff` reads both stores with the same flags, so it is suggested only if the same flags fit
-    // the source and the target.
-    let diff = flags_fit_both
-        .then(|| format!("raftlog diff {source} {target}{group}{flags}{alone}{reading}"));
-    [verify].into_iter().chain(diff).collect()
+    (arguments.to == Format::Redb && !flags.is_empty())
+        .then(|| format!("raftlog inspect {}{flags}", quoted_path(target)))
 }
 
 /// Reports a copy that was made or planned, or the plan of a copy that failed. The exit code is 3

@@ -41,7 +41,7 @@ use crate::ui::session::Session;
 
 pub use help::command;
 
-/// Shows, verifies, backs up and converts Raft logs.
+/// Shows, verifies, backs up, converts and rescues Raft logs.
 ///
 /// raftlog recognises a store by its content, not by its name. It writes to a source only for
 /// compact --in-place and recover --write. A target gets its name only when it is complete and has
@@ -61,7 +61,7 @@ struct Arguments {
 #[derive(Debug, Subcommand)]
 #[allow(clippy::large_enum_variant, reason = "a process creates only one")]
 enum Command {
-    /// Show a log, find its entries by key, text or time, or see what fills it
+    /// Show a log, what fills it, or its entries by key, text or time
     Inspect(inspect::Inspect),
     /// Check whether stores or backups are sound
     Verify(verify::Verify),
@@ -77,11 +77,11 @@ enum Command {
     Diff(diff::Diff),
     /// Show what a power cut may destroy at each durability level
     Simulate(simulate::Simulate),
-    /// Print a small file about a node, from which compare and recover work on another machine
+    /// Print a small file about a node, for compare on another machine
     Summary(summary::Summary),
     /// Compare the stopped nodes of a cluster, and say which may lead
     Compare(compare::Compare),
-    /// Bring back a cluster that lost most of its voters for good
+    /// Bring back a cluster that lost its majority, or has new addresses
     Recover(recover::Recover),
     /// Copy whatever is still readable from a damaged store into a new one
     Repair(repair::Arguments),
@@ -89,7 +89,7 @@ enum Command {
     Rewind(rewind::Rewind),
     /// Print Dkron's jobs as JSON, without a server
     Export(export::Export),
-    /// Print a script that moves a whole cluster to another log format, and back
+    /// Print a script that moves a cluster to another log format, and back
     Runbook(runbook::Runbook),
     /// Measure log engines and commands on this machine
     Bench(bench::Bench),
@@ -290,6 +290,18 @@ mod tests {
             assert!(help.contains(&format!("raftlog {name} ")) || name == "formats", "{name}");
             let short = sub.clone().render_help().to_string();
             assert!(!short.contains("Examples:"), "{name}: -h is short");
+        }
+    }
+
+    #[test]
+    fn the_help_lists_every_command_once_and_offers_only_its_own_shapes() {
+        let help = command().render_help().to_string();
+        for sub in command().get_subcommands() {
+            let name = sub.get_name();
+            assert_eq!(help.matches(&format!("\n  {name} ")).count(), 1, "{name}: {help}");
+            let own = sub.clone().render_long_help().to_string();
+            assert_eq!(own.contains("- csv"), name == "inspect", "{own}");
+            assert_eq!(own.contains("- prometheus"), name == "verify", "{own}");
         }
     }
 }

@@ -236,6 +236,11 @@ fn plan(
     let mut plan = survivor
         .plan()
         .map_err(|why| Box::new(Failure { advice: survivor.own_way(), ..*refused(why) }))?;
+    if members.as_ref().is_some_and(|all| all.len() == 1) && verdict.servers > 1 {
+        let step = "THE OTHER MEMBERS ARE REMOVED: stop them for good, or there will be two clusters. To keep them, \
+                    give an --address for each of them too";
+        plan.recovery.steps.insert(0, step.to_owned());
+    }
     if renamed.is_some() && members.is_none() {
         let step = "the file keeps its old address, which nodes that join will dial: if that has changed too, give \
                     --address ID=HOST:PORT";

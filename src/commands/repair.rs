@@ -179,7 +179,7 @@ fn command_for_lost_entries(
     Some(format!(
         "raftlog inspect {}{} --entries --index {}..{} --payload auto",
         quoted_path(&arguments.source),
-        session.flags.redb.as_flags(),
+        session.context(&arguments.source).redb_flags(),
         first.first(),
         last.last()
     ))

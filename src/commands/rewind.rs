@@ -1,6 +1,6 @@
 //! `rewind`: writes a copy of a node as it was before an entry, or without one entry.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{ArgGroup, Args};
 
@@ -8,10 +8,11 @@ use crate::inspect::UtcTime;
 use crate::model::LogIndex;
 use crate::rewind::{Cut, Error, Refusal, Request};
 use crate::store::OpenOptions;
+use crate::store::servers::usual_place_of_log;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{LiveArgs, StoreArgs, TargetArgs};
 use crate::ui::opening::source_at;
-use crate::ui::quote::quoted_path;
+use crate::ui::quote::{new_path, quoted_path};
 use crate::ui::report::output::tell;
 use crate::ui::report::rewound::{SHOWN_MAX, text};
 use crate::ui::report::stream::shown_time;
@@ -66,6 +67,12 @@ pub fn run(session: &Session, arguments: &Rewind) -> Result<Exit> {
             .as_ref()
             .map(|out| session.target(out, arguments.target_args.yes))
             .transpose()?;
+        let wal_dir = session.flags.wal_dir.first();
+        for (target, source) in target.iter().flat_map(|it| wal_dir.into_iter().chain([node]).map(move |dir| (it, dir))) {
+            // The job says what is wrong with a source that is missing.
+            let overlap = if source.exists() { target.refuse_overlap(source) } else { Ok(()) };
+            overlap.map_err(|error| errors::for_store(error, &session.context(node)))?;
+        }
         let is_locked =
             |error: &Error| matches!(error, Error::Source(_, error) if error.is_locked());
         let rewound = session.retry_while_locked(is_locked, |lock_timeout| {
@@ -87,7 +94,13 @@ pub fn run(session: &Session, arguments: &Rewind) -> Result<Exit> {
         }
         match arguments.out.as_ref() {
             Some(out) if !dry_run => {
-                answer.next.steps(remedy::steps_of(&rewound.steps, node));
+                let mut steps = remedy::steps_of(&rewound.steps, node);
+                match wal_dir {
+                    Some(dir) if rewound.skipped.is_some() => steps.insert(steps.len().saturating_sub(1), log_back(session, node, dir)),
+                    Some(_) => steps.insert(0, Step::say("Start the copy without --wal-dir, which names the original log. The copy has its own")),
+                    None => {}
+                }
+                answer.next.steps(steps);
                 answer.chown = session
                     .chown_hint(node, out)
                     .filter(|_| node.is_dir() && rewound.skipped.is_some());
@@ -99,6 +112,15 @@ pub fn run(session: &Session, arguments: &Rewind) -> Result<Exit> {
         answer.result = Some(rewound);
         Ok(())
     })
+}
+
+/// Moves the new log from its usual place in `node` to the directory of `--wal-dir`.
+fn log_back(session: &Session, node: &Path, dir: &Path) -> Step {
+    let usual = quoted_path(&usual_place_of_log(session.fs.as_ref(), node).unwrap_or_default());
+    let (aside, dir) = (new_path(dir, ".aside"), quoted_path(dir));
+    let command =
+        format!("mkdir {aside} && mv {dir}/*.wal {aside}/ && mv {usual}/* {dir}/ && rmdir {usual}");
+    Step::both("and the new log into --wal-dir", command)
 }
 
 fn cut(session: &Session, arguments: &Rewind) -> Result<Cut> {
@@ -145,6 +167,14 @@ fn failure(session: &Session, arguments: &Rewind, error: Error) -> Box<Failure> 
         Error::Refused(Refusal::UnknownMember(_)) => {
             Step::say("say which member the node is: --member ID")
         }
+        Error::Refused(Refusal::Apart(base)) => Step::say(format!(
+            "take that backup as the node, with any earlier bases: raftlog rewind {} --before {} --out NEW",
+            quoted_path(&base),
+            arguments.before.map_or("INDEX".to_owned(), |it| it.to_string())
+        )),
+        Error::Refused(Refusal::IsState(_)) => Step::say("restore it with the server's own tool"),
+        Error::Refused(Refusal::Damaged(_)) => Step::run(context.on_path("verify")),
+        Error::Refused(Refusal::OtherMember(_)) => Step::say("leave out --member"),
         Error::Refused(Refusal::NoMember) => Step::say("rewind another node"),
         Error::Refused(Refusal::NoNode(_)) => {
             Step::say("name the whole data directory; a saved snapshot goes after --base")

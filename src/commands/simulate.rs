@@ -123,8 +123,8 @@ pub struct Simulate {
     /// Test power cuts only, without failing devices and damaged files
     #[arg(long, help_heading = ADVANCED)]
     pub no_faults: bool,
-    /// Commands during which the power is cut: migrate-FORMAT, backup, restore, repair, archive, or
-    /// none [default: all]
+    /// Commands during which the power is cut: migrate-FORMAT, backup, restore, repair, rewind,
+    /// archive, or none [default: all]
     #[arg(long, value_name = "JOB", value_delimiter = ',', value_parser = job_or_none)]
     #[arg(help_heading = ADVANCED)]
     pub jobs: Vec<Option<TargetJob>>,

@@ -22,11 +22,14 @@ use crate::ui::remedy;
 use crate::ui::report::findings::explain_commands;
 use crate::ui::report::metrics::{self, Sample};
 use crate::ui::report::start::{self, BackupNote, VerdictWithStart, VerdictsWithStart};
-use crate::ui::report::{Exit, Source, SourceFile, Sources, StoreVerdict, words};
+use crate::ui::report::{Exit, Length, Source, SourceFile, Sources, StoreVerdict, words};
 use crate::ui::session::{Answer, Session, exit_for_severity};
 use crate::ui::step::Step;
 use crate::verify::{Problem, Report, Request, Start};
 use crate::vfs::Clock;
+
+/// With a suggested command.
+const SOUND_LINES_MAX: usize = 5;
 
 #[derive(Debug, Args)]
 pub struct Verify {
@@ -155,11 +158,12 @@ fn report(
     }
     let (mut sources, mut verdicts, mut compact) = (Vec::new(), VerdictsWithStart::default(), None);
     let (mut steps, mut samples, now) = (Vec::new(), Vec::new(), session.clock.wall().as_secs());
+    let is_verbose = session.flags.messages.verbose;
     for (path, judged, elapsed_ms) in results {
         session.print_evidence(&judged.source);
         // Only suggest `compact` for a sound store.
         compact = compact.or(judged.compact.clone().filter(|_| judged.findings.is_sound()));
-        let lines = judged.start.as_ref().map(|it| start::text(it, session.out));
+        let lines = judged.start.as_ref().map(|it| start::text(it, is_verbose, session.out));
         let lines = lines.or(judged.backup.as_ref().map(BackupNote::text)).unwrap_or_default();
         let mut of_path = metrics::of_verdict(
             &judged.verdict,
@@ -170,10 +174,12 @@ fn report(
         of_path.extend(judged.samples.iter().cloned());
         samples.push((judged.source.path.clone(), of_path));
         if judged.failure.is_none() {
+            let brief = Length::Brief(SOUND_LINES_MAX - usize::from(compact.is_some()));
+            let length = if is_verbose { Length::Full { elapsed_ms } } else { brief };
             if !answer.text.is_empty() {
                 answer.text.push('\n');
             }
-            let text = judged.verdict.text_with(&lines, &judged.findings, elapsed_ms, session.out);
+            let text = judged.verdict.text_with(&lines, &judged.findings, length, session.out);
             answer.text.push_str(&text);
             let next = next_steps(&session.context(path), &judged);
             steps.extend((!next.is_empty()).then(|| (judged.findings.worst(), next)));
@@ -209,7 +215,9 @@ fn report(
     }
     answer.next.steps(steps);
     answer.next.extend(compact.filter(|_| !session.live.live));
-    answer.next.extend(explain_commands(&answer.findings));
+    if is_verbose || !answer.findings.is_sound() {
+        answer.next.extend(explain_commands(&answer.findings));
+    }
     answer.sources = match (arguments.paths.len(), sources.pop()) {
         (1, Some(source)) => Sources::One(source),
         (_, last) => Sources::Many(sources.into_iter().chain(last).collect()),
@@ -222,7 +230,7 @@ fn next_steps(context: &Context, judged: &Judged) -> Vec<Step> {
     let advice = judged.start.as_ref().and_then(|start| start.advice.as_ref());
     let is_new = |advice: &&Advice| match &advice.remedy {
         Remedy::Repair(_) | Remedy::Copy(_) | Remedy::RewriteTimes(..) => false,
-        Remedy::MoveAway(..) | Remedy::WriteNodeId(..) => true,
+        Remedy::MoveAway(..) | Remedy::WriteNodeId(..) | Remedy::RestoreFile(..) => true,
         Remedy::Procedure(procedure) if procedure.is_local => true,
         _ => judged.failure.is_none() && judged.verdict.error.is_none() && !advice.is_untold(),
     };

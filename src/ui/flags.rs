@@ -30,24 +30,20 @@ pub enum OutputFormat {
     Text,
     /// One JSON object
     Json,
-    /// One JSON object per line (inspect --entries, --records)
+    /// One JSON object per line (with --entries or --records)
     Jsonl,
-    /// Comma-separated values (inspect --entries, --records)
+    /// Comma-separated values (with --entries or --records)
     Csv,
-    /// Metrics in Prometheus's text format (verify)
+    /// Metrics in Prometheus's text format
     Prometheus,
 }
 
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub struct OutputArgs {
-    /// Print text, json, jsonl, csv or prometheus
-    ///
-    /// text is for people, and the default. json is one object. jsonl (one object per line) and csv
-    /// are for inspect --entries and --records, and prometheus is for verify. The old name of this flag, --format, still works.
+    /// What to print (old name: --format)
     #[arg(long = "output", alias = "format", value_name = "SHAPE", conflicts_with = "json")]
-    #[arg(hide_possible_values = true)]
     pub format: Option<OutputFormat>,
-    /// Short for --output json, or jsonl with inspect --entries and --records
+    /// Short for --output json
     #[arg(long, hide_short_help = true)]
     pub json: bool,
 }
@@ -60,7 +56,7 @@ pub struct MessageArgs {
     /// Print only errors and what you asked for
     #[arg(short, long, conflicts_with_all = ["verbose", "progress"])]
     pub quiet: bool,
-    /// Also print how the format was recognised and how long the command took
+    /// Also print details, how the format was recognised, and how long the command took
     #[arg(short, long, hide_short_help = true)]
     pub verbose: bool,
 }

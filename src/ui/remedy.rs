@@ -507,7 +507,9 @@ fn saving_open_files(pid: u32, file: Option<&(PathBuf, PathBuf)>) -> (String, Ve
 /// The punctuation before the sentence, and the sentence.
 fn restoring(lost: LostFile, otherwise: WithoutBackup) -> (&'static str, String) {
     let restore = match lost {
-        LostFile::Store => "restore the key-value store from a backup as recent as this log",
+        LostFile::Store => {
+            "keep the old file, and restore the key-value store from a backup as recent as this log"
+        }
         _ => "restore the file from a backup",
     };
     let otherwise = match otherwise {

@@ -92,7 +92,7 @@ fn commands_suggested_after_a_refused_dry_run_keep_the_dry_run_flag() {
 }
 
 #[test]
-fn the_suggested_commands_name_the_chosen_group() {
+fn a_compared_copy_of_one_group_needs_no_next_step() {
     let dir = tempfile::tempdir().expect("a directory");
     let (source, target) = (dir.path().join("many"), dir.path().join("one"));
     write_store_with_groups(&source, Format::FastLog, &["the users", "others"], b"x");
@@ -100,7 +100,7 @@ fn the_suggested_commands_name_the_chosen_group() {
     let arguments = ["migrate", text(&source), text(&target), "--to", "redb"];
     let (code, _, stderr) = result_of(&raftlog(arguments.iter().chain(&group)));
     assert_eq!(code, 0, "{stderr}");
-    assert!(stderr.contains(" --group='the users'\n"), "{stderr}");
+    assert_eq!(stderr, "");
     let (code, stdout, _) =
         result_of(&raftlog(["diff", text(&source), text(&target)].iter().chain(&group)));
     assert_eq!(code, 0, "{stdout}");

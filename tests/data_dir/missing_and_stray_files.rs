@@ -37,7 +37,7 @@ fn unpacked(fixture: &str, inside: &str) -> (tempfile::TempDir, PathBuf) {
 /// Runs `verify`. Returns the exit code, each finding's code and severity, and the text output.
 fn verify(path: &Path) -> (i32, Vec<(String, String)>, String) {
     let (code, report) = run_json(&["verify", text(path)]);
-    let (_, shown, err) = result_of(&raftlog(["verify", text(path)]));
+    let (_, shown, err) = result_of(&raftlog(["verify", "-v", text(path)]));
     (code, findings(&report), format!("{shown}{err}"))
 }
 
@@ -731,7 +731,6 @@ fn a_log_format_that_its_server_does_not_support_is_an_error() {
     let migrate_back = |source: &str, old_log: &str| {
         let (code, _, err) = result_of(&raftlog(["migrate", source, to, "--to", "boltdb"]));
         assert!(matches!(code, 0 | 3), "{err}");
-        assert!(err.contains(&format!("raftlog diff {old_log} {to}")), "{err}");
         assert_eq!(result_of(&raftlog(["diff", old_log, to])).0, 0);
         fs::remove_file(&log).expect("removed");
     };

@@ -197,7 +197,7 @@ fn replaced_entries_do_not_come_back() {
     log.purge().expect("purged");
     log.close().expect("closed");
     assert_eq!(shown_indexes(&path, &[]), [100]);
-    let (code, out, _) = result_of(&raftlog(["verify", text(&path)]));
+    let (code, out, _) = result_of(&raftlog(["verify", "-v", text(&path)]));
     assert!(code == 0 && out.contains("the archive also has entries 1 to 19"), "{code} {out}");
 }
 
@@ -380,13 +380,11 @@ fn a_repair_says_that_a_group_lost_its_name_and_its_archive() {
 }
 
 #[test]
-fn the_suggested_diff_command_reads_the_same_entries_as_the_migration() {
+fn diff_alone_reads_the_same_entries_as_the_migration() {
     let dir = tempfile::tempdir().expect("a directory");
     let (log, target) = (log_with_archive(dir.path(), UNCOMPRESSED), dir.path().join("target"));
     let arguments = ["migrate", text(&log), text(&target), "--to", "fastlog", "--alone"];
-    let (code, out, err) = result_of(&raftlog(arguments));
-    let diff = err.lines().find_map(|line| Some(line.split_once("raftlog diff ")?.1));
-    let diff = diff.unwrap_or_else(|| panic!("{code} {out}{err}"));
-    let (code, out, err) = result_of(&raftlog(["diff"].into_iter().chain(diff.split(' '))));
-    assert_eq!(code, 0, "{diff}: {out}{err}");
+    assert_eq!(result_of(&raftlog(arguments)).0, 0);
+    let (code, out, err) = result_of(&raftlog(["diff", text(&log), text(&target), "--alone"]));
+    assert_eq!(code, 0, "{out}{err}");
 }

@@ -205,7 +205,7 @@ fn an_empty_file_or_database_is_a_group_without_entries() {
         found.unwrap_or_else(|| panic!("{name}: {shown}"))["entries"].clone()
     };
     assert_eq!((entries("2"), entries("3"), entries("7")), (0.into(), 0.into(), 240.into()));
-    let (out, err) = run(&[0], &["verify", text(&raft)]);
+    let (out, err) = run(&[0], &["verify", "-v", text(&raft)]);
     assert!(out.contains("group-2.redb"), "{out}{err}");
     let fastlog = dir.path().join("raft.fastlog");
     run(&[0], &["migrate", text(&raft), text(&fastlog), "--to", "fastlog"]);

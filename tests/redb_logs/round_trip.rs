@@ -84,10 +84,7 @@ fn suggested_commands_repeat_the_flags_for_the_redb_file() {
     let losses = ["--allow-loss", "other-tables"];
     let migrate = ["migrate", text(&path), text(&into), "--to", "redb"];
     let (_, err) = run(&[&migrate[..], &losses, &flags].concat());
-    for next in ["verify", "diff"] {
-        let line = err.lines().find(|line| line.contains(&format!("raftlog {next}")));
-        assert!(line.is_some_and(|line| line.ends_with(repeated)), "{next}: {err}");
-    }
+    assert!(err.contains(&format!("raftlog inspect {}{repeated}\n", into.display())), "{err}");
     // The suggested commands work unchanged.
     run(&[&["diff", text(&path), text(&into)], &flags[..]].concat());
     // For a damaged copy, `repair` is suggested with the same flags.

@@ -33,12 +33,12 @@ fn field_case() -> (TempDir, PathBuf) {
     (dir, log)
 }
 
-/// Migrates, and runs the commands that `migrate` suggests.
+/// Migrates, verifies, and runs the commands that `migrate` suggests.
 fn migrate_and_check(from: &Path, to: &Path, flags: &[&str]) {
     let command = [&["migrate", text(from), text(to)], flags].concat();
     support::succeed(&[&command[..], &["--dry-run"]].concat());
     let (_, next) = support::expect_exit(0, &command);
-    assert!(next.contains("raftlog diff"), "{next}");
+    support::succeed(&["verify", text(to)]);
     for (_, command) in next.lines().filter_map(|line| line.split_once("raftlog ")) {
         support::succeed(&command.split(' ').collect::<Vec<_>>());
     }

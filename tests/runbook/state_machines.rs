@@ -5,6 +5,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use crate::docs::readme::{TO_FASTLOG, TO_REDB, page};
 use raftlog::fastlog::{Batch, FastLog, Options};
 use raftlog::model::{Entry, EntryExtra, EntryKind, GroupId, LogId, LogIndex, Term};
 use raftlog::store::redb::{placeholder, schemas};
@@ -92,11 +93,10 @@ impl Nodes {
         err
     }
 
-    /// Runs script `number` of `docs/migrate.md` on the first node.
+    /// Runs the installed script to FastLog (1) or back (2) on the first node.
     #[track_caller]
     fn run_page(&self, code: i32, number: usize, variables: Variables<'_>) -> String {
-        let page = include_str!("../../docs/migrate.md");
-        let script = page.split("```sh\n").nth(number).and_then(|rest| rest.split("```").next());
+        let script = page([TO_FASTLOG, TO_REDB][number - 1]);
         let (data, backups) = (self.cluster.data("n1"), self.cluster.temp.path().join("backups"));
         fs::create_dir_all(&backups).expect("directory");
         let raftlog = format!("raftlog() {{ '{}' \"$@\"; }}", env!("CARGO_BIN_EXE_raftlog"));
@@ -105,7 +105,7 @@ impl Nodes {
             _ => data.join(value),
         };
         let output = Command::new("sh")
-            .args(["-c", &format!("{raftlog}\n{}", script.expect("a script"))])
+            .args(["-c", &format!("{raftlog}\n{script}")])
             .envs([("DATA", &data), ("BACKUPS", &backups)])
             .envs(variables.iter().map(|(name, given)| (name, value(name, given))))
             .output();

@@ -98,7 +98,7 @@ fn a_refusal_names_the_true_cause() {
     let shell = Shell::new();
     shell.says(
         0,
-        "tar -czPf absolute.tgz \"$PWD/d\" && raftlog verify absolute.tgz",
+        "tar -czPf absolute.tgz \"$PWD/d\" && raftlog verify -v absolute.tgz",
         "absolute names",
     );
     for (start, tool) in [(&b"age-encryption.org/v1\n"[..], "age"), (&[0x85, 1, 0x8c, 3], "gpg")] {

@@ -55,7 +55,7 @@ fn the_severity_in_a_raft_fastlog_follows_the_effect() {
     for node in ["fast-torn", "fast-disk-full"] {
         case.says(&format!("verify {node} --before-start"), 1, &["error   R114"]);
     }
-    let printed = case.says("verify fast-compacted", 0, &["info    R104"]);
+    let printed = case.says("verify fast-compacted -v", 0, &["info    R104"]);
     assert!(!printed.contains("raftlog migrate"), "{printed}");
     assert_eq!(case.verdict("fast-healthy"), "unknown unknown");
 }

@@ -154,7 +154,7 @@ fn any_number_of_snapshots_can_be_moved_away() {
 #[test]
 fn a_leftover_of_etcds_own_repair_is_no_doubt() {
     let case = Case::of("etcd-15-self-repaired-3.6");
-    case.says("verify .", 0, &[".broken", "yes: etcd will start"]);
+    case.says("verify . -v", 0, &[".broken", "yes: etcd will start"]);
     std::fs::create_dir(case.dir.join("default.etcd")).unwrap();
     std::fs::rename(case.dir.join("member"), case.dir.join("default.etcd/member")).unwrap();
     case.says("verify .", 0, &["yes: etcd on ./default.etcd will start"]);

@@ -8,11 +8,11 @@ use serde_json::{Value, json};
 use crate::support::{inspect_entries, raftlog_in};
 use crate::troubles::Case;
 
-fn files(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
-    let all = walkdir::WalkDir::new(dir).into_iter().map(Result::unwrap);
-    let read =
-        |file: walkdir::DirEntry| (file.path().to_owned(), std::fs::read(file.path()).unwrap());
-    all.filter(|it| it.file_type().is_file()).map(read).collect()
+fn files(path: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    match std::fs::read_dir(path) {
+        Ok(names) => names.flat_map(|name| files(&name.unwrap().path())).collect(),
+        Err(_) => BTreeMap::from([(path.to_owned(), std::fs::read(path).unwrap())]),
+    }
 }
 
 impl Case {
@@ -137,6 +137,14 @@ fn a_skip_changes_one_entry_and_must_be_done_everywhere() {
 }
 
 #[test]
+fn a_node_whose_snapshot_may_hold_a_skipped_command_is_named() {
+    let case = Case::of("etcd-10b-one-value-differs-3.6");
+    case.says("backup n3 old.tar.gz", 0, &[]);
+    case.says("rewind n3 --skip 90 --base old.tar.gz --out skipped", 0, &[]);
+    case.says("compare n1 skipped", 3, &["R103", "snapshot of n1 reaches beyond it"]);
+}
+
+#[test]
 fn members_get_new_addresses_and_ids() {
     let case = Case::of("vault-moved");
     case.says("recover vault --address v9=10.0.0.1:8201 --write", 0, &[]);
@@ -195,4 +203,69 @@ fn searches_and_comparisons_see_the_state() {
     let case = Case::of("etcd-10b-one-value-differs-3.6");
     assert!(case.log("n3")[0][0].as_u64() > Some(9));
     case.says("inspect n3 --entries --key a0", 0, &["a0.a0."]);
+}
+
+#[test]
+fn damage_in_the_source_is_never_dropped_in_silence() {
+    let case = Case::of("dkron-damage");
+    case.refuses("leaf-zero --skip 40", "the log is damaged");
+    case.refuses("leaf-zero --before 50", "entries 24 to 30");
+    case.says("rewind meta-newer-zero --skip 24 --out older", 3, &["warning"]);
+    case.says("rewind peers-good --skip 24 --out prepared", 0, &[]);
+    assert!(case.dir.join("prepared/raft/peers.json").exists());
+    case.says("rewind healthy --before 40 --out healthy/copy --dry-run", 12, &[]);
+    case.says("export healthy --before 999", 12, &["the log ends at"]);
+    Case::of("dkron-fastlog").says("export fast-torn", 4, &["may be lost"]);
+    Case::of("nomad-entry-panics").refuses("nomad --before 16 --member typo", "say that it is");
+}
+
+#[test]
+fn the_steps_of_a_skip_put_the_log_into_the_wal_dir() {
+    let case = Case::of("etcd-9-wal-dir-3.6");
+    let node = "data --wal-dir wal";
+    case.says(&format!("rewind {node} --before 64 --out copy"), 0, &["without --wal-dir"]);
+    case.says(&format!("rewind {node} --before 64 --out wal/copy"), 12, &[]);
+    let printed = case.says(&format!("rewind {node} --skip 64 --out new"), 0, &[]);
+    for step in printed.lines().filter_map(|line| line.find("mkdir ").map(|at| &line[at..])) {
+        let ran =
+            std::process::Command::new("sh").args(["-c", step]).current_dir(&case.dir).status();
+        assert!(ran.unwrap().success(), "{step}");
+    }
+    case.says(&format!("inspect {node} --entries --index 64"), 0, &["noop"]);
+}
+
+#[test]
+fn recover_neither_removes_members_nor_picks_a_state_in_silence() {
+    let case = Case::of("dkron-jobs");
+    case.says("recover busy-cluster/n1 --address n1=10.0.0.9:6868", 0, &["MEMBERS ARE REMOVED"]);
+    case.says("recover undead-job/n1 undead-job/n2", 12, &["zombie"]);
+    let compared = case.json("compare undead-job/n1 undead-job/n2 undead-job/n3");
+    let backup = compared["findings"][0]["remedy"]["steps"][0]["command"].as_str().unwrap();
+    assert!(backup.starts_with("raftlog backup undead-job/n1 "), "{backup}");
+    case.says("compare undead-job/n1 undead-job/n2", 1, &["may lead: undead-job/n2\n"]);
+}
+
+#[test]
+fn entries_name_their_requests_but_no_secret() {
+    let case = Case::of("consul-key-and-snapshot");
+    let printed =
+        case.says("inspect consul --entries", 0, &["KVS delete app/db/pw", "Session destroy"]);
+    assert!(!printed.contains("made-up-word") && !printed.contains("f99f7016"), "{printed}");
+    assert!(case.says("verify consul", 0, &[]).lines().count() <= 5);
+    case.says("verify consul -v", 0, &["leaf pages", "apply every entry"]);
+}
+
+#[test]
+fn a_search_finds_in_a_fastlog_what_it_finds_in_the_source() {
+    let dir = tempfile::tempdir().unwrap();
+    let source = crate::support::fixtures().join("dkron/raft.redb");
+    let target = crate::support::migrate(&source, dir.path().join("log"), "fastlog", &[]);
+    let found = |path: &Path, text: &str| -> Vec<Value> {
+        let entries = inspect_entries(path, &["--grep", text], &[0]);
+        entries.iter().map(|entry| entry["index"].clone()).collect()
+    };
+    assert!(!found(&source, "echo").is_empty());
+    for text in ["echo", "job-1", "alpha", "no such text"] {
+        assert_eq!(found(&target, text), found(&source, text), "{text}");
+    }
 }

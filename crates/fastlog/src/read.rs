@@ -17,8 +17,8 @@ use crate::format::{
 use crate::index::{Chunk, Span};
 use crate::segment::{Files, FramePlace, READ_BYTES, SegmentReader};
 use raftlog_model::{
-    Code, Entry, EntryHead, Fault, FaultKind, HeadRun, IndexRange, IoError, LogIndex, Place,
-    SharedBytes,
+    Code, Entry, EntryHead, EntryKind, Fault, FaultKind, HeadRun, IndexRange, IoError, LogIndex,
+    Place, SharedBytes,
 };
 
 /// Access to each group's index and to cached frames. A running log has both. A
@@ -156,14 +156,36 @@ impl RangeReader {
 
     /// The next entry, or an error if it cannot be read. Reading may continue after an error.
     pub(super) fn next_entry(&mut self) -> Option<Result<PlacedEntry, Error>> {
-        Some(self.next_view().transpose()?.and_then(|(view, span)| {
-            let place = self.place_of(&span, view.span.start, view.span.len());
-            let records = self.frame.as_ref().map(|frame| &frame.records);
-            match records.and_then(|records| view.to_entry(records)) {
-                Some(entry) => Ok(PlacedEntry { entry, place }),
-                None => Err(Error::Gone { index: view.index }),
+        Some(self.next_view().transpose()?.and_then(|(view, span)| self.placed(&view, &span)))
+    }
+
+    /// Skips the entries that `keep` rejects by their index, kind and payload. They are checked like
+    /// all others, but cost no allocation.
+    pub(super) fn next_kept(
+        &mut self,
+        keep: impl Fn(LogIndex, EntryKind, &[u8]) -> bool,
+    ) -> Option<Result<PlacedEntry, Error>> {
+        loop {
+            let (view, span) = match self.next_view().transpose()? {
+                Ok(next) => next,
+                Err(error) => return Some(Err(error)),
+            };
+            let payload = self.frame.as_ref().zip(view.payload.clone());
+            let payload = payload.and_then(|(frame, range)| frame.records.get(range));
+            if keep(view.index, view.kind, payload.unwrap_or_default()) {
+                return Some(self.placed(&view, &span));
             }
-        }))
+        }
+    }
+
+    #[inline]
+    fn placed(&mut self, view: &EntryView, span: &Span) -> Result<PlacedEntry, Error> {
+        let place = self.place_of(span, view.span.start, view.span.len());
+        let records = self.frame.as_ref().map(|frame| &frame.records);
+        match records.and_then(|records| view.to_entry(records)) {
+            Some(entry) => Ok(PlacedEntry { entry, place }),
+            None => Err(Error::Gone { index: view.index }),
+        }
     }
 
     /// The next entry's term, kind, lengths and location, without its data.

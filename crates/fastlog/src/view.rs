@@ -316,6 +316,18 @@ impl LogView {
         std::iter::from_fn(move || reader.as_mut()?.next_entry())
     }
 
+    /// Like [`LogView::entries`], but only those that `keep` accepts by their index, kind and payload.
+    #[doc(hidden)]
+    pub fn sifted<K: Fn(LogIndex, raftlog_model::EntryKind, &[u8]) -> bool>(
+        &self,
+        group: &GroupId,
+        range: IndexRange,
+        keep: K,
+    ) -> impl Iterator<Item = Result<PlacedEntry, Error>> + use<K> {
+        let mut reader = self.range_reader(group, range);
+        std::iter::from_fn(move || reader.as_mut()?.next_kept(&keep))
+    }
+
     /// Like [`LogView::entries`], but without the entries' data.
     pub fn heads(
         &self,

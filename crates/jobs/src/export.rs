@@ -7,7 +7,7 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use crate::event::{Meter, Observer, Phase, Stopped};
-use crate::model::{GroupId, IndexRange, LogIndex};
+use crate::model::{GroupId, IndexRange, LogIndex, Rule, Severity};
 use crate::node::{check_snapshots, watching};
 use crate::store::salvage::Salvage;
 use crate::store::servers::jobs::{self, Jobs};
@@ -38,8 +38,10 @@ pub enum Error {
     /// The state of this server is no list of jobs.
     #[error("raftlog can read only the state of {}", all().filter(|it| it.has_jobs).map(|it| it.name).collect::<String>())]
     OtherServer(Option<Owner>),
-    #[error("no snapshot is from before entry {before}, and the log begins at {first}")]
+    #[error("the log begins at {first}, and no snapshot ends just before entry {before}")]
     TooEarly { before: LogIndex, first: LogIndex },
+    #[error("there is no entry {before}: the log ends at {last}")]
+    TooLate { before: LogIndex, last: LogIndex },
 }
 
 impl From<StoreError> for Error {
@@ -57,7 +59,8 @@ impl From<Stopped> for Error {
 /// The entries that can be had.
 enum Log {
     Sound(OpenStore),
-    Salvaged(Box<dyn Salvage>),
+    /// With whether its last write is torn or gone.
+    Salvaged(Box<dyn Salvage>, bool),
     Missing,
 }
 
@@ -65,7 +68,7 @@ impl Log {
     fn entries(&self) -> Result<Entries<'_>, StoreError> {
         match self {
             Log::Sound(opened) => opened.store.entries(&GroupId::Unnamed, IndexRange::ALL),
-            Log::Salvaged(salvage) => salvage.entries(&GroupId::Unnamed),
+            Log::Salvaged(salvage, _) => salvage.entries(&GroupId::Unnamed),
             Log::Missing => Ok(Box::new(std::iter::empty())),
         }
     }
@@ -73,9 +76,10 @@ impl Log {
     fn may_lack_its_end(&self) -> bool {
         match self {
             Log::Sound(_) => false,
-            Log::Salvaged(salvage) => {
+            Log::Salvaged(salvage, is_torn) => {
                 let salvaged = salvage.salvaged(&GroupId::Unnamed);
-                salvaged.open_end.is_some()
+                *is_torn
+                    || salvaged.open_end.is_some()
                     || !salvaged.missing.is_empty()
                         && salvaged.missing.last().map(|it| it.last())
                             > salvage.state(&GroupId::Unnamed).bounds.map(IndexRange::last)
@@ -145,6 +149,12 @@ pub fn export(
         gaps.truncate(GAPS_MAX);
     }
     meter.finish(observer)?;
+    let last = exported.last_index;
+    if let Some(before) =
+        before.filter(|it| Some(*it) > last.next() && !is_cut && !log.may_lack_its_end())
+    {
+        return Err(Error::TooLate { before, last });
+    }
     let lost = |gap: IndexRange| format!("{} cannot be read", gap.words());
     exported.doubts.extend(gaps.into_iter().map(lost));
     let end = (!is_cut && log.may_lack_its_end())
@@ -165,17 +175,23 @@ fn open(
     options: &OpenOptions,
     observer: &mut dyn Observer,
 ) -> Result<(Log, Recognised), Error> {
+    let mut is_torn = false;
     let missing = match watching(observer, |watch| OpenStore::open(fs, clock, path, options, watch))
     {
         Ok(opened) => {
             let description = opened.description.clone();
             let is_other =
                 description.server().is_none_or(|it| !it.has_jobs && it != UNKNOWN_PROGRAM);
-            let is_sound = || {
+            let mut is_sound = || {
                 let examined =
                     opened.store.examine(Level::Full, &mut |_| ControlFlow::Continue(()));
                 examined.is_ok_and(|it| {
-                    it.findings.iter().all(|it| it.severity == crate::model::Severity::Info)
+                    let mut serious =
+                        it.findings.iter().filter(|it| it.severity > Severity::Info).peekable();
+                    let is_sound = serious.peek().is_none();
+                    is_torn =
+                        serious.any(|it| [Rule::TORN_WRITE, Rule::OLDER_COMMIT].contains(&it.code));
+                    is_sound
                 })
             };
             if is_other && description.server().is_some() || is_sound() {
@@ -190,7 +206,7 @@ fn open(
     };
     match (watching(observer, |watch| DamagedStore::open(fs, clock, path, options, watch)), missing)
     {
-        (Ok(damaged), _) => Ok((Log::Salvaged(damaged.salvage), damaged.description)),
+        (Ok(damaged), _) => Ok((Log::Salvaged(damaged.salvage, is_torn), damaged.description)),
         (Err(error), Some(description)) if error.finding().is_some() => {
             Ok((Log::Missing, description))
         }

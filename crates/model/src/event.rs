@@ -36,7 +36,7 @@ impl Phase {
     /// The name of this phase's unit of work, in singular and plural.
     pub fn units(self) -> (&'static str, &'static str) {
         match self {
-            Phase::Simulating => ("image", "images"),
+            Phase::Simulating => ("disk state", "disk states"),
             Phase::Measuring => ("measurement", "measurements"),
             Phase::Killing => ("process", "processes"),
             _ => ("entry", "entries"),

@@ -36,7 +36,7 @@ const TAIL_BYTES: usize = 64;
 /// Why a case cannot be replayed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The run has no such moment, or the moment has no such image.
+    /// The run has no such moment, or the moment has no such disk state.
     #[error("there is no such case: {what}")]
     NoSuchCase {
         /// What is missing.

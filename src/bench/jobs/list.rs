@@ -84,6 +84,7 @@ const JOBS: &[Job] = &[
         1.5,
         1.5,
     ),
+    reads("inspect --grep fastlog", "log.fastlog", SEARCH).against(GREP, 3.0, 3.0),
     reads("verify fastlog", "log.fastlog", VERIFY).within(READ_SLOWDOWN_MAX),
     reads("reopen fastlog with its index", "log.fastlog", "inspect LOG").within(2.0),
     reads("inspect --entries redb", "log.redb", ENTRIES).against(BASE64, 3.0, 3.0),

@@ -15,7 +15,6 @@ use crate::store::StoreError;
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::opening::source_at;
-use crate::ui::quote::quoted_path;
 use crate::ui::report::{Source, Sources};
 use crate::ui::session::{Answer, Session};
 
@@ -53,7 +52,6 @@ pub(super) fn migrate(
     if arguments.target_args.dry_run {
         answer.next.push(session.context(&target_path).without_dry_run());
     } else {
-        answer.next.push(format!("raftlog verify {}", quoted_path(&target_path)));
         answer.chown = session.chown_hint(first, &target_path);
     }
     Ok(())

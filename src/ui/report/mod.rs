@@ -38,4 +38,5 @@ pub use formats::{FormatLimits, FormatLine, Formats, Groups, SchemaLine};
 pub use output::Output;
 pub use progress::Progress;
 pub use style::{Color, Paint, Stream};
+pub(crate) use verdict::Length;
 pub use verdict::{StoreVerdict, Verdicts};

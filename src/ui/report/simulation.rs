@@ -82,7 +82,7 @@ impl Rows {
             ("strategy", 10),
             ("flush", 10),
             (">points", 6),
-            (">images", 7),
+            (">states", 7),
             (">recovered", 9),
             ("lost min/p50/p99/max", 20),
             (">window ms", 9),
@@ -182,9 +182,9 @@ pub fn footer(outcome: &Outcome, paint: Paint) -> String {
     let effects = if is_raft_fastlog(result) {
         let resurrected = words::grouped(sum(|mode| mode.resurrected));
         format!(
-            "the loader rejects {refused} images and resurrects deleted entries in {resurrected} \
-             images; votes lost in {}",
-            words::count(votes, "image", "images")
+            "the loader rejects {refused} disk states and resurrects deleted entries in {resurrected} \
+             of them; votes lost in {}",
+            words::count(votes, "disk state", "disk states")
         )
     } else {
         let lost = match sum(ModeResult::hazards) {
@@ -193,14 +193,17 @@ pub fn footer(outcome: &Outcome, paint: Paint) -> String {
             hazards if votes > hazards => "a PROMISED vote was lost".to_owned(),
             0 => "no vote lost".to_owned(),
             hazards => {
-                format!("votes lost at level -1 in {}", words::count(hazards, "image", "images"))
+                format!(
+                    "votes lost at level -1 in {}",
+                    words::count(hazards, "disk state", "disk states")
+                )
             }
         };
         let torn = words::grouped(sum(|mode| mode.torn_tails));
         format!("torn tails removed: {torn}   logs refused as damaged: {refused}   {lost}")
     };
     format!(
-        "\n{effects}\n{}{}{}\n{}{}{} images recovered and checked, {} a second\n",
+        "\n{effects}\n{}{}{}\n{}{}{} disk states recovered and checked, {} a second\n",
         chart(result, paint),
         faults(result, paint),
         jobs(result, paint),
@@ -235,7 +238,7 @@ fn faults(result: &Simulated, paint: Paint) -> String {
 /// The table that shows the state of the target after a power cut in a job such as `migrate`.
 fn job_table(result: &Simulated) -> Grid {
     let mut grid =
-        Grid::new(&["job", ">points", ">images", ">no target", ">complete target", ">partial"]);
+        Grid::new(&["job", ">points", ">states", ">no target", ">complete target", ">partial"]);
     for row in &result.jobs {
         let counts = [row.points, row.images_distinct, row.absent, row.whole, row.partial];
         grid.row([vec![row.job.to_owned()], counts.map(words::grouped).to_vec()].concat());
@@ -352,6 +355,15 @@ pub fn processes(outcome: &Outcome, paint: Paint) -> String {
     )
 }
 
+/// The speed of a mode, unless it says more about the simulator than about the disk. Each operation
+/// takes a simulated microsecond, so near a million a second the syncs no longer matter.
+fn speed_words(mode: &ModeResult, unit: &str) -> String {
+    match mode.durability == 1 && mode.entries_per_s < 500_000 {
+        true => words::grouped(mode.entries_per_s) + unit,
+        false => "not limited by syncs".to_owned(),
+    }
+}
+
 /// Describes the load under which `entries_per_s` was measured.
 fn callers_text(result: &Simulated) -> String {
     match is_raft_fastlog(result) {
@@ -389,11 +401,11 @@ fn chart(result: &Simulated, paint: Paint) -> String {
         let share = (speed(mode) / slowest).ln() / scale;
         let column = (share.clamp(0.0, 1.0) * CHART_COLUMNS as f64) as usize;
         text.push_str(&format!(
-            "{:>17} | {}* {}  {}/s\n",
+            "{:>17} | {}* {}  {}\n",
             words::grouped(mode.lost.p99),
             " ".repeat(column),
             mode_name(mode, result),
-            words::grouped(mode.entries_per_s),
+            speed_words(mode, "/s"),
         ));
     }
     text
@@ -415,7 +427,7 @@ fn findings_text(findings: &[Finding], paint: Paint) -> String {
             "{label} {} {}{place}   {} ({})\n",
             finding.code,
             words::escaped(&finding.message),
-            words::count(finding.count, "image", "images"),
+            words::count(finding.count, "disk state", "disk states"),
             finding.mode
         ));
         text.extend(finding.details.iter().map(|line| format!("  {}\n", words::escaped(line))));

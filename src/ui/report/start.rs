@@ -103,7 +103,7 @@ impl VerdictWithStart {
     }
 }
 
-pub(crate) fn text(start: &Start, paint: Paint) -> String {
+pub(crate) fn text(start: &Start, is_verbose: bool, paint: Paint) -> String {
     let mut server = start.server.unwrap_or("the program").to_owned();
     server.extend(start.directory.as_ref().map(|dir| format!(" on {}", words::path(dir))));
     let answer = match (start.answer, start.starts) {
@@ -125,6 +125,11 @@ pub(crate) fn text(start: &Start, paint: Paint) -> String {
     let reason = start.reason.as_deref().map(words::escaped_except_backslashes);
     let reason = reason.map_or(String::new(), |reason| format!(" ({reason})"));
     let mut text = detail("start", &(answer + &reason));
+    if !is_verbose {
+        let own = start.own_not_checked();
+        return text
+            + &if own.is_empty() { String::new() } else { detail("unchecked", &own.join("; ")) };
+    }
     for (at, what) in start.not_checked.iter().enumerate() {
         text += &detail(if at == 0 { "unchecked" } else { "" }, what);
     }

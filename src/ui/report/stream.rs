@@ -13,6 +13,7 @@ use crate::inspect::{
     RecordItem, RecordLine, SnapshotLine, Status, json_escaped,
 };
 use crate::model::{EntryKind, Finding, Findings, Place};
+use crate::store::servers::decoders::Decoder;
 use crate::ui::report::Advised;
 use crate::ui::report::output::{Output, Pipe, Stopped, tell};
 use crate::ui::report::table::StreamingTable;
@@ -63,6 +64,8 @@ struct Text {
     paint: Paint,
     /// Texts to highlight, escaped like the payloads in which they are found.
     highlighted: Vec<String>,
+    /// For the column with each command's request.
+    decoder: Option<&'static Decoder>,
 }
 
 impl Stream {
@@ -72,7 +75,7 @@ impl Stream {
             Form::Text => {
                 let columns = StreamingTable::new(&headings(items, with_group));
                 let highlighted = Vec::new();
-                Writer::Text(Text { columns, items, with_group, paint, highlighted })
+                Writer::Text(Text { columns, items, with_group, paint, highlighted, decoder: None })
             }
             Form::Jsonl => Writer::Jsonl,
             Form::Csv => {
@@ -90,6 +93,16 @@ impl Stream {
             // Decoded payloads are shown as JSON, which escapes some characters.
             let forms = wanted.flat_map(|text| [text.clone(), json_escaped(text)]);
             text.highlighted = forms.map(|text| words::escaped_except_backslashes(&text)).collect();
+        }
+    }
+
+    /// Ends each line of the text form with the entry's request. The entries must come with their bytes,
+    /// as in [`PayloadMode::Base64`].
+    pub(crate) fn show_requests(&mut self, decoder: &'static Decoder) {
+        if let Writer::Text(text) = &mut self.writer {
+            let mut headings = headings(text.items, text.with_group);
+            headings.push(("request", 0));
+            (text.columns, text.decoder) = (StreamingTable::new(&headings), Some(decoder));
         }
     }
 
@@ -303,6 +316,7 @@ fn place_column_width(source: &Source) -> usize {
 
 fn entry_cells(entry: &EntryLine, text: &Text) -> Vec<String> {
     let mut cells = cells(entry, &ENTRY_COLUMNS, text);
+    cells.extend(text.decoder.map(|decoder| request_text(entry, decoder).unwrap_or_default()));
     if let Items::Entries(payload) = text.items
         && payload != PayloadMode::None
     {
@@ -318,6 +332,13 @@ fn entry_cells(entry: &EntryLine, text: &Text) -> Vec<String> {
         });
     }
     cells
+}
+
+fn request_text(entry: &EntryLine, decoder: &Decoder) -> Option<String> {
+    // An entry with extensions may be one piece of a large command.
+    let is_command = entry.kind == EntryKind::Command && entry.extensions_bytes == 0;
+    let Base64(bytes) = entry.payload.data_b64.as_ref().filter(|_| is_command)?.as_ref()?;
+    Some(words::escaped(&decoder.headline(bytes)?.to_string()))
 }
 
 /// Highlights every occurrence of `texts` in `data`.

@@ -51,6 +51,16 @@ pub struct StoreVerdict {
     pub error: Option<ErrorNote>,
 }
 
+/// How much a verdict says.
+#[derive(Clone, Copy)]
+pub(crate) enum Length {
+    /// No counts of pages. A sound store gets only as many infos as fit into so many lines.
+    Brief(usize),
+    Full {
+        elapsed_ms: u64,
+    },
+}
+
 impl StoreVerdict {
     /// The verdict on a store that was verified.
     pub fn of_store(verdict: verify::Verdict) -> StoreVerdict {
@@ -106,7 +116,7 @@ impl StoreVerdict {
 
     /// The verdict as text, with the findings; `elapsed_ms` is how long this PATH took.
     pub fn text(&self, found: &Findings, elapsed_ms: u64, paint: Paint) -> String {
-        self.text_with("", found, elapsed_ms, paint)
+        self.text_with("", found, Length::Full { elapsed_ms }, paint)
     }
 
     /// Like [`StoreVerdict::text`], with more `lines` before the findings.
@@ -114,9 +124,10 @@ impl StoreVerdict {
         &self,
         lines: &str,
         found: &Findings,
-        elapsed_ms: u64,
+        length: Length,
         paint: Paint,
     ) -> String {
+        let is_brief = matches!(length, Length::Brief(_));
         let format = self.format.as_ref().map_or(String::new(), |format| format!("   {format}"));
         let path = paint.strong(words::escaped_except_backslashes(&self.path));
         let is_store_unchecked =
@@ -127,10 +138,11 @@ impl StoreVerdict {
             }
             _ => answer(found, paint),
         };
-        let mut text = format!("{path}{format}   {answer}\n");
+        let head = format!("{path}{format}   {answer}");
+        let mut text = "\n".to_owned();
         if self.error.is_some() {
             text.push_str("  because of this damage, nothing else can be read\n");
-            return text + lines + &findings::text(found, paint);
+            return head + &text + lines + &findings::text(found, paint);
         }
         let count = |(plural, number): (&String, &u64)| {
             let singular = match (plural.strip_suffix("ies"), plural.strip_suffix("ches")) {
@@ -154,7 +166,14 @@ impl StoreVerdict {
         };
         let checked = words::size(self.checked_bytes);
         let mut line = |label: &str, value: &str| text.push_str(&detail(label, value));
-        line("contents", &format!("{counts}; {checked} verified{level_note}{checksum_note}"));
+        let mut notes = format!("{level_note}{checksum_note}");
+        let has_entries = self.groups > 0 || !self.format.as_deref().is_some_and(has_no_entries);
+        if !is_brief || !has_entries || self.recorded.is_some() {
+            line(
+                "contents",
+                &format!("{counts}; {checked} verified{}", std::mem::take(&mut notes)),
+            );
+        }
         if let Some(foreign) = &self.foreign {
             line("archive", &words::escaped_except_backslashes(foreign));
         }
@@ -163,19 +182,42 @@ impl StoreVerdict {
             Some(_) if is_store_unchecked => {}
             Some(recorded) => line("store", &recorded_verdict_text(recorded)),
             // Nothing is known about the entries in an archive without a manifest.
-            None if self.groups == 0 && self.format.as_deref().is_some_and(has_no_entries) => {}
+            None if !has_entries => {}
             None => {
                 let entries = words::count(self.entries, "entry", "entries");
                 let groups = words::count(self.groups, "group", "groups");
                 let payload = words::size(self.payload_bytes);
-                line("entries", &format!("{entries} of {groups}, {payload} of payload"));
+                line("entries", &format!("{entries} of {groups}, {payload} of payload{notes}"));
             }
         }
         if self.torn_bytes > 0 {
             line("torn tail", &words::size(self.torn_bytes));
         }
-        let elapsed = paint.faint(format!("in {}", words::duration(elapsed_ms)));
-        text + lines + &findings::text(found, paint) + &format!("  {elapsed}\n")
+        text += lines;
+        match length {
+            Length::Brief(lines_max) if found.is_sound() => {
+                let room = lines_max.saturating_sub(text.lines().count());
+                let infos: Vec<String> = found
+                    .iter()
+                    .take(room)
+                    .map(|it| findings::lines_of(it, Paint { width: None, ..paint }))
+                    .collect();
+                text.extend(infos.iter().filter_map(|info| info.split_inclusive('\n').next()));
+                let more = if found.total() > infos.len() as u64
+                    || infos.iter().any(|it| it.lines().count() > 1)
+                {
+                    " (-v shows all)"
+                } else {
+                    ""
+                };
+                head + more + &text
+            }
+            Length::Brief(_) => head + &text + &findings::text(found, paint),
+            Length::Full { elapsed_ms } => {
+                let elapsed = paint.faint(format!("in {}", words::duration(elapsed_ms)));
+                head + &text + &findings::text(found, paint) + &format!("  {elapsed}\n")
+            }
+        }
     }
 }
 

@@ -10,6 +10,18 @@ use crate::store::servers::Recovers;
 pub type Address = (String, String);
 
 impl Comparison {
+    /// A recovery would give every node the state of one, and the logs do not show which is right.
+    pub(crate) fn refuse_different_states(&self) -> Result<(), Refusal> {
+        let Some(finding) = self.outcome.findings.iter().find(|it| it.code == Rule::STATES_DIFFER)
+        else {
+            return Ok(());
+        };
+        let paths: Vec<&str> =
+            self.outcome.cluster.nodes.iter().map(|node| node.path.as_str()).collect();
+        let why = format!("{finding}. Leave the node with the wrong data out of the command");
+        Err(Refusal::Doubtful { path: paths.join(", "), why })
+    }
+
     /// The node with the most complete log, whether or not the nodes can elect a leader as they are.
     ///
     /// # Errors
@@ -17,6 +29,7 @@ impl Comparison {
     pub fn node_to_move(&self) -> Result<(&GroupVerdict, &NodeView), Refusal> {
         let cluster = &self.outcome.cluster;
         let verdict = one_history(cluster)?;
+        self.refuse_different_states()?;
         // An address that does not fit is what this mends.
         let mut obstacles =
             self.obstacles.iter().filter(|it| Rule::from(it.1.code) != Rule::DOUBTFUL_MEMBERS);

@@ -15,6 +15,9 @@ use crate::store::servers::decoders::{Decoder, Trail};
 use crate::store::servers::{owner_of_keys, owner_of_requests};
 use crate::store::{HeadPiece, Located, Store};
 
+/// A search sees at least one of so many entries, so that it shows progress and can be stopped.
+const SIFTED_MAX: u64 = 256;
+
 /// Streams entries, group by group, in index order. `visit` may end the stream.
 ///
 /// # Errors
@@ -43,11 +46,33 @@ pub fn show_entries(
             break;
         }
         stream.decoding = decoding_of(store, &group, options);
+        let (search, decoding) =
+            (options.filter.text.as_deref().map(RawSearch::new), stream.decoding);
+        let keep = |index: LogIndex, kind, payload: &[u8]| {
+            index.0.is_multiple_of(SIFTED_MAX)
+                || search.as_ref().is_none_or(|it| it.may_match(decoding, kind, payload))
+        };
+        let can_sift = search.is_some() && decoding.0.is_none();
+        let sifted = can_sift.then(|| store.sifted(&group, range.indexes, &keep)).flatten();
+        let (is_sifted, mut previous) = (sifted.is_some(), None);
         std::thread::scope(|scope| {
-            for located in read_ahead(scope, store.entries(&group, range.indexes)?) {
+            let (mut ahead, mut sifted) = (None, sifted);
+            let entries: &mut dyn Iterator<Item = _> = match &mut sifted {
+                Some(sifted) => sifted,
+                None => ahead.insert(read_ahead(scope, store.entries(&group, range.indexes)?)),
+            };
+            for located in entries {
                 flow = match located {
                     Ok(located) => {
-                        meter.entry(located.entry.payload_bytes().len() as u64, observer)?;
+                        let index = located.entry.index.0;
+                        let before = previous.replace(index).filter(|_| is_sifted);
+                        let count =
+                            before.map_or(1, |before| index.saturating_sub(before).min(SIFTED_MAX));
+                        meter.entries(
+                            EntryCount(count),
+                            count * located.entry.payload_bytes().len() as u64,
+                            observer,
+                        )?;
                         stream.withheld_bytes = store.withheld_bytes(located.entry.index);
                         stream.entry(&group, located, range.terms)
                     }
@@ -211,6 +236,13 @@ pub(super) fn decoding_of(store: &dyn Store, group: &GroupId, options: &EntryQue
         is_for_people.then(|| owner_of_requests(store, group))?.and_then(|server| server.decoder)
     };
     (program.or_else(of_state).or_else(guessed), memberships(&state, store.profile()).dialect)
+}
+
+/// The decoder of the commands that `query` selects, if their program is known.
+#[doc(hidden)]
+pub fn decoder_for(store: &dyn Store, query: &EntryQuery) -> Option<&'static Decoder> {
+    let group = query.group.clone().or_else(|| store.groups().ok()?.into_iter().next())?;
+    decoding_of(store, &group, &EntryQuery { payload: PayloadMode::Readable, ..query.clone() }).0
 }
 
 impl<'v> Stream<'v> {

@@ -15,6 +15,8 @@ use crate::model::{Code, EntryKind, Fault, Findings, GroupId, Selection, Severit
 use crate::node::{Identity, describe_group};
 use crate::store::{Format, Owner, Store, StoreError};
 
+#[doc(hidden)]
+pub use entries::decoder_for;
 pub use entries::show_entries;
 pub use filter::Filter;
 #[doc(hidden)]

@@ -31,6 +31,7 @@ pub(super) struct Chain<'s> {
     states: Vec<&'s State>,
     /// Those of which no entry shows that.
     unlinked: Vec<&'s State>,
+    bases: &'s [Supply],
 }
 
 fn entries_of(
@@ -75,6 +76,7 @@ impl<'s> Chain<'s> {
             links: links.collect(),
             states: node.states.iter().collect(),
             unlinked: Vec::new(),
+            bases,
         };
         let mut bases: Vec<&Supply> = bases.iter().collect();
         bases.sort_by_key(|base| std::cmp::Reverse(base.last()));
@@ -331,18 +333,30 @@ impl<'s> Chain<'s> {
             usable.rev().max_by_key(|it| it.index)
         };
         chosen.ok_or_else(|| {
+            let has_last = |base: &&Supply| {
+                base.parts.iter().any(|(first, end)| (*first..=*end).contains(&last))
+            };
+            if let Some(base) = self.bases.iter().find(has_last).filter(|_| !self.has(last)) {
+                return Refusal::Apart(base.name.clone());
+            }
+            let exact = self
+                .unlinked
+                .iter()
+                .find(|state| state.index == last)
+                .and_then(|it| it.files.as_ref());
+            if let Some(files) = exact {
+                return Refusal::IsState(files.source.clone());
+            }
             let early = self.states.iter().chain(&self.unlinked).copied().filter(is_early);
-            let with_gap =
-                early.filter(|it| it.files.is_some()).max_by_key(|it| it.index).and_then(|state| {
-                    let first = self.first_missing_after(state.needs_after);
-                    let missing =
-                        IndexRange::new(LogIndex(first.min(after.max(1))), LogIndex(after))?;
-                    Some(Refusal::Missing {
-                        from: state.files.as_ref()?.source.clone(),
-                        index: LogIndex(state.index),
-                        missing,
-                    })
-                });
+            let with_gap = early.max_by_key(|it| it.index).and_then(|state| {
+                let first = self.first_missing_after(state.needs_after);
+                let missing = IndexRange::new(LogIndex(first.min(after.max(1))), LogIndex(after))?;
+                Some(Refusal::Missing {
+                    from: state.files.as_ref().map_or(&self.node.name, |it| &it.source).clone(),
+                    index: LogIndex(state.needs_after),
+                    missing,
+                })
+            });
             with_gap.unwrap_or(Refusal::NoState { index: LogIndex(cut), earliest: self.earliest() })
         })
     }

@@ -9,7 +9,7 @@ use crate::copy::BatchWriter;
 use crate::event::{EntryCount, Meter, Observer, Phase};
 use crate::model::bytes::first_nonzero;
 use crate::model::{Entry, Findings, GroupId, IoError, LogState, Server, Suffrage};
-use crate::node::{EntryVisitor, NodeState, Reader};
+use crate::node::{EntryVisitor, Evidence, NodeState, Reader};
 use crate::rewind::member::Member;
 use crate::rewind::supply::{Files, Kind};
 use crate::rewind::{Error, Plan, Refusal, are_inherited, saved};
@@ -39,6 +39,11 @@ impl Directory {
             lists.flat_map(|it| &it.servers).chain(&plan.state.members).collect();
         let current = node.logs.first().and_then(|log| log.last_known_membership());
         let ids = || current.iter().flat_map(|it| &it.servers).map(|it| it.id.clone()).collect();
+        let is_fixed = plan.server.id_file.is_some_and(|file| !file.can_be_configured);
+        let fixed = node.identity.as_ref().filter(|it| is_fixed && it.evidence == Evidence::Files);
+        if let Some(own) = fixed.filter(|own| member.is_some_and(|it| it != own.id)) {
+            return Err(Refusal::OtherMember(own.id.clone()));
+        }
         let id = member.or(node.identity.as_ref().map(|identity| identity.id.as_str()));
         let id = id.ok_or_else(|| Refusal::UnknownMember(ids()))?;
         // A lone voter never dials its own address, so under a new id any address will do.
@@ -232,6 +237,10 @@ fn carry_over(
     observer: &mut dyn Observer,
 ) -> Result<(), Error> {
     let (from, Some(undo)) = (plan.node().fs.as_ref(), plan.server.undo) else { return Ok(()) };
+    let [old, new] = [store, log].map(|log| plan.server.peers_dir(log).join("peers.json"));
+    if plan.skipped.is_some() && from.metadata(&old).is_ok() {
+        copy_tree((from, &old), (fs, &new), observer)?;
+    }
     for name in undo.carried.iter().chain(undo.peer_lists) {
         let [old, new] = [store, log].map(|log| parent_of(log).with_file_name(name));
         let is_forgotten = plan.skipped.is_none() && undo.peer_lists.contains(name);

@@ -155,7 +155,7 @@ impl Request {
         rewound.steps = procedures::steps(&plan, target.path(), rewound.member.as_deref());
         let partial = PartialTarget::directory(target)?;
         directory.write(&plan, (fs, partial.path()), observer)?;
-        rewound.findings = directory.check(&plan, (fs, partial.path()), clock, observer)?;
+        rewound.findings.merge(directory.check(&plan, (fs, partial.path()), clock, observer)?);
         directory::hand_over(&plan, fs.as_ref(), partial.path())?;
         rewound.out = Some(partial.seal(0, 0)?.publish()?.to_string_lossy().into_owned());
         Ok(rewound)
@@ -177,6 +177,9 @@ impl Request {
             return Err(Refusal::BeyondLog { index: LogIndex(cut), last: LogIndex(end) }.into());
         }
         if let Some(index) = skipped {
+            if let Some(damage) = chain.node.damage.iter().find(|it| it.is_error()) {
+                return Err(Refusal::Damaged(damage.to_string()).into());
+            }
             let kind = chain.entry(cut)?.map(|entry| entry.kind);
             if let Some(kind) = kind.filter(|kind| *kind != EntryKind::Command) {
                 return Err(Refusal::NoCommand { index, kind }.into());

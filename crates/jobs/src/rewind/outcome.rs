@@ -8,7 +8,7 @@ use serde::Serialize;
 use crate::event::{Meter, Observer, Phase, Stopped};
 use crate::inspect::UtcTime;
 use crate::model::remedy::ProcedureStep;
-use crate::model::{EntryKind, Findings, IndexRange, IoError, LogIndex};
+use crate::model::{EntryKind, Finding, Findings, IndexRange, IoError, LogIndex, Severity};
 use crate::rewind::Plan;
 use crate::store::servers::{listed, names};
 use crate::store::{OpenError, StoreError};
@@ -16,6 +16,7 @@ use crate::{backup, live};
 
 /// So many of the entries that are left out are listed.
 const LISTED_MAX: usize = 1_000;
+const DAMAGE_MAX: usize = 5;
 const KEYS_MAX: usize = 64;
 
 /// The `result` object in the JSON output of `rewind`.
@@ -44,7 +45,7 @@ pub struct Rewound {
     pub left_out_range: Option<IndexRange>,
     /// The first 1,000 of them that can be read.
     pub left_out: Vec<LeftOut>,
-    /// What `verify` finds in the new directory.
+    /// Damage in the log of the node, and what `verify` finds in the new directory.
     #[serde(skip)]
     pub findings: Findings,
     /// How to start the node, and how the data comes back.
@@ -79,7 +80,9 @@ impl Rewound {
         {
             let entry = entry?;
             meter.entry(entry.payload_bytes().len() as u64, observer)?;
-            let decoder = server.decoder.filter(|_| entry.kind == EntryKind::Command);
+            let decoder = server.decoder.filter(|_| {
+                entry.kind == EntryKind::Command && entry.extensions_bytes().is_empty()
+            });
             let headline = decoder.and_then(|it| it.headline(entry.payload_bytes()));
             let (request, mut keys) = headline
                 .map_or((entry.kind.as_str().to_owned(), Vec::new()), |it| (it.request, it.keys));
@@ -88,6 +91,13 @@ impl Rewound {
             left_out.push(LeftOut { index: entry.index, appended_at, request, keys });
         }
         meter.finish(observer)?;
+        // Only a copy that reaches the end of the log can lack what the damage has taken.
+        let severity = if last == chain.node.last() { Severity::Warning } else { Severity::Info };
+        let inherited = |finding: &Finding| {
+            let mut finding = finding.clone();
+            (finding.severity, finding.advice) = (severity, None);
+            finding
+        };
         Ok(Rewound {
             out: None,
             server: server.id,
@@ -103,7 +113,7 @@ impl Rewound {
             every_index_from: chain.every_index_from(),
             left_out_range: range,
             left_out,
-            findings: Findings::default(),
+            findings: chain.node.damage.iter().take(DAMAGE_MAX).map(inherited).collect(),
             steps: Vec::new(),
         })
     }
@@ -162,10 +172,18 @@ pub enum Refusal {
         earliest.map_or(String::new(), |it| format!(". The earliest index that can be reached is {it}"))
     )]
     NoState { index: LogIndex, earliest: Option<LogIndex> },
-    #[error("the state in {} ends at entry {index}, but no log has {} after it", from.display(), missing.words())]
+    #[error("the state in {} needs the entries after {index}, but no log has {}", from.display(), missing.words())]
     Missing { from: PathBuf, index: LogIndex, missing: IndexRange },
     #[error("{} is not of this log's history: {why}", base.display())]
     Foreign { base: PathBuf, why: String },
+    #[error("{} has that entry, but its log does not reach this one, so nothing shows that they have one history", .0.display())]
+    Apart(PathBuf),
+    #[error("{} is that state already, and no log reaches it", .0.display())]
+    IsState(PathBuf),
+    #[error("the log is damaged, so a copy would lack entries: {0}")]
+    Damaged(String),
+    #[error("the files of this node say that it is {0}")]
+    OtherMember(String),
     #[error("the entries of this log have no times")]
     NoTimes,
     #[error(

@@ -8,6 +8,7 @@ use crate::event::Observer;
 use crate::model::{
     EntryKind, Finding, GroupId, HeadRun, LogIndex, LogState, Server, SnapshotNote, Term,
 };
+use crate::model::{IndexRange, Rule, Severity};
 use crate::node::{NodeState, check_snapshots, watching};
 use crate::rewind::{Error, Refusal, Request, saved};
 use crate::store::etcd_wal::SavedStore;
@@ -22,6 +23,16 @@ use crate::vfs::{Clock, Fs, parent_of};
 const PARTS_MAX: usize = 1_000;
 /// A cluster changes its members a few times a year.
 const CHANGES_MAX: usize = 4_096;
+
+const DAMAGE: [Rule; 7] = [
+    Rule::HOLE,
+    Rule::COMMIT_BEYOND_LOG,
+    Rule::TORN_WRITE,
+    Rule::DAMAGE,
+    Rule::DAMAGED_DATABASE,
+    Rule::OLDER_COMMIT,
+    Rule::MISSING_FILES,
+];
 
 /// A state from which a server can start.
 pub(super) struct State {
@@ -70,6 +81,8 @@ pub(super) struct Supply {
     pub reach: Reach,
     /// The last entry in its newest state, sound or not.
     pub applied: Option<u64>,
+    /// The findings that say that its log may lack entries.
+    pub damage: Vec<Finding>,
     /// The sound ones.
     pub states: Vec<State>,
 }
@@ -83,7 +96,8 @@ impl Supply {
         observer: &mut dyn Observer,
     ) -> Result<Supply, Error> {
         let unopened = |error| Error::Source(name.to_owned(), Box::new(error));
-        let (is_backup, log, saved, parts, changes, reach, applied, states) = Default::default();
+        let (is_backup, log, saved, parts, changes, reach, applied, damage, states) =
+            Default::default();
         let (name, mut path) = (name.to_owned(), name.to_owned());
         let mut supply = Supply {
             name,
@@ -95,6 +109,7 @@ impl Supply {
             changes,
             reach,
             applied,
+            damage,
             states,
         };
         match recognise(fs, &path, &request.open) {
@@ -163,12 +178,19 @@ impl Supply {
             (Some(snapshots), _) => self.add_snapshots(snapshots, &findings),
             (None, _) => {}
         }
-        self.reach = opened.store.reach_back().unwrap_or_default();
-        for piece in opened
-            .store
-            .head_runs(&GroupId::Unnamed, crate::model::IndexRange::ALL)
+        let is_in_log =
+            |it: &Finding| it.file().is_none_or(|file| file.starts_with(&opened.description.store));
+        let is_unreadable = |it: &Finding| {
+            it.code == Rule::UNDECODABLE && node.logs.iter().any(|log| log.is_damaged)
+        };
+        let is_damage = |it: &Finding| DAMAGE.contains(&it.code) || is_unreadable(it);
+        self.damage = findings
             .into_iter()
-            .flatten()
+            .filter(|it| it.severity > Severity::Info && is_damage(it) && is_in_log(it))
+            .collect();
+        self.reach = opened.store.reach_back().unwrap_or_default();
+        for piece in
+            opened.store.head_runs(&GroupId::Unnamed, IndexRange::ALL).into_iter().flatten()
         {
             match piece {
                 Ok(HeadPiece::Run(run)) => self.add_run(&run),
@@ -230,9 +252,7 @@ impl Supply {
         let LogState { snapshot, compacted, .. } = opened.store.state(&GroupId::Unnamed)?;
         let needs_after = compacted.map_or(0, |id| id.index.0);
         self.applied = opened.store.applied().map(|index| index.0);
-        let is_doubted = |it: &Finding| {
-            it.severity > crate::model::Severity::Info && it.code != crate::model::Rule::ALARM
-        };
+        let is_doubted = |it: &Finding| it.severity > Severity::Info && it.code != Rule::ALARM;
         let is_sound = !findings.iter().any(|it| it.file() == Some(&path) && is_doubted(it));
         if let Some(index) = self.applied.filter(|applied| is_sound && *applied >= needs_after) {
             let (members, files) =

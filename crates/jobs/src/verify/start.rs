@@ -62,6 +62,9 @@ pub struct Start {
     /// What else must be done before a start, in this order.
     #[serde(skip)]
     pub then: Vec<Advice>,
+    /// Whether `reason` names the first of `not_checked`.
+    #[serde(skip)]
+    is_first_the_reason: bool,
 }
 
 /// One thing that speaks against a start.
@@ -72,6 +75,13 @@ struct Doubt {
 }
 
 impl Start {
+    /// [`Start::not_checked`] without what holds for every server, or is the reason already.
+    #[doc(hidden)]
+    pub fn own_not_checked(&self) -> &[&'static str] {
+        let own = self.not_checked.strip_suffix(&NEVER_CHECKED).unwrap_or(&self.not_checked);
+        own.get(usize::from(self.is_first_the_reason)..).unwrap_or_default()
+    }
+
     /// The answer for a node that was read, or of which only a part was. `None` if a log was named
     /// without its directory. `now_unix_s` is the time, if the directory is on a real disk.
     pub(crate) fn of_node(
@@ -190,6 +200,7 @@ impl Start {
             caveat: "",
             advice: None,
             then: Vec::new(),
+            is_first_the_reason: false,
         }
     }
 
@@ -241,6 +252,8 @@ impl Start {
             },
             advice: plan.next(),
             then: plan.collect(),
+            is_first_the_reason: !unread.is_empty()
+                && worst.is_some_and(|it| it.effect == Effect::Unknown),
         }
     }
 }

@@ -27,4 +27,4 @@ pub use opening::{OpeningStep, OpeningWatch, unwatched};
 pub use options::{OpenOptions, Reading, SinkOptions};
 pub use profile::{HASHICORP_MEMBERSHIPS, Holds, Profile, VoteForm};
 pub use record::{Record, RecordChecksum, RecordRaftState, RecordScan, RecordStatus};
-pub use store::{GroupSnapshot, LogSource, Reach, Space, Store, StoreFile};
+pub use store::{GroupSnapshot, LogSource, Reach, Sieve, Space, Store, StoreFile};

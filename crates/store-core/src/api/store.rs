@@ -127,6 +127,16 @@ pub trait Store: LogSource + RecordScan {
     fn unfinished_from(&self, _group: &GroupId) -> Option<LogIndex> {
         None
     }
+    /// The entries that `keep` accepts, and all errors. `None` unless that is quicker than to read all.
+    #[doc(hidden)]
+    fn sifted<'s>(
+        &'s self,
+        _group: &GroupId,
+        _range: IndexRange,
+        _keep: Sieve<'s>,
+    ) -> Option<Entries<'s>> {
+        None
+    }
     /// If an entry is encrypted or damaged, [`LogSource::entries`] may omit its payload. This
     /// method returns the length of the omitted payload. Returns `None` if the unnamed group has no
     /// such entry at this index.
@@ -242,6 +252,10 @@ pub struct StoreFile {
     /// The file size.
     pub size_bytes: u64,
 }
+
+/// Decides by its index, kind and payload whether an entry is wanted.
+#[doc(hidden)]
+pub type Sieve<'s> = &'s (dyn Fn(LogIndex, raftlog_model::EntryKind, &[u8]) -> bool + Sync);
 
 /// What [`Store::reach_back`] knows of the earlier entries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -197,7 +197,7 @@ pub trait Server: Sync {
     }
 
     fn unread(&self) -> &'static [&'static str] {
-        &["the start itself: no drill runs this server"]
+        &["the start itself: it was never tried on the real server"]
     }
 
     fn unread_files(&self) -> &'static [(&'static str, &'static str)] {

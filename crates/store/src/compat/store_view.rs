@@ -3,6 +3,7 @@
 
 use std::ops::ControlFlow;
 
+use crate::api::Sieve;
 use crate::api::follow::Follow;
 use crate::api::{
     Checked, Entries, Examined, Format, GroupSnapshot, HeadRuns, Heads, Level, LogSource, Profile,
@@ -115,6 +116,15 @@ impl Store for StoreView {
 
     fn unfinished_from(&self, group: &GroupId) -> Option<LogIndex> {
         self.store.unfinished_from(group)
+    }
+
+    fn sifted<'s>(
+        &'s self,
+        group: &GroupId,
+        range: IndexRange,
+        keep: Sieve<'s>,
+    ) -> Option<Entries<'s>> {
+        self.store.sifted(group, range, keep)
     }
 
     fn withheld_bytes(&self, index: LogIndex) -> Option<u64> {

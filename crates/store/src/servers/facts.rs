@@ -294,7 +294,7 @@ impl Facts {
         needs_free_bytes: 1 << 20,
         valid_until: None,
         when_empty: "it founds a new cluster, or waits for a leader",
-        unread: &["the start itself: no drill runs this server"],
+        unread: &["the start itself: it was never tried on the real server"],
         unread_files: &[],
         harmless: &[],
         id_file: None,

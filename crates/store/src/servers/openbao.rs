@@ -53,7 +53,8 @@ static FACTS: Facts = Facts {
         beware: Some(REVOKES_LEASES),
         take_back: [
             "`bao kv get PATH` on the copy, and `bao kv put PATH` on the cluster",
-            "`bao operator raft snapshot save back.snap` on the copy, and `bao operator raft snapshot restore \
+            "`bao operator raft snapshot save back.snap` on the copy; then stop the copy, or the standbys \
+             leave the cluster; and `bao operator raft snapshot restore \
              back.snap` on the cluster",
         ],
         has_loose_snapshots: false,

@@ -306,12 +306,14 @@ pub struct Objection {
     pub keep_only: Option<Vec<String>>,
     /// Whether it explains why the logs differ, in a way that Raft cannot resolve.
     pub explains_conflict: bool,
+    /// The path of a node that must not lead, although its log would allow it.
+    pub unfit: Option<String>,
 }
 
 impl Objection {
     /// One that changes nothing about who may lead.
     pub fn of(finding: Finding) -> Objection {
-        Objection { finding, keep_only: None, explains_conflict: false }
+        Objection { finding, keep_only: None, explains_conflict: false, unfit: None }
     }
 }
 

@@ -80,7 +80,8 @@ static FACTS: Facts = Facts {
         beware: Some(REVOKES_LEASES),
         take_back: [
             "`vault kv get PATH` on the copy, and `vault kv put PATH` on the cluster",
-            "`vault operator raft snapshot save back.snap` on the copy, and `vault operator raft snapshot restore \
+            "`vault operator raft snapshot save back.snap` on the copy; then stop the copy, or the standbys \
+             leave the cluster; and `vault operator raft snapshot restore \
              back.snap` on the cluster",
         ],
         has_loose_snapshots: false,

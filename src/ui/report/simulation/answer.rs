@@ -6,7 +6,7 @@ use crate::model::Severity;
 use crate::simulate::oracle::AckStage;
 use crate::simulate::{Bound, ModeResult, Outcome, Simulated};
 use crate::ui::report::simulation::{
-    clusters, flush_words, is_raft_fastlog, mode_name, stopped_note,
+    clusters, flush_words, is_raft_fastlog, mode_name, speed_words, stopped_note,
 };
 use crate::ui::report::table::Grid;
 use crate::ui::report::{Paint, words};
@@ -30,8 +30,13 @@ fn may_not_load(mode: &ModeResult, result: &Simulated) -> bool {
 pub fn table(result: &Simulated, each_mode: bool) -> Grid {
     // Levels are numbers and are right-aligned. Mode names are left-aligned.
     let level = if each_mode { "level" } else { ">level" };
-    let headings =
-        [level, "a power cut may lose", "a kill may lose", "may vote twice", ">entries/s"];
+    let headings = [
+        level,
+        "a power cut may lose",
+        "a kill may lose",
+        "may vote twice",
+        ">entries/s, simulated disk",
+    ];
     let mut grid = Grid::new(&headings).compact();
     for mode in shown_modes(result, each_mode) {
         let loss = |bound| loss_words(bound, mode, result.workload.busiest_second);
@@ -43,7 +48,7 @@ pub fn table(result: &Simulated, each_mode: bool) -> Grid {
             },
             loss(&mode.promise.kill),
             if mode.lost_votes_or_terms > 0 { "yes" } else { "no" }.to_owned(),
-            words::grouped(mode.entries_per_s),
+            speed_words(mode, ""),
         ]);
     }
     grid

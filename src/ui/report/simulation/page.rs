@@ -66,13 +66,13 @@ fn list(items: impl Iterator<Item = String>) -> String {
 fn loss_and_speed(result: &Simulated) -> String {
     let bar = |mode: &ModeResult| {
         let lost = words::count(mode.lost.p99, "entry", "entries");
-        let figure = format!("{lost} lost, {}/s", words::grouped(mode.entries_per_s));
+        let figure = format!("{lost} lost, {}", super::speed_words(mode, "/s"));
         bar(mode_name(mode, result), figure, (mode.entries_per_s.max(1) as f64).ln())
     };
     let modes: Vec<Bar> = modes_by_loss(result).into_iter().map(bar).collect();
     let chart = bars("Speed of each mode", None, &modes);
     format!(
-        "<p>Modes further down lose more in a power cut. A longer bar means a faster mode, \
+        "<p>Modes further down lose more in a power cut. A longer bar means a faster mode on the simulated disk, \
          on a logarithmic scale: compare the figures, not the lengths.</p>\n\
          {chart}"
     )
@@ -97,20 +97,20 @@ fn mode_table(result: &Simulated) -> String {
         "mode",
         "profile",
         ">points",
-        ">images",
+        ">states",
         ">recovered",
         "lost min / p50 / p99 / max",
         ">window ms",
         "may lose",
         ">groups hit",
-        ">entries/s",
+        ">entries/s, simulated disk",
         "promise kept",
     ]);
     for mode in &result.modes {
         let name = format!("{} {}", mode.strategy, flush_words(mode));
         let mut cells = vec![mode.durability.to_string(), name, mode.profile.to_owned()];
         cells.extend(loss_cells(mode));
-        let speed = words::grouped(mode.entries_per_s);
+        let speed = super::speed_words(mode, "");
         cells.extend([mode.groups_hit.to_string(), speed, promise_cell(mode)]);
         let promise_column = cells.len() - 1;
         grid.row(cells);
@@ -133,7 +133,7 @@ fn finding(finding: &Finding) -> String {
         "{label} {}: {} ({}, {}){command}",
         finding.code,
         escaped(&words::escaped_except_backslashes(&finding.message)),
-        words::count(finding.count, "image", "images"),
+        words::count(finding.count, "disk state", "disk states"),
         escaped(&finding.mode),
     )
 }

@@ -94,6 +94,7 @@ impl Comparison {
     /// # Errors
     /// See [`Refusal`].
     pub fn node_to_keep(&self) -> Result<(&GroupVerdict, &NodeView), Refusal> {
+        self.refuse_different_states()?;
         let verdict = self.outcome.cluster.groups.first();
         // Its members may be encrypted, and then raftlog can only say which log is the newest.
         let newest =

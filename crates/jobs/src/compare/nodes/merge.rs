@@ -80,6 +80,9 @@ pub(super) struct Lane<'n> {
     pub(super) first_difference: Option<LogId>,
     /// The last entry that is followed by one of a lower term.
     pub(super) before_fall: Option<LogId>,
+    /// A no-op in the middle of a term, which this node has yet to apply, and another has only in its
+    /// snapshot. A leader writes its no-op first, so this one may stand for a skipped command.
+    pub(super) lone_noop: Option<LogIndex>,
 }
 
 impl<'n> Lane<'n> {
@@ -311,6 +314,12 @@ impl<'n> LogMerge<'n> {
             let before = lane.last.replace(entry.id());
             lane.before_fall =
                 before.filter(|before| before.term > entry.term).or(lane.before_fall);
+            let is_within_term =
+                before.is_some_and(|it| it.term == entry.term && it.index.next() == Some(index));
+            if entry.kind == EntryKind::Noop && is_within_term && is_covered && !lane.covers(index)
+            {
+                lane.lone_noop = Some(index);
+            }
             lane.continues_snapshot |= lane.snapshot_term_at(index) == Some(entry.term);
             if entry_count > 1 {
                 lane.compared_from.get_or_insert(index);

@@ -1,7 +1,7 @@
 //! Asks the server of a cluster whether its nodes fit together.
 
 use crate::compare::nodes::merge::LogMerge;
-use crate::compare::nodes::procedures::forgotten_skip;
+use crate::compare::nodes::procedures::{doubtful_skip, forgotten_skip};
 use crate::compare::nodes::{ComparedNode, ConflictKind, Outcome};
 use crate::model::GroupId;
 use crate::store::servers::questions::{Objection, Peer, Peers};
@@ -14,6 +14,15 @@ pub(super) fn of(
     let mut objections = of_server(nodes, group, merge);
     objections.extend(merge.skipped.and_then(|(index, skipper, other)| {
         Some(Objection::of(forgotten_skip(index, nodes.get(skipper)?.path, nodes.get(other)?.path)))
+    }));
+    let can_skip =
+        |node: &ComparedNode<'_>| node.content.server.is_some_and(|it| it.undo.is_some());
+    let lanes = || nodes.iter().zip(&merge.lanes);
+    objections.extend(lanes().filter(|(node, _)| can_skip(node)).find_map(|(skipper, lane)| {
+        let index = lane.lone_noop.filter(|_| merge.skipped.is_none())?;
+        let ahead = lanes().filter(|(_, lane)| lane.covered_through >= Some(index));
+        let ahead: Vec<&str> = ahead.map(|(node, _)| node.path).collect();
+        Some(Objection::of(doubtful_skip(index, skipper.path, &ahead.join(" and "))))
     }));
     objections
 }
@@ -40,7 +49,7 @@ fn of_server(nodes: &[ComparedNode<'_>], group: &GroupId, merge: &LogMerge<'_>) 
 }
 
 pub(super) fn apply(
-    Objection { finding, keep_only, explains_conflict }: Objection,
+    Objection { finding, keep_only, explains_conflict, unfit }: Objection,
     outcome: &mut Outcome,
 ) {
     outcome.findings.push(finding);
@@ -50,6 +59,14 @@ pub(super) fn apply(
         for verdict in &mut cluster.groups {
             (verdict.most_complete, verdict.may_lead) = (keep.clone(), Vec::new());
         }
+    }
+    if let Some(path) = unfit {
+        cluster
+            .nodes
+            .iter_mut()
+            .filter(|view| view.path == path)
+            .for_each(|view| view.may_lead = Some(false));
+        cluster.groups.iter_mut().for_each(|verdict| verdict.may_lead.retain(|it| *it != path));
     }
     if explains_conflict {
         let conflicts = cluster.groups.iter_mut().filter_map(|it| it.conflict.as_mut());

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use crate::model::remedy::{Loss, Procedure, Remedy, Word};
-use crate::model::{Finding, LogIndex, Rule};
+use crate::model::{Finding, LogIndex, Rule, Severity};
 use crate::store::quoted_path;
 
 /// The error for a node that still has the command which the node `skipper` has replaced by a no-op.
@@ -23,4 +23,17 @@ pub(super) fn forgotten_skip(index: LogIndex, skipper: &str, forgotten: &str) ->
     Finding::note(Rule::CONFLICTING_ENTRIES, found)
         .at_index(index)
         .with_remedy(Remedy::from(skip.local()))
+}
+
+/// The warning for nodes whose snapshots are `ahead` of an entry that `skipper` seems to have skipped.
+pub(super) fn doubtful_skip(index: LogIndex, skipper: &str, ahead: &str) -> Finding {
+    let found = format!(
+        "{skipper} has a no-op in the middle of a term, as after a skip. The snapshot of {ahead} reaches beyond it, \
+         and so may hold the command"
+    );
+    let text = "Unless the entry was skipped there too, do that with --base before any node starts, or let these nodes join again";
+    let remedy = Procedure::sentence("skip-entry", Loss::OwnCopy, text);
+    let mut finding = Finding::note(Rule::CONFLICTING_ENTRIES, found).at_index(index);
+    finding.severity = Severity::Warning;
+    finding.with_remedy(Remedy::from(remedy))
 }

@@ -12,7 +12,7 @@ use crate::api::follow::{Follow, FollowVisit, PollOutcome};
 use crate::api::{
     Checked, Entries, Format, HeadPiece, HeadRuns, Heads, Level, Located, LocatedHead, LogSource,
     OpeningStep, OpeningWatch, Profile, Record, RecordChecksum, RecordRaftState, RecordScan,
-    RecordStatus, Space, Store, StoreError, StoreFile, describe_group, io_error, unwatched,
+    RecordStatus, Sieve, Space, Store, StoreError, StoreFile, describe_group, io_error, unwatched,
 };
 use crate::formats::embedded::GroupLayout;
 use crate::formats::fastlog::{PROFILE, store_error};
@@ -227,6 +227,17 @@ impl Store for FastLogStore {
     fn follow(&self) -> Option<Box<dyn Follow>> {
         let follower = self.view.follower()?;
         Some(Box::new(FastLogFollow { follower, dir: self.dir.clone() }))
+    }
+
+    fn sifted<'s>(
+        &'s self,
+        group: &GroupId,
+        range: IndexRange,
+        keep: Sieve<'s>,
+    ) -> Option<Entries<'s>> {
+        let to_error = self.error_converter(group).ok()?;
+        let entries = self.view.sifted(group, range, keep);
+        Some(Box::new(entries.map(move |entry| entry.map(located).map_err(&to_error))))
     }
 
     fn history(&self, group: &GroupId) -> Option<IndexRange> {

@@ -318,7 +318,7 @@ fn choose(mut slots: [Slot; 2]) -> Metas {
     let (used, unused) = if used_slot == 0 { (first, second) } else { (second, first) };
     let meta = used.meta().copied().unwrap_or_default();
     let mut faults: Vec<Fault> = unused_meta_fault(&meta, unused).into_iter().collect();
-    faults.extend(used_meta_faults(&meta, used_slot, used));
+    faults.extend(used_meta_faults(&meta, used_slot, used, unused.meta()));
     for (id, slot) in [(0, first), (1, second)] {
         let severity = if slot == used { Severity::Error } else { Severity::Warning };
         // A damaged meta has its own finding.
@@ -377,7 +377,12 @@ fn unused_meta_fault(used: &Meta, slot: &Slot) -> Option<Fault> {
 }
 
 /// Warnings about the meta that is used.
-fn used_meta_faults(meta: &Meta, slot_number: usize, slot: &Slot) -> Vec<Fault> {
+fn used_meta_faults(
+    meta: &Meta,
+    slot_number: usize,
+    slot: &Slot,
+    other: Option<&Meta>,
+) -> Vec<Fault> {
     let mut faults = Vec::new();
     let mut add = |code, kind| {
         faults.push(slot.fault(code, kind).as_severity(Severity::Warning));
@@ -390,7 +395,10 @@ fn used_meta_faults(meta: &Meta, slot_number: usize, slot: &Slot) -> Vec<Fault> 
     let mut field = |what, expected, found| {
         add(Code::DAMAGED_DATABASE, FaultKind::Field { what, expected, found })
     };
-    if meta.transaction % 2 != slot_number as u64 {
+    // The library's own copy of a file has the meta in page 0, and in page 1 the same with a lower number.
+    let lower = Meta { transaction: meta.transaction.wrapping_sub(1), ..*meta };
+    let is_copy = slot_number == 0 && other == Some(&lower);
+    if meta.transaction % 2 != slot_number as u64 && !is_copy {
         let expected = format!("page {}", meta.transaction % 2);
         field("number of the newest meta page", expected, format!("page {slot_number}"));
     }

@@ -262,6 +262,19 @@ impl Database {
 
     /// The row of the newest revision.
     pub fn newest_row(&self) -> Result<Option<Row>, StoreError> {
+        self.newest_with(|_| true)
+    }
+
+    /// The newest row that is no deletion, if the last page has one, and no compaction can have removed
+    /// a newer one.
+    pub fn newest_put(&self) -> Result<Option<Row>, StoreError> {
+        const PUT_KEY_BYTES: usize = 17;
+        let compacted = self.buckets().value("meta", "scheduledCompactRev")?;
+        let compacted = compacted.as_deref().and_then(revision_of);
+        self.newest_with(|key| key.len() == PUT_KEY_BYTES && revision_of(key) >= compacted)
+    }
+
+    fn newest_with(&self, has_key: impl Fn(&[u8]) -> bool) -> Result<Option<Row>, StoreError> {
         let bucket = self.list.iter().find(|bucket| bucket.name == b"key");
         let Some(bucket) = bucket else { return Ok(None) };
         // Start at the last page, which holds the highest revisions.
@@ -269,7 +282,7 @@ impl Database {
         let mut newest = None;
         while let Some(visited) = walk.step() {
             if let Visit::Leaf(leaf) = visited? {
-                let last = leaf.elements().last();
+                let last = leaf.elements().filter(|it| has_key(leaf.slice(&it.key))).last();
                 newest =
                     last.map(|it| (leaf.slice(&it.key).to_vec(), leaf.slice(&it.value).to_vec()));
             }

@@ -256,7 +256,16 @@ impl Member<'_> {
             && !self.log.was_cut()
             && self.has_restored_keys()
             && !self.has_store_of_unknown_log()
-            && self.too_new_entry().is_none_or(|(at, _)| at <= index))
+            && self.too_new_entry().is_none_or(|(at, _)| at <= index)
+            && (self.applied() > 0 && !self.is_damaged || !self.has_snapshot_beyond_log()))
+    }
+
+    /// Whether a `.snap` file shows that the member once had more entries than its log has now. Its
+    /// lost store may have had them too.
+    fn has_snapshot_beyond_log(&self) -> bool {
+        let last =
+            self.log.entries.bounds().map_or(0, |bounds| bounds.last().0).max(self.newest_marker());
+        etcd::list(self.fs, self.snap).is_ok_and(|files| files.iter().any(|file| file.index > last))
     }
 
     /// The finding for a member that passes etcd's own checks, but does not get its data back.
@@ -269,6 +278,18 @@ impl Member<'_> {
                     .to_owned(),
                 Severity::Error,
             ),
+            // etcd 3.5 has started on such a member, and 3.6 has not.
+            (Some((at, version)), _)
+                if at <= self.applied() && self.release < Some(Release(3, 6, 0)) =>
+            {
+                (
+                    format!(
+                        "etcd reads entry {at} again, which sets the cluster's version to {version}. The cluster was \
+                     downgraded since, so etcd may die with \"invalid downgrade\""
+                    ),
+                    Severity::Warning,
+                )
+            }
             (Some((at, version)), _) => (
                 format!(
                     "etcd must apply entry {at} again, which sets the cluster's version to {version}. \

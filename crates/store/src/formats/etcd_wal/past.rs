@@ -81,3 +81,9 @@ fn version_in(request: &[u8]) -> Option<Release> {
 pub fn is_put(request: &[u8]) -> bool {
     bytes_field(request, 4).is_some() && request.first() == Some(&0x22)
 }
+
+/// Whether a request is a transaction that writes a key if its conditions hold.
+pub fn may_put(request: &[u8]) -> bool {
+    let is_put = |field| matches!(field, (2, Field::Bytes(operation)) if bytes_field(operation, 2).is_some());
+    bytes_field(request, 6).is_some_and(|txn| fields(txn).map_while(Result::ok).any(is_put))
+}

@@ -7,7 +7,7 @@ use serde_json::{Map, Value, json};
 
 use crate::api::StoreError;
 use crate::formats::etcd_wal::db::{Database, open_file};
-use crate::formats::etcd_wal::past::is_put;
+use crate::formats::etcd_wal::past::{is_put, may_put};
 use crate::formats::etcd_wal::values::Change;
 use crate::formats::etcd_wal::write::{put_bytes, put_number};
 use raftlog_model::bytes::crc32c_resumed;
@@ -35,7 +35,7 @@ pub fn read_etcdctl_backup(fs: &dyn Fs, path: &Path) -> Result<Option<EtcdctlBac
     if !database.is_etcds()? {
         return Ok(None);
     }
-    let revision = database.newest_row()?;
+    let revision = database.newest_put()?;
     let revision = revision.and_then(|(key, _)| key.first_chunk().copied().map(u64::from_be_bytes));
     let used_bytes = database.used_bytes();
     Ok(Some(EtcdctlBackup { revision, members: database.members, used_bytes }))
@@ -175,7 +175,7 @@ pub(super) fn contradicts(
 ) -> Result<bool, StoreError> {
     let Some((_, value)) = database.newest_row()? else { return Ok(false) };
     let Some(newest) = Change::read(&value).filter(|it| it.revision > 0) else { return Ok(false) };
-    let mut has_writes = false;
+    let (mut has_writes, mut transactions) = (false, 0_u64);
     for entry in entries {
         let entry = match entry {
             Err(StoreError::Fault(_)) => return Ok(false),
@@ -187,7 +187,11 @@ pub(super) fn contradicts(
         if has(newest.key) && has(newest.value) {
             return Ok(false);
         }
-        has_writes |= entry.kind == EntryKind::Command && is_put(entry.payload_bytes());
+        if entry.kind == EntryKind::Command {
+            has_writes |= is_put(entry.payload_bytes());
+            transactions += u64::from(may_put(entry.payload_bytes()));
+        }
     }
-    Ok(has_writes)
+    // Single transactions may have failed.
+    Ok(has_writes || transactions >= 8)
 }

@@ -3,11 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
+use std::path::Path;
 
 use crate::servers::dkron::jobs::{KEY_PREFIX, rows};
 use crate::servers::questions::{Objection, Peer, Peers};
 use raftlog_model::bytes::{Field, fields};
-use raftlog_model::remedy::{Rejoin, Remedy};
+use raftlog_model::remedy::{Advice, Rejoin, Remedy};
 use raftlog_model::{EntryKind, Finding, IndexRange, LogIndex, Rule};
 
 const NAMES_SHOWN: usize = 8;
@@ -102,12 +103,15 @@ pub(super) fn objections(peers: &Peers<'_>) -> Vec<Objection> {
                 "{} has jobs that {} has deleted or never had: {}{more}. They run whenever this node leads",
                 node.path, other.path, names.join(", ")
             );
-            Finding::note(Rule::STATES_DIFFER, found).with_remedy(Remedy::Rejoin(Rejoin::new(Some(false), &[])))
+            let mut finding = Finding::note(Rule::STATES_DIFFER, found);
+            let rejoin = Remedy::Rejoin(Rejoin::new(Some(false), &[]));
+            finding.advice = Some(Advice::specific(rejoin, Path::new(node.path).into()));
+            Objection { unfit: Some(node.path.to_owned()), ..Objection::of(finding) }
         }));
     }
-    if !is_complete && peers.nodes.iter().all(|peer| peer.files.is_some()) {
-        let found = "the names of the jobs were not compared on all nodes: some are damaged, or too far behind";
-        findings.push(Finding::note(Rule::UNCHECKED, found));
+    if !is_complete {
+        let found = "the names of the jobs were not compared on all nodes: some are summaries, damaged, or too far behind";
+        findings.push(Objection::of(Finding::note(Rule::UNCHECKED, found)));
     }
-    findings.into_iter().map(Objection::of).collect()
+    findings
 }

@@ -91,7 +91,7 @@ impl Peers<'_> {
         );
         let finding = error(Rule::MISSING_FILES, found, last.index.next().unwrap_or(last.index))
             .with_remedy(refill());
-        Some(Objection { finding, keep_only: None, explains_conflict: false })
+        Some(Objection::of(finding))
     }
 
     /// `.reconfigure` appends an entry of term 1, so every node of a later term looks newer.
@@ -186,5 +186,5 @@ fn error(code: Rule, found: String, index: LogIndex) -> Finding {
 
 /// After this finding, no node may be started as it is.
 fn no_leader(finding: Finding, keep: Vec<String>) -> Objection {
-    Objection { finding, keep_only: Some(keep), explains_conflict: false }
+    Objection { keep_only: Some(keep), ..Objection::of(finding) }
 }

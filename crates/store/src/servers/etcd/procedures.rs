@@ -108,9 +108,13 @@ pub(crate) fn only_member(
         vec![Word::Shell(format!(" && mv {dir}/*.wal ")), old, new_log]
     });
     let text = format!("{FROM_STORE}. That loses the entries after {applied}");
+    // The tool may run as root, and the server as another user.
+    let owner =
+        format!("chown -R \"$(stat -c %u:%g {})\" ", quoted_path(parent_of(parent_of(store))));
     let (store, peer) = (store.to_owned(), peer.to_owned());
     Procedure::sentence("new-member", Loss::LaterWrites, &text)
         .step(if_older, [Word::Shell(begin), new.clone(), Word::Shell(urls)])
+        .step("", [Word::Shell(owner), new.clone()])
         .step("", [Word::shell("raftlog verify "), new])
         .step("", [&away[..], &back, &logs].concat())
         .losing(Lost::After(applied))
