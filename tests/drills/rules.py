@@ -143,5 +143,5 @@ class Drill:
             return self.cluster.contents(node, self.scene.acknowledged)
 
         for node in self.cluster.others(1):
-            if not wait(lambda node=node: served(node) == served(1), 60):
+            if not wait(lambda node=node: served(node) == served(1), 2 * self.cluster.patience):
                 raise Broken(f"rule 4: n1 serves {len(served(1))} keys and n{node} {len(served(node))}, and they differ")

@@ -34,6 +34,10 @@ class Dkron(Cluster):
             wait(lambda node=node: not self.is_alive(node) or self.is_up(node), 60)
         return self.have_started(nodes)
 
+    def takes_writes(self, node: int, seconds: float = 120) -> bool:
+        """It answers before it has applied its log, which may have thousands of entries."""
+        return super().takes_writes(node, seconds)
+
     def snapshot(self) -> None:
         """No setting makes it take one early, but it does so when it starts with a `peers.json`."""
         running = [node for node in self.nodes if self.is_alive(node)]
