@@ -28,6 +28,8 @@ from undo_steps import skip, take_back
 
 NAMES = ["etcd-3.4", "etcd-3.5", "etcd-3.6", "etcd-3.7", "consul", "nomad", "vault", "dkron", "dqlite"]
 KINDS = ["rewind", "stranger", "back", "skip", "address", "export"]
+# raftlog cannot tell the saved file of a Consul or Nomad from that of another cluster with the same node id.
+KNOWN_LIMIT = "same-id"
 ENDS = ["exact", "refused", "broken"]
 
 
@@ -70,9 +72,11 @@ class Play:
         for rewind in written:
             self.attempt("rewind", rewind, rewind.judge)
             history.kill()
-        if "stranger" in kinds and shape.size == 1 and not shape.is_trimmed:
+        if {"stranger", KNOWN_LIMIT} & set(kinds) and shape.size == 1 and not shape.is_trimmed:
             for name, base in strangers(history).items():
-                self.attempt("stranger", f"base: {name}", partial(refuse, history, base))
+                is_limit = shape.server in ("consul", "nomad") and (shape.past, name) == ("plain", "twin saved")
+                if (kind := KNOWN_LIMIT if is_limit else "stranger") in kinds:
+                    self.attempt(kind, f"base: {name}", partial(refuse, history, base))
         if "back" in kinds and shape.past == "plain" and shape.is_trimmed == (shape.size == 3 and shape.server != "dkron"):
             self.attempt("back", "take back", partial(take_back, history))
         if "skip" in kinds and shape.size == 3:
@@ -103,7 +107,7 @@ class Play:
 def main() -> bool:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--servers", nargs="+", choices=NAMES, default=NAMES)
-    parser.add_argument("--kinds", nargs="+", choices=KINDS, default=KINDS)
+    parser.add_argument("--kinds", nargs="+", choices=[*KINDS, KNOWN_LIMIT], default=KINDS)
     parser.add_argument("--scenes", default="", help="only scenes that match, such as '1 plain young'")
     parser.add_argument("--each", type=int, default=6, help="the rewinds of each scene")
     parser.add_argument("--seed", type=int, default=1)
