@@ -91,6 +91,9 @@ public class Store extends StateMachineAdapter {
             node.snapshot(done);
         } else if (!node.isLeader()) {
             done.run(new Status(-1, "not the leader"));
+        } else if (node.listPeers().contains(JRaftUtils.getPeerId(peer)) == what.equals("add") && !what.equals("learner")) {
+            // An earlier order has worked, although its answer came too late.
+            done.run(Status.OK());
         } else if (what.equals("add")) {
             node.addPeer(JRaftUtils.getPeerId(peer), done);
         } else if (what.equals("learner")) {
