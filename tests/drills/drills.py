@@ -106,7 +106,7 @@ def main() -> bool:
         if SERVERS[name].is_installed():
             counts[name] = Counter()
         else:
-            print(f"skipped: {name} is not installed; docs/tests.md says how to get it")
+            print(f"skipped: {name} is not installed; tests/drills/README.md says where it comes from")
     chosen = [it for name in counts for it in shapes(name, options.seed) if re.search(options.scenes, str(it))]
     with tempfile.TemporaryDirectory() as temporary, ThreadPoolExecutor(options.jobs) as pool:
         # With a wrong owner, the servers run as another user.
