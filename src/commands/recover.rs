@@ -175,7 +175,11 @@ fn plan(
     comparison: &Comparison,
     nodes: &[Given],
 ) -> Result<(Plan, Vec<Address>)> {
-    let refused = |why| refused(session, &why, arguments, nodes);
+    let refused = |why: Refusal| {
+        let is_own = matches!(why, Refusal::Doubtful { .. }) && arguments.address.is_empty();
+        let advice = comparison.own_way.clone().filter(|_| is_own);
+        Box::new(Failure { advice, ..*refused(session, &why, arguments, nodes) })
+    };
     let member = arguments.member.as_deref();
     let renamed = member.and_then(|id| recover::renamed_voter(&comparison.outcome.cluster, id));
     let (verdict, best) = match renamed {
@@ -233,9 +237,7 @@ fn plan(
         place: &place(kept),
         others: &others,
     };
-    let mut plan = survivor
-        .plan()
-        .map_err(|why| Box::new(Failure { advice: survivor.own_way(), ..*refused(why) }))?;
+    let mut plan = survivor.plan().map_err(refused)?;
     if members.as_ref().is_some_and(|all| all.len() == 1) && verdict.servers > 1 {
         let step = "THE OTHER MEMBERS ARE REMOVED: stop them for good, or there will be two clusters. To keep them, \
                     give an --address for each of them too";

@@ -59,3 +59,12 @@ fn the_severity_in_a_raft_fastlog_follows_the_effect() {
     assert!(!printed.contains("raftlog migrate"), "{printed}");
     assert_eq!(case.verdict("fast-healthy"), "unknown unknown");
 }
+
+#[test]
+fn the_name_of_an_unreadable_snapshot_shows_that_the_log_is_older() {
+    let case = Case::of("dkron-damage");
+    let ahead = case.dir.join("healthy-snap/raft/snapshots/9-900-1798352768937");
+    std::fs::create_dir(&ahead).unwrap();
+    std::fs::write(ahead.join("meta.json"), [0; 237]).unwrap();
+    assert_eq!(case.verdict("healthy-snap"), "no yes restore-or-continue later-writes");
+}

@@ -29,6 +29,10 @@ fn healthy_swarm_managers_agree() {
 #[test]
 fn the_voters_in_a_swarm_snapshot_may_be_outdated() {
     Case::of("swarm-one-of-three").says("recover swarm", 12, &["--force-new-cluster"]);
+    assert_eq!(
+        Case::of("swarm-one-of-three").json("recover swarm")["remedy"]["name"],
+        "own-recovery"
+    );
 }
 
 #[test]
@@ -58,6 +62,8 @@ fn swarm_needs_the_files_beside_its_log() {
     assert!(is_sound_manager(&case, "state-emptied/swarm"));
     fs::write(case.dir.join("state-emptied/swarm/worker/tasks.db"), [7; 9000]).unwrap();
     assert_eq!(case.verdict("state-emptied/swarm"), "no unknown move-away nothing");
+    fs::write(case.dir.join("log-gone/swarm/worker/tasks.db"), [7; 9000]).unwrap();
+    assert!(case.verdict("log-gone/swarm").contains("rejoin-swarm"));
     fs::write(case.dir.join("whole/swarm/certificates/swarm-node.key"), "").unwrap();
     case.says("verify whole/swarm", 1, &["the key to the log is empty"]);
 }

@@ -196,12 +196,11 @@ impl StoreVerdict {
         text += lines;
         match length {
             Length::Brief(lines_max) if found.is_sound() => {
+                let mut unfolded = paint;
+                unfolded.width = None;
                 let room = lines_max.saturating_sub(text.lines().count());
-                let infos: Vec<String> = found
-                    .iter()
-                    .take(room)
-                    .map(|it| findings::lines_of(it, Paint { width: None, ..paint }))
-                    .collect();
+                let infos: Vec<String> =
+                    found.iter().take(room).map(|it| findings::lines_of(it, unfolded)).collect();
                 text.extend(infos.iter().filter_map(|info| info.split_inclusive('\n').next()));
                 let more = if found.total() > infos.len() as u64
                     || infos.iter().any(|it| it.lines().count() > 1)

@@ -510,7 +510,10 @@ fn compare_logs(
             node.content.state.is_some()
                 || server.is_some_and(|it| it.has_jobs) && node.source.store().is_some()
         });
+    let newest = outcome.cluster.groups.first().and_then(|it| it.most_complete.first());
+    let newest = nodes.iter().find(|node| Some(node.path) == newest.map(String::as_str));
     Ok(Comparison {
+        own_way: newest.and_then(|node| super::recover::own_way(node.content, node.path)),
         outcome,
         joint_groups,
         obstacles,

@@ -11,7 +11,7 @@ use crate::compare::nodes::{
 };
 use crate::model::remedy::{Advice, Loss, Lost, Procedure};
 use crate::model::{IndexRange, LogIndex, Server, Suffrage, Term};
-use crate::node::{Evidence, NodeState};
+use crate::node::{Evidence, Log, NodeState};
 use crate::store::servers::questions::{Kept, PeersJson};
 use crate::store::servers::{self, Recovers, UNKNOWN_PROGRAM};
 use crate::store::{Owner, Recognised, rejoin};
@@ -304,19 +304,22 @@ pub struct Plan {
     pub other_peers: Vec<Peers>,
 }
 
-impl Survivor<'_> {
-    /// The entries after its stored commit index.
-    fn uncommitted(&self) -> Option<IndexRange> {
-        let commit = self.node.log(&self.view.group)?.state.hard.commit?;
-        IndexRange::new(commit.next()?, self.view.last_index?)
-    }
+/// The entries after the stored commit index.
+fn uncommitted(log: &Log) -> Option<IndexRange> {
+    IndexRange::new(log.state.hard.commit?.next()?, log.last?.index)
+}
 
-    /// The recovery of a server that needs no help from raftlog, as a remedy.
-    pub fn own_way(&self) -> Option<Advice> {
-        let Recovers::OwnWay(way) = self.node.server?.recovers else { return None };
-        let mut way = Procedure::sentence("own-recovery", Loss::LaterWrites, way);
-        way.lost.extend(self.uncommitted().map(Lost::Range));
-        Some(Advice::usual(way.into(), self.description.path.as_path().into()))
+/// The recovery of a server that needs no help from raftlog, on the node at `path`, as a remedy.
+pub(super) fn own_way(node: &NodeState, path: &str) -> Option<Advice> {
+    let Recovers::OwnWay(way) = node.server?.recovers else { return None };
+    let mut way = Procedure::sentence("own-recovery", Loss::LaterWrites, way);
+    way.lost.extend(node.logs.first().and_then(uncommitted).map(Lost::Range));
+    Some(Advice::usual(way.into(), Path::new(path).into()))
+}
+
+impl Survivor<'_> {
+    fn uncommitted(&self) -> Option<IndexRange> {
+        uncommitted(self.node.log(&self.view.group)?)
     }
 
     /// Plans how to restart it as a cluster of one.

@@ -114,6 +114,12 @@ impl<'e> Electorate<'e> {
         let ids =
             likely.map(|(given, id)| id.clone().filter(|id| electorate.is_certain(*given, id)));
         electorate.ids = ids.collect();
+        if let ([one, other], Some(learner)) = (given, electorate.non_voters.keys().next())
+            && let Some(at) = [other, one].iter().position(|it| electorate.is_lone_leader(**it))
+            && let Some(id) = electorate.ids.get_mut(at)
+        {
+            id.get_or_insert_with(|| learner.clone());
+        }
         electorate.copies_max = electorate.count_copies();
         electorate
     }

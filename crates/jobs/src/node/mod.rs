@@ -186,7 +186,8 @@ impl NodeState {
             let affects_group = finding.group.as_ref().is_none_or(|of| of == group);
             // A server ignores a damaged snapshot if another one is sound, and an entry below the
             // first index that it uses.
-            let is_ignored = (finding.code == Rule::BROKEN_SNAPSHOT && has_snapshot)
+            let is_needed = matches!(finding.remedy(), Some(crate::model::Remedy::RestoreFile(..)));
+            let is_ignored = (finding.code == Rule::BROKEN_SNAPSHOT && has_snapshot && !is_needed)
                 || finding.code == Rule::UNFIT_INDEX;
             finding.is_error() && affects_group && !is_ignored
         };

@@ -330,7 +330,11 @@ impl<'s> Chain<'s> {
         let chosen = if prefers_oldest {
             usable.min_by_key(|it| it.index)
         } else {
-            usable.rev().max_by_key(|it| it.index)
+            // A saved file can be tied to this history less firmly than a log can.
+            let is_saved = |it: &State| {
+                matches!(it.files, Some(Files { kind: Kind::Archive(_) | Kind::SavedStore(_), .. }))
+            };
+            usable.rev().max_by_key(|it| (!is_saved(it), it.index))
         };
         chosen.ok_or_else(|| {
             let has_last = |base: &&Supply| {

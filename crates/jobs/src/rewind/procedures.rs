@@ -30,7 +30,7 @@ pub(super) fn steps(plan: &Plan<'_>, out: &Path, id: Option<&str>) -> Vec<Proced
         undo.beware.map(str::to_owned),
         Some(format!("start {name} on {}{id}. It is the only voter", out.display())),
         Some(format!("to take single keys back: {keys}")),
-        Some(format!("to take the whole cluster back, and lose all later writes: {whole}")),
+        Some(format!("to take the whole cluster back, which can undo later writes: {whole}")),
     ];
     sentences.iter().flatten().fold(steps, |steps, sentence| steps.step(sentence, [])).steps
 }

@@ -10,6 +10,7 @@ use crate::vfs::{FileKind, Fs, Metadata, Owner, parent_of};
 
 /// So many names in the folder of the snapshots are looked at.
 const NAMES_MAX: usize = 1_000;
+pub(super) const CHOWN: &str = "chown";
 const READ: u32 = 0o4;
 const WRITE: u32 = 0o2;
 const ENTER: u32 = 0o1;
@@ -43,7 +44,7 @@ pub(super) fn finding(fs: &dyn Fs, source: Input<'_>) -> Option<Finding> {
     let seen = format!("owner {}, mode {:o}", metadata.owner, metadata.mode);
     let paths = closed.iter().map(|(path, ..)| quoted_path(path)).collect::<Vec<_>>().join(" ");
     let command = Word::Shell(format!("chown {user} {paths} && chmod u+rwX {paths}"));
-    let chown = Procedure::new("chown", Loss::Nothing).step("as root", [command]).local();
+    let chown = Procedure::new(CHOWN, Loss::Nothing).step("as root", [command]).local();
     let finding = Finding::expecting(Rule::NO_ACCESS, message, format!("owner {user}"), Some(seen));
     Some(finding.at(place_of(first)).with_remedy(Remedy::from(chown)))
 }

@@ -14,6 +14,7 @@ use crate::node::{Log, NodeState};
 use crate::store::servers::is_uuid;
 use crate::store::servers::questions::{Case, Checkup, Effect};
 use crate::store::{Format, Level, OpenError, Owner, Recognised, Snapshots};
+use crate::verify::access;
 use crate::vfs::{Fs, parent_of};
 
 /// No directory shows these.
@@ -64,7 +65,7 @@ pub struct Start {
     pub then: Vec<Advice>,
     /// Whether `reason` names the first of `not_checked`.
     #[serde(skip)]
-    is_first_the_reason: bool,
+    pub(crate) is_first_the_reason: bool,
 }
 
 /// One thing that speaks against a start.
@@ -97,8 +98,15 @@ impl Start {
         {
             return None;
         }
-        let Some(server) = known_server(description) else { return Some(Start::of_unknown()) };
         let findings = &node.findings();
+        let Some(server) = known_server(description) else {
+            // Whatever the program, its library needs a snapshot that it can read.
+            let lost = findings.iter().find(|it| it.is_error() && it.code == Rule::BROKEN_SNAPSHOT);
+            return Some(Start {
+                advice: lost.and_then(|it| it.advice.clone()),
+                ..Start::of_unknown()
+            });
+        };
         let log_of = |finding: &Finding| {
             node.log(&finding.group.clone().unwrap_or_default()).or(node.logs.first())
         };
@@ -282,6 +290,12 @@ fn plan(doubts: &[Doubt], answer: Answer) -> Vec<Advice> {
             plan.push(advice.clone());
         }
     }
+    // The files must get their owner before another step moves one of them away.
+    if plan.first().is_some_and(|first| is_local_and_lossless(&first.remedy)) {
+        plan.sort_by_key(
+            |it| !matches!(&it.remedy, Remedy::Procedure(it) if it.name == access::CHOWN),
+        );
+    }
     plan
 }
 
@@ -360,6 +374,10 @@ fn doubt_of(
         // The leader sends what was cut off, and a state file has it.
         Effect::Torn if log.is_some_and(|log| log.is_only_voter() == Some(false)) => None,
         Effect::Torn if server.state_file.is_some() && finding.code == Rule::OLDER_COMMIT => None,
+        Effect::Loses if doubt.advice.is_none() => {
+            let alone = log.filter(|log| log.is_only_voter() == Some(true));
+            Some(Doubt { advice: alone.map(|log| start_as_it_is(description, log)), ..doubt })
+        }
         Effect::Torn => Some(Doubt {
             effect: Effect::Torn,
             reason: format!(

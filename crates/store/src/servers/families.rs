@@ -19,6 +19,11 @@ pub(super) fn raft_dir(site: Site<'_>) -> Option<&Path> {
 pub(super) fn on_hashicorp_raft(case: Case<'_>) -> Effect {
     match case.code() {
         _ if case.is_log_gone() => Effect::Loses,
+        (Rule::STRAY_FILES | Rule::BROKEN_SNAPSHOT, _)
+            if case.has_snapshot && case.is_only_voter && is_snapshot_ahead(case) =>
+        {
+            Effect::Loses
+        }
         (Rule::REFUSED_DATA, true) if case.file_name() == "node-id" => Effect::Refuses,
         (Rule::DOUBTFUL_MEMBERS, true) if case.file_name() == "peers.json" => Effect::Refuses,
         (Rule::BROKEN_SNAPSHOT, _) if case.has_snapshot => Effect::Harmless,
@@ -35,6 +40,17 @@ pub(super) fn on_hashicorp_raft(case: Case<'_>) -> Effect {
         (Rule::TORN_WRITE | Rule::OLDER_COMMIT, false) => Effect::Torn,
         _ => case.effect_of_leftover(),
     }
+}
+
+/// Whether a snapshot that cannot be read has a name, TERM-INDEX-TIME, that reaches beyond the log.
+fn is_snapshot_ahead(case: Case<'_>) -> bool {
+    let index_in = |dir: &Path| {
+        let parts = dir.file_name()?.to_str()?.split('-').map(|part| part.parse::<u64>().ok());
+        let [_, index, _] = parts.collect::<Option<Vec<_>>>()?[..] else { return None };
+        Some(index)
+    };
+    let index = case.finding.file().and_then(|file| file.ancestors().take(2).find_map(index_in));
+    index.zip(case.last).is_some_and(|(index, last)| index > last.0)
 }
 
 /// What hashicorp/raft itself does, whatever the program: it panics at a gap before its log.

@@ -7,7 +7,7 @@ use crate::servers::content::is_leftover;
 use crate::servers::snapshots::Snapshots;
 use crate::servers::{Commands, Facts, Log, Owner, Recognised, Site};
 use raftlog_model::remedy::{Obstacle, ProcedureStep, Remedy};
-use raftlog_model::{Finding, Findings, IndexRange, LogId, LogState, Rule, Server, Term};
+use raftlog_model::{Finding, Findings, IndexRange, LogId, LogIndex, LogState, Rule, Server, Term};
 use raftlog_vfs::Fs;
 
 /// What a server's [`Facts`] cannot say. The defaults claim nothing.
@@ -147,6 +147,8 @@ pub struct Case<'c> {
     pub is_replayed: bool,
     /// Whether it is about entries that the snapshot holds, and all later ones are there.
     pub is_covered: bool,
+    /// The last entry in the log or its snapshot, if the log was read.
+    pub last: Option<LogIndex>,
 }
 
 /// What speaks against a start. With nothing but harmless effects, the answer is yes.
@@ -181,6 +183,7 @@ impl<'c> Case<'c> {
             is_only_voter,
             is_replayed,
             is_covered,
+            last: None,
         }
     }
 
@@ -190,6 +193,7 @@ impl<'c> Case<'c> {
         let has_snapshot = snapshot.is_some();
         let is_continued = log.gaps().is_empty() && log.last.map(|last| last.index) > snapshot;
         Case {
+            last: Some(log.recency().unwrap_or_default().1),
             is_replayed: finding.index > snapshot,
             is_covered: finding.index.is_some() && finding.index <= snapshot && is_continued,
             finding,

@@ -37,6 +37,9 @@ pub struct Comparison {
     pub(super) has_outdated_voters: bool,
     /// How the server of the nodes recovers a quorum, if it has a way of its own.
     pub(super) own_recovery: Option<&'static str>,
+    /// That way as a remedy, with what it loses on the node with the newest log.
+    #[doc(hidden)]
+    pub own_way: Option<crate::model::remedy::Advice>,
 }
 
 /// How a cluster stands, from best to worst.

@@ -44,8 +44,11 @@ impl Log {
     /// segment, so a crash does not do that, and acknowledged entries may have followed.
     pub fn was_cut(&self) -> bool {
         let newest = self.segments.last().zip(self.replay.ends.last());
+        let is_in_data_dir = |dir: &std::path::Path| {
+            dir.ends_with("member/wal") || dir.ends_with("wal-v3-encrypted")
+        };
         let is_of_server = self.replay.past.version().is_some()
-            || self.segments.iter().any(|it| parent_of(&it.source.path).ends_with("member/wal"));
+            || self.segments.iter().any(|it| is_in_data_dir(parent_of(&it.source.path)));
         newest.is_some_and(|(Segment { source, .. }, end)| {
             let stop = || Frames::new(source, end.at).step();
             let is_short = end.rest == SegmentTail::Torn && source.size_bytes < SEGMENT_BYTES;

@@ -69,7 +69,7 @@ static FACTS: Facts = Facts {
         ),
         take_back: [
             "GET /v1/jobs/NAME on the copy, and POST it to /v1/jobs on the cluster",
-            "GET /v1/jobs on the copy, and POST it to /v1/restore on the cluster, as the form field file",
+            "GET /v1/jobs on the copy, and POST it to /v1/restore on the cluster, as the form field file. Jobs made later stay",
         ],
         has_loose_snapshots: true,
     }),

@@ -181,6 +181,8 @@ fn effect(case: Case<'_>) -> Effect {
         remedy => matches!(remedy, Some(Remedy::RestoreFile(..) | Remedy::MoveAway(..))),
     };
     match case.code() {
+        // A restored member whose log still begins at entry 1 has started without its data.
+        (Rule::BROKEN_SNAPSHOT, true) if lacks_file && case.is_log_damaged => Effect::Fails,
         (Rule::BROKEN_SNAPSHOT | Rule::STATE_MISMATCH, true) if lacks_file => Effect::Refuses,
         // It sets a damaged file aside, and takes an older one or the whole log.
         (Rule::BROKEN_SNAPSHOT, _) => Effect::Harmless,

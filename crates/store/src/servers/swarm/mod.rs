@@ -30,6 +30,7 @@ static FACTS: Facts = Facts {
     expects: &[Expected { dir: Some("raft"), has: &[&["snap-v3-encrypted"]], log: LOG.path }],
     checks: &[encryption, files::keys, files::states, files::tasks, files::snapshot_ahead],
     always_needed: &[files::CERTIFICATES, files::DAEMON_STATE],
+    task_folders: &["worker"],
     needs_free_bytes: SEGMENT_BYTES,
     valid_until: Some(files::valid_until),
     unread: &[],
@@ -37,7 +38,8 @@ static FACTS: Facts = Facts {
     encrypts_entries: true,
     recovers: Recovers::OwnWay(
         "Docker Swarm has its own way: back up the managers, and on the one with the newest log run \
-             `docker swarm init --force-new-cluster --advertise-addr ADDRESS`. The others then leave and join again",
+             `docker swarm init --force-new-cluster --advertise-addr ADDRESS`, which drops the entries above its commit \
+             index. The others then leave and join again",
     ),
     ..Facts::NONE
 };
