@@ -69,6 +69,17 @@ fn swarm_needs_the_files_beside_its_log() {
 }
 
 #[test]
+fn an_only_manager_with_a_cut_log_may_go_on_with_what_is_left() {
+    let case = Case::of("swarm-files-beside");
+    let log =
+        case.dir.join("whole/swarm/raft/wal-v3-encrypted/0000000000000000-0000000000000000.wal");
+    let used = crate::support::used_len(&fs::read(&log).unwrap());
+    fs::File::options().write(true).open(log).unwrap().set_len(used as u64 - 9).unwrap();
+    let repaired = case.json("repair whole/swarm --out new");
+    assert_eq!(repaired["remedy"]["name"], "restore-or-continue", "{repaired}");
+}
+
+#[test]
 fn the_address_of_a_dqlite_node_is_that_in_its_log() {
     let case = Case::of("dqlite-address-changed");
     case.says("verify node", 1, &["127.0.0.1:24020", "127.0.0.1:24010", ".reconfigure"]);

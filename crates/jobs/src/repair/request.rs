@@ -78,6 +78,10 @@ impl<'d> Request<'d> {
                 beside.push(finding.clone());
             }
         }
+        let is_alone = description.server().and_then(|server| server.is_alone);
+        if is_alone.is_some_and(|is_alone| is_alone(fs.as_ref(), description)) {
+            repair.voters = Some(1);
+        }
         repair.other_logs.clone_from(&description.other_logs);
         let mut findings = findings_in_log(salvage, &repair, &in_source);
         findings.extend(beside);

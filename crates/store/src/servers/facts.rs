@@ -78,6 +78,8 @@ pub struct Facts {
     pub data_beside_log: Option<(Format, &'static str, &'static str)>,
     /// The names of its BoltDB files, if one has the entries and another one term and vote.
     pub two_files: Option<[&'static str; 2]>,
+    /// Whether a file beside its log shows that the node is the only voter, if the log cannot.
+    pub is_alone: Option<fn(&dyn Fs, &Recognised) -> bool>,
     /// Other files that it opens for writing when it starts, from the folder above that of the log on.
     pub written_at_start: &'static [&'static str],
     /// What a check of its usual log also covers, from the folder above the log on.
@@ -280,6 +282,7 @@ impl Facts {
         state_file: None,
         data_beside_log: None,
         two_files: None,
+        is_alone: None,
         written_at_start: &[],
         checked_with_log: &[],
         snapshot_folders: &[],

@@ -51,12 +51,18 @@ pub(super) fn states(fs: &dyn Fs, node: &Recognised, _: Option<Commands<'_>>) ->
     Some(refused(&top.join(name), &format!("{name} {found}")).with_remedy(remedy))
 }
 
+/// The address of the only manager that the node knows.
+fn lone_peer(fs: &dyn Fs, top: &Path) -> Option<Value> {
+    let [peer]: [Value; 1] = serde_json::from_slice(&read(fs, &top.join(PEERS))?).ok()?;
+    peer.get("addr").cloned()
+}
+
+pub(super) fn is_only_manager(fs: &dyn Fs, node: &Recognised) -> bool {
+    top(node).and_then(|top| lone_peer(fs, top)).is_some()
+}
+
 fn write_state(fs: &dyn Fs, top: &Path) -> Remedy {
-    let peers =
-        read(fs, &top.join(PEERS)).and_then(|it| serde_json::from_slice::<Vec<Value>>(&it).ok());
-    let own = peers
-        .filter(|peers| peers.len() == 1)
-        .and_then(|mut peers| Some(peers.pop()?.get("addr")?.clone()));
+    let own = lone_peer(fs, top);
     let address = own.clone().unwrap_or("HOST:PORT".into());
     let state = serde_json::json!({ "ListenAddr": address, "AdvertiseAddr": address }).to_string();
     let text =

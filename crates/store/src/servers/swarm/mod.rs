@@ -30,6 +30,7 @@ static FACTS: Facts = Facts {
     expects: &[Expected { dir: Some("raft"), has: &[&["snap-v3-encrypted"]], log: LOG.path }],
     checks: &[encryption, files::keys, files::states, files::tasks, files::snapshot_ahead],
     always_needed: &[files::CERTIFICATES, files::DAEMON_STATE],
+    is_alone: Some(files::is_only_manager),
     task_folders: &["worker"],
     needs_free_bytes: SEGMENT_BYTES,
     valid_until: Some(files::valid_until),
