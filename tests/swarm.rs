@@ -32,7 +32,8 @@ fn a_torn_log_is_repaired() {
     let dir = tempfile::tempdir().expect("directory");
     manager("torn", dir.path());
     let (code, out, err) = raftlog_in(dir.path(), &["repair", "torn/raft", "--out", "repaired"]);
-    assert!([0, 3].contains(&code) && !out.contains("etcdctl"), "{out}{err}");
+    // Swarm reserves the space of a segment, so more than an interrupted write may be cut off.
+    assert!(code == 4 && !out.contains("etcdctl"), "{out}{err}");
     assert_eq!(inspect_entries(&dir.path().join("repaired"), &[], &[0]).len(), 28);
 }
 

@@ -197,7 +197,10 @@ fn etcd_opens_a_repaired_log_and_appends_to_it() {
     interrupted.extend((1..=SEEDS).map(|seed| generate(program, "torn", seed, temp.path())));
     for (number, dir) in interrupted.iter().enumerate() {
         let out = temp.path().join(format!("torn.{number}"));
-        run(&[3], &["repair", text(dir), "--out", text(&out)]);
+        // A file that has lost its reserved space was cut, and more may have followed.
+        let (_, newest) = contents(&dir.join("member/wal")).pop().expect("a segment");
+        let code = if newest.ends_with(&[0; 512]) { 3 } else { 4 };
+        run(&[code], &["repair", text(dir), "--out", text(&out)]);
         let complete = entries(dir);
         assert_eq!(entries(&out), complete, "{dir:?}");
         assert_can_continue(program, &out, &complete);

@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use raftlog::model::{Entry, LogIndex, Term};
+
 use super::{Cluster, Create, NODES, ON_RAFT_WAL, STEPS, write_snapshot};
 use crate::support;
 use crate::support::archives::unpack;
@@ -97,7 +99,9 @@ fn a_compacted_vault_log_is_converted_and_rolled_back() {
     let temp = tempfile::tempdir().expect("directory");
     let path = temp.path().join("raft.db");
     // The first 39 entries exist only in Vault's database, which has applied entry 64.
-    support::stores::write_bolt_log(&path, &(40..=70).map(|index| (index, 3)).collect::<Vec<_>>());
+    // Vault must be able to decode the later ones: an empty command is one without operations.
+    let entries = (40..=70).map(|index| Entry::command(LogIndex(index), Term(3), &b""[..]));
+    support::stores::write_bolt_entries(&path, &entries.collect::<Vec<_>>(), None);
     let cluster = Cluster::vault_with(&fs::read(&path).expect("log"));
     cluster.succeed("vault-wal", &[]);
     cluster.assert_logs("raft-wal", 70);
