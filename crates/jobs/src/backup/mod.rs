@@ -26,6 +26,7 @@ mod as_directory;
 mod check;
 mod codec;
 mod content;
+mod digests;
 mod etcd;
 mod file_list;
 mod foreign;

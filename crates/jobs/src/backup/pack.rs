@@ -10,11 +10,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::archive::{
-    self, BLOCK_BYTES, ContentDigester, Digest, Digester, End, Extent, FileReader, FileSink,
-    HashingWriter, Member, MemberKind, Method, Packer,
+    self, BLOCK_BYTES, ContentDigester, Digest, Digester, End, FileReader, FileSink, HashingWriter,
+    Member, MemberKind, Method, Packer,
 };
 use crate::backup::codec::{Line, MemberOrder};
-use crate::backup::content::{Part, extents_if_sparse, read_parts};
+use crate::backup::content::Part;
+use crate::backup::digests::{Extents, digest_beside, read_file};
 use crate::backup::file_list::ListedFile;
 use crate::backup::manifest::{
     Additions, DirectoryLine, END_NAME, FileLine, LayoutNote, MANIFEST_BYTES_MAX, MANIFEST_NAME,
@@ -147,9 +148,7 @@ fn pack(
     };
     let method = method(options.compression.level());
     let mut job = Job { fs: fs.as_ref(), source, method, observer };
-    let verdict = job.source.verdict(fs.as_ref(), examiner, job.observer)?;
-    let (mut manifest, extents) = job.read_files(path, options.created_unix_s)?;
-    manifest.verdict = verdict;
+    let (mut manifest, extents) = job.read_files(path, options.created_unix_s, examiner)?;
     let absolute = std::path::absolute(path).map_err(io_error("resolve", path))?;
     let origin = |host| Origin {
         host,
@@ -284,10 +283,6 @@ fn internal_error(path: &Path, kind: FaultKind) -> Error {
     Error::Mismatch { path: path.to_owned(), findings: findings_of(Fault::new(Code::DAMAGE, kind)) }
 }
 
-/// The extents of a file whose holes are left out of the archive. `None` if the archive stores the
-/// whole file.
-type Extents = Option<Vec<Extent>>;
-
 /// What an archive will contain.
 struct Contents<'p> {
     manifest: &'p Manifest,
@@ -308,33 +303,20 @@ struct Job<'j> {
 }
 
 impl Job<'_> {
-    /// Reads every file to compute its digests. Returns the manifest, still without a verdict, and
-    /// the extents of each file.
+    /// Verifies the store, and reads every file to compute its digests. Returns the manifest and the
+    /// extents of each file.
     fn read_files(
         &mut self,
         path: &Path,
         created_unix_s: u64,
+        examiner: &mut Examiner<'_>,
     ) -> Result<(Manifest, Vec<Extents>), Error> {
-        let list = &self.source.list;
-        let mut progress = Progress::new(self.observer, Phase::Reading);
-        progress.begin(Some(list.bytes()))?;
-        let mut buffer = vec![0; BLOCK_BYTES];
-        let (mut files, mut all_extents) = (Vec::new(), Vec::new());
-        for file in &list.files {
-            let extents = extents(self.fs, file)?;
-            let is_sparse = extents.is_some();
-            // The digest of a sparse file covers only its stored blocks. The digest of any other
-            // file covers its whole content.
-            let (whole, stored) = (!is_sparse, is_sparse);
-            let mut digests = ContentDigester::new(Digester::full, whole, stored);
-            read_file(self.fs, file, extents.as_deref(), &mut buffer, &mut |part| {
-                progress.advance(part.add_to(&mut digests))
+        let listed = self.source.list.files.clone();
+        let (verdict, (files, all_extents)) =
+            digest_beside(self.fs, &listed, self.observer, |observer| {
+                self.source.verdict(self.fs, examiner, observer)
             })?;
-            let (whole, stored) = digests.finish();
-            files.push(file_line(file, whole.or(stored), extents.as_deref())?);
-            all_extents.push(extents);
-        }
-        progress.finish()?;
+        let list = &self.source.list;
         let LockedSource { description, root, .. } = &self.source;
         let resolved = self.fs.canonicalize(path).map_err(io_error("resolve", path))?;
         let has_holes = all_extents.iter().any(Option::is_some);
@@ -355,7 +337,7 @@ impl Job<'_> {
                 node: layout.node.clone().or_else(|| self.source.member_id()),
             }),
             groups: self.source.groups()?,
-            verdict: Default::default(),
+            verdict,
             not_packed: list.others.iter().map(|other| not_packed(root, other)).collect(),
             directories: list.directories.iter().map(directory_line).collect(),
             files,
@@ -521,37 +503,8 @@ fn packing_error(error: archive::Error) -> Error {
     }
 }
 
-fn changed(path: &Path, what: &str) -> Error {
+pub(super) fn changed(path: &Path, what: &str) -> Error {
     Error::Changed { path: path.to_owned(), what: what.to_owned() }
-}
-
-/// The extents of `file`, if its holes are left out of the archive.
-fn extents(fs: &dyn Fs, file: &ListedFile) -> Result<Extents, Error> {
-    if !archive::fits_sparse_header(&file.name) {
-        return Ok(None);
-    }
-    let opened =
-        fs.open(&file.path, OpenMode::Read).map_err(io_error("look for holes in", &file.path))?;
-    Ok(extents_if_sparse(opened.as_ref(), file.metadata.size_bytes)
-        .map_err(io_error("look for holes in", &file.path))?)
-}
-
-/// Reads all of `file`. Fails if its size has changed since it was listed.
-fn read_file(
-    fs: &dyn Fs,
-    file: &ListedFile,
-    extents: Option<&[Extent]>,
-    buffer: &mut [u8],
-    visit: &mut dyn FnMut(Part<'_>) -> Result<(), Error>,
-) -> Result<(), Error> {
-    let (path, expected) = (&file.path, file.metadata.size_bytes);
-    let opened = fs.open(path, OpenMode::Read).map_err(io_error("open", path))?;
-    let read = read_parts(opened.as_ref(), path, (expected, extents), buffer, visit)?;
-    match opened.size().map_err(io_error("access", path))? {
-        size if size > expected => Err(changed(path, "it grew")),
-        _ if read < expected => Err(changed(path, "it shrank")),
-        _ => Ok(()),
-    }
 }
 
 fn directory_line(found: &ListedFile) -> DirectoryLine {
@@ -560,30 +513,6 @@ fn directory_line(found: &ListedFile) -> DirectoryLine {
     let Owner { uid, gid } = found.metadata.owner;
     let path = found.name.clone();
     DirectoryLine { path, mode, mtime_s, mtime_ns, uid: Some(uid), gid: Some(gid) }
-}
-
-fn file_line(
-    found: &ListedFile,
-    digest: Option<Digest>,
-    extents: Option<&[Extent]>,
-) -> Result<FileLine, Error> {
-    let (mtime_s, mtime_ns) = codec::split_timestamp(found.metadata.modified_unix_ns);
-    let digest = digest.and_then(|digest| Some((digest.crc32, digest.sha256?)));
-    // Never fails: both digests were computed for every file.
-    let (crc32, sha256) = digest.ok_or_else(|| changed(&found.path, "it has no digests"))?;
-    let Owner { uid, gid } = found.metadata.owner;
-    Ok(FileLine {
-        path: found.name.clone(),
-        size_bytes: found.metadata.size_bytes,
-        mode: format!("{:04o}", found.metadata.mode & 0o7777),
-        mtime_s,
-        mtime_ns,
-        uid: Some(uid),
-        gid: Some(gid),
-        stored_bytes: extents.map(|extents| extents.iter().map(|extent| extent.len_bytes).sum()),
-        crc32: format!("{crc32:08x}"),
-        sha256: sha256.to_string(),
-    })
 }
 
 /// Whether the manifest line matches `digest`. If `digest` has no SHA-256, only the CRC-32 is

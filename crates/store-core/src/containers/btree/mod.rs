@@ -7,6 +7,7 @@ mod catch;
 #[cfg(any(feature = "memory", test))]
 mod counting_file;
 mod heads;
+mod helped;
 mod pages;
 mod salvage;
 mod set;
@@ -16,6 +17,7 @@ pub use catch::{Catch, Catcher, Linked, Pair};
 #[cfg(any(feature = "memory", test))]
 pub use counting_file::CountingFile;
 pub use heads::{HEAD_RUNS_MAX, add_to_runs};
+pub use helped::Helped;
 pub use pages::{PageBuffer, Pages};
 pub use salvage::{LeafRun, NewestEntries, Recovered, count_entries};
 pub use set::PageSet;

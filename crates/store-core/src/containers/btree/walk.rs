@@ -86,7 +86,7 @@ pub enum Node<Leaf, Branch> {
     Branch(Branch),
 }
 
-type VisitOf<T> = Visit<<T as Tree>::Leaf, <T as Tree>::Branch, <T as Tree>::Child>;
+pub(super) type VisitOf<T> = Visit<<T as Tree>::Leaf, <T as Tree>::Branch, <T as Tree>::Child>;
 
 /// One step of a walk.
 pub enum Visit<Leaf, Branch, Child> {
@@ -239,6 +239,25 @@ impl<T: Tree> Walk<T> {
         let Some(level) = self.stack.last_mut() else { return Vec::new() };
         let first = level.next.take().into_iter();
         first.flat_map(|first| (first..).map_while(|n| T::child(&level.branch, n))).collect()
+    }
+
+    /// Skips up to `count` of the siblings that [`Walk::skip_siblings`] would skip.
+    pub(super) fn skip(&mut self, count: usize) {
+        if let Some(level) = self.stack.last_mut() {
+            level.next = level.next.and_then(|next| next.checked_add(count));
+            level.next.take_if(|next| *next >= child_count::<T>(&level.branch));
+        }
+    }
+
+    /// The size of the first of those siblings.
+    pub(super) fn next_sibling_bytes(&self) -> Option<u64> {
+        let level = self.stack.last()?;
+        Some(self.tree.extent(&T::child(&level.branch, level.next?)?).1)
+    }
+
+    /// The number of branches above the next page.
+    pub(super) fn depth(&self) -> usize {
+        self.stack.len()
     }
 
     /// Reads a page. If it is a branch, its children are the next pages.

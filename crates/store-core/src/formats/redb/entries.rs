@@ -2,6 +2,9 @@
 //! and its faults. If several Raft groups share a table, each key contains a group number, and the
 //! entries of other groups are skipped.
 
+use std::path::Path;
+use std::sync::Arc;
+
 use crate::api::{Located, LocatedHead, StoreError};
 use crate::codec::{ValueCodec, entry_faults, usual_head};
 use crate::formats::redb::page::Leaf;
@@ -65,7 +68,8 @@ impl Iterator for LogPages<'_> {
 
 /// Reads the log entries within an index range.
 pub struct EntryWalk<'p> {
-    pages: &'p Pages,
+    /// A copy of the file's path, so that walks in two threads do not count the same references.
+    file: Arc<Path>,
     /// `None` if the group has no table.
     log: Option<LogPages<'p>>,
     group: GroupId,
@@ -84,7 +88,8 @@ impl<'p> EntryWalk<'p> {
         range: IndexRange,
     ) -> EntryWalk<'p> {
         let log = log.map(|log| LogPages::new(pages, log, range.first()));
-        EntryWalk { pages, log, group: group.clone(), range, leaf: None, is_done: false }
+        let file = Arc::from(&**pages.path());
+        EntryWalk { file, log, group: group.clone(), range, leaf: None, is_done: false }
     }
 }
 
@@ -99,13 +104,14 @@ impl Iterator for EntryWalk<'_> {
             {
                 let (row, log) = (*next, &log_pages.log);
                 *next += 1;
-                let (group, index) = (log.key.group(leaf.key(row)), log.key.index(leaf.key(row)));
+                let key = leaf.key(row);
+                let (group, index) = (log.key.group(key), log.key.index(key));
                 let is_own = group == log.group_number;
                 if group > log.group_number || is_own && index > Some(self.range.last()) {
                     self.is_done = true;
                 } else if index.is_none() || is_own && index >= Some(self.range.first()) {
-                    // For a key without an index, `entry_at` returns a fault.
-                    return Some(entry_at(self.pages, (&self.group, log), leaf, row));
+                    // For a key without an index, `entry_in` returns a fault.
+                    return Some(entry_in(&self.file, (&self.group, log), leaf, (row, index)));
                 }
                 continue;
             }
@@ -135,9 +141,18 @@ pub fn entry_at(
     leaf: &Leaf,
     row: usize,
 ) -> Result<Located, StoreError> {
-    let (index, value) = (log.key.index(leaf.key(row)), log.value_range(leaf, row));
+    entry_in(pages.path(), (group, log), leaf, (row, log.key.index(leaf.key(row))))
+}
+
+fn entry_in(
+    file: &Arc<Path>,
+    (group, log): (&GroupId, &GroupLog),
+    leaf: &Leaf,
+    (row, index): (usize, Option<LogIndex>),
+) -> Result<Located, StoreError> {
+    let value = log.value_range(leaf, row);
     let stored = value.clone().or_else(|| leaf.value_range(row)).unwrap_or_default();
-    let place = pages.place_in(leaf, &stored);
+    let place = leaf.place_of(file, &stored);
     let fault = |kind| {
         let fault = Fault::new(Code::UNDECODABLE, kind).at(place.clone()).in_group(group);
         StoreError::from(Fault { index, ..fault })

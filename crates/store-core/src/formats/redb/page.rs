@@ -3,6 +3,8 @@
 //! key count and end offsets have been checked.
 
 use std::ops::Range;
+use std::path::Path;
+use std::sync::Arc;
 
 use crate::containers::btree::{self, Keys};
 use crate::formats::redb::format::{
@@ -11,7 +13,7 @@ use crate::formats::redb::format::{
 };
 use crate::formats::redb::layout::KeyForm;
 use raftlog_model::bytes::{u16_at, u32_at, u64_at, u128_at};
-use raftlog_model::{FaultKind, SharedBytes};
+use raftlog_model::{FaultKind, Place, SharedBytes};
 
 /// Offset of the key count in a page.
 const KEY_COUNT_AT: usize = 2;
@@ -241,8 +243,16 @@ impl Leaf {
         self.value_range(self.rows.saturating_sub(1)).map_or(0, |range| range.end as u64)
     }
 
+    #[inline]
     pub fn key(&self, n: usize) -> &[u8] {
-        self.keys.range(&self.bytes, n).and_then(|range| self.bytes.get(range)).unwrap_or_default()
+        let bytes: &[u8] = &self.bytes;
+        self.keys.range(bytes, n).and_then(|range| bytes.get(range)).unwrap_or_default()
+    }
+
+    /// Where a range of the page is in `file`.
+    pub fn place_of(&self, file: &Arc<Path>, range: &Range<usize>) -> Place {
+        let offset_bytes = self.offset_bytes.saturating_add(range.start as u64);
+        Place { file: Arc::clone(file), offset_bytes, len_bytes: range.len() as u64 }
     }
 
     /// Where the n-th value is in the page.

@@ -41,8 +41,7 @@ impl Pages {
 
     /// The file location of a byte range within a leaf.
     pub fn place_in(&self, leaf: &Leaf, range: &Range<usize>) -> Place {
-        let offset = leaf.offset_bytes.saturating_add(range.start as u64);
-        self.place(offset, range.len() as u64)
+        leaf.place_of(self.path(), range)
     }
 
     /// The offset of a page in the file. A redb file is divided into regions, and each page belongs

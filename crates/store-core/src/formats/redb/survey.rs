@@ -4,10 +4,10 @@
 use std::ops::ControlFlow;
 
 use crate::api::{Level, StoreError, fault_with_message};
-use crate::containers::btree::{PageBuffer, PageSet};
+use crate::containers::btree::{Helped, PageBuffer, PageSet};
 use crate::formats::redb::format::{Child, PAGE_BYTES, PageNumber, Root, Slot};
 use crate::formats::redb::page::{Leaf, Shape};
-use crate::formats::redb::page_reader::{Pages, Visit, walk};
+use crate::formats::redb::page_reader::{Pages, ShapedTree, Visit, walk};
 use crate::formats::redb::schema::{TableRole, TableRoles};
 use crate::formats::redb::tables::{
     CONF_PAGE_NAME, FREED_TREE, LOG_PAGE_NAME, TABLE_TREE, Table, tables_in,
@@ -17,6 +17,9 @@ use raftlog_model::{Code, Fault, FaultKind, Severity};
 /// Maximum number of damaged pages that are reported individually. The limit is low in tests so
 /// that they can exceed it.
 const FAULTS_MAX: usize = if cfg!(test) { 1 } else { 1 << 16 };
+
+/// For a shorter table, a second thread is not worth its start.
+const HELPED_ROWS_MIN: u64 = 20_000;
 
 /// Result of checking a commit.
 #[derive(Default)]
@@ -190,7 +193,21 @@ impl Surveyor<'_> {
         owner: &Owner<'_>,
         mut visit_leaf: impl FnMut(&mut Self, &Leaf),
     ) -> Result<(), StoreError> {
-        let mut walk = walk(self.pages, shape, root).with_buffer(self.buffer.clone());
+        let is_long = owner.table.is_some_and(|table| table.definition.rows >= HELPED_ROWS_MIN);
+        let helper = (is_long && level == Level::Full).then(|| walk(self.pages, shape, root));
+        let walk = walk(self.pages, shape, root).with_buffer(self.buffer.clone());
+        std::thread::scope(|scope| {
+            self.check_pages(Helped::new(scope, walk, helper), level, owner, &mut visit_leaf)
+        })
+    }
+
+    fn check_pages(
+        &mut self,
+        mut walk: Helped<ShapedTree<'_>>,
+        level: Level,
+        owner: &Owner<'_>,
+        visit_leaf: &mut dyn FnMut(&mut Self, &Leaf),
+    ) -> Result<(), StoreError> {
         while let Some(visit) = walk.step() {
             let visit = visit?;
             let is_new = match &visit {
@@ -209,13 +226,13 @@ impl Surveyor<'_> {
                 return Err(StoreError::Stopped);
             }
             match visit {
-                Visit::Branch(_) if !is_new => walk.skip_below(),
+                Visit::Branch(_) if !is_new => walk.alone().skip_below(),
                 // All leaves of a tree have the same depth, so the siblings of a leaf are leaves
                 // too.
                 Visit::Leaf(_) if level == Level::Quick => {
                     // An unread page adds nothing to the bytes that were checked.
                     let used_bytes = 0;
-                    for Child { page, .. } in walk.skip_siblings() {
+                    for Child { page, .. } in walk.alone().skip_siblings() {
                         self.found.unread += 1;
                         match self.pages.locate(page) {
                             Ok(offset) => _ = self.count_page(page, offset, used_bytes),
