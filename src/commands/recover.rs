@@ -192,17 +192,10 @@ fn plan(
     let description = at_home(kept).ok_or_else(|| refused(Refusal::NoLog))?;
     let mut node = match &kept.read {
         Ok(Stored::Opened(opened)) => {
-            let node = NodeState::read(
-                opened.as_ref().into(),
-                Level::Quick,
-                None,
-                None,
-                &mut session.watch(),
-            )
-            .map_err(|error| {
-                errors::for_store(error, &session.context(&kept.name).of(&opened.description))
-            })?;
-            node
+            NodeState::read(opened.as_ref().into(), Level::Quick, None, None, &mut session.watch())
+                .map_err(|error| {
+                    errors::for_store(error, &session.context(&kept.name).of(&opened.description))
+                })?
         }
         Ok(Stored::Summary(summary)) => {
             summary.node_state().map_err(|_| refused(Refusal::NoLog))?.0.clone()

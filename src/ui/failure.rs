@@ -287,7 +287,8 @@ impl Context {
         while let Some(argument) = arguments.next() {
             let text = argument.to_string_lossy();
             let flag = text.split_once('=').map_or(&*text, |(flag, _)| flag);
-            if !REDB_FLAGS.contains(&flag) && !(flag == WAL_DIR && has_one_wal_dir) {
+            let is_kept = REDB_FLAGS.contains(&flag) || (flag == WAL_DIR && has_one_wal_dir);
+            if !is_kept {
                 continue;
             }
             flags.push_str(&format!(" {}", quoted(argument)));

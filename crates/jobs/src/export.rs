@@ -58,7 +58,7 @@ impl From<Stopped> for Error {
 
 /// The entries that can be had.
 enum Log {
-    Sound(OpenStore),
+    Sound(Box<OpenStore>),
     /// With whether its last write is torn or gone.
     Salvaged(Box<dyn Salvage>, bool),
     Missing,
@@ -195,7 +195,7 @@ fn open(
                 })
             };
             if is_other && description.server().is_some() || is_sound() {
-                return Ok((Log::Sound(opened), description));
+                return Ok((Log::Sound(Box::new(opened)), description));
             }
             None
         }

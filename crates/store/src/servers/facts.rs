@@ -79,7 +79,7 @@ pub struct Facts {
     /// The names of its BoltDB files, if one has the entries and another one term and vote.
     pub two_files: Option<[&'static str; 2]>,
     /// Whether a file beside its log shows that the node is the only voter, if the log cannot.
-    pub is_alone: Option<fn(&dyn Fs, &Recognised) -> bool>,
+    pub is_alone: Option<Look<bool>>,
     /// Other files that it opens for writing when it starts, from the folder above that of the log on.
     pub written_at_start: &'static [&'static str],
     /// What a check of its usual log also covers, from the folder above the log on.
@@ -105,7 +105,7 @@ pub struct Facts {
     /// With less free space on its disk, it may not start.
     pub needs_free_bytes: u64,
     /// Until when its certificate is valid, in seconds since 1970.
-    pub valid_until: Option<fn(&dyn Fs, &Recognised) -> Option<u64>>,
+    pub valid_until: Option<Look<Option<u64>>>,
     /// What it does with a store in which nothing was ever written.
     pub when_empty: &'static str,
     /// What raftlog does not read although it may decide the start. Empty only if drills show that a
@@ -249,6 +249,9 @@ pub enum Recovers {
 
 /// What is wrong with a file beside a log. The commands are there if the log could be opened.
 pub type Check = fn(&dyn Fs, &Recognised, Option<Commands<'_>>) -> Option<Finding>;
+
+/// Reads one fact from the files of a node.
+pub type Look<T> = fn(&dyn Fs, &Recognised) -> T;
 
 impl Facts {
     /// The facts of a server of which nothing is known.

@@ -1,5 +1,7 @@
 //! Says in a few words what a decoded command does, and to which keys.
 
+#![expect(clippy::indexing_slicing, reason = "a missing field of a JSON value reads as null")]
+
 use std::fmt;
 
 use serde_json::Value;

@@ -1,6 +1,8 @@
 //! Follows a key of Consul that a session holds. When the session ends, the key is released or deleted,
 //! although the command does not name it.
 
+#![expect(clippy::indexing_slicing, reason = "a missing field of a JSON value reads as null")]
+
 use std::collections::HashMap;
 
 use serde_json::Value;

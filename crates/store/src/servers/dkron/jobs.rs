@@ -3,6 +3,8 @@
 //! A snapshot is a list of `set` commands in the Redis protocol. The key of a job is `jobs:NAME`, and
 //! its value is its protobuf message as JSON, which is not the JSON of the API.
 
+#![expect(clippy::indexing_slicing, reason = "a missing field of a JSON value reads as null")]
+
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 

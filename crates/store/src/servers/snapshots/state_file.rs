@@ -17,14 +17,13 @@ fn invalid(what: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, format!("the state of the snapshot has {what}"))
 }
 
+type Visit<'v> = dyn FnMut(&[u8], &[u8]) -> io::Result<()> + 'v;
+
 /// Calls `visit` with each key and value in `state`.
 ///
 /// # Errors
 /// Those of `state` and of `visit`, and `InvalidData`.
-pub fn rows(
-    state: &mut dyn BufRead,
-    visit: &mut dyn FnMut(&[u8], &[u8]) -> io::Result<()>,
-) -> io::Result<()> {
+pub fn rows(state: &mut dyn BufRead, visit: &mut Visit<'_>) -> io::Result<()> {
     let mut row = Vec::new();
     while !state.fill_buf()?.is_empty() {
         row.clear();
