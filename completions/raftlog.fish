@@ -147,7 +147,7 @@ never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l entries -d 'List the entries, one per line'
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l entries -d 'List the entries, one per line; as text, with each request and its key'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l state -d 'Show term, vote, commit index and all other state keys'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l records -d 'List the records as stored in the files, including damaged and replaced ones'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l stats -d 'Show what fills the log: entries by request, size and term'
@@ -703,7 +703,7 @@ bytes\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l disk -d 'Speed of the simulated disk: nvme, ssd, hdd, WRITE_US,SYNC_US or measured' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l steps -d 'Number of workload steps' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l points -d 'How many crash points to test in each run, spread evenly: a number, or all' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l images -d 'Test N disk states at each crash point' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l states -d 'Test N disk states at each crash point' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l cluster -d 'Also cut the power of N nodes with the same log at the same moment (3 if N is left out)' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l without -d 'Skip these workload steps, counted from 0: 3,7-9' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l payload-max -d 'Truncate longer payloads to this many bytes' -r

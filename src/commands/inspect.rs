@@ -44,7 +44,7 @@ const OTHER_VIEWS: [&str; 3] = ["records", "state", "stats"];
 pub struct Inspect {
     /// A store, a data directory or a backup
     pub path: PathBuf,
-    /// List the entries, one per line
+    /// List the entries, one per line; as text, with each request and its key
     #[arg(long)]
     pub entries: bool,
     /// Show term, vote, commit index and all other state keys
@@ -266,9 +266,9 @@ fn stream(
     let mut stream = Stream::new(Output::stdout(), form, items, has_group_names, session.out);
     stream.highlight(&options.filter);
     if (form, items, arguments.payload) == (Form::Text, Items::Entries(PayloadMode::None), None)
-        && let Some(decoder) = inspect::decoder_for(opened.store.as_ref(), &options)
+        && let Some(requests) = inspect::Headlines::find(opened.store.as_ref(), &options)
     {
-        stream.show_requests(decoder);
+        stream.show_requests(requests);
         options.payload = PayloadMode::Base64;
     }
     let streamed = match stream.begin(&source) {

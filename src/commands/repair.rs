@@ -207,6 +207,9 @@ fn next_steps(
     }
     let fs = session.fs.as_ref();
     let is_in_place = is_at_server_log_path(fs, description, &arguments.out);
+    if !is_in_place && !repair.is_needed() && repair.beside.is_empty() {
+        return Vec::new();
+    }
     if is_in_place || !repair.is_needed() {
         return vec![verify(&arguments.source)];
     }

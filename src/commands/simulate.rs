@@ -83,7 +83,7 @@ pub struct Simulate {
     /// Test N disk states at each crash point
     ///
     /// If a crash point has at most 8 times N possible states, all of them are tested.
-    #[arg(long, value_name = "N", default_value_t = crate::simulate::IMAGES)]
+    #[arg(long = "states", alias = "images", value_name = "N", default_value_t = crate::simulate::IMAGES)]
     #[arg(value_parser = value_parser!(u64).range(1..=100_000), help_heading = ADVANCED)]
     pub images: u64,
     /// Do not assume power-safe overwrite: an interrupted write may damage bytes outside its range
@@ -193,7 +193,8 @@ pub fn run(session: &Session, arguments: &Simulate) -> Result<Exit> {
         false => text,
     });
     let written = output.finish();
-    let first = outcome.findings.first();
+    // A loss that the mode allows is in the table, which names no code.
+    let first = outcome.findings.first().filter(|_| exit != Exit::Ok || arguments.details);
     if let Some(finding) = first.filter(|_| has_reader && !session.flags.messages.quiet) {
         tell(&format!("next: raftlog explain {}\n", finding.code));
     }

@@ -2,6 +2,7 @@
 
 mod bad_input;
 mod bench;
+mod brief;
 mod compact;
 mod conventions;
 mod generated;

@@ -103,14 +103,17 @@ fn etcd_and_openbao_keys_are_found() {
 }
 
 #[test]
-fn a_log_without_its_data_directory_can_only_be_searched_as_text() {
+fn only_a_log_whose_commands_show_their_program_is_searched_by_key() {
     let (temp, dir) = unpack_server("dkron-single");
     let copy = temp.path().join("copy.db");
     std::fs::copy(dir.join("raft/raft.db"), &copy).expect("copy");
     let (jobs, _) = find_entries(&copy, &["--grep", "doomed-1"]);
     assert!(jobs.iter().all(|entry| entry["data"].to_string().contains("doomed-1")), "{jobs:?}");
     assert!(!jobs.is_empty());
-    let (none, err) = find_entries(&copy, &["--key", "doomed-1"]);
+    assert_eq!(find_entries(&copy, &["--key", "doomed-1"]).0.len(), 2);
+    let unknown = temp.path().join("unknown.db");
+    crate::support::stores::write_bolt_log(&unknown, &[(1, 1), (2, 1)]);
+    let (none, err) = find_entries(&unknown, &["--key", "1"]);
     assert_eq!(none.len(), 0);
     assert!(err.contains("Search them with --grep"), "{err}");
 }

@@ -26,6 +26,7 @@ pub fn unpack(name: &str, dir: &Path) {
         "owners",
         "troubles",
         "pasts",
+        "d-engine",
     ];
     if let Some(tar) = folders.map(archive).into_iter().find(|tar| tar.is_file()) {
         tar::Archive::new(&inflated(&tar)[..]).unpack(dir).expect("unpack");

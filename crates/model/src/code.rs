@@ -85,7 +85,7 @@ rules! {
     STATE_MISMATCH 118, Error, "the state machine applied more than the log holds, or less than its snapshot";
     DAMAGED_DATABASE 119, Error, "damaged database file";
     WRONG_INDEX 120, Error, "entry stored under a wrong index";
-    REFUSED_DATA 121, Warning, "sound data that the server refuses or misreads";
+    REFUSED_DATA 121, Warning, "data that the server refuses, misreads or lacks";
     UNDECODABLE 122, Error, "entry that cannot be decoded";
     OLDER_COMMIT 123, Warning, "the newest commit is damaged, so an older one was used";
     TRAILING_BYTES 124, Warning, "bytes after the end of an encoded entry";

@@ -143,7 +143,7 @@ impl Options {
             (self.torn != defaults.torn).then(|| format!("--torn {}", self.torn.as_str())),
             (self.disk != defaults.disk).then(|| format!("--disk {}", self.disk)),
             (*steps != defaults.shape.steps).then(|| format!("--steps {steps}")),
-            (self.images != defaults.images).then(|| format!("--images {}", self.images)),
+            (self.images != defaults.images).then(|| format!("--states {}", self.images)),
             (!self.psow).then(|| "--no-psow".to_owned()),
             (!left_out.is_empty()).then(|| format!("--without {left_out}")),
             payload_max_bytes.map(|max| format!("--payload-max {max}")),

@@ -213,7 +213,7 @@ pub struct ModeResult {
     pub lost_votes_or_terms: u64,
     /// Entries per second on the simulated disk, with eight callers that each wait for their
     /// acknowledgement. raft-fastlog is measured with one caller, because more callers do not make
-    /// it faster.
+    /// it faster. If callers do not wait for syncs, this is only the limit of the simulator.
     pub entries_per_s: u64,
     /// How long these acknowledgements took.
     pub ack_us: AckTimes,

@@ -355,13 +355,16 @@ pub fn processes(outcome: &Outcome, paint: Paint) -> String {
     )
 }
 
-/// The speed of a mode, unless it says more about the simulator than about the disk. Each operation
-/// takes a simulated microsecond, so near a million a second the syncs no longer matter.
+/// Each operation takes a simulated microsecond, so above this speed the syncs no longer matter.
+const CEILING_PER_S: u64 = 500_000;
+
+/// The speed of a mode, unless it says more about the simulator than about the disk.
+fn limited_speed(mode: &ModeResult) -> Option<u64> {
+    Some(mode.entries_per_s).filter(|speed| mode.durability == 1 && *speed < CEILING_PER_S)
+}
+
 fn speed_words(mode: &ModeResult, unit: &str) -> String {
-    match mode.durability == 1 && mode.entries_per_s < 500_000 {
-        true => words::grouped(mode.entries_per_s) + unit,
-        false => "not limited by syncs".to_owned(),
-    }
+    limited_speed(mode).map_or("not limited by syncs".to_owned(), |it| words::grouped(it) + unit)
 }
 
 /// Describes the load under which `entries_per_s` was measured.
@@ -384,7 +387,7 @@ fn chart(result: &Simulated, paint: Paint) -> String {
     if result.modes.is_empty() {
         return String::new();
     }
-    let speed = |mode: &ModeResult| mode.entries_per_s.max(1) as f64;
+    let speed = |mode: &ModeResult| limited_speed(mode).unwrap_or(CEILING_PER_S).max(1) as f64;
     let slowest = result.modes.iter().map(speed).fold(f64::MAX, f64::min);
     let fastest = result.modes.iter().map(speed).fold(1.0, f64::max);
     let scale = (fastest / slowest).ln().max(f64::MIN_POSITIVE);

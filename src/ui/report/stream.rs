@@ -9,11 +9,10 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::inspect::{
-    Base64, Checksum, Data, EntryItem, EntryLine, Filter, Hex, PayloadMode, PayloadView,
+    Base64, Checksum, Data, EntryItem, EntryLine, Filter, Headlines, Hex, PayloadMode, PayloadView,
     RecordItem, RecordLine, SnapshotLine, Status, json_escaped,
 };
 use crate::model::{EntryKind, Finding, Findings, Place};
-use crate::store::servers::decoders::Decoder;
 use crate::ui::report::Advised;
 use crate::ui::report::output::{Output, Pipe, Stopped, tell};
 use crate::ui::report::table::StreamingTable;
@@ -65,7 +64,9 @@ struct Text {
     /// Texts to highlight, escaped like the payloads in which they are found.
     highlighted: Vec<String>,
     /// For the column with each command's request.
-    decoder: Option<&'static Decoder>,
+    requests: Option<Headlines>,
+    /// The columns before the request or the payload.
+    of_entry: &'static [Column<EntryLine>],
 }
 
 impl Stream {
@@ -73,9 +74,18 @@ impl Stream {
     pub fn new(output: Output, form: Form, items: Items, with_group: bool, paint: Paint) -> Stream {
         let writer = match form {
             Form::Text => {
-                let columns = StreamingTable::new(&headings(items, with_group));
+                let columns = StreamingTable::new(&headings(items, &ENTRY_COLUMNS, with_group));
                 let highlighted = Vec::new();
-                Writer::Text(Text { columns, items, with_group, paint, highlighted, decoder: None })
+                let (requests, of_entry) = (None, &ENTRY_COLUMNS);
+                Writer::Text(Text {
+                    columns,
+                    items,
+                    with_group,
+                    paint,
+                    highlighted,
+                    requests,
+                    of_entry,
+                })
             }
             Form::Jsonl => Writer::Jsonl,
             Form::Csv => {
@@ -98,11 +108,14 @@ impl Stream {
 
     /// Ends each line of the text form with the entry's request. The entries must come with their bytes,
     /// as in [`PayloadMode::Base64`].
-    pub(crate) fn show_requests(&mut self, decoder: &'static Decoder) {
+    pub(crate) fn show_requests(&mut self, requests: Headlines) {
         if let Writer::Text(text) = &mut self.writer {
-            let mut headings = headings(text.items, text.with_group);
+            if text.paint.width.is_some_and(|width| width < WIDE_COLUMNS) {
+                text.of_entry = &NARROW_COLUMNS;
+            }
+            let mut headings = headings(text.items, text.of_entry, text.with_group);
             headings.push(("request", 0));
-            (text.columns, text.decoder) = (StreamingTable::new(&headings), Some(decoder));
+            (text.columns, text.requests) = (StreamingTable::new(&headings), Some(requests));
         }
     }
 
@@ -256,6 +269,21 @@ const ENTRY_COLUMNS: [Column<EntryLine>; 7] = [
     (">ext", 3, |entry, _| entry.extensions_bytes.to_string()),
 ];
 
+/// In a terminal with fewer columns, the request would often not fit beside [`ENTRY_COLUMNS`].
+const WIDE_COLUMNS: usize = 110;
+
+const NARROW_COLUMNS: [Column<EntryLine>; 6] = [
+    ENTRY_COLUMNS[0],
+    (">index", 5, ENTRY_COLUMNS[1].2),
+    ENTRY_COLUMNS[2],
+    ("kind", 7, ENTRY_COLUMNS[3].2),
+    (">size", 7, ENTRY_COLUMNS[4].2),
+    ("appended at", 20, |entry, paint| {
+        let time = ENTRY_COLUMNS[5].2(entry, paint);
+        time.split_once('.').map(|(seconds, _)| format!("{seconds}Z")).unwrap_or(time)
+    }),
+];
+
 const RECORD_COLUMNS: [Column<RecordLine>; 7] = [
     // Wide enough for a short name, an offset and a length.
     ("place", 32, |record, _| words::place(&record.place)),
@@ -282,12 +310,16 @@ const RECORD_COLUMNS: [Column<RecordLine>; 7] = [
 ];
 
 /// The headings of the text form with their widths. Payloads come last.
-fn headings(items: Items, with_group: bool) -> Vec<(&'static str, usize)> {
+fn headings(
+    items: Items,
+    of_entry: &[Column<EntryLine>],
+    with_group: bool,
+) -> Vec<(&'static str, usize)> {
     fn of<T>(columns: &[Column<T>]) -> Vec<(&'static str, usize)> {
         columns.iter().map(|(heading, width, _)| (*heading, *width)).collect()
     }
     let mut headings = match items {
-        Items::Entries(_) => of(&ENTRY_COLUMNS),
+        Items::Entries(_) => of(of_entry),
         Items::Records => of(&RECORD_COLUMNS),
     };
     headings.retain(|(heading, _)| with_group || *heading != "group");
@@ -315,8 +347,8 @@ fn place_column_width(source: &Source) -> usize {
 }
 
 fn entry_cells(entry: &EntryLine, text: &Text) -> Vec<String> {
-    let mut cells = cells(entry, &ENTRY_COLUMNS, text);
-    cells.extend(text.decoder.map(|decoder| request_text(entry, decoder).unwrap_or_default()));
+    let mut cells = cells(entry, text.of_entry, text);
+    cells.extend(text.requests.map(|requests| request_text(entry, requests).unwrap_or_default()));
     if let Items::Entries(payload) = text.items
         && payload != PayloadMode::None
     {
@@ -334,11 +366,11 @@ fn entry_cells(entry: &EntryLine, text: &Text) -> Vec<String> {
     cells
 }
 
-fn request_text(entry: &EntryLine, decoder: &Decoder) -> Option<String> {
+fn request_text(entry: &EntryLine, requests: Headlines) -> Option<String> {
     // An entry with extensions may be one piece of a large command.
     let is_command = entry.kind == EntryKind::Command && entry.extensions_bytes == 0;
     let Base64(bytes) = entry.payload.data_b64.as_ref().filter(|_| is_command)?.as_ref()?;
-    Some(words::escaped(&decoder.headline(bytes)?.to_string()))
+    Some(words::escaped(&requests.of(bytes)?.to_string()))
 }
 
 /// Highlights every occurrence of `texts` in `data`.

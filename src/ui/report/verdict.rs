@@ -198,18 +198,19 @@ impl StoreVerdict {
             Length::Brief(lines_max) if found.is_sound() => {
                 let mut unfolded = paint;
                 unfolded.width = None;
-                let room = lines_max.saturating_sub(text.lines().count());
-                let infos: Vec<String> =
-                    found.iter().take(room).map(|it| findings::lines_of(it, unfolded)).collect();
-                text.extend(infos.iter().filter_map(|info| info.split_inclusive('\n').next()));
-                let more = if found.total() > infos.len() as u64
-                    || infos.iter().any(|it| it.lines().count() > 1)
-                {
-                    " (-v shows all)"
-                } else {
-                    ""
-                };
-                head + more + &text
+                const MORE: &str = " (-v shows all)";
+                let (mut shown, mut is_cut) = (0, false);
+                for info in found.iter().map(|it| findings::lines_of(it, unfolded)) {
+                    let first = info.split_inclusive('\n').next().unwrap_or_default();
+                    if paint.folded(&format!("{head}{MORE}{text}{first}")).lines().count()
+                        > lines_max
+                    {
+                        break;
+                    }
+                    text += first;
+                    (shown, is_cut) = (shown + 1, is_cut || first != info);
+                }
+                head + if is_cut || shown < found.total() { MORE } else { "" } + &text
             }
             Length::Brief(_) => head + &text + &findings::text(found, paint),
             Length::Full { elapsed_ms } => {

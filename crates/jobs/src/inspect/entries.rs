@@ -238,13 +238,6 @@ pub(super) fn decoding_of(store: &dyn Store, group: &GroupId, options: &EntryQue
     (program.or_else(of_state).or_else(guessed), memberships(&state, store.profile()).dialect)
 }
 
-/// The decoder of the commands that `query` selects, if their program is known.
-#[doc(hidden)]
-pub fn decoder_for(store: &dyn Store, query: &EntryQuery) -> Option<&'static Decoder> {
-    let group = query.group.clone().or_else(|| store.groups().ok()?.into_iter().next())?;
-    decoding_of(store, &group, &EntryQuery { payload: PayloadMode::Readable, ..query.clone() }).0
-}
-
 impl<'v> Stream<'v> {
     /// A stream that has shown nothing yet.
     pub(super) fn new(

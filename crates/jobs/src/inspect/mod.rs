@@ -3,6 +3,7 @@
 mod entries;
 mod filter;
 mod follow;
+mod headlines;
 mod item;
 mod overview;
 mod records;
@@ -15,14 +16,14 @@ use crate::model::{Code, EntryKind, Fault, Findings, GroupId, Selection, Severit
 use crate::node::{Identity, describe_group};
 use crate::store::{Format, Owner, Store, StoreError};
 
-#[doc(hidden)]
-pub use entries::decoder_for;
 pub use entries::show_entries;
 pub use filter::Filter;
 #[doc(hidden)]
 pub use filter::{json_escaped, require_append_times};
 #[doc(hidden)]
 pub use follow::{FollowCallbacks, Reopen, follow_entries};
+#[doc(hidden)]
+pub use headlines::Headlines;
 pub use item::PayloadMode;
 #[doc(hidden)]
 pub use item::{Base64, Checksum, Data, Hex, PayloadView, RecordItem, RecordLine, Status, UtcTime};

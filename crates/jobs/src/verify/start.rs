@@ -208,7 +208,7 @@ impl Start {
             caveat: "",
             advice: None,
             then: Vec::new(),
-            is_first_the_reason: false,
+            is_first_the_reason: true,
         }
     }
 

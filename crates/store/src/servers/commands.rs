@@ -28,7 +28,12 @@ pub fn owner_of_commands(source: &dyn LogSource, group: &GroupId) -> Option<Owne
 /// if all other entries are damaged, so one matching command is enough.
 pub fn owner_of_requests(source: &dyn LogSource, group: &GroupId) -> Option<Owner> {
     let has_own_field = |server: &Owner| Commands { source, group }.has_request_of(server);
-    all().find(has_own_field).or_else(|| owner_of_commands(source, group))
+    all().find(has_own_field).or_else(|| {
+        let commands = Commands { source, group };
+        let (server, claim) = Owner::of(Clue::Commands(commands))?;
+        let proof = server.decoder.and_then(|decoder| decoder.is_unmistakable);
+        (!claim.is_weak || proof.is_some_and(|proof| commands.any(proof))).then_some(server)
+    })
 }
 
 /// Whether the commands may be those of a known server, wherever the log lies.

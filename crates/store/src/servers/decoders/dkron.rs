@@ -109,6 +109,14 @@ pub(super) fn is_broken(payload: &[u8]) -> bool {
     }
 }
 
+/// Whether a command sets a job with a schedule that Dkron could have accepted.
+pub(super) fn is_whole_job(payload: &[u8]) -> bool {
+    let is_schedule = |text: &str| text.starts_with('@') || text.split(' ').count() >= 6;
+    let command = (super::DKRON.command)(payload, super::Values::Shown).unwrap_or_default();
+    !is_broken(payload)
+        && command.pointer("/job/schedule").and_then(Value::as_str).is_some_and(is_schedule)
+}
+
 fn decodes(known: Fields, body: &[u8]) -> bool {
     fields(body).all(|field| {
         let Ok((number @ 1.., field)) = field else { return false };

@@ -59,6 +59,8 @@ pub struct Decoder {
     pub is_known_type: Option<fn(u8) -> bool>,
     /// If no checksum covers its entries: whether a command is one that the server cannot decode.
     pub is_broken: Option<fn(&[u8]) -> bool>,
+    /// If other programs may have commands of the same shape: whether a command cannot be theirs.
+    pub(super) is_unmistakable: Option<fn(&[u8]) -> bool>,
 }
 
 impl Decoder {
@@ -81,6 +83,7 @@ impl Decoder {
             hidden_command,
             is_known_type,
             is_broken,
+            is_unmistakable: None,
         }
     }
 
@@ -118,6 +121,7 @@ pub(super) static DKRON: Decoder = Decoder {
     writes_key: Some(written_keys::of_dkron),
     headline: Some(headlines::of_dkron),
     is_broken: Some(dkron::is_broken),
+    is_unmistakable: Some(dkron::is_whole_job),
     ..Decoder::new("dkron", |it, _| dkron::command(it), |it| by_first_byte(names::dkron, it))
 };
 

@@ -185,7 +185,7 @@ fn snapshots_that_servers_ignore_are_warnings_and_refused_ones_are_errors() {
     // there is no such directory.
     std::fs::write(&broken, text.replacen("7-7-1", "7-7-2", 1)).expect("text");
     let checked = directory.check(Level::Full);
-    assert_eq!(codes(&checked), [IGNORED, IGNORED, DAMAGED]);
+    assert_eq!(codes(&checked), [unfinished, IGNORED, DAMAGED]);
     // Without a checksum, hashicorp/raft refuses the snapshot.
     std::fs::write(&broken, text.replacen("\"CRC\":\"", "\"CRC\":null,\"x\":\"", 1)).expect("text");
     let checked = directory.check(Level::Full);
