@@ -180,7 +180,7 @@ pub(super) fn of_etcd(request: &Value, key: &str) -> bool {
     }
 }
 
-/// As [`is_written_by_etcd`], for a v2 API request. etcd stores v2 keys under `/1`.
+/// As [`of_etcd`], for a v2 API request. etcd stores v2 keys under `/1`.
 fn is_written_by_etcd_v2(request: &Value, key: &str) -> bool {
     let request = request.get("v2").unwrap_or(request);
     let path = request["path"].as_str();
