@@ -71,7 +71,8 @@ def take_key(history: History, report: dict, apart: Client, live: Client, key: s
     if history.shape.server == "dkron":
         live.call("POST", "/v1/jobs", apart.call("GET", f"/v1/jobs/{key}"))
         return
-    step = "to take back a key that was overwritten" if history.is_etcd and exists else "to take single keys"
+    only_creates = history.is_etcd or history.shape.server == "consul"
+    step = "to take back a key that was overwritten" if only_creates and exists else "to take single keys"
     follow(report, step, apart, live, history.root, PREFIX=key, KEY=key, VARIABLE=key, SECRET=f"kv/{key}")
 
 
