@@ -301,7 +301,13 @@ impl Session {
         let advice = answer.advice.as_ref().or(failure.and_then(|it| it.advice.as_ref()));
         document(&AdvisedEnvelope {
             envelope: Advised::new(envelope, advice, flags),
-            next: answer.next.0.clone(),
+            next: match failure {
+                // `error.hint` has room only for the first step.
+                Some(failure) if failure.kind == Kind::Refused && answer.next.0.is_empty() => {
+                    failure.hints.clone()
+                }
+                _ => answer.next.0.clone(),
+            },
         })
     }
 

@@ -272,3 +272,52 @@ fn an_only_member_is_told_its_ways_out() {
     );
     assert_eq!((&report["exit_code"], case.verdict("member1").as_str()), (&json!(0), "yes yes"));
 }
+
+#[test]
+fn a_skip_that_leaves_a_key_with_its_session_or_lease_is_refused() {
+    let case = Case::of("consul-sessions");
+    case.refuses("n1 --skip 67", "entry 68, entry 69");
+    case.refuses("n1 --skip 63", "entry 64");
+    case.says("rewind n1 --skip 68 --dry-run", 0, &[]);
+    Case::of("etcd-lease").refuses("n1 --skip 10 --base b.snap", "entry 18");
+}
+
+/// Runs the step of `report` that has `word` in its command, after the shell code `mock`.
+fn run_step(case: &Case, report: &Value, word: &str, mock: &str) -> (i32, String) {
+    let mut commands =
+        report["next"].as_array().unwrap().iter().filter_map(|it| it["command"].as_str());
+    let step = commands.find(|command| command.contains(word)).unwrap();
+    let mut shell = std::process::Command::new("sh");
+    shell.args(["-c", &format!("COPY=copy CLUSTER=cluster KEY=k PREFIX=k\n{mock}\n{step}")]);
+    let output = shell.current_dir(&case.dir).output().unwrap();
+    (output.status.code().unwrap(), String::from_utf8(output.stdout).unwrap())
+}
+
+#[test]
+fn the_steps_of_etcd_fail_with_the_copy_and_name_leased_keys() {
+    let case = Case::of("etcd-namespaces");
+    let report = case.json("rewind n1 --before 19 --out copy");
+    for word in ["/registry/", "PREFIX", "KEY"] {
+        assert_eq!(run_step(&case, &report, word, "etcdctl() { return 1; }").0, 1, "{word}");
+    }
+    // The steps of a refusal read from the history.
+    let case = Case::of("etcd-revokes");
+    let report = case.json("rewind n1 --before 9 --out copy");
+    let leased = r#"etcdctl() { printf '"Key" : "held"\n"Value" : "v"\n"Lease" : 7\n'; }"#;
+    for (word, wanted) in [("PREFIX", 0), ("KEY", 1)] {
+        let (code, printed) = run_step(&case, &report, word, leased);
+        assert_eq!((code, printed.contains("held")), (wanted, true), "{word}");
+    }
+}
+
+#[test]
+fn the_steps_of_nomad_take_no_prefix_for_a_name() {
+    let case = Case::of("nomad-deposed");
+    let report = case.json("rewind current --before 20 --out copy");
+    for variable in ["JOB", "NOMAD_NAMESPACE"] {
+        for (name, wanted) in [("we", 1), ("web", 0)] {
+            let mock = format!("{variable}={name}; nomad() {{ echo web; }}");
+            assert_eq!(run_step(&case, &report, variable, &mock).0, wanted, "{mock}");
+        }
+    }
+}

@@ -48,7 +48,10 @@ const TAKE_BACK: [(&str, &str); 3] = [
          copy has no such key, or at an error, the step ends with exit code 1, and the later keys are still missing",
         CREATE_MISSING,
     ),
-    ("to take back a key that was overwritten, set KEY. This destroys its present value", OVERWRITE_ONE),
+    (
+        "to take back a key that was overwritten, set KEY. This destroys its present value",
+        OVERWRITE_ONE,
+    ),
     (
         "to take the whole cluster back instead, restore the copy's state. This destroys every later write. It also ends \
          the sessions and locks of the other nodes for good, and their services are gone until their agents register \
@@ -71,14 +74,19 @@ const CONDITIONAL: [&str; 8] = [
 /// The requests that depend on others of their kind only through the names below.
 const UNDERSTOOD: [&str; 6] = ["KVS", "Txn", "Register", "Deregister", "Session", "Coordinate"];
 /// What a command refers to, and fails without.
-const REFERENCES: [&str; 4] =
-    ["Session.Node", "Tokens.Policies.ID", "Tokens.Roles.ID", "Roles.Policies.ID"];
+const REFERENCES: [&str; 7] = [
+    "Session.Node",
+    "Query.Session",
+    "Check.ServiceID",
+    "Checks.ServiceID",
+    "Tokens.Policies.ID",
+    "Tokens.Roles.ID",
+    "Roles.Policies.ID",
+];
 
 fn dependents(skipped: &Skipped<'_>) -> Dependents {
     let decoded = |payload: &[u8]| (CONSUL.command)(payload, Values::Sizes).unwrap_or_default();
     let skipped = decoded(skipped.payload);
-    // Such a command frees or deletes keys that it does not name.
-    let may_end_sessions = skipped["message"] == "Deregister" || skipped["body"]["Op"] == "destroy";
     Box::new(move |later| {
         let later = decoded(later);
         let tested = tested_names(&later["body"]);
@@ -86,9 +94,52 @@ fn dependents(skipped: &Skipped<'_>) -> Dependents {
         needed.extend(tested.iter().cloned());
         let [one, other] = [&skipped, &later].map(|it| it["message"].as_str().unwrap_or_default());
         are_related(one, other, &UNDERSTOOD)
-            || (may_end_sessions && !tested.is_empty())
+            || (may_end_sessions(&skipped) && !tested.is_empty())
+            || depends_through_session(&skipped, &later)
+            || depends_through_catalog(&skipped, &later)
             || needed.iter().any(|name| CONSUL.writes(&skipped, name))
     })
+}
+
+/// Without the `skipped` command a session may still hold a key. A later write leaves it held, and the
+/// end of the session then deletes it, even if that comes after the end of the log.
+fn depends_through_session(skipped: &Value, later: &Value) -> bool {
+    let verbs = keys_at(&skipped["body"], &["Op", "Ops.KV.Verb"]);
+    let unlocks = verbs.iter().any(|verb| verb == "unlock");
+    let frees = unlocks || verbs.iter().any(|verb| verb.starts_with("delete"));
+    let may_stay_held =
+        |key: &String| may_end_sessions(skipped) || (frees && CONSUL.writes(skipped, key));
+    let keys = keys_at(&later["body"], &["DirEnt.Key", "Ops.KV.DirEnt.Key"]);
+    keys.iter().any(may_stay_held) || (unlocks && may_end_sessions(later))
+}
+
+/// Such a command frees or deletes keys that it does not name. A session ends with its node, and when
+/// one of its checks fails or is removed.
+fn may_end_sessions(command: &Value) -> bool {
+    let body = &command["body"];
+    let mut checks = body["Checks"].as_array().into_iter().flatten().chain([&body["Check"]]);
+    let fails =
+        |it: &Value| it.is_object() && it["Status"] != "passing" && it["Status"] != "warning";
+    command["message"] == "Deregister"
+        || body["Op"] == "destroy"
+        || checks.any(fails)
+        || is_transaction_beyond_keys(command)
+}
+
+/// A new session, or a transaction with all its keys, fails unless the nodes, checks and sessions that it
+/// names are as it expects.
+fn depends_through_catalog(skipped: &Value, later: &Value) -> bool {
+    let changes_catalog =
+        matches!(skipped["message"].as_str(), Some("Register" | "Deregister" | "Session"));
+    let creates_session = later["message"] == "Session" && later["body"]["Op"] == "create";
+    match is_transaction_beyond_keys(skipped) {
+        true => creates_session || is_transaction_beyond_keys(later),
+        false => changes_catalog && is_transaction_beyond_keys(later),
+    }
+}
+
+fn is_transaction_beyond_keys(command: &Value) -> bool {
+    command["body"]["Ops"].as_array().into_iter().flatten().any(|it| it["KV"].is_null())
 }
 
 /// The keys, sessions and other names in the conditions of a command.

@@ -39,8 +39,12 @@ fn depends(later: Operation<'_>, skipped: &[Operation<'_>], earlier_revision: u6
         Operation::Compare(keys, revision) => changes(keys) || shifts(revision),
         Operation::Read(revision) => shifts(revision),
         Operation::Put { key, lease, needs_key, .. } => {
-            grants(lease) || (needs_key && changes(Keys::one(key)))
+            grants(lease) || (revokes && lease != 0) || (needs_key && changes(Keys::one(key)))
         }
-        Operation::Delete(_) | Operation::GrantLease(_) | Operation::RevokeLease => false,
+        // A put takes its key off the lease that it had, and the log need not show which that was.
+        Operation::RevokeLease => skipped.iter().any(|it| matches!(it, Operation::Put { .. })),
+        // The id of a lease can be used again only once it is revoked.
+        Operation::GrantLease(lease) => revokes || grants(lease),
+        Operation::Delete(_) => false,
     }
 }

@@ -23,8 +23,12 @@ pub(super) static UNDO: Undo = Undo {
     own_layout: Some(&new_member::LAYOUT),
 };
 
-/// Starts a loop over the keys without a lease. One with a lease would come back without it, and stay for ever.
-const FOR_EACH_KEY: &str = r#"sed -n -e 's/^"Key" : //p' -e 's/^"Value" : //p' -e 's/^"Lease" : //p' | (while read -r k && read -r v && read -r l; do [ "$l" = 0 ] || continue; printf '%s ' "$k";"#;
+/// Starts a loop over the keys in `$d`, or fails if there are none.
+const FOR_EACH_KEY: &str = concat!(
+    r#"d=$(printf '%s\n' "$d" | sed -n -e 's/^"Key" : //p' -e 's/^"Value" : //p' -e 's/^"Lease" : //p'); "#,
+    r#"[ -n "$d" ] || { echo 'COPY has no such key' >&2; exit 1; }; "#,
+    r#"printf '%s\n' "$d" | while read -r k && read -r v && read -r l; do printf '%s ' "$k";"#,
+);
 const IF_MISSING: &str = r#"printf 'create(%s) = "0"\n\nput -- %s %s\n\n\n' "$k" "$k" "$v""#;
 const ALWAYS: &str = r#"printf '\nput -- %s %s\n\n\n' "$k" "$v""#;
 
@@ -47,9 +51,11 @@ const WHOLE_CLUSTER: [(&str, &str); 2] = [
 fn take_back(occasion: &Occasion<'_>) -> Vec<ProcedureStep> {
     let revision = occasion.revision.map_or(String::new(), |it| format!(" --rev={it}"));
     let get = format!(r#"ETCDCTL_ENDPOINTS="${{COPY:?}}" etcdctl get{revision}"#);
-    let put = |source: String, transaction: &str| {
+    // All is read before anything is written, because a pipe would hide that the reading has failed.
+    // A key with a lease would come back without it, and stay for ever.
+    let put = |source: String, transaction: &str, at_lease: &str| {
         format!(
-            r#"{source} | {FOR_EACH_KEY} {transaction} | ETCDCTL_ENDPOINTS="${{CLUSTER:?}}" etcdctl txn || exit 1; done)"#
+            r#"(d=$({source}) || exit 1; {FOR_EACH_KEY} [ "$l" = 0 ] || {{ echo 'LEFT OUT: it has a lease'; {at_lease}; }}; {transaction} | ETCDCTL_ENDPOINTS="${{CLUSTER:?}}" etcdctl txn || exit 1; done)"#
         )
     };
     let mut all = Vec::new();
@@ -68,25 +74,28 @@ fn take_back(occasion: &Occasion<'_>) -> Vec<ProcedureStep> {
             "^/registry/(namespaces/{name}|([^/.]+|services/[^/]+|[^/]+[.][^/]+/[^/]+)/{name}/[^/]+)$"
         );
         let source = format!(
-            r#"{get} --prefix /registry/ --keys-only | grep -E '{keys}' | while read -r n; do {get} -w fields "$n"; done"#
+            r#"a=$({get} --prefix /registry/ --keys-only) && printf '%s\n' "$a" | grep -E '{keys}' | while read -r n; do {get} -w fields "$n" || exit 1; done"#
         );
         let say = format!(
             "to take {what} back, wait until the deletion has ended, and stop kube-controller-manager for this step: it \
-             deletes objects whose owner is not back yet. The contents of deleted volumes do not come back. This \
+             deletes objects whose owner is not back yet. The contents of deleted volumes do not come back. Nor do \
+             events, which have a lease, or objects of the whole cluster, such as persistent volumes and \
+             /registry/ipaddresses: the step for a prefix takes the latter back. This \
              overwrites nothing"
         );
-        all.extend(steps(&[(&say, &put(source, IF_MISSING))]));
+        all.extend(steps(&[(&say, &put(source, IF_MISSING, "continue"))]));
     }
     all.extend(steps(&[
         (
-            "to take single keys back, or all below a prefix, set PREFIX. Keys with a lease are left out. This overwrites \
+            "to take single keys back, or all below a prefix, set PREFIX. Keys with a lease are named and left out. This overwrites \
              nothing: a key that exists stays as it is, and prints FAILURE. An error ends the step with exit code 1, \
              and the later keys are then still missing",
-            &put(format!(r#"{get} -w fields --prefix -- "${{PREFIX:?}}""#), IF_MISSING),
+            &put(format!(r#"{get} -w fields --prefix -- "${{PREFIX:?}}""#), IF_MISSING, "continue"),
         ),
         (
-            "to take back a key that was overwritten, set KEY. This destroys its present value",
-            &put(format!(r#"{get} -w fields -- "${{KEY:?}}""#), ALWAYS),
+            "to take back a key that was overwritten, set KEY. This destroys its present value. If COPY \
+             lacks the key, or has it with a lease, the step ends with exit code 1",
+            &put(format!(r#"{get} -w fields -- "${{KEY:?}}""#), ALWAYS, "exit 1"),
         ),
     ]));
     if occasion.revision.is_none() {

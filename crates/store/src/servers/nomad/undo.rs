@@ -21,19 +21,21 @@ pub(super) static UNDO: Undo = Undo {
     own_layout: None,
 };
 
+/// Nomad takes the name of a job or a namespace for a prefix, so the steps first check what it finds.
 const TAKE_BACK: [(&str, &str); 4] = [
     (
         "to take a namespace back, which its jobs and variables need first, export NOMAD_NAMESPACE. This overwrites its \
-         present settings",
-        r#"nomad namespace status -address="${COPY:?}" -json "${NOMAD_NAMESPACE:?}" > back-namespace.json && nomad namespace apply -address="${CLUSTER:?}" -json back-namespace.json"#,
+         present settings. Unless the copy has exactly this name, the step ends with exit code 1",
+        r#"nomad namespace status -address="${COPY:?}" -t '{{.Name}}' "${NOMAD_NAMESPACE:?}" | grep -xF -- "$NOMAD_NAMESPACE" && nomad namespace status -address="${COPY:?}" -json "${NOMAD_NAMESPACE:?}" > back-namespace.json && nomad namespace apply -address="${CLUSTER:?}" -json back-namespace.json"#,
     ),
     (
         "to take single keys back, set VARIABLE to the path of one. This overwrites its present value",
         r#"nomad var get -address="${COPY:?}" -out=json "${VARIABLE:?}" | nomad var put -address="${CLUSTER:?}" -in=json -out=none -force -"#,
     ),
     (
-        "to take a job back, set JOB. This replaces its present version, and runs it",
-        r#"nomad job inspect -address="${COPY:?}" "${JOB:?}" | nomad job run -address="${CLUSTER:?}" -detach -json -"#,
+        "to take a job back, set JOB. This replaces its present version, and runs it. Unless the copy has exactly \
+         this id, the step ends with exit code 1",
+        r#"nomad job inspect -address="${COPY:?}" -t '{{.ID}}' "${JOB:?}" | grep -xF -- "$JOB" && nomad job inspect -address="${COPY:?}" "${JOB:?}" | nomad job run -address="${CLUSTER:?}" -detach -json -"#,
     ),
     (
         "to take the whole cluster back instead, restore the copy's state at once, before it takes the silent clients for \
@@ -59,8 +61,11 @@ fn dependents(skipped: &Skipped<'_>) -> Dependents {
         }
         let body = &later["body"];
         let is_conditional = body["Op"] != "set" && body["Op"] != "delete";
+        // A variable that is locked refuses even a plain write.
+        let changes_lock = skipped["body"]["Op"].as_str().is_some_and(|it| it.starts_with("lock"))
+            || skipped["body"]["Var"]["Lock"].is_object();
         let needed: &[&str] = match skipped["message"].as_str() {
-            Some("VarApplyState") if is_conditional => &["Var.Path"],
+            Some("VarApplyState") if is_conditional || changes_lock => &["Var.Path"],
             Some("NamespaceUpsert") => &["Job.Namespace", "Var.Namespace"],
             Some("NodePoolUpsert") => &["Job.NodePool"],
             Some("ACLPolicyUpsert") => &["ACLRoles.Policies.Name"],
