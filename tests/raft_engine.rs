@@ -114,7 +114,7 @@ fn a_log_whose_newest_file_is_zeroed_is_not_reported_as_complete() {
     fs::write(&newest, vec![0; len]).expect("damaged");
     let repaired = dir.path().join("repaired");
     let output = printed_by(4, &["repair", text(&path), "--out", text(&repaired)]);
-    assert!(output.contains("NOT PROVEN"), "{output}");
+    assert!(output.contains("PARTIAL"), "{output}");
     assert!(output.contains("compare with another node's log"), "{output}");
     // raftlog must not suggest replacing the log with the result.
     assert!(!output.contains("mv "), "{output}");
@@ -297,7 +297,10 @@ fn the_suggested_command_for_a_store_without_its_log_has_no_group_option() {
     }
     let output = printed_by(1, &["verify", text(&store)]);
     assert!(output.contains(STATE_MACHINE_DIFFERS) && !output.contains("--group"), "{output}");
-    assert!(output.contains(&format!("next: raftlog inspect {}\n", store.display())), "{output}");
+    assert!(
+        output.contains(&format!("next: raftlog repair {} --out", store.display())),
+        "{output}"
+    );
 }
 
 #[test]

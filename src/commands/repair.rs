@@ -10,7 +10,9 @@ use crate::model::GroupId;
 use crate::model::remedy::{Advice, Remedy};
 use crate::node::watching;
 use crate::repair::{Repair, Repaired, Request, Wholeness};
+use crate::store::codec::ValueCodec;
 use crate::store::open::{can_salvage, reads, recognise};
+use crate::store::redb::schemas;
 use crate::store::salvage::Salvage;
 use crate::store::{
     DamagedStore, Format, Found, OpenError, OpenOptions, Recognised, Snapshots, StoreError,
@@ -152,6 +154,11 @@ fn open(
                 failure.hints =
                     vec![Step::say(format!("do what `raftlog verify` advises, or {NO_LOG_LEFT}"))];
             }
+            Some(Found::Store(found))
+                if failure.kind == Kind::Damaged && found.format == Format::Redb =>
+            {
+                failure.hints.splice(..0, with_each_encoding(session, arguments, options));
+            }
             _ => {}
         }
         if !is_unknown || session.fs.metadata(path).is_err() {
@@ -171,6 +178,34 @@ fn open(
             }
         }
     })
+}
+
+/// The command again, with each encoding in which entries of a redb file can be saved. Other data may
+/// decode by chance, so the operator has to choose.
+fn with_each_encoding(
+    session: &Session,
+    arguments: &Arguments,
+    options: &OpenOptions,
+) -> Vec<Step> {
+    const ENCODINGS_MAX: usize = 3;
+    if options.redb.schema.is_some() || options.redb.codec.is_some() {
+        return Vec::new();
+    }
+    let path = &arguments.source;
+    let saves_entries = |name: &&str| {
+        let mut options = options.clone();
+        options.redb.schema = Some((*name).to_owned());
+        let damaged = watching(&mut session.watch(), |watch| {
+            DamagedStore::open(&session.fs, &session.clock, path, &options, watch)
+        });
+        damaged.is_ok_and(|it| it.salvage.has_entries())
+    };
+    let step = |name| {
+        let command = session.context(path).rerun_with(&format!("--redb-schema {name}"));
+        Step::both(format!("if the entries are in {name}"), command)
+    };
+    let encodings = schemas::all().filter(|it| !it.known && it.codec != ValueCodec::Raw);
+    encodings.map(|it| it.name()).filter(saves_entries).take(ENCODINGS_MAX).map(step).collect()
 }
 
 fn exit_of_repair(repair: &Repair, salvage: &dyn Salvage) -> Exit {

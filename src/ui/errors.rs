@@ -289,7 +289,11 @@ fn with_each_table(path: &Path, context: &Context) -> Vec<Step> {
     };
     let is_file = context.fs.metadata(path).is_ok_and(|found| found.kind == FileKind::File);
     let tables = if is_file { possible_logs(context.fs.as_ref(), path) } else { Vec::new() };
-    tables.into_iter().take(TABLES_MAX).map(step).collect()
+    let was_tried = |table: &String| {
+        let mut pairs = context.arguments.iter().zip(context.arguments.iter().skip(1));
+        pairs.any(|(flag, name)| flag == "--redb-logs-table" && name == table.as_str())
+    };
+    tables.into_iter().filter(|table| !was_tried(table)).take(TABLES_MAX).map(step).collect()
 }
 
 /// Shortens a list to 20 lines, because a longer one would push the error off the screen.

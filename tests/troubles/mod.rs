@@ -5,6 +5,7 @@ mod drilled_servers;
 mod etcd_pasts;
 mod files_beside;
 mod other_servers;
+mod repair_harm;
 mod undo;
 mod undo_harm;
 

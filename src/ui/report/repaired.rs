@@ -83,7 +83,8 @@ pub(crate) fn text_with_advice(
     for renewed in &repair.renewed {
         line("renewed", &(words::escaped_except_backslashes(&renewed.reason) + effect));
     }
-    for state in state_lines(repair) {
+    let has_lost_all = repair.groups.is_empty() && !account.is_settled();
+    for state in state_lines(repair).into_iter().filter(|_| !has_lost_all) {
         line("state", &state);
     }
     let lost_names = repair.lost_names();
@@ -124,6 +125,12 @@ pub(crate) fn text_with_advice(
             line("", "until it has them, `verify` may report them as missing");
         }
     }
+    if advice.is_none() && repair.wholeness() == Wholeness::Unproven {
+        line(
+            "next",
+            "do not start a node on this log before you have compared it with another node's, or with a backup",
+        );
+    }
     if !repair.is_needed() && account.is_settled() {
         let next = match repair.beside.is_empty() {
             true => "the log needs no repair",
@@ -139,7 +146,7 @@ pub(crate) fn text_with_advice(
             &format!("{count} not matching the new log; keep them away from the server: {first}"),
         );
     }
-    for (name, rows) in &repair.other_contents {
+    for (name, rows) in repair.other_contents.iter().filter(|_| !has_lost_all) {
         let (name, rows) =
             (words::escaped_except_backslashes(name), words::count(*rows, "row", "rows"));
         line("left out", &format!("{name}: {rows}, not part of a Raft log"));
@@ -214,8 +221,8 @@ fn next_step(repair: &Repair, advice: &Advice) -> String {
             format!("no server can use this log, and this node is the only voter. {advice}")
         }
         Remedy::Rejoin(_) if repair.format == crate::store::Format::Redb.as_str() => format!(
-            "no server can use this log: it lacks entries that it counts as its own, so `verify` finds R101 or R105 \
-             in it. {advice}. Use the new log only to read entries from it"
+            "no server can use this log: it lacks entries that it counts as its own, so `verify` finds R101, R105 \
+             or R107 in it. {advice}. Use the new log only to read entries from it"
         ),
         Remedy::Rejoin(_) if repair.format == crate::store::Format::FastLog.as_str() => format!(
             "no server can use this log without a snapshot of the missing entries, because a leader \
@@ -227,6 +234,14 @@ fn next_step(repair: &Repair, advice: &Advice) -> String {
         ),
         Remedy::Procedure(procedure) if let Some(why) = procedure.because => {
             format!("no server can use this log: {why}. {advice}")
+        }
+        Remedy::MoveAway(..) => {
+            "do not start the node before the others have a leader: it may vote twice. It needs \
+             no new log: `raftlog verify` on the source has the step that keeps every entry"
+                .to_owned()
+        }
+        Remedy::Procedure(_) if !repair.misses_entries() => {
+            format!("do not start the node with the new log: it may vote twice. {advice}")
         }
         Remedy::RestoreOrContinue if repair.holes_covered_to.is_some() => {
             "the snapshot has the entries in the holes. This node is the only voter, so nobody \

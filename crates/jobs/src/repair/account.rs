@@ -9,8 +9,8 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::model::{GroupId, IndexRange, LogState};
-use crate::repair::{GroupRepair, HOLES_MAX, Repair};
+use crate::model::{GroupId, IndexRange, LogIndex, LogState, Severity};
+use crate::repair::Repair;
 use crate::store::Store;
 use crate::store::salvage::{Salvage, StateOrigin, indexes_not_kept};
 
@@ -52,7 +52,12 @@ impl Account {
         let is_lost =
             |table: &(String, u64)| table.1 > 0 && !salvage.contents_beside().contains(table);
         let lost = salvage.other_contents().into_iter().filter(is_lost);
+        let saved = salvage.groups();
+        let errors = salvage.left_out().iter().filter(|it| it.severity == Severity::Error);
+        let named: BTreeSet<&GroupId> = errors.filter_map(|it| it.group.as_ref()).collect();
+        let unsaved = named.into_iter().filter(|it| saved.binary_search(it).is_err());
         Account {
+            lost_groups: unsaved.take(NAMES_MAX).map(|it| it.name().map(str::to_owned)).collect(),
             unknown_groups: salvage.may_lack_groups(),
             lost_tables: lost.map(|(name, _)| name).collect(),
             ..Account::default()
@@ -64,6 +69,7 @@ impl Account {
         &mut self,
         source: &dyn Store,
         salvage: &dyn Salvage,
+        covered_to: &dyn Fn(&GroupId) -> Option<LogIndex>,
         repair: &mut Repair,
     ) {
         let saved = salvage.groups();
@@ -74,7 +80,7 @@ impl Account {
             match saved.binary_search(&group) {
                 Ok(position) => {
                     self.add_keys(&group, &seen, salvage);
-                    add_entries(&seen, (salvage, &group), position, repair);
+                    add_entries(&seen, (salvage, &group), covered_to(&group), position, repair);
                 }
                 // A reader may see a group without its name, where the salvage has found that.
                 Err(_) if group.name().is_some_and(is_placeholder) => {}
@@ -115,28 +121,33 @@ pub(super) fn is_placeholder(name: &str) -> bool {
 }
 
 /// Lists the entries at the ends of a group as missing, if the report is silent about them.
+/// A snapshot has those up to `covered`.
 fn add_entries(
     seen: &LogState,
     (salvage, id): (&dyn Salvage, &GroupId),
+    covered: Option<LogIndex>,
     position: usize,
     repair: &mut Repair,
 ) {
-    let Some(group) = repair.groups.get_mut(position) else { return };
-    let GroupRepair { holes_total, open_begin, open_end, first_index, last_index, .. } = *group;
     // Bytes that were corrected may have misled the reader.
-    if holes_total > 0 || open_begin || open_end || !salvage.mended().is_empty() {
+    let Some(group) = repair.groups.get(position).filter(|_| salvage.mended().is_empty()) else {
         return;
-    }
-    let kept = first_index.zip(last_index).and_then(|(first, last)| IndexRange::new(first, last));
-    let covered = salvage.state(id).covered_id().map(|id| id.index);
+    };
+    let kept = group.first_index.zip(group.last_index).and_then(|(a, b)| IndexRange::new(a, b));
+    let is_before = |hole: &IndexRange| Some(hole.last()) < group.first_index;
+    let is_after = |hole: &IndexRange| Some(hole.first()) > group.last_index;
+    let listed = || group.holes.iter().chain(&salvage.salvaged(id).missing);
+    let is_told = |hole: &IndexRange| match is_before(hole) {
+        true => group.open_begin || listed().any(is_before),
+        false => group.open_end || listed().any(is_after),
+    };
+    let state = salvage.state(id);
+    let is_purged = |hole: &IndexRange| state.compacted.is_some_and(|it| hole.last() <= it.index);
     let unsaved = seen.bounds.into_iter().flat_map(|all| indexes_not_kept(all, kept));
-    for hole in unsaved.filter(|hole| Some(hole.last()) > covered) {
-        (group.holes_total, repair.holes_total) = (group.holes_total + 1, repair.holes_total + 1);
-        repair.covered_by_snapshot = false;
-        if repair.holes.len() < HOLES_MAX {
-            group.holes.push(hole);
-            repair.holes.push(hole);
-        }
+    let untold: Vec<IndexRange> = unsaved.filter(|it| !is_told(it) && !is_purged(it)).collect();
+    for hole in untold {
+        repair.covered_by_snapshot &= Some(hole.last()) <= covered;
+        repair.add_hole(position, hole);
     }
 }
 
@@ -191,7 +202,12 @@ mod tests {
         let groups = groups.map(|(name, state)| (GroupId::named(name), (state, Vec::new()))).into();
         let source = MemoryStore { groups, ..MemoryStore::default() };
         let mut account = Account::default();
-        account.add_unsaved(&source, &Forgetful(Salvaged::default()), &mut Repair::default());
+        account.add_unsaved(
+            &source,
+            &Forgetful(Salvaged::default()),
+            &|_| None,
+            &mut Repair::default(),
+        );
         assert_eq!(account.lost_groups, [Some("a".to_owned()), Some("b".to_owned())]);
         assert_eq!(
             account.lost_keys,

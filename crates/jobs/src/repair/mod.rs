@@ -16,6 +16,7 @@ use std::sync::Arc;
 use crate::copy::{BatchWriter, Rejection, compare_entries};
 use crate::decode;
 use crate::event::{Meter, Observer, Phase, Stopped};
+use crate::model::remedy::Remedy;
 use crate::model::{
     Code, EntryFields, EntryHead, EntryKind, Fault, Finding, Findings, GroupId, IndexRange,
     LogIndex, Rule, Severity, StateFields,
@@ -131,6 +132,12 @@ fn has_advice(finding: &Finding) -> bool {
         || finding.precautions().next().is_some()
 }
 
+/// Whether the server gets around this damaged file with term and vote, and keeps its entries.
+fn is_state_to_move_away(finding: &Finding) -> bool {
+    let remedy = finding.advice.as_ref().map(|it| &it.remedy);
+    finding.code == Rule::IMPOSSIBLE_STATE && matches!(remedy, Some(Remedy::MoveAway(..)))
+}
+
 /// `finding` without its usual remedy. The caller knows the data directory, and so chooses that better.
 fn as_found(finding: &Finding) -> Finding {
     let mut finding = finding.clone();
@@ -150,6 +157,8 @@ fn run_and_examine(
     let mut repair = initial_report(&job, &snapshots);
     let written = job.copy(&mut repair, &snapshots, observer)?;
     let seen = job.examine_source(source, &mut repair, &snapshots, observer)?;
+    repair.rejoin |= job.has_fatal_hole(&repair, &snapshots);
+    repair.holes_covered_to = job.holes_covered_to(&repair, &snapshots);
     repair.beside = seen.beside.iter().map(Fault::from).collect();
     if repair.entries == 0 && repair.state == "lost" {
         let salvaged = job.salvage.groups().first().map(|group| job.salvage.salvaged(group));
@@ -289,19 +298,9 @@ impl Job<'_> {
             let last = repair.groups.get(position).and_then(|it| it.last_index).max(covered);
             repair.rejoin |=
                 self.salvage.format() == Format::Redb && lost.is_some() && commit > last;
-            // A leader sends only what follows a log, so it never fills a hole before its last entry.
-            let stays_open =
-                |hole: &IndexRange| Some(hole.last()) < last && Some(hole.last()) > covered;
-            repair.rejoin |= matches!(self.salvage.format(), Format::FastLog | Format::Redb)
-                && self.salvage.salvaged(&group).missing.iter().any(stays_open);
         }
-        // hashicorp/raft opens a log in these formats even if the log has a hole.
-        let opens_with_holes =
-            matches!(self.salvage.format(), Format::BoltDb | Format::RaftFastlog);
         // `outrun` is set if etcd's key-value store is ahead of the new log.
-        repair.rejoin |= self.salvage.outrun().is_some()
-            || opens_with_holes && self.has_fatal_hole(repair, snapshots);
-        repair.holes_covered_to = self.holes_covered_to(repair, snapshots);
+        repair.rejoin |= self.salvage.outrun().is_some();
         // A snapshot cannot replace a lost vote, or entries lost from the end of the log.
         repair.covered_by_snapshot &= repair.state == "newest" && !repair.open_end;
         meter.finish(observer)?;
@@ -313,19 +312,24 @@ impl Job<'_> {
         }
     }
 
-    /// Whether the log lacks an entry that no snapshot covers, either in a hole or between the
-    /// newest snapshot and the first entry. When hashicorp/raft reaches such an entry, it fails
-    /// with "log not found".
+    /// Whether a group may lack an entry before its last one that no snapshot covers. A leader sends
+    /// only what follows a log, so it never fills such a hole.
     fn has_fatal_hole(&self, repair: &Repair, snapshots: &Proven) -> bool {
-        let covered = self.covered_to(&GroupId::Unnamed, snapshots).unwrap_or_default();
-        let is_reached = |hole: &IndexRange| {
-            hole.last() > covered && repair.last_index.is_some_and(|last| hole.first() < last)
+        let is_fatal = |(id, group): (&GroupId, &GroupRepair)| {
+            let covered = self.covered_to(id, snapshots);
+            let stays_open = |hole: &IndexRange| {
+                Some(hole.last()) > covered && Some(hole.first()) < group.last_index
+            };
+            let purged = self.salvage.state(id).compacted.map(|it| it.index);
+            let begin = covered.max(purged).unwrap_or_default().next();
+            let begins_late = group.open_begin && group.first_index > begin;
+            // The report lists at most `HOLES_MAX` holes.
+            let mut holes = group.holes.iter().chain(&self.salvage.salvaged(id).missing);
+            begins_late || holes.any(stays_open)
         };
-        let next = covered.next().unwrap_or(covered);
-        let begins_late = repair.open_begin && repair.first_index.is_some_and(|first| first > next);
-        // Take the holes from the salvage, because `repair.holes` lists at most `HOLES_MAX` of
-        // them.
-        self.salvage.salvaged(&GroupId::Unnamed).missing.iter().any(is_reached) || begins_late
+        // There, one region can be replaced while the node keeps the others.
+        let replaces_single_groups = self.salvage.format() == Format::RaftEngine;
+        !replaces_single_groups && self.salvage.groups().iter().zip(&repair.groups).any(is_fatal)
     }
 
     /// Whether a snapshot covers everything that may be missing before the `first` entry of a
@@ -428,7 +432,8 @@ impl Job<'_> {
                 });
             }
         };
-        account.add_unsaved(opened.store.as_ref(), self.salvage, repair);
+        let covered_to = |group: &GroupId| self.covered_to(group, snapshots);
+        account.add_unsaved(opened.store.as_ref(), self.salvage, &covered_to, repair);
         // A new member from etcd's store has all that the store has applied.
         let in_store = opened.store.applied().filter(|_| self.salvage.outrun().is_some());
         let (holes, mut readable) = (&repair.holes, Vec::<IndexRange>::new());
@@ -473,7 +478,21 @@ impl Job<'_> {
         let findings = node.findings();
         let beside: Vec<Finding> =
             findings.iter().filter(is_error_in_other_file).map(as_found).collect();
-        let in_source = findings.iter().filter(|it| has_advice(it)).map(as_found).collect();
+        let of_state = findings.iter().filter(|it| is_state_to_move_away(it)).cloned();
+        let in_source =
+            of_state.chain(findings.iter().filter(|it| has_advice(it)).map(as_found)).collect();
+        // Damage that leaves no group must not pass for an empty log.
+        account.unknown_groups |=
+            repair.groups.is_empty() && node.damage.iter().any(Finding::is_error);
+        // A repair changes neither a command nor a file that says which member the node is.
+        let has_every_entry = repair.wholeness() == Wholeness::Whole;
+        let is_inherited = |it: &&Finding| match it.code {
+            Rule::DOUBTFUL_MEMBERS => self.salvage.is_copied(),
+            Rule::UNDECODABLE => has_every_entry && it.index.is_some(),
+            _ => false,
+        };
+        let errors = findings.iter().filter(|it| it.is_error() && !is_error_in_other_file(it));
+        errors.filter(is_inherited).for_each(|error| add_error(error.into(), repair));
         if self.dry_run && self.salvage.is_copied() {
             // The new store would get such a file as it is.
             let is_log = |file: &Path| self.salvage.files().iter().any(|it| it.path == file);

@@ -8,6 +8,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::model::{Entry, Fault, GroupId, IndexRange, LogIndex, Place};
+use crate::repair::HOLES_MAX;
 use crate::store::RedbSchema;
 use crate::store::salvage::{Salvaged, StateOrigin};
 
@@ -205,6 +206,19 @@ impl Repair {
             StateOrigin::Unproven if self.state != "newest" => {}
             StateOrigin::CommitBefore if self.state == "lost" => {}
             taken => state_word(taken).clone_into(&mut self.state),
+        }
+    }
+
+    /// Lists missing entries of the group at `position` in `groups`.
+    pub(super) fn add_hole(&mut self, position: usize, hole: IndexRange) {
+        let listed_before: usize = self.groups.iter().take(position).map(|it| it.holes.len()).sum();
+        let Some(group) = self.groups.get_mut(position) else { return };
+        group.holes_total += 1;
+        self.holes_total += 1;
+        if self.holes.len() < HOLES_MAX {
+            let at = group.holes.partition_point(|it| it.first() < hole.first());
+            group.holes.insert(at, hole);
+            self.holes.insert(listed_before + at, hole);
         }
     }
 

@@ -8,7 +8,8 @@ use crate::model::remedy::{Advice, Lost, Rejoin, Remedy};
 use crate::model::{Finding, Findings};
 use crate::repair::account::is_placeholder;
 use crate::repair::{
-    Account, Error, Job, Repair, Seen, Wholeness, findings_in_log, run_and_examine,
+    Account, Error, Job, Repair, Seen, Wholeness, findings_in_log, is_state_to_move_away,
+    run_and_examine,
 };
 use crate::store::salvage::Salvage;
 use crate::store::servers::Advisor;
@@ -99,6 +100,9 @@ impl<'d> Request<'d> {
             false => Some((Need::Other, Remedy::Rejoin(rejoin))),
         };
         let advice = plight.clone().map(|(need, general)| self.advice(&repair, need, general));
+        let lacks_only_vote = account.is_settled() && !repair.misses_entries();
+        let gentler = in_source.iter().find(|it| lacks_only_vote && is_state_to_move_away(it));
+        let advice = advice.map(|usual| gentler.and_then(|it| it.advice.clone()).unwrap_or(usual));
         let needs_new_log = repair.rejoin
             || match plight {
                 // A server that can fetch the missing entries has a procedure for that.
@@ -149,8 +153,9 @@ impl<'d> Request<'d> {
     pub fn should_be_replaced(&self, repair: &Repair) -> bool {
         let Request { description, snapshots, .. } = self;
         let needs_snapshot = repair.misses_entries() && repair.covered_by_snapshot;
+        let has_snapshots = snapshots.is_some() || self.salvage.is_copied();
         let depends_on_snapshots =
-            snapshots.is_some() && (needs_snapshot || !repair.set_aside.is_empty());
+            has_snapshots && (needs_snapshot || !repair.set_aside.is_empty());
         // Only the database in TiKV's data directory shows which entries the log lacks.
         let depends_on_database = description.format == Format::RaftEngine
             && description.data_dir.is_some()
@@ -193,7 +198,7 @@ impl Repair {
         let is_only_voter = self.voters.map(|voters| voters == 1);
         let rejoin = Remedy::Rejoin(Rejoin::new(is_only_voter, &self.other_logs));
         if !self.misses_entries() {
-            let lacks_only_state = self.wholeness() == Wholeness::Holes && self.groups.len() == 1;
+            let lacks_only_state = self.wholeness() == Wholeness::Holes;
             // An only voter cannot give its vote to two candidates.
             let remedy =
                 if is_only_voter == Some(true) { Remedy::RestoreOrContinue } else { rejoin };
@@ -204,7 +209,7 @@ impl Repair {
             _ if self.rejoin => (Need::StateIsAhead(fs), rejoin),
             Some(true) => (Need::Entries, Remedy::RestoreOrContinue),
             // It may vote twice, whenever it starts.
-            _ if self.state == "lost" => (Need::Entries, rejoin),
+            _ if self.state != "newest" => (Need::Entries, rejoin),
             _ => (
                 Need::Entries,
                 Remedy::StartAfterLeader { has_other_voters: self.voters.is_some() },

@@ -32,6 +32,9 @@ pub(super) struct RuleCheck<'s> {
     state: &'s LogState,
     checker: Checker<'s>,
     found: Findings,
+    last: Option<LogIndex>,
+    /// The indexes between the saved entries. At most [`HOLES_MAX`] ranges.
+    gaps: Vec<IndexRange>,
 }
 
 impl<'s> RuleCheck<'s> {
@@ -57,11 +60,13 @@ impl<'s> RuleCheck<'s> {
             .for_dialect(dialect.unwrap_or_default())
             .with_snapshot_before_term(job.salvage.format() == Format::FastLog)
             .with_places_of_vote(places_of_vote(state, || job.salvage.other_contents()));
-        RuleCheck { state, checker, found: Findings::default() }
+        RuleCheck { state, checker, found: Findings::default(), last: None, gaps: Vec::new() }
     }
 
     pub(super) fn add(&mut self, entry: &Entry) {
         self.checker.check_entry(&entry.head(None), &mut self.found);
+        let gap = self.last.replace(entry.index).and_then(|last| between(last, entry.index));
+        self.gaps.extend(gap.filter(|_| self.gaps.len() < HOLES_MAX));
     }
 
     /// Adds the errors of the group to `repair`, except errors that only repeat a known loss.
@@ -74,27 +79,29 @@ impl<'s> RuleCheck<'s> {
         position: usize,
         repair: &mut Repair,
     ) -> Option<IndexRange> {
-        let RuleCheck { state: known, checker, mut found } = self;
+        let RuleCheck { state: known, checker, mut found, gaps, .. } = self;
         checker.finish(&mut found);
         // `odd` holds the faults of data that is readable but inconsistent, and is copied
         // unchanged.
         found.extend(salvaged.odd.iter().cloned());
-        let group = repair.groups.get_mut(position)?;
+        let group = repair.groups.get(position)?;
         let lost = lost_at_end(known, &found, (group, salvaged));
-        if let Some(lost) = lost {
-            group.holes_total += 1;
-            repair.holes_total += 1;
-            if repair.holes.len() < HOLES_MAX {
-                group.holes.push(lost);
-                repair.holes.push(lost);
-            }
+        let overlooked = overlooked(known, &found, (group, salvaged), gaps);
+        repair.covered_by_snapshot &= overlooked.is_empty();
+        for hole in overlooked.into_iter().chain(lost) {
+            repair.add_hole(position, hole);
         }
+        let group = repair.groups.get_mut(position)?;
         let has_holes = group.holes_total > 0 || group.open_begin;
         let last_hole = group.holes.last().map(|hole| hole.last());
         let misses_end = group.open_end || lost.is_some() || last_hole > group.last_index;
         // Whether term and vote come from the newest database commit, as far as raftlog can tell.
         let is_state_newest = salvaged.state < StateOrigin::CommitBefore;
         let mut state = salvaged.state;
+        // Without an entry nothing shows the encoding, so a vote or a commit index may go unread.
+        if group.entries == 0 && misses_end && known.hard.term.is_none() {
+            state = state.max(StateOrigin::Unproven);
+        }
         for fault in found.by_place().into_iter().map(Fault::from) {
             // Whether the error only repeats a loss that `repair` already contains.
             let is_known_loss = match fault.code {
@@ -127,6 +134,35 @@ impl<'s> RuleCheck<'s> {
         repair.worsen_state(state);
         lost
     }
+}
+
+fn between(before: LogIndex, after: LogIndex) -> Option<IndexRange> {
+    IndexRange::new(before.next()?, after.previous()?)
+}
+
+/// The entries before the last saved one that a damaged log must have had, and that its salvage does
+/// not list. `gaps` are those between the saved entries.
+fn overlooked(
+    state: &LogState,
+    found: &Findings,
+    (group, salvaged): (&GroupRepair, &Salvaged),
+    gaps: Vec<IndexRange>,
+) -> Vec<IndexRange> {
+    let covered = state.covered_id().map(|id| id.index).unwrap_or_default();
+    let begins_late = found.iter().any(|it| {
+        it.is_error() && it.code == Code::GAP_AFTER_SNAPSHOT.into() && it.index == group.first_index
+    });
+    // An older state may lack the record of a purge.
+    let has_lost_begin =
+        salvaged.open_begin && begins_late && salvaged.state == StateOrigin::Newest;
+    let begin = group.first_index.filter(|_| has_lost_begin).and_then(|it| between(covered, it));
+    let is_listed = |gap: &IndexRange| {
+        let next = salvaged.missing.partition_point(|hole| hole.last() < gap.first());
+        salvaged.missing.get(next).is_some_and(|hole| hole.first() <= gap.last())
+    };
+    // Without damage, a gap is the program's own doing, and is reported as a broken rule.
+    let gaps = gaps.into_iter().filter(|gap| salvaged.dropped_total > 0 && gap.last() > covered);
+    begin.into_iter().chain(gaps).filter(|gap| !is_listed(gap)).collect()
 }
 
 /// The entries after the last saved one that were committed or applied. These entries must have

@@ -188,6 +188,12 @@ pub trait Salvage {
     /// # Errors
     /// When the files cannot be read.
     fn entries(&self, group: &GroupId) -> Result<Entries<'_>, StoreError>;
+    /// Whether any entry can be saved.
+    #[doc(hidden)]
+    fn has_entries(&self) -> bool {
+        let has_one = |mut entries: Entries<'_>| matches!(entries.next(), Some(Ok(_)));
+        self.groups().iter().any(|group| self.entries(group).is_ok_and(has_one))
+    }
     /// `true` if [`Salvage::copy`] creates the result, `false` if it is written from the entries.
     fn is_copied(&self) -> bool {
         false

@@ -16,9 +16,14 @@ pub mod raft_wal;
 pub mod rocksdb;
 mod unread;
 
-use crate::api::{Format, SinkOptions};
+use std::path::Path;
+use std::sync::Arc;
+
+use crate::api::{Format, SinkOptions, unwatched};
 use crate::formats::driver::Driver;
+use crate::salvage::Salvage;
 use raftlog_model::{LogState, SharedBytes};
+use raftlog_vfs::{FileKind, Fs, Writers};
 
 pub(crate) use raftlog_store_core::formats::driver;
 #[cfg(any(feature = "memory", test))]
@@ -56,4 +61,18 @@ pub(crate) fn driver_of(format: Format) -> &'static dyn Driver {
 /// that describe the redb file from which the log was read.
 pub fn note_in_target(format: Format, options: &SinkOptions, state: &LogState) -> SharedBytes {
     driver_of(format).note_in_target(options, state)
+}
+
+/// The format in which a repair saves entries from a server's log file whose beginning is lost.
+pub(crate) fn format_of_remains(fs: &Arc<dyn Fs>, path: &Path) -> Option<Format> {
+    if !fs.metadata(path).is_ok_and(|it| it.kind == FileKind::File) {
+        return None;
+    }
+    // Pages are better evidence than records without a checksum, so they come first.
+    if boltdb::BoltDbSalvage::open(fs.as_ref(), path, None).is_ok_and(|it| it.has_entries()) {
+        return Some(Format::BoltDb);
+    }
+    let salvage =
+        raft_fastlog::RaftFastlogSalvage::open(fs, path, &Writers::Unknown, &mut unwatched);
+    salvage.is_ok_and(|it| it.has_entries()).then_some(Format::RaftFastlog)
 }

@@ -17,7 +17,7 @@ use std::time::Duration;
 use crate::api::{Format, Level, OpeningWatch, Store, StoreError, leftover, unwatched};
 use crate::formats::boltdb::BoltDbStore;
 use crate::formats::driver::Opening;
-use crate::formats::driver_of;
+use crate::formats::{driver_of, format_of_remains};
 use crate::open::newer_log::report_newer_logs;
 use crate::salvage::Salvage;
 use crate::servers::snapshots::Snapshots;
@@ -175,7 +175,14 @@ impl Opener<'_> {
         path: &Path,
         watch: &mut OpeningWatch<'_>,
     ) -> Result<DamagedStore, OpenError> {
-        let found = recognise(self.fs, path, self.options)?;
+        // A log that has lost its beginning is known only by its place in a data directory.
+        let found = recognise(self.fs, path, self.options).or_else(|error| {
+            let log = error.finding().and_then(|it| it.file());
+            match log.and_then(|log| format_of_remains(self.fs, log)) {
+                None => Err(error),
+                format => recognise(self.fs, path, &OpenOptions { format, ..self.options.clone() }),
+            }
+        })?;
         let opened = match &found {
             Found::Store(description) => self.salvage((**description).clone(), watch),
             Found::Archive(_) => Err(StoreError::Unsupported {

@@ -103,6 +103,9 @@ impl Questions for Tikv {
         match plight.need {
             Need::NewLog(_) => Some(new_replica()),
             Need::Entries => is_own_format.then(new_replica),
+            Need::Other if is_own_format && matches!(plight.general, Remedy::Rejoin(_)) => {
+                Some(remove_store())
+            }
             _ => None,
         }
     }

@@ -74,7 +74,9 @@ pub struct RedbSalvage {
     other_tables: Vec<Table>,
     /// Those of them that the result gets, once they were checked.
     intact: Option<IntactTables>,
-    /// Whether damage in the table list hides tables.
+    /// The names and row counts of other tables that only an older table list shows.
+    outdated_tables: Vec<(String, u64)>,
+    /// Whether damage may hide tables, or groups in a table that they share.
     has_hidden_tables: bool,
     /// The pages and commit slots in which one wrong byte was corrected.
     mended: Vec<Place>,
@@ -167,7 +169,10 @@ impl RedbSalvage {
             });
             if is_proven {
                 found.faults = vec![lost(": an older table list still names the log")];
-                return RedbSalvage::of(pages, &unknown, found, has_last_commit, lock);
+                // Nothing says which tables the newest commit had, or which of their versions.
+                let outdated_tables = found.older.other_contents();
+                let salvage = RedbSalvage::of(pages, &unknown, found, has_last_commit, lock)?;
+                return Ok(RedbSalvage { outdated_tables, has_hidden_tables: true, ..salvage });
             }
         }
         Err(lost(", and no table list names a log").into())
@@ -184,7 +189,11 @@ impl RedbSalvage {
     ) -> Result<RedbSalvage, StoreError> {
         let others = found.newest.others.iter().chain(&found.newest.wrong_types).cloned().collect();
         let lost = (found.missing > 0).then(|| commits::lost_tables_fault(found.missing));
-        let has_hidden_tables = lost.is_some();
+        // Without a table of their votes, only the keys of a shared log table name the groups.
+        let are_named_by_log = found.newest.groups.values().any(|tables| {
+            let is_shared = tables.log.as_ref().is_some_and(|log| log.group_number.is_some());
+            is_shared && tables.record_tables.is_empty()
+        });
         let version = RedbFormat::of_number(newest.version).unwrap_or_default();
         let layout = found.assigned.file_layout(version);
         let foreign_checksums = foreign_checksums(&pages, &found.newest)?;
@@ -192,6 +201,8 @@ impl RedbSalvage {
         let mut search =
             Search { pages: &pages, version, has_last_commit, found, foreign_checksums, map_style };
         let groups = search.groups()?;
+        let is_damaged = groups.values().any(|group| group.salvaged.dropped_total > 0);
+        let has_hidden_tables = lost.is_some() || are_named_by_log && is_damaged;
         let files =
             [StoreFile { path: pages.path().to_path_buf(), size_bytes: pages.size_bytes() }];
         let beside =
@@ -203,6 +214,7 @@ impl RedbSalvage {
             groups,
             other_tables: others,
             intact: None,
+            outdated_tables: Vec::new(),
             has_hidden_tables,
             mended,
             renewed,
@@ -529,7 +541,7 @@ impl Salvage for RedbSalvage {
         let all =
             || self.other_tables.iter().map(|it| (it.name.clone(), it.definition.rows)).collect();
         let left_out = self.intact.as_ref().map_or_else(all, |intact| intact.left_out.clone());
-        [left_out, self.beside.tables.clone()].concat()
+        [left_out, self.outdated_tables.clone(), self.beside.tables.clone()].concat()
     }
 
     fn sink(&self, target: &Target) -> Result<Option<Box<dyn LogSink>>, StoreError> {

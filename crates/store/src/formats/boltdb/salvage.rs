@@ -30,7 +30,7 @@ use crate::formats::boltdb::read::read_stable;
 use crate::formats::boltdb::salvage::correct::{mend_leaves, mend_names};
 use crate::formats::boltdb::{CONF, LOGS, PROFILE};
 use crate::salvage::{
-    CorrectedView, DROPPED_MAX, Salvage, Salvaged, StateOrigin, is_sound, merged,
+    CorrectedView, DROPPED_MAX, Salvage, Salvaged, StateOrigin, add_run, is_sound, merged,
 };
 use raftlog_model::{
     ByteOrder, Code, Fault, FaultKind, GroupId, IndexRange, LogIndex, LogState, Place, Severity,
@@ -108,7 +108,8 @@ impl BoltDbSalvage {
         };
         let all_pages = Pages::without_meta(file, name, size_bytes, page_bytes);
         let stable = stable(&commits, may_lack_newest, &mut salvaged)?;
-        let (unreached, entries) = find_unreached(&all_pages, &commits, &mut salvaged)?;
+        let (unreached, entries) =
+            find_unreached(&all_pages, &commits, may_lack_newest, &mut salvaged)?;
         let newest = commits.into_iter().next();
         let log = newest.and_then(|commit| Some((commit.pages, commit.logs?)));
         if let Some((pages, logs)) = log.as_ref().filter(|_| may_lack_newest) {
@@ -241,6 +242,7 @@ fn stable(
 fn find_unreached(
     all_pages: &Pages,
     commits: &[Commit],
+    may_lack_newest: bool,
     salvaged: &mut Salvaged,
 ) -> Result<(Vec<LeafRun>, u64), StoreError> {
     let [newest_log, previous_log] = [0, 1]
@@ -254,7 +256,12 @@ fn find_unreached(
         runs.map(|(range, _)| range.count()).fold(0, u64::saturating_add)
     };
     if recovered.known.is_undamaged() {
-        return Ok((Vec::new(), count(&recovered)));
+        let later = match may_lack_newest {
+            true => entries_of_lost_commit(all_pages, &recovered, salvaged)?,
+            false => Vec::new(),
+        };
+        let entries = count(&recovered).saturating_add(count_entries(&later));
+        return Ok((later, entries));
     }
     let used_pages = commits.first().map(UsedPages::of).transpose()?.flatten();
     let found = SearchResult::of_pages(all_pages, &recovered, used_pages.as_ref())?;
@@ -276,6 +283,32 @@ fn find_unreached(
     unreached.sort_by_key(|run| run.range.first());
     report_missing(&recovered, salvaged);
     Ok((unreached, count(&recovered)))
+}
+
+/// Finds the entries that a commit whose meta page is lost has appended to the `older` log. Only those
+/// in the term of its last entry are certain to continue it. Later ones are listed as missing.
+fn entries_of_lost_commit(
+    all_pages: &Pages,
+    older: &Recovered,
+    salvaged: &mut Salvaged,
+) -> Result<Vec<LeafRun>, StoreError> {
+    let Some(&(range, term)) = older.known.runs.last() else { return Ok(Vec::new()) };
+    let Some(first) = range.last().next() else { return Ok(Vec::new()) };
+    let mut rest = Recovered::default();
+    rest.known.add_damage(first, None);
+    let found = SearchResult::of_pages(all_pages, &rest, None)?;
+    let (mut kept, mut next) = (Vec::new(), Some(first));
+    for run in rest.add_from_used_pages(found.orphans) {
+        if run.term == term && Some(run.range.first()) == next {
+            next = run.range.last().next();
+            kept.push(run);
+        } else if run.term >= term {
+            salvaged.unproven += run.range.count();
+            add_run(&mut salvaged.missing, run.range);
+        }
+    }
+    salvaged.from_orphans = count_entries(&kept);
+    Ok(kept)
 }
 
 /// Reads the log of the newest commit. Returns its sound entries, and the damaged index ranges.

@@ -38,6 +38,10 @@ impl DqliteSalvage {
             open_end: layout.is_open_ended.then_some(Some(reached).filter(|it| it.0 > 0)),
             ..Salvaged::default()
         };
+        // The name of a segment shows its entries, even if none of them can be read.
+        let named = dir.closed.iter().filter_map(|it| it.range()).map(IndexRange::first).min();
+        let before = spots.first().and_then(|spot| LogIndex(spot.first).previous());
+        salvaged.missing.splice(..0, named.zip(before).and_then(|(a, b)| IndexRange::new(a, b)));
         let flipped = |spot: &Spot| {
             let Checksum::Flipped(at, _) = spot.batch().checksum else { return None };
             let at = spot.batch().bytes.start + at;
@@ -75,7 +79,7 @@ impl DqliteSalvage {
             metadata = Some(dir.best_metadata());
             // An only member cannot give its vote to two candidates.
             if dir.is_alone() != Some(true) {
-                salvaged.state = StateOrigin::Unproven;
+                salvaged.state = StateOrigin::CommitBefore;
             }
         }
         if reached.0 == 0 && layout.last > 0 {

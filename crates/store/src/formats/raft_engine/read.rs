@@ -28,7 +28,9 @@ use crate::formats::raft_engine::startup_checks::{
 use crate::formats::raft_engine::states::{
     ExtraState, LOCAL_STATE, RAFTLOG_STATE, STORE_IDENT, snapshot_of, state_of, store_ident,
 };
-use crate::formats::raft_engine::tail::{end_fault, lost_moved_entries, missing_rewrite_files};
+use crate::formats::raft_engine::tail::{
+    end_fault, lost_moved_entries, missing_append_files, missing_rewrite_files,
+};
 use crate::formats::raft_engine::{DIRECTORY, PROFILE};
 use crate::io::files::open_all;
 use raftlog_model::{
@@ -220,6 +222,7 @@ impl RaftEngineStore {
             faults.extend(lost_moved_entries(&log.files, file, &end, is_tikv));
             faults.push(end);
         }
+        faults.extend(missing_append_files(&log.files));
         faults.extend(missing_rewrite_files(&log.files, is_tikv));
         let mut groups = BTreeMap::new();
         for (number, region) in &log.replay.regions {

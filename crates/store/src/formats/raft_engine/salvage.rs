@@ -18,6 +18,7 @@ use crate::formats::raft_engine::read::RaftEngineStore;
 use crate::formats::raft_engine::replay::{AfterDamage, Region, RegionLosses};
 use crate::formats::raft_engine::slots::Content;
 use crate::formats::raft_engine::states::LOCAL_STATE;
+use crate::formats::raft_engine::tail::missing_append_files;
 use crate::salvage::{
     CorrectedView, DROPPED_MAX, Salvage, Salvaged, StateOrigin, add_run, indexes_not_kept,
 };
@@ -39,6 +40,8 @@ pub struct RaftEngineSalvage {
     /// Faults for missing files and missing regions. If no region is left, this holds all other
     /// faults too.
     dropped: Vec<Fault>,
+    /// Whether all that was written of a region may be lost.
+    may_lack_groups: bool,
     /// Keeps the server out while the directory is read.
     _lock: Option<Box<dyn Held>>,
 }
@@ -94,17 +97,36 @@ impl RaftEngineSalvage {
                 None => dropped.push(fault),
             }
         }
-        // R114 at the first byte means that nothing in the newest file can be read. This file may
+        // R114 or R115 at the first byte means that nothing in a file can be read. This file may
         // have held entries and votes of any region.
         let is_unread_file = |fault: &Fault| {
             let place = fault.place.as_ref();
-            fault.code == Code::TORN_WRITE && place.is_some_and(|place| place.offset_bytes == 0)
+            matches!(fault.code, Code::TORN_WRITE | Code::DAMAGE)
+                && place.is_some_and(|place| place.offset_bytes == 0)
         };
         if dropped.iter().any(is_unread_file) {
-            for (_, salvaged) in groups.values_mut() {
+            for (kept, salvaged) in groups.values_mut() {
+                salvaged.open_end = Some(kept.map(IndexRange::last));
                 salvaged.state = salvaged.state.max(StateOrigin::Unproven);
             }
         }
+        // Nothing says what a missing file held.
+        let lacks_files = dropped
+            .iter()
+            .any(|it| it.code == Code::MISSING_FILES && it.severity == Severity::Error);
+        let lacks_newest = missing_append_files(&RaftEngineStore::log_files(fs, dir)?.0).is_some();
+        for (kept, salvaged) in groups.values_mut().filter(|_| lacks_files) {
+            salvaged.open_begin |= kept.is_some_and(|it| it.first() > LogIndex(1));
+            if lacks_newest {
+                salvaged.open_end = Some(kept.map(IndexRange::last));
+                salvaged.state = salvaged.state.max(StateOrigin::CommitBefore);
+            }
+        }
+        let lacks_batches = lacks_files || store.losses() > 0 || dropped.iter().any(is_unread_file);
+        // TiKV's database lists the regions, but not group 0, which has the keys of the store itself.
+        let are_all_known = db.is_some_and(|db| fs.metadata(db).is_ok())
+            && groups.contains_key(&GroupId::named("0"));
+        let may_lack_groups = lacks_batches && !are_all_known;
         // Damage to files affects all regions. It is reported once, with the first region. Missing
         // files (R116) and missing regions (R118) stay in `dropped`.
         if let Some((_, first)) = groups.values_mut().next() {
@@ -116,7 +138,7 @@ impl RaftEngineSalvage {
         }
         dropped.truncate(DROPPED_MAX);
         let mended = mended.places().to_vec();
-        Ok(RaftEngineSalvage { store, groups, mended, dropped, _lock: lock })
+        Ok(RaftEngineSalvage { store, groups, mended, dropped, may_lack_groups, _lock: lock })
     }
 }
 
@@ -291,6 +313,10 @@ impl Salvage for RaftEngineSalvage {
 
     fn left_out(&self) -> &[Fault] {
         &self.dropped
+    }
+
+    fn may_lack_groups(&self) -> bool {
+        self.may_lack_groups
     }
 
     fn groups(&self) -> Vec<GroupId> {

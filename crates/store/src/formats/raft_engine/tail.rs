@@ -124,6 +124,16 @@ pub fn missing_rewrite_files(files: &[LogFile], written_by_tikv: bool) -> Option
     Some(fault.at(file.source.place(0, 0)))
 }
 
+/// Reports that no append file is left (R116). The server never removes its newest one.
+pub fn missing_append_files(files: &[LogFile]) -> Option<Fault> {
+    let has_none = files.iter().all(|file| file.name.queue != Queue::Append);
+    let file = files.first().filter(|_| has_none)?;
+    let message = "the .raftlog files are missing, with the newest entries and votes. They may be \
+                   in the server's spill-dir";
+    let fault = fault_with_expected(Code::MISSING_FILES, message, "a .raftlog file", None);
+    Some(fault.at(file.source.place(0, 0)))
+}
+
 /// Reports that moved entries may be lost, because a rewrite file cannot be read to its end (R116).
 /// `end` is the result of [`end_fault`] for `file`. Returns `None` unless `file` is a rewrite file
 /// that appears to be truncated and the server has already removed append files.

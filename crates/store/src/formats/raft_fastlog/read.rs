@@ -11,6 +11,7 @@ use crate::api::{
 };
 use crate::codec::{hard_state, integer_fault, stable_value};
 use crate::formats::raft_fastlog::records::Records;
+use crate::formats::raft_fastlog::records::Stop;
 use crate::formats::raft_fastlog::replay::{Replay, replay};
 use crate::formats::raft_fastlog::{ORDER, PROFILE, ghosts, scan, tail};
 use crate::io::lock::describe_writers;
@@ -203,8 +204,10 @@ impl RecordScan for RaftFastlogStore {
 
 impl Store for RaftFastlogStore {
     fn remedy(&self, fault: &Fault) -> Option<Remedy> {
-        let has_intact_entries = self.replay.incomplete.as_ref()?.intact_entry_count() > 0;
-        (fault.code == Code::TORN_WRITE && has_intact_entries)
+        let incomplete = self.replay.incomplete.as_ref()?;
+        // A copy would keep an entry that the zeros have changed, and hide what they have replaced.
+        let ends_in_zeros = matches!(incomplete.stop, Stop::Zeros { .. });
+        (fault.code == Code::TORN_WRITE && (ends_in_zeros || incomplete.intact_entry_count() > 0))
             .then_some(Remedy::Repair(RepairEffect::Saves))
     }
 

@@ -63,13 +63,18 @@ impl RaftFastlogSalvage {
         // An entry with index 0 counts as damage: no server writes one, and the repaired log could
         // not hold it.
         let has_index_0 = store.entries.bounds().is_some_and(|all| all.first() == LogIndex(0));
-        if is_damaged || has_index_0 {
+        let ends_in_zeros = |store: &RaftFastlogStore| {
+            store.replay.incomplete.is_some_and(|it| matches!(it.stop, Stop::Zeros { .. }))
+        };
+        let mut has_zeroed_end = ends_in_zeros(&store);
+        if is_damaged || has_index_0 || has_zeroed_end {
             let source = Source::open(fs.as_ref(), path)?;
             let total_bytes = source.size_bytes;
             let progress = &mut |done_bytes| watch(OpeningStep { done_bytes, total_bytes });
             lost = replace_damage(&mut overlay, &source, progress)?;
             let view = overlay.fs().as_ref();
             store = RaftFastlogStore::open_watched(view, path, reading, writers, watch)?;
+            has_zeroed_end |= ends_in_zeros(&store);
         }
         // If bytes were lost, some changes in the view correct nothing: they only make the reader
         // skip those bytes. In that case, report none of the changes as corrections.
@@ -80,6 +85,11 @@ impl RaftFastlogSalvage {
             store = RaftFastlogStore::open_watched(view, path, reading, writers, watch)?;
         }
         let mut salvaged = find_missing(&mut store, &lost)?;
+        // A power cut leaves zeros, and so does a lost block with acknowledged entries and votes.
+        if has_zeroed_end {
+            salvaged.open_end.get_or_insert(store.entries.bounds().map(IndexRange::last));
+            salvaged.state = salvaged.state.max(StateOrigin::CommitBefore);
+        }
         if let Some(fault) = torn {
             salvaged.open_end.get_or_insert(store.entries.bounds().map(IndexRange::last));
             salvaged.add_dropped(fault);
@@ -178,7 +188,14 @@ fn replace_damage(
         // tuple holds the start offsets of the record search and of the entry search.
         let search_from = (previous_at + ENTRIES_HEAD_BYTES, previous_at + ENTRY_HEAD_BYTES);
         let next = find_next(source, search_from, progress)?;
-        let may_be_torn = matches!(found, Err(Stop::Short { .. } | Stop::Zeros { .. }));
+        let may_be_torn = match found {
+            // Zeros that begin inside the last complete record may have changed it.
+            Err(Stop::Zeros { .. }) if records.entries_left() == 0 => {
+                records.read(&(at.saturating_sub(1)..at))?.first() != Some(&0)
+            }
+            Err(Stop::Short { .. } | Stop::Zeros { .. }) => true,
+            _ => false,
+        };
         let has_wrong_count = record.as_ref().is_some_and(|record| record.has_wrong_count);
         if next.is_none() && may_be_torn && !has_wrong_count {
             // An interrupted write is not damage. `keep_complete_entries` recovers its entries.

@@ -29,14 +29,16 @@ use raftlog_model::{Code, Fault, GroupId, IndexRange, KnownFaults, LogIndex, Log
 use raftlog_vfs::{Fs, Held};
 
 /// Codes of faults that mean lost data: an incomplete write (R114), damage (R115, R119), missing
-/// files (R116), and entries that have a wrong index (R120) or cannot be decoded (R122).
-const LOSS_CODES: [Code; 6] = [
+/// files (R116), entries that have a wrong index (R120) or cannot be decoded (R122), and a lost
+/// commit of the file with term and vote (R123).
+const LOSS_CODES: [Code; 7] = [
     Code::TORN_WRITE,
     Code::DAMAGE,
     Code::MISSING_FILES,
     Code::DAMAGED_DATABASE,
     Code::WRONG_INDEX,
     Code::UNDECODABLE,
+    Code::OLDER_COMMIT,
 ];
 
 /// A damaged raft-wal directory, opened for repair.
@@ -188,7 +190,10 @@ fn may_lose_end(store: &RaftWalStore, faults: &[Fault]) -> bool {
         let place = fault.place.as_ref().filter(|place| place.file == tail.path);
         fault.code == Code::MISSING_FILES && place.is_some_and(|place| place.offset_bytes >= end)
     };
-    tail.file.is_none() || faults.iter().any(is_after_end)
+    // Only a write that was more than begun comes with what was expected of it.
+    let may_be_acknowledged =
+        |fault: &Fault| fault.code == Code::TORN_WRITE && fault.kind.expected().is_some();
+    tail.file.is_none() || faults.iter().any(|it| is_after_end(it) || may_be_acknowledged(it))
 }
 
 /// The runs of consecutive entries in ascending order, and the faults between them.

@@ -148,10 +148,19 @@ pub fn torn_end_fault(
         let entries = lost.map_or(String::new(), |lost| format!(", with {}", lost.words()));
         let found =
             format!("{why}: an incomplete write; raft-wal removes {torn_bytes} bytes{entries}");
+        let goes_on = !matches!(end.stop, Stop::PastEnd(_))
+            && from.saturating_add(torn_bytes) > end.at.max(end.head_end);
         match cut_batch {
             // A write that is under way has no commit yet, so this one may have been acknowledged.
             Some(_) => {
                 let expected = "the checksum in the batch's commit".to_owned();
+                Fault::new(Code::TORN_WRITE, raftlog_model::FaultKind::Rule { expected, found })
+            }
+            // The bytes after a lost sector may hold more entries, and their commit.
+            None if goes_on => {
+                let expected = "nothing after the last frame".to_owned();
+                let found =
+                    format!("{found}. More was written after it, so later entries may be lost too");
                 Fault::new(Code::TORN_WRITE, raftlog_model::FaultKind::Rule { expected, found })
             }
             None => fault_with_message(Code::TORN_WRITE, found),

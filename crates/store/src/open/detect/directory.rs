@@ -5,8 +5,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::api::leftover;
-use crate::api::{Choice, Format, OpenOptions, RedbSchema, StoreError};
+use crate::api::{Choice, Format, OpenOptions, RedbSchema, StoreError, StoreFile};
 use crate::formats::etcd_wal::{DERIVED_NAMES_MAX, needed_names};
+use crate::formats::format_of_remains;
 use crate::open::detect::missing::{
     empty_raft_db_fault, misplaced_log_fault, missing_log_fault, nested_folder_fault,
     place_before_rename, unpacking,
@@ -47,10 +48,22 @@ pub(super) fn detect_directory(
     }
     let mut contents = DirectoryContents::below(fs, path)?;
     // A running server may be in the middle of creating its log.
-    let missing_at = place_without_log(&contents).filter(|_| !options.live);
+    let mut missing_at = place_without_log(&contents).filter(|_| !options.live);
     let mut candidates = mem::take(&mut contents.candidates);
     let old_logs = take_old_logs(fs, &mut candidates, &contents.placeholders)?;
     if let Some(requested) = options.format {
+        let has_remains = |log: &mut PathBuf| format_of_remains(shared, log) == Some(requested);
+        if let Some(log) = missing_at.take_if(has_remains) {
+            let size_bytes = fs.metadata(&log).map_or(0, |it| it.size_bytes);
+            contents.other_files.retain(|it| it.path != log);
+            candidates.push(Candidate {
+                files: vec![StoreFile { path: log.clone(), size_bytes }],
+                path: log,
+                format: requested,
+                evidence: vec![format!("entries of {requested} after a damaged beginning")],
+                unreadable: None,
+            });
+        }
         let (matching, others): (Vec<_>, Vec<_>) =
             candidates.into_iter().partition(|one| one.format == requested);
         if let (true, Some(other)) = (matching.is_empty(), others.first()) {

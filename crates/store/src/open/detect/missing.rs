@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::api::{Format, Level, leftover};
+use crate::formats::format_of_remains;
 use crate::io::files::has_bytes_at;
 use crate::io::shell::{unused_name, with_suffix};
 use crate::open::detect::is_named_like_log;
@@ -15,7 +16,7 @@ use crate::servers::content::content;
 use crate::servers::questions::Clue;
 use crate::servers::snapshots::Snapshots;
 use crate::servers::{self, Owner, Recognised, has_usual_name, is_in_copied_folder};
-use raftlog_model::remedy::{Disorder, FileChange, Obstacle, Precaution, Remedy};
+use raftlog_model::remedy::{Disorder, FileChange, Obstacle, Precaution, Remedy, RepairEffect};
 use raftlog_model::{FaultKind, Finding, Place, Rule, Severity};
 use raftlog_vfs::{FileKind, Fs, parent_of};
 
@@ -45,6 +46,10 @@ pub(super) fn missing_log_fault(fs: &Arc<dyn Fs>, log: &Path) -> Finding {
     let wal = log.with_file_name("wal");
     let has_only_wal = fs.metadata(log).is_err() && fs.metadata(&wal).is_ok();
     let log = if has_only_wal { wal.as_path() } else { log };
+    if let Some(format) = format_of_remains(fs, log) {
+        let found = format!("the beginning of the file is damaged, but entries of {format} follow");
+        return no_log_fault(log, found).with_remedy(Remedy::Repair(RepairEffect::Saves));
+    }
     let finding = in_place_of_log(fs.as_ref(), log);
     let description = Recognised::around(fs.as_ref(), log);
     let server = description.server().filter(|server| server.is_known);

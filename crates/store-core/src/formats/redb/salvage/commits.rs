@@ -87,7 +87,7 @@ pub fn find_tables(
         None => Vec::new(),
     };
     // `log` has the schema and layout of the file, and `own` has the tables of the newest commit.
-    let (mut log, own) = match find_log(pages, &tables, given)? {
+    let (mut log, mut own) = match find_log(pages, &tables, given)? {
         Ok(log) => (log.clone(), log),
         Err(error) => {
             let mut log = find_older_log(pages, (&tables, &faults), &mut older, given)?;
@@ -105,6 +105,7 @@ pub fn find_tables(
     };
     let Some(unlisted) = unlisted else {
         let (parts, are_parts_in_use) = find_surviving_subtrees(pages, newest, &own, &tables)?;
+        add_unassigned(&mut own, &tables);
         return Ok(FoundTables {
             older: assign_like(pages, &log, &older)?,
             assigned: log,
@@ -123,8 +124,10 @@ pub fn find_tables(
     }
     let completed = complete_tables(&unlisted, (tables, older), &log, table_count)?;
     log.layout = completed.layout;
+    let mut own = assign_like(pages, &log, &completed.newest)?;
+    add_unassigned(&mut own, &completed.newest);
     Ok(FoundTables {
-        newest: assign_like(pages, &log, &completed.newest)?,
+        newest: own,
         older: assign_like(pages, &log, &completed.older)?,
         assigned: log,
         faults,
@@ -133,6 +136,15 @@ pub fn find_tables(
         are_subtrees_in_use: unlisted.in_use.is_some(),
         missing: table_count.saturating_sub(completed.newest.len() as u64),
     })
+}
+
+/// A table that the groups share belongs to none of them if no key can be read. It then counts among
+/// the other tables, which are copied or named as lost.
+fn add_unassigned(assigned: &mut AssignedTables, tables: &[Table]) {
+    let known = assigned.tables().chain(&assigned.others).chain(&assigned.wrong_types);
+    let known: BTreeSet<String> = known.map(|table| table.name.clone()).collect();
+    let is_unassigned = |table: &&Table| table.definition.rows > 0 && !known.contains(&table.name);
+    assigned.others.extend(tables.iter().filter(is_unassigned).cloned());
 }
 
 /// The error for a commit with these `tables` in which no log was found. If damage hides the log,

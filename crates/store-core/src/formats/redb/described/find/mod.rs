@@ -134,6 +134,15 @@ pub fn possible_logs(pages: &Pages, tables: &[Table]) -> Result<Vec<String>, Sto
     if names.is_empty() {
         names.extend(tables.iter().filter(says_log).map(|table| table.name.clone()));
     }
+    let has_lost_root = |table: &&Table| {
+        let shape = table.shape(crate::formats::redb::tables::LOG_PAGE_NAME);
+        table.root().is_some_and(|root| pages.read_node(root, &shape).is_err())
+    };
+    for table in tables.iter().filter(says_log).filter(has_lost_root) {
+        if !names.contains(&table.name) {
+            names.insert(0, table.name.clone());
+        }
+    }
     // Nor does an empty log, which may be in the table of its records.
     if names.is_empty() {
         let rows = gather(pages, tables)?;

@@ -1,0 +1,187 @@
+//! Repairs that once hid a loss, or advised a start that does harm.
+
+use std::fs;
+
+use serde_json::{Value, json};
+
+use crate::support::fixtures;
+use crate::troubles::Case;
+
+impl Case {
+    /// Unpacks a fixture from any folder.
+    fn at(archive: &str) -> Case {
+        let temp = tempfile::tempdir().unwrap();
+        let file = fs::File::open(fixtures().join(format!("{archive}.tar.gz"))).unwrap();
+        tar::Archive::new(flate2::read::GzDecoder::new(file)).unpack(temp.path()).unwrap();
+        Case { dir: temp.path().to_owned(), _temp: temp }
+    }
+
+    fn edit(&self, file: &str, change: impl FnOnce(&mut [u8])) {
+        let mut bytes = fs::read(self.dir.join(file)).unwrap();
+        change(&mut bytes);
+        fs::write(self.dir.join(file), bytes).unwrap();
+    }
+
+    fn zero(&self, file: &str, at: usize, len: usize) {
+        self.edit(file, |bytes| bytes.iter_mut().skip(at).take(len).for_each(|it| *it = 0));
+    }
+
+    /// The result of a partial repair with this remedy.
+    #[track_caller]
+    fn partial(&self, source: &str, remedy: &str) -> Value {
+        let mut report = self.json(&format!("repair {source} --out new"));
+        let name = report["remedy"]["name"].as_str().unwrap_or("none");
+        assert_eq!((&report["exit_code"], name), (&json!(4), remedy), "{report}");
+        report["result"].take()
+    }
+}
+
+fn hole(first: u64, last: u64) -> Value {
+    json!([{"first": first, "last": last}])
+}
+
+#[test]
+fn a_shared_table_without_its_root_is_named_as_lost() {
+    let case = Case::at("redb/redb-schema");
+    case.zero("schema-tuple.redb", 40_960, 4096);
+    case.says("repair schema-tuple.redb --out new", 1, &["--redb-logs-table entries"]);
+    let result = case.partial("schema-tuple.redb --redb-logs-table entries", "rejoin");
+    assert_eq!(result["lost_tables"], json!(["entries"]));
+}
+
+#[test]
+fn a_file_without_commits_names_its_state_machine() {
+    let case = Case::at("embedding/1-shared-file");
+    case.zero("n1/log.redb", 0, 512);
+    let result = case.partial("n1/log.redb --from redb", "rejoin");
+    assert_eq!(result["lost_tables"], json!(["state_machine"]));
+    assert_eq!(result["unknown_groups"], true);
+}
+
+#[test]
+fn the_encoding_that_saves_entries_is_hinted_at() {
+    let case = Case::at("redb/redb-schema");
+    case.zero("protobuf-etcd.redb", 1_052_672, 4096);
+    case.says("repair protobuf-etcd.redb --out new", 1, &["--redb-schema raftpb"]);
+}
+
+#[test]
+fn zeros_at_the_end_may_hide_entries_and_a_vote() {
+    let case = Case::of("dkron-fastlog-single");
+    case.zero("raft/raft.db", 28_672, 4096);
+    let report = case.json("verify .");
+    let torn = report["findings"].as_array().unwrap().iter().find(|it| it["code"] == "R114");
+    assert_eq!(torn.unwrap()["remedy"]["name"], "repair");
+    let result = case.partial(".", "restore-or-continue");
+    let found = json!([result["last_index"], result["open_end"], result["state"]]);
+    assert_eq!(found, json!([208, true, "commit-before"]));
+}
+
+#[test]
+fn a_log_without_its_beginning_is_repaired_in_its_data_directory() {
+    let case = Case::of("dkron-fastlog-single");
+    case.edit("raft/raft.db", |bytes| bytes[6] ^= 2);
+    assert_eq!(case.json("verify .")["findings"][0]["remedy"]["name"], "repair");
+    for flags in ["--out one", "--out two --from raft-fastlog"] {
+        assert_eq!(case.json(&format!("repair . {flags}"))["result"]["entries"], 227);
+    }
+}
+
+#[test]
+fn no_leader_sends_the_first_entries() {
+    let case = Case::of("nomad-wal");
+    case.zero("server/raft/wal/00000000000000000001-0000000000000000.wal", 32, 4064);
+    assert_eq!(case.partial(".", "rejoin")["rejoin"], true);
+    let case = Case::at("redb/redb-real");
+    case.zero("real-nodedb-purged.redb", 565_248, 4096);
+    assert_eq!(case.partial("real-nodedb-purged.redb", "rejoin")["holes"], hole(61, 121));
+}
+
+#[test]
+fn a_lost_commit_keeps_its_entries_and_forbids_a_start() {
+    let case = Case::of("consul-chunk");
+    case.edit("n1/raft/raft.db", |bytes| {
+        let transaction =
+            |at: &usize| u64::from_le_bytes(bytes[at + 64..][..8].try_into().unwrap());
+        let newest = [0, 4096].into_iter().max_by_key(transaction).unwrap();
+        bytes[newest..][..4096].fill(0);
+    });
+    assert_eq!(case.partial("n1", "rejoin")["last_index"], 22);
+}
+
+#[test]
+fn the_lost_vote_of_one_group_forbids_a_start() {
+    let case = Case::at("redb/redb-real");
+    case.zero("real-sorock-unclean.redb", 49_152, 4096);
+    case.partial("real-sorock-unclean.redb", "rejoin");
+}
+
+#[test]
+fn lost_batches_and_files_may_hide_regions() {
+    let file = "tikv/0000000000000001.raftlog";
+    let [zeroed, removed] = ["raft-engine/tikv"; 2].map(Case::at);
+    zeroed.zero(file, 0, 4096);
+    removed.remove(file);
+    for case in [zeroed, removed] {
+        assert_eq!(case.partial("tikv", "rejoin")["unknown_groups"], true);
+    }
+    let case = Case::at("raft-engine/rotated");
+    case.remove("rotated/0000000000000002.raftlog");
+    assert_eq!(case.partial("rotated", "rejoin")["open_begin"], true);
+}
+
+#[test]
+fn entries_below_a_snapshot_are_named() {
+    let case = Case::at("dqlite/single");
+    case.remove("single/n1/0000000000000153-0000000000000182");
+    assert_eq!(case.partial("single/n1", "none")["holes"], hole(101, 182));
+}
+
+#[test]
+fn the_files_beside_the_segments_of_dqlite_count() {
+    let case = Case::at("dqlite/killed");
+    case.zero("killed/n2/metadata1", 0, 32);
+    assert_eq!(case.partial("killed/n2", "move-away")["state"], "commit-before");
+    let case = Case::at("dqlite/killed");
+    case.edit("killed/n2/info.yaml", |bytes| bytes[15] ^= 1);
+    case.says("repair killed/n2 --out new", 1, &["R110"]);
+}
+
+#[test]
+fn a_last_batch_with_a_lost_sector_has_no_known_end() {
+    let case = Case::at("raft-wal/wal-prefix");
+    case.zero("wal-prefix/00000000000000000001-0000000000000000.wal", 49_152, 512);
+    assert_eq!(case.partial("wal-prefix", "restore-or-continue")["open_end"], true);
+}
+
+#[test]
+fn an_older_vote_comes_with_its_cause() {
+    let case = Case::at("raft-wal/two-segments");
+    case.zero("hwal/wal-meta.db", 16, 64);
+    case.says("repair hwal --out new", 4, &["R123"]);
+}
+
+#[test]
+fn a_hole_between_orphaned_pages_is_listed() {
+    let case = Case::of("dkron-3node");
+    case.edit("n1/raft/raft.db", |bytes| {
+        bytes[192_550] ^= 4;
+        bytes.copy_within(81_920..86_016, 163_840);
+    });
+    assert_eq!(case.partial("n1", "rejoin")["holes"], hole(424, 435));
+}
+
+#[test]
+fn a_command_that_its_server_cannot_decode_is_carried_over() {
+    Case::of("dkron-damage").says("repair job-undecodable --out new", 1, &["R122"]);
+}
+
+#[test]
+fn a_file_of_which_nothing_can_be_read_forbids_a_start() {
+    let case = Case::at("raft-engine/rotated");
+    case.edit("rotated/0000000000000004.raftlog", |bytes| bytes.fill(0x64));
+    assert_eq!(case.partial("rotated", "rejoin")["open_end"], true);
+    let case = Case::at("redb/redb-schema");
+    case.zero("protobuf-etcd.redb", 4096, 4096);
+    case.partial("protobuf-etcd.redb", "rejoin");
+}
