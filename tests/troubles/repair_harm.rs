@@ -1,4 +1,4 @@
-//! Repairs that once hid a loss, or advised a start that does harm.
+//! Repairs that must name a loss, and must not advise a start that does harm.
 
 use std::fs;
 
@@ -16,7 +16,7 @@ impl Case {
         Case { dir: temp.path().to_owned(), _temp: temp }
     }
 
-    fn edit(&self, file: &str, change: impl FnOnce(&mut [u8])) {
+    fn edit(&self, file: &str, change: impl FnOnce(&mut Vec<u8>)) {
         let mut bytes = fs::read(self.dir.join(file)).unwrap();
         change(&mut bytes);
         fs::write(self.dir.join(file), bytes).unwrap();
@@ -75,6 +75,13 @@ fn zeros_at_the_end_may_hide_entries_and_a_vote() {
     let result = case.partial(".", "restore-or-continue");
     let found = json!([result["last_index"], result["open_end"], result["state"]]);
     assert_eq!(found, json!([208, true, "commit-before"]));
+}
+
+#[test]
+fn zeros_after_an_entry_that_ends_in_a_zero_do_not_cost_it() {
+    let case = Case::of("dkron-fastlog-single");
+    case.edit("raft/raft.db", |bytes| bytes.extend([0; 4096]));
+    assert_eq!(case.partial(".", "restore-or-continue")["last_index"], 227);
 }
 
 #[test]

@@ -128,6 +128,11 @@ impl RaftFastlogSalvage {
     }
 }
 
+/// An intact record may end in a few zeros. They are taken for damage if they go back to the beginning of
+/// a sector, or are more than the last fields of a record explain.
+const SECTOR_BYTES: u64 = 512;
+const ZEROS_OF_DAMAGE: u64 = 24;
+
 /// A record that contains entries.
 struct EntriesRecord {
     at: u64,
@@ -191,7 +196,9 @@ fn replace_damage(
         let may_be_torn = match found {
             // Zeros that begin inside the last complete record may have changed it.
             Err(Stop::Zeros { .. }) if records.entries_left() == 0 => {
-                records.read(&(at.saturating_sub(1)..at))?.first() != Some(&0)
+                let sector = at.saturating_sub(1) / SECTOR_BYTES * SECTOR_BYTES;
+                let end = sector.max(at.saturating_sub(ZEROS_OF_DAMAGE))..at;
+                records.read(&end)?.iter().any(|byte| *byte != 0)
             }
             Err(Stop::Short { .. } | Stop::Zeros { .. }) => true,
             _ => false,

@@ -26,13 +26,13 @@ pub(super) static UNDO: Undo = Undo {
 /// `cas=0` creates a key only if it is missing, in one request. `consul kv import` has no such flag, and
 /// `consul kv put` of 1.7 refuses the 0, so curl writes. `od` puts every byte of the key into the form of a URL.
 const CREATE_MISSING: &str = concat!(
-    r#"consul kv get -http-addr="${COPY:?}" -keys -separator= -- "${PREFIX:?}" > back.keys && test -s back.keys && "#,
+    r#"consul kv get -http-addr="${COPY:?}" -keys -separator= -- "${PREFIX:?}" > back.keys && test -s back.keys && base64 -d < /dev/null && "#,
     r#"(while IFS= read -r k; do printf '%s ' "$k"; "#,
     r#"d=$(consul kv get -http-addr="$COPY" -detailed -base64 -- "$k") || exit 1; "#,
     r#"u=$(printf %s "$k" | od -An -v -tx1 | tr -d '\n' | tr ' ' %); "#,
     r#"f=$(printf %s "$d" | sed -n 's/^Flags *//p'); "#,
     r#"printf %s "$d" | sed -n 's/^Value *//p' | base64 -d | "#,
-    r#"curl -sSf -X PUT -H "X-Consul-Token: ${CONSUL_HTTP_TOKEN-}" --data-binary @- "${CLUSTER:?}/v1/kv/$u?cas=0&flags=$f" | "#,
+    r#"curl -sSf -X PUT -H "X-Consul-Token: ${CONSUL_HTTP_TOKEN-}" --data-binary @- "${CLUSTER:?}/v1/kv/$u?cas=0&flags=$f${CONSUL_NAMESPACE:+&ns=$CONSUL_NAMESPACE}${CONSUL_PARTITION:+&partition=$CONSUL_PARTITION}" | "#,
     r#"grep -xE 'true|false' || exit 1; done < back.keys)"#,
 );
 const OVERWRITE_ONE: &str = concat!(
@@ -43,7 +43,7 @@ const OVERWRITE_ONE: &str = concat!(
 
 const TAKE_BACK: [(&str, &str); 3] = [
     (
-        "to take single keys back, or all below a prefix, set PREFIX. With TLS, add --cacert, --cert and --key to curl. \
+        "to take single keys back, or all below a prefix, set PREFIX. With ACLs, export CONSUL_HTTP_TOKEN. With TLS, add --cacert, --cert and --key to curl. \
          This overwrites nothing: a key that exists stays as it is, and prints false. Locks do not come back. If the \
          copy has no such key, or at an error, the step ends with exit code 1, and the later keys are still missing",
         CREATE_MISSING,
