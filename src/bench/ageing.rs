@@ -4,6 +4,7 @@
 mod fastlog;
 #[cfg(feature = "bench-peers")]
 mod raft_engine;
+mod small_disk;
 mod workload;
 
 use std::path::Path;

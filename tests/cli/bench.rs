@@ -477,5 +477,10 @@ fn an_ageing_log_is_measured_and_removed() {
         let row = rows.iter().find(is_it).expect(measure);
         assert!(row["value"]["median"].as_f64() > Some(0.0), "{row}");
     }
+    let is_half_live = |row: &&Value| {
+        row["measure"].as_str().is_some_and(|it| it.ends_with("half of 16 MiB live"))
+    };
+    let on_disk = rows.iter().find(is_half_live).and_then(|row| row["value"]["median"].as_f64());
+    assert!(on_disk.is_some_and(|bytes| (8e6..16e6).contains(&bytes)), "{on_disk:?}");
     assert_eq!(names_in(dir.path()), Vec::<String>::new());
 }

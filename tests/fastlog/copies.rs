@@ -4,8 +4,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use raftlog::fastlog::{AppliedAndSynced, Batch, FastLog};
-use raftlog::model::{Entry, GroupId, HardState, LogIndex, StableValue, Term};
+use raftlog::fastlog::{AppliedAndSynced, Batch, FastLog, Options};
+use raftlog::model::{Entry, GroupId, HardState, IndexRange, LogIndex, StableValue, Term};
 
 use super::archive::{entry, options};
 use crate::support::{raftlog, result_of, stdout_of, text};
@@ -80,4 +80,35 @@ fn a_damaged_copy_is_reported_and_not_taken_for_an_empty_group() {
     let repaired = dir.path().join("repaired");
     let (_, out, err) = result_of(&raftlog(["repair", text(&log), "--out", text(&repaired)]));
     assert!(out.contains("PARTIAL") && out.contains("quiet"), "{out}{err}");
+}
+
+#[test]
+fn a_bad_sector_among_copies_costs_few_entries() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let (path, repaired) = (dir.path().join("log"), dir.path().join("repaired"));
+    let options = Options { segment_bytes: Some(1 << 20), ..options() };
+    let log = FastLog::on_disk(&path, &options).expect("opened");
+    let write = |name: &str, count: u64, bytes: usize| {
+        let group = log.create_group(&GroupId::named(name)).expect("made");
+        let entry = |index| Entry::command(LogIndex(index), Term(1), &vec![7; bytes]);
+        let mut batch = Batch::new();
+        batch.append(group, &Vec::from_iter((1..=count).map(entry))).expect("fits");
+        log.write(batch).expect("written");
+        group
+    };
+    let quiet: Vec<_> = (0..50).map(|it| write(&format!("q{it}"), 40, 100)).collect();
+    let mut batch = Batch::new();
+    batch.remove_group(write("busy", 3, 1 << 20));
+    log.write(batch).expect("written");
+    assert_eq!(log.purge().expect("purged").segments, 2);
+    let place = log.entries(quiet[20], IndexRange::ALL).next().expect("one").expect("read").place;
+    log.close().expect("closed");
+    let mut bytes = fs::read(&place.file).expect("read");
+    bytes[place.offset_bytes as usize / 512 * 512..][..512].fill(0);
+    fs::write(&place.file, bytes).expect("written");
+    stdout_of(4, &["repair", text(&path), "--out", text(&repaired)]);
+    let log = FastLog::on_disk(&repaired, &options).expect("opened");
+    let count = |(_, group)| log.entries(group, IndexRange::ALL).count();
+    let kept: usize = log.groups().into_iter().map(count).sum();
+    assert!((1880..2000).contains(&kept), "{kept}");
 }

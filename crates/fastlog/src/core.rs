@@ -13,7 +13,10 @@ mod base;
 mod chores;
 mod copy;
 mod memory;
+mod presence;
 mod purge;
+mod room;
+mod rounds;
 mod survey;
 
 use std::io::ErrorKind::StorageFull;
@@ -27,7 +30,7 @@ use crate::cache::{Block, FrameCache, load_uncompacted};
 use crate::core::chores::{Chores, earlier};
 use crate::core::purge::Purges;
 use crate::format::{GroupNo, LogUid, Settings};
-use crate::index::Chunk;
+use crate::index::{Chunk, Span};
 use crate::monotonic_clock::MonotonicClock;
 use crate::open::Opened;
 use crate::policy::{Ack, Durability, Promise};
@@ -52,7 +55,6 @@ pub(super) use crate::core::chores::{Chore, Threads};
 
 /// How many groups [`Core::each_group`] visits before it releases the lock for other threads.
 const GROUPS_AT_ONCE: usize = 1000;
-const STEP_BYTES_MAX: u64 = 512 << 10;
 
 pub(super) struct Core {
     state: Mutex<State>,
@@ -72,8 +74,6 @@ pub(super) struct Core {
     pub(super) promise: Promise,
     level: Durability,
     stepping: Stepping,
-    /// The size of the batches that a purge writes. Writers wait for one of them at most.
-    step_bytes: usize,
     purges: Mutex<Purges>,
     /// Gets a copy of each segment before a purge removes it.
     pub(super) archive: Mutex<Option<Arc<dyn Archive>>>,
@@ -119,9 +119,7 @@ impl Core {
             blocks.into_iter().for_each(|block| cache.insert(block));
         }
         let (loaded_bytes, took) = (cache.held_bytes(), time.now().saturating_sub(begun));
-        let step_bytes = (opened.settings.segment_bytes / 4).min(STEP_BYTES_MAX);
         let core = Core {
-            step_bytes: usize::try_from(step_bytes).unwrap_or(usize::MAX),
             purges: Mutex::new(Purges::new(writer)),
             runs: cache.runs(),
             state: Mutex::new(State::new(opened, cache, time, promise, options)),
@@ -175,6 +173,15 @@ impl Core {
         Some(RangeReader::new(source, group, bounds.intersection(range)?))
     }
 
+    /// Names the group in an error that reports damage to its entries.
+    #[cold]
+    pub(super) fn with_group(&self, group: GroupNo, mut error: Error) -> Error {
+        if let Error::Fault(fault) = &mut error {
+            fault.group = self.state().tables.group(group).map(|group| group.id.clone());
+        }
+        error
+    }
+
     pub(super) fn create_group(
         self: &Arc<Self>,
         id: &GroupId,
@@ -194,13 +201,17 @@ impl Core {
 
     /// Accepts a batch. If too much data is already queued, flushes the queue first.
     #[inline(always)]
-    fn accept(&self, batch: &mut Batch, may_ride: bool) -> Result<(Locked<'_>, Receipt), Error> {
+    fn accept(
+        self: &Arc<Self>,
+        batch: &mut Batch,
+        may_ride: bool,
+    ) -> Result<(Locked<'_>, Receipt), Error> {
         let mut state = self.state();
         self.check_open(&state)?;
         let receipt = if state.pauses == 0 && state.has_room(batch) {
             state.accept(batch, may_ride)?
         } else {
-            let receipt = self.accept_after_flush(state, batch, may_ride)?;
+            let receipt = self.accept_with_room(state, batch, may_ride)?;
             state = self.state();
             receipt
         };
@@ -219,15 +230,31 @@ impl Core {
         }
     }
 
-    /// Waits until no other thread has paused submissions, flushes to make room, and accepts the
-    /// batch.
+    /// Accepts the batch once the queue and the disk have room for it.
     #[cold]
+    fn accept_with_room<'c>(
+        self: &'c Arc<Self>,
+        mut state: Locked<'c>,
+        batch: &mut Batch,
+        may_ride: bool,
+    ) -> Result<Receipt, Error> {
+        loop {
+            if let Some(receipt) = self.accept_after_flush(state, batch, may_ride)? {
+                return Ok(receipt);
+            }
+            self.find_room(batch.payload.bytes().len() as u64)?;
+            state = self.state();
+        }
+    }
+
+    /// Waits until no other thread has paused submissions, flushes to make room in the queue, and
+    /// accepts the batch. `None` if the disk has no room for it.
     fn accept_after_flush<'c>(
         &'c self,
         mut state: Locked<'c>,
         batch: &mut Batch,
         may_ride: bool,
-    ) -> Result<Receipt, Error> {
+    ) -> Result<Option<Receipt>, Error> {
         let (mut guard, mut has_paused) = (None, false);
         let made_room = loop {
             if let Err(error) = self.check_open(&state) {
@@ -246,18 +273,15 @@ impl Core {
                 if let Some(guard) = &mut guard {
                     let (after, flushed) = self.flush_with(state, guard, 0);
                     state = after;
-                    if flushed.is_err() || state.fits_on_disk(batch) {
-                        break flushed;
-                    }
-                    let (after, made) = self.make_room(state, guard, batch.payload.bytes().len());
-                    state = after;
-                    break made;
+                    break flushed;
                 }
             }
             state = self.sleep(state, None, true);
         };
         // If the flush of earlier batches has failed, this batch must not follow them.
-        let receipt = made_room.and_then(|()| state.accept(batch, may_ride));
+        let receipt = made_room.and_then(|()| {
+            state.fits_on_disk(batch).then(|| state.accept(batch, may_ride)).transpose()
+        });
         state.pauses -= u32::from(has_paused);
         match guard {
             Some(guard) => self.return_writer(state, guard),
@@ -265,32 +289,6 @@ impl Core {
             None => {}
         }
         receipt
-    }
-
-    /// Makes the reserve whole, and checks that the disk has room for `bytes` more.
-    fn make_room<'c>(
-        &'c self,
-        state: Locked<'c>,
-        guard: &mut WriterGuard<'_>,
-        bytes: usize,
-    ) -> (Locked<'c>, Result<(), Error>) {
-        let Some(writer) = &mut guard.writer else { return (state, Ok(())) };
-        let shares = state.shares();
-        drop(state);
-        let made = writer.make_room(shares, bytes as u64);
-        let room = made.as_ref().map_or_else(|_| writer.measure_room(shares), |room| *room);
-        let mut state = self.state();
-        state.record_room(room);
-        (state, made.map(drop))
-    }
-
-    /// Like [`Core::make_room`], for a thread without the writer. The result shows in the state.
-    fn look_for_room(&self, bytes: usize) {
-        let (mut state, mut guard) = self.wait_for_writer();
-        if self.check_open(&state).is_ok() {
-            (state, _) = self.make_room(state, &mut guard, bytes);
-        }
-        self.return_writer(state, guard);
     }
 
     pub(super) fn submit(self: &Arc<Self>, mut batch: Batch) -> Result<Ticket, Error> {
@@ -311,9 +309,11 @@ impl Core {
             // The caller will try again, and should not have to wait out the flush interval.
             state.hurry();
             let fits = state.fits_on_disk(&batch);
-            state.wanted_room = (!fits).then(|| batch.payload.bytes().len()).or(state.wanted_room);
+            state.wanted_room =
+                (!fits).then(|| batch.payload.bytes().len() as u64).max(state.wanted_room);
             self.wake_thread(&mut state, Chore::Flush);
-            if !fits && state.room.is_full {
+            self.wake_thread(&mut state, Chore::Space);
+            if !fits && state.refuses_appends {
                 return Err(IoError::new("write", &self.files.dir, StorageFull.into()).into());
             }
             return Ok(Err(batch));
@@ -333,7 +333,7 @@ impl Core {
     }
 
     #[inline]
-    pub(super) fn write(&self, mut batch: Batch) -> Result<(), Error> {
+    pub(super) fn write(self: &Arc<Self>, mut batch: Batch) -> Result<(), Error> {
         let (mut state, Receipt { op, ack, failure, .. }) = self.accept(&mut batch, false)?;
         if ack == Ack::Accepted {
             self.leave_to_background(state);
@@ -352,7 +352,7 @@ impl Core {
     /// requires it. `locked` is the state lock, if the caller holds it.
     #[inline(always)]
     pub(super) fn wait<'c>(
-        &'c self,
+        self: &'c Arc<Self>,
         mut locked: Option<Locked<'c>>,
         op: OpNo,
         mark: Ack,
@@ -620,7 +620,7 @@ impl Core {
     ) -> (Locked<'c>, Result<(), Error>) {
         let Some(writer) = &mut guard.writer else { return (state, Ok(())) };
         let skips_sync = state.flush_skips_sync();
-        let (mut taken, shares) = (state.take_waiting(), state.shares());
+        let (mut taken, needs) = (state.take_waiting(), state.needs());
         let needs_sync = |accepted: &Accepted| accepted.ack == Ack::Durable;
         let durably =
             (self.promise.flush_to == Ack::Durable && !skips_sync) || taken.iter().any(needs_sync);
@@ -631,7 +631,7 @@ impl Core {
         let needs_spare = writer.request_spare();
         let flushed_bytes = taken.iter().map(|accepted| accepted.bytes.len() as u64).sum();
         let is_sound = flushed_bytes > 0 && !matches!(flushed, Err(Error::Poisoned { .. }));
-        let room = is_sound.then(|| writer.watch_room(shares, flushed_bytes)).flatten();
+        let room = is_sound.then(|| writer.watch_room(needs, flushed_bytes)).flatten();
         let mut puts_back = false;
         if let (Err(error @ Error::Io(cause)), Ack::Accepted) = (&flushed, self.promise.visible)
             && taken.last().is_some_and(|last| last.op > OpNo(0))
@@ -660,7 +660,7 @@ impl Core {
             state.group_commit.record_flush(threads, ended, took);
         }
         if needs_spare {
-            self.wake_thread(&mut state, Chore::Spare);
+            self.wake_thread(&mut state, Chore::Space);
         }
         let to_free = state.keep_for_reuse(taken, waiting > 0);
         if !to_free.is_empty() {
@@ -734,7 +734,7 @@ impl Core {
             }
             _ => Ok(()),
         };
-        let ended = flushed.and(ended);
+        let ended = flushed.and(ended).and_then(|()| self.check_segments());
         self.syncs.close();
         let mut state = self.state();
         if ended.is_ok() && self.syncs.written() <= self.syncs.durable() {
@@ -756,6 +756,14 @@ impl Lookup for Core {
 
     fn was_only_moved(&self, group: GroupNo, index: LogIndex, old: FramePlace) -> bool {
         self.state().tables.group(group).is_some_and(|group| group.was_only_moved(index, old))
+    }
+
+    fn was_replaced(&self, group: GroupNo, index: LogIndex, old: &Span) -> bool {
+        self.state().tables.group(group).is_none_or(|group| group.was_replaced(index, old))
+    }
+
+    fn knows_all_purges(&self) -> bool {
+        true
     }
 
     fn block(&self, place: FramePlace) -> Option<Block> {

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use crate::events;
+use crate::format::GroupNo;
 use raftlog_vfs::Clock;
 
 /// What a log has done since it began to open, and what it holds now.
@@ -48,6 +49,11 @@ pub struct Counters {
     /// Whether the disk is full, so that appends are refused. The log checks again at each append
     /// and each purge.
     pub is_full: bool,
+    /// Number of purges that failed or freed too little, including those that an append began.
+    pub failed_purges: u64,
+    /// The group that stopped the last purge: its entries are the oldest, or cannot be read. Compact it
+    /// to let the next purge go further.
+    pub needed_by: Option<GroupNo>,
 }
 
 /// Counts and times the syncs of a log's files.

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use crate::format::{GroupNo, Sequence, TooLarge};
-use raftlog_model::{Fault, IoError, LogId, LogIndex};
+use raftlog_model::{Fault, GroupId, IoError, LogId, LogIndex};
 use raftlog_vfs::Holder;
 
 /// Why a call on a log failed.
@@ -73,11 +73,26 @@ impl Error {
     }
 }
 
+/// How a message names a group.
+pub(super) fn group_words(id: &GroupId) -> String {
+    id.name().map_or("the unnamed group".to_owned(), |name| format!("the group {name:?}"))
+}
+
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Error::Io(error) => error.fmt(f),
-            Error::Fault(fault) => fault.fmt(f),
+            Error::Fault(fault) => {
+                fault.fmt(f)?;
+                if let Fault {
+                    group: Some(group), index: Some(index), place: Some(place), ..
+                } = &**fault
+                {
+                    let (group, file) = (group_words(group), place.file.display());
+                    write!(f, " (entry {index} of {group}, in {file})")?;
+                }
+                Ok(())
+            }
             Error::Locked { path, .. } => write!(f, "{} is in use", path.display()),
             Error::NotFound { path, reason } => write!(f, "{}: {reason}", path.display()),
             Error::NotEmpty { path } => write!(f, "{} is not empty", path.display()),

@@ -6,8 +6,8 @@
 use std::path::Path;
 use std::time::Duration;
 
-use crate::RecoveryReport;
 use crate::format::{SegmentNo, Settings};
+use crate::{Error, RecoveryReport};
 use raftlog_model::IoError;
 
 macro_rules! event {
@@ -51,6 +51,10 @@ pub(super) fn began_segment(dir: &Path, number: SegmentNo) {
 
 pub(super) fn purged(dir: &Path, segments: u64, oldest: SegmentNo) {
     event!(INFO, dir = %dir.display(), segments, oldest = oldest.0, "purged segments");
+}
+
+pub(super) fn purge_failed(dir: &Path, error: &Error) {
+    event!(WARN, dir = %dir.display(), %error, "a purge failed");
 }
 
 pub(super) fn poisoned(dir: &Path, cause: &IoError) {

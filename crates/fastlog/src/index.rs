@@ -24,6 +24,8 @@ const UNKNOWN: u32 = u32::MAX;
 /// The most that the frames of a wide span take. To read one entry, all of them are read, which at
 /// this size costs little more than the call. The index of 1 GB then has 32,768 spans.
 const WIDE_BYTES_MAX: u64 = 32 << 10;
+/// What a record takes before its first index: type, length, group and count.
+const RECORD_HEAD_BYTES: u32 = 8;
 /// Set in [`Slot::at`] if its other bits are [`Span::wide_bytes`]. No payload is that long.
 const WIDE: u32 = 1 << 31;
 
@@ -229,9 +231,11 @@ struct Slot {
 }
 
 impl Slot {
-    /// The size of the span as it was written. Never 0, so that its segment counts as needed.
-    fn bytes(&self) -> u32 {
-        self.encoded.max(1)
+    /// About the size of a record that copies the span, in a chunk that begins with `first`. Never 0,
+    /// so that its segment counts as needed.
+    fn bytes(&self, first: LogIndex) -> u32 {
+        let index_bytes = first.0.max(1).ilog2() / 7 + 1;
+        self.encoded.saturating_add(RECORD_HEAD_BYTES + index_bytes)
     }
 }
 
@@ -293,7 +297,7 @@ impl Chunk {
             shared: u16::try_from(number).unwrap_or(u16::MAX),
         };
         if let Some(shared) = self.shared.get_mut(number) {
-            shared.bytes = shared.bytes.saturating_add(slot.bytes());
+            shared.bytes = shared.bytes.saturating_add(slot.bytes(self.first));
         }
         self.slots.push(slot);
         self.last = span.range.last();
@@ -373,7 +377,7 @@ impl Chunk {
         }
         let Some(begin) = self.slot_of(first) else { return };
         if let Some((span, slot)) = self.span_at(begin).zip(self.slots.get(begin)) {
-            let each = u64::from(slot.bytes()).div_ceil(span.range.count());
+            let each = u64::from(slot.bytes(self.first)).div_ceil(span.range.count());
             visit(span.frame.segment, each * (span.range.last().0 - first.0 + 1));
         }
         let later = self.slots.get(begin + 1..).unwrap_or_default();
@@ -381,7 +385,10 @@ impl Chunk {
             if let Some(shared) =
                 slots.first().and_then(|it| self.shared.get(usize::from(it.shared)))
             {
-                visit(shared.segment, slots.iter().map(|slot| u64::from(slot.bytes())).sum());
+                visit(
+                    shared.segment,
+                    slots.iter().map(|slot| u64::from(slot.bytes(self.first))).sum(),
+                );
             }
         }
     }
@@ -390,15 +397,23 @@ impl Chunk {
     fn truncate(&mut self, first_removed: LogIndex) {
         let Some(last) = first_removed.previous() else { return };
         let Some(number) = self.slot_of(last) else { return };
-        let loses_entries = self.span_at(number).is_some_and(|span| span.range.last() > last);
+        let cut = self.span_at(number).map(|span| span.range).filter(|range| range.last() > last);
         for slot in self.slots.drain(number + 1..) {
             if let Some(shared) = self.shared.get_mut(usize::from(slot.shared)) {
-                shared.bytes = shared.bytes.saturating_sub(slot.bytes());
+                shared.bytes = shared.bytes.saturating_sub(slot.bytes(self.first));
             }
         }
-        if let Some(slot) = self.slots.last_mut().filter(|_| loses_entries) {
-            slot.payload = UNKNOWN;
+        if let (Some(slot), Some(range)) = (self.slots.last_mut(), cut) {
+            // A purge must not take the removed entries for live ones. Their size is an estimate.
+            let removed = u64::from(slot.encoded) / range.count() * (range.last().0 - last.0);
+            let removed = u32::try_from(removed).unwrap_or(slot.encoded);
+            (slot.encoded, slot.payload) = (slot.encoded - removed, UNKNOWN);
+            if let Some(shared) = self.shared.get_mut(usize::from(slot.shared)) {
+                shared.bytes = shared.bytes.saturating_sub(removed);
+            }
         }
+        // Otherwise a chunk would gain one each time its entries are copied.
+        while self.shared.pop_if(|shared| shared.bytes == 0).is_some() {}
         self.last = last;
     }
 }
@@ -434,12 +449,16 @@ impl EntryIndex {
 
     /// Puts `spans`, which hold the entries of `range`, in the place of the spans that held them.
     /// A copy ends where a span ends, or within a wide span, which the writer of the copy may have
-    /// seen in parts. If it ends elsewhere, as after damage, the rest of that span is lost.
+    /// seen in parts. If it ends elsewhere, the rest of that span is missing until the next record of
+    /// the same batch brings it.
     pub(super) fn relocate(&mut self, range: IndexRange, spans: &[Span]) {
-        let begin = self.0.partition_point(|(_, chunk)| chunk.last < range.first());
+        // The chunk before the copy takes its spans, or each copy would get a chunk of its own.
+        let before = range.first().previous().unwrap_or(range.first());
+        let begin = self.0.partition_point(|(_, chunk)| chunk.last < before);
         let end = self.0.partition_point(|(first, _)| *first <= range.last()).max(begin);
         let mut new = EntryIndex(self.0.drain(begin..end).collect());
-        let last_chunk = new.0.back().map(|(_, chunk)| Arc::clone(chunk));
+        let last_chunk =
+            new.0.back().map(|(_, chunk)| chunk).filter(|it| it.last > range.last()).cloned();
         new.truncate(range.first());
         spans.iter().for_each(|span| new.push(span));
         let later = last_chunk.iter().flat_map(|chunk| chunk.spans());

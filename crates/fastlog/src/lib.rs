@@ -27,6 +27,7 @@ mod cache_bypass;
 mod core;
 mod counters;
 mod damage_search;
+mod disk;
 mod error;
 mod events;
 mod fault;

@@ -315,14 +315,15 @@ impl FastLog {
     /// were written together with it; see [`raftlog_model::SharedBytes::detached`].
     ///
     /// # Errors
-    /// `Io`; `Fault` if the entry is damaged; `Gone` if it was removed during the read.
+    /// `Io`; `Fault` if the entry is damaged or its file is missing; `Gone` if the log removed it
+    /// during the read.
     pub fn read(&self, group: GroupNo, index: LogIndex) -> Result<Option<Entry>, Error> {
         if let Some(entry) = self.core.entry_in_memory(group, index) {
             return Ok(Some(entry));
         }
         let reader = self.core.range_reader(group, IndexRange::single(index));
-        let found = reader.and_then(|mut reader| reader.next_entry()).transpose()?;
-        Ok(found.map(|placed| placed.entry))
+        let found = reader.and_then(|mut reader| reader.next_entry()).transpose();
+        Ok(found.map_err(|error| self.core.with_group(group, error))?.map(|placed| placed.entry))
     }
 
     /// The term of an entry, or of the last compacted one; `None` for every other index. Never
@@ -352,18 +353,20 @@ impl FastLog {
         group: GroupNo,
         range: IndexRange,
     ) -> impl Iterator<Item = Result<PlacedEntry, Error>> + use<> {
-        let mut reader = self.core.range_reader(group, range);
-        std::iter::from_fn(move || reader.as_mut()?.next_entry())
+        let (mut reader, core) = (self.core.range_reader(group, range), Arc::clone(&self.core));
+        let entries = std::iter::from_fn(move || reader.as_mut()?.next_entry());
+        entries.map(move |entry| entry.map_err(|error| core.with_group(group, error)))
     }
 
-    /// Removes old segments, after copying their few live entries forward. If the log has an archive,
+    /// Removes old segments, after copying their live entries forward. If the log has an archive,
     /// the segments are copied there first. Before any segment is removed, the state of every group is
     /// written and synced, because the segments may hold the only record of that state. A purge that
     /// would free little more than it writes does nothing.
     ///
     /// # Errors
-    /// `Io`, `Poisoned`; `Fault` if an entry to copy is damaged. Segments that could not be copied or
-    /// archived are kept.
+    /// `Io`, `Poisoned`; `Fault`, with group, index and file, if an entry to copy cannot be read.
+    /// Segments that could not be copied or archived are kept. If the disk is still full afterwards,
+    /// [`Error::is_full`] is true, and [`Counters::needed_by`] names the group to compact.
     pub fn purge(&self) -> Result<Purged, Error> {
         self.core.purge()
     }

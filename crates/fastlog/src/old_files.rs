@@ -2,14 +2,17 @@
 
 use std::io::ErrorKind;
 use std::sync::Arc;
+use std::time::Duration;
 
 use crate::Error;
+use crate::disk::Disk;
 use crate::events;
-use crate::format::SegmentNo;
+use crate::format::{FRAMES_OFFSET, SegmentNo};
 use crate::segment::Files;
 use crate::spare::Spares;
 use crate::syncs::Syncs;
 use crate::writer::{RotationSync, Writer, WriterOptions};
+use raftlog_vfs::{Clock, OpenMode};
 
 /// How many spares a single purge leaves: one created in advance, and one more.
 const SPARES: u64 = 2;
@@ -17,6 +20,8 @@ const SPARES: u64 = 2;
 const SPARES_MAX: u64 = 16;
 /// The directory is synced whenever this much was removed.
 const SYNC_AFTER_BYTES: u64 = 32 << 20;
+/// How long a purge on a tight disk waits for the space of removed files.
+const FREEING_MS_MAX: u32 = 100;
 
 pub(super) struct OldFiles {
     files: Arc<Files>,
@@ -26,6 +31,8 @@ pub(super) struct OldFiles {
     /// The oldest segment whose file may still exist. It is below the anchor's oldest segment if a
     /// purge could not remove a file.
     pub(super) oldest: SegmentNo,
+    /// The newest segment that [`OldFiles::trim`] has shortened.
+    trimmed: SegmentNo,
     /// How many segments each of the latest purges freed.
     freed: [u64; 8],
 }
@@ -38,17 +45,37 @@ impl OldFiles {
             syncs: Arc::clone(&writer.syncs),
             options: writer.options,
             oldest: writer.syncs.with_anchor(|anchor| anchor.current().oldest),
+            trimmed: SegmentNo(0),
             freed: [0; _],
         }
     }
 
-    /// Removes the segments before `kept`, which the anchor no longer lists, oldest first. Returns
-    /// their number. If a removal fails, the next purge retries it.
-    pub(super) fn remove_before(&mut self, kept: SegmentNo, recycles: bool) -> Result<u64, Error> {
-        let count = kept.0.saturating_sub(self.oldest.0);
-        if count == 0 {
-            return Ok(0);
+    /// Shortens full segments, given with the bytes of their frames, to these frames.
+    pub(super) fn trim(&mut self, full: &[(SegmentNo, u64)]) {
+        for (number, bytes) in full {
+            if *number > self.trimmed
+                && let Ok(file) =
+                    self.files.open(&self.files.segment_path(*number), OpenMode::ReadWrite)
+            {
+                file.trim(FRAMES_OFFSET + bytes);
+                self.trimmed = *number;
+            }
         }
+    }
+
+    /// Removes the segments before `kept`, which the anchor no longer lists, oldest first. If a removal
+    /// fails, the next purge retries it.
+    pub(super) fn remove_before(
+        &mut self,
+        kept: SegmentNo,
+        disk: &Disk,
+        clock: &dyn Clock,
+    ) -> Result<(), Error> {
+        let (count, recycles) = (kept.0.saturating_sub(self.oldest.0), !disk.is_tight());
+        self.options.segment_bytes = disk.segment_bytes;
+        let size = |number| self.files.segment(SegmentNo(number)).ok()?.size().ok();
+        let awaited =
+            disk.is_tight().then(|| (self.oldest.0..kept.0).filter_map(size).sum::<u64>());
         // A log that frees many files again and again will fill them again. New files would have to
         // be zero-filled, which doubles what is written.
         self.freed.rotate_right(1);
@@ -56,8 +83,8 @@ impl OldFiles {
         let mut sorted = self.freed;
         sorted.sort_unstable();
         let [.., steady, _largest] = sorted;
-        let can_spare = self.files.free_bytes().map(|free| free / 8 / self.options.segment_bytes);
-        let spares = (SPARES + steady.min(can_spare.unwrap_or(u64::MAX))).min(SPARES_MAX);
+        let can_spare = disk.free_bytes / 8 / disk.segment_bytes;
+        let spares = (SPARES + steady.min(can_spare)).min(SPARES_MAX);
         let mut unsynced_bytes = 0;
         while self.oldest < kept {
             let number = self.oldest;
@@ -81,7 +108,19 @@ impl OldFiles {
         self.files.sync_dir().map_err(|error| self.syncs.poison(error))?;
         self.spares.record_durable_names();
         events::purged(&self.files.dir, count, kept);
-        Ok(count)
+        if let Some(bytes) = awaited {
+            // Others may be writing, so half is taken as the sign.
+            self.wait_until_free(disk.free_bytes + bytes / 2, clock);
+        }
+        Ok(())
+    }
+
+    /// xfs frees a removed file in the background. Until then, the next round would find no room.
+    fn wait_until_free(&self, bytes: u64, clock: &dyn Clock) {
+        let is_pending = |_: &u32| self.files.measure_free_bytes().is_some_and(|free| free < bytes);
+        (0..FREEING_MS_MAX)
+            .take_while(is_pending)
+            .for_each(|_| clock.sleep(Duration::from_millis(1)));
     }
 
     /// Whether a purged segment may become a spare: it must have about the usual size. Level -1

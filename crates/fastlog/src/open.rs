@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use crate::anchor::{AnchorFile, AnchorSlots, missing_anchor_fault};
 use crate::counters::SyncMeter;
+use crate::disk::segment_bytes_on;
 use crate::format::{
     Anchor, FRAMES_OFFSET, LogUid, Masked, SectorError, SegmentNo, Sequence, Settings,
 };
@@ -193,7 +194,10 @@ impl Opener<'_> {
         let head = ChainHead { next: Sequence(1), previous: Masked(0) };
         let anchor = AnchorFile::new(file, first);
         let syncs = Arc::new(Syncs::new(Arc::clone(&files), anchor, head.last()));
-        let mut writer = Writer::new(files, syncs, head, None, self.writer_options(&settings));
+        let free_bytes = files.measure_free_bytes().unwrap_or(u64::MAX);
+        let segment_bytes = segment_bytes_on(free_bytes, settings.segment_bytes);
+        let options = WriterOptions { segment_bytes, ..self.writer_options(&settings) };
+        let mut writer = Writer::new(files, syncs, head, None, options);
         writer.rotate(self.clock.monotonic())?;
         let mut tables = Tables::new(SegmentNo(1));
         tables.is_complete = true;

@@ -98,7 +98,8 @@ pub struct Options {
     pub strategy: Option<Strategy>,
     /// Flush policy. The default is immediate.
     pub flush: Option<Flush>,
-    /// Size at which a segment is full, 16 KiB to 1 GiB. The default is 64 MiB.
+    /// Size at which a segment is full, 16 KiB to 1 GiB. The default is 64 MiB. On a small disk,
+    /// segments end earlier.
     pub segment_bytes: Option<u64>,
     /// Whether segments are zero-filled in advance. At levels 0 and -1, the step size is capped at
     /// 64 KiB.
@@ -111,7 +112,7 @@ pub struct Options {
     /// Whether to prepare the next segment in advance, by creating a file or recycling a purged
     /// one, so that no writer waits for a new file. While the log is open, this costs the disk
     /// space of one extra segment, or two after a purge. Frequent purges also keep as many
-    /// as they usually free, up to 16 in all.
+    /// as they usually free, up to 16 in all. A log that is short of space keeps none.
     pub spares: bool,
     /// Whether synced writes bypass the page cache. `None` means [`PastCache::Measured`] if entries
     /// are kept in memory, and [`PastCache::Never`] with [`Memory::Index`].

@@ -40,10 +40,27 @@ pub(super) trait Lookup: Send + Sync {
     fn was_only_moved(&self, _group: GroupNo, _index: LogIndex, _old: FramePlace) -> bool {
         false
     }
+    /// Whether another entry has taken the place of the entry `index`, which was in `old`. That is
+    /// known even after both were compacted.
+    fn was_replaced(&self, _group: GroupNo, _index: LogIndex, _old: &Span) -> bool {
+        false
+    }
+    /// Whether only this process purges the log. A file that it has not purged is then lost.
+    fn knows_all_purges(&self) -> bool {
+        false
+    }
     /// The cached block that contains the frame at `place`.
     fn block(&self, _place: FramePlace) -> Option<Block> {
         None
     }
+}
+
+/// Whether the entry `index`, as it was in `old`, belongs to the history that its group has now.
+fn is_unchanged(lookup: &dyn Lookup, group: GroupNo, index: LogIndex, old: &Span) -> bool {
+    let current = lookup.chunk(group, index).and_then(|chunk| chunk.span(index));
+    let is_elsewhere = current.is_some_and(|now| (now.frame, now.at) != (old.frame, old.at));
+    !lookup.was_replaced(group, index, old)
+        && (!is_elsewhere || lookup.was_only_moved(group, index, old.frame))
 }
 
 pub(super) struct Source {
@@ -154,10 +171,7 @@ impl RangeReader {
             // A write replaces the entry `previous` before it adds a new entry `wanted`. `previous`
             // is looked up here, after `chunk` was fetched. So if `chunk` already has the new
             // `wanted`, this lookup is sure to find the new `previous`.
-            && let Some(current) =
-                lookup.chunk(self.group, previous).and_then(|chunk| chunk.span(previous))
-            && (returned.frame, returned.at) != (current.frame, current.at)
-            && !lookup.was_only_moved(self.group, previous, returned.frame)
+            && !is_unchanged(lookup.as_ref(), self.group, previous, &returned)
         {
             return None;
         }
@@ -359,7 +373,12 @@ impl RangeReader {
                     return Err(Fault::new(Code::DAMAGE, kind).at(place).at_index(index).into());
                 }
                 Err(error) if self.source.live && error.source.kind() == ErrorKind::NotFound => {
-                    return Err(Error::Gone { index });
+                    if !self.source.lookup.knows_all_purges() {
+                        return Err(Error::Gone { index });
+                    }
+                    let kind = FaultKind::Missing { what: "segment", name: segment.file_name() };
+                    let fault = Fault::new(Code::MISSING_FILES, kind).at_index(index);
+                    return Err(fault.at(self.place_of(span, at, len)).into());
                 }
                 Err(error) => return Err(error.into()),
             }

@@ -22,7 +22,7 @@ const SNAPSHOT_BYTES_MAX: u64 = 64 << 20;
 /// many elections cannot keep a node from freeing its disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Claim {
-    /// Entries: nothing.
+    /// Entries: a little, and only if the disk has filled up since they were accepted.
     Append,
     /// Votes, keys and whatever else has no entries.
     Vote,
@@ -46,8 +46,14 @@ pub(super) struct Shares {
 }
 
 impl Shares {
-    pub(super) fn new(segment_bytes: u64, groups: u64, state_bytes: u64) -> Shares {
-        let margin = (segment_bytes / 8).clamp(32 << 10, 1 << 20);
+    /// The margin for a log. It depends on the size of the disk and not on its free space, because the
+    /// reserve must not shrink when another program fills the disk.
+    pub(super) fn margin_for(segment_bytes: u64, files: &Files) -> u64 {
+        let disk_bytes = files.open_dir.as_ref().and_then(|dir| dir.disk_bytes());
+        (segment_bytes / 8).min(disk_bytes.unwrap_or(u64::MAX) / 256).clamp(32 << 10, 1 << 20)
+    }
+
+    pub(super) fn new(margin: u64, groups: u64, state_bytes: u64) -> Shares {
         // Rounding keeps the size of the file steady.
         let part = |bytes: u64| margin + bytes.next_multiple_of(32 << 10);
         Shares {
@@ -59,7 +65,7 @@ impl Shares {
         }
     }
 
-    /// Adds room for a queue of `queue_bytes`, and for the copies that free one segment.
+    /// Adds room for a queue of `queue_bytes`, and for the copies that free a segment of `segment_bytes`.
     pub(super) fn with_extras(
         self,
         segment_bytes: u64,
@@ -67,7 +73,8 @@ impl Shares {
         queue_bytes: u64,
     ) -> Shares {
         let step = |bytes: u64| bytes.checked_next_power_of_two().filter(|it| *it > self.margin);
-        let copies = step(log_bytes / 8).map_or(0, |bytes| bytes.min(segment_bytes / 2));
+        let copies = step(log_bytes / 8)
+            .map_or(0, |bytes| bytes.min(segment_bytes.next_multiple_of(32 << 10)));
         Shares { queue: step(queue_bytes).unwrap_or_default(), copies, ..self }
     }
 

@@ -81,6 +81,12 @@ impl NamedFile {
         self.file.size().map_err(self.error("access"))
     }
 
+    /// Gives the space after the first `bytes` back, if it can. Nothing there is part of the log, so
+    /// this needs no sync.
+    pub(super) fn trim(&self, bytes: u64) -> bool {
+        self.size().is_ok_and(|size| size >= bytes) && self.file.set_size(bytes).is_ok()
+    }
+
     pub(super) fn sync(&self) -> Result<(), IoError> {
         self.measure(|| self.file.sync_data()).map_err(self.error("sync"))
     }
@@ -246,7 +252,10 @@ impl Files {
     pub(super) fn remove(&self, number: SegmentNo) -> Result<(), IoError> {
         self.close(number);
         let path = self.segment_path(number);
-        self.vfs.remove(&path).map_err(|e| IoError::new("remove", path, e))
+        let removed = self.vfs.remove(&path).map_err(|e| IoError::new("remove", path, e));
+        // A reader may have opened it again, and an open file keeps its space.
+        self.close(number);
+        removed
     }
 
     pub(super) fn rename(&self, from: SegmentNo, to: SegmentNo) -> Result<(), IoError> {

@@ -7,9 +7,10 @@
 use std::time::Duration;
 
 use crate::Error;
+use crate::disk::{Disk, Needs};
 use crate::reserve::{Claim, Reserve, Shares};
 use crate::tail::Accepted;
-use crate::writer::Writer;
+use crate::writer::{Active, Writer};
 
 /// The room is measured again after this many bytes at the latest.
 const MEASURE_AFTER_BYTES: u64 = 1 << 20;
@@ -22,8 +23,12 @@ pub(super) struct Space {
     whole_bytes: u64,
     /// Bytes that may be written before the next measurement.
     unmeasured_bytes: u64,
+    /// The size of a segment on a disk with room.
+    configured_segment_bytes: u64,
     /// Whether the last attempt to get space has failed.
     is_full: bool,
+    /// [`Disk::is_tight`] at the last measurement.
+    is_tight: bool,
 }
 
 /// The result of a measurement.
@@ -32,33 +37,63 @@ pub(super) struct Room {
     /// How much may be appended.
     pub(super) bytes: u64,
     pub(super) reserve_bytes: u64,
+    /// The size at which a segment is full.
+    pub(super) segment_bytes: u64,
     pub(super) is_full: bool,
 }
 
-impl Room {
-    /// The room of a disk that cannot fill up.
-    pub(super) const ENDLESS: Room = Room { bytes: u64::MAX, reserve_bytes: 0, is_full: false };
-
-    /// Whether an append has found the disk full, or the next one would.
-    pub(super) fn is_used_up(self) -> bool {
-        self.is_full || self.bytes == 0
-    }
+/// What shows that the disk has too little room.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Proof {
+    /// The free space that the system reports.
+    Report,
+    /// An allocation that fails. The report can be too low, for example for root. But the attempt may
+    /// fill the disk for a moment, so it comes last.
+    Allocation,
 }
 
 impl Space {
-    pub(super) fn new(reserve: Reserve) -> Space {
+    pub(super) fn new(reserve: Reserve, configured_segment_bytes: u64) -> Space {
         let whole_bytes = reserve.bytes;
         Space {
             reserve,
             whole_bytes,
             shares: Shares::default(),
             unmeasured_bytes: 0,
+            configured_segment_bytes,
             is_full: false,
+            is_tight: false,
         }
     }
 
     pub(super) fn is_full(&self) -> bool {
         self.is_full
+    }
+
+    pub(super) fn is_tight(&self) -> bool {
+        self.is_tight || self.is_full
+    }
+
+    /// Grows the reserve. Only a full disk is an error, because a log works without a reserve.
+    fn grow_to(&mut self, bytes: u64) -> Result<(), Error> {
+        let grown = self.reserve.grow_to(bytes).map_err(Error::from);
+        if found_full(&grown) { grown } else { Ok(()) }
+    }
+
+    /// Makes the reserve whole, with its extras if the disk can spare them.
+    fn fit_reserve(&mut self, free_bytes: Option<u64>) -> Result<(), Error> {
+        let whole = self.shares.kept_from(Claim::Append);
+        let with_extras = whole + self.shares.extras();
+        if self.reserve.bytes / 2 > with_extras {
+            self.reserve.shrink_to(with_extras);
+        }
+        let missing = with_extras.saturating_sub(self.reserve.bytes);
+        self.grow_to(whole)?;
+        if !self.is_full && free_bytes.is_none_or(|free| free / 4 > missing) {
+            let _works_without = self.grow_to(with_extras);
+        }
+        self.whole_bytes = self.reserve.bytes;
+        Ok(())
     }
 }
 
@@ -68,81 +103,96 @@ fn found_full<T>(result: &Result<T, Error>) -> bool {
 }
 
 impl Writer {
-    /// The room for appends once the reserve is whole. Changes no file.
-    pub(super) fn measure_room(&mut self, shares: Shares) -> Room {
-        let Some(space) = &mut self.space else { return Room::ENDLESS };
-        space.shares = shares;
-        let missing = shares.kept_from(Claim::Append).saturating_sub(space.reserve.bytes);
-        let filled = self.active.as_ref().map_or(0, |it| it.filled.saturating_sub(it.end));
-        let bytes = match self.files.measure_free_bytes() {
-            _ if space.is_full => 0,
-            Some(free) if free < missing => 0,
-            Some(free) => (free - missing).saturating_sub(shares.margin).saturating_add(filled),
-            None => u64::MAX,
-        };
-        Room { bytes, reserve_bytes: space.reserve.bytes, is_full: space.is_full }
+    /// Measures the disk, and fits the size of a segment to it. `None` if the system does not tell.
+    fn measure_disk(&mut self, needs: Needs) -> Option<Disk> {
+        let space = self.space.as_mut()?;
+        space.shares = needs.shares;
+        let (reserve_bytes, segment_bytes) = (space.reserve.bytes, self.options.segment_bytes);
+        let free_bytes = self.files.measure_free_bytes()?;
+        let mut disk = Disk { needs, free_bytes, reserve_bytes, segment_bytes };
+        disk.segment_bytes = disk.fitting_segment_bytes(space.configured_segment_bytes);
+        (self.options.segment_bytes, space.is_tight) = (disk.segment_bytes, disk.is_tight());
+        Some(disk)
     }
 
-    /// Called after each flush. From time to time, fits the reserve to `shares` and measures the room.
+    fn room_on(&self, disk: Option<Disk>) -> Room {
+        let is_full = self.is_full();
+        Room {
+            bytes: if is_full { 0 } else { disk.map_or(u64::MAX, |disk| disk.for_appends()) },
+            reserve_bytes: self.space.as_ref().map_or(0, |space| space.reserve.bytes),
+            segment_bytes: self.options.segment_bytes,
+            is_full,
+        }
+    }
+
+    /// The room for appends once the reserve is whole. Changes no file.
+    pub(super) fn measure_room(&mut self, needs: Needs) -> Room {
+        let disk = self.measure_disk(needs);
+        self.room_on(disk)
+    }
+
+    /// Called after each flush. From time to time, fits the reserve to `needs` and measures the room.
     #[inline]
-    pub(super) fn watch_room(&mut self, shares: Shares, flushed_bytes: u64) -> Option<Room> {
+    pub(super) fn watch_room(&mut self, needs: Needs, flushed_bytes: u64) -> Option<Room> {
         let space = self.space.as_mut()?;
         let left = space.unmeasured_bytes.checked_sub(flushed_bytes);
-        if let Some(left) = left.filter(|_| shares == space.shares && !space.is_full) {
+        if let Some(left) = left.filter(|_| needs.shares == space.shares && !space.is_full) {
             space.unmeasured_bytes = left;
             return None;
         }
         // While the disk is full, the next compaction needs what the reserve has given up.
-        if !space.is_full {
-            let _shows_in_the_room = self.make_room(shares, 0);
-        }
-        let room = self.measure_room(shares);
+        let made = if space.is_full { None } else { self.make_room(needs, 0, Proof::Report).ok() };
+        let room = made.unwrap_or_else(|| self.measure_room(needs));
         self.space.as_mut()?.unmeasured_bytes = MEASURE_AFTER_BYTES.min(room.bytes / 4);
         Some(room)
     }
 
-    /// Makes the reserve whole, and checks that `bytes` can be appended besides.
+    /// Makes the reserve whole, and gives back other space if `bytes` cannot be appended besides.
     ///
     /// # Errors
-    /// `Io` if the disk is full. Other errors are ignored, because a log works without a reserve.
+    /// `Io` if an allocation has found the disk full.
     #[cold]
-    pub(super) fn make_room(&mut self, shares: Shares, bytes: u64) -> Result<Room, Error> {
-        let mut room = self.try_to_make_room(shares, bytes);
-        if room.is_err() && self.spares.clear() {
-            room = self.try_to_make_room(shares, bytes);
+    pub(super) fn make_room(
+        &mut self,
+        needs: Needs,
+        bytes: u64,
+        proof: Proof,
+    ) -> Result<Room, Error> {
+        let disk = self.measure_disk(needs);
+        if disk.map_or(self.is_full(), |disk| disk.for_appends() < bytes) {
+            self.give_back();
+        } else if self.is_tight() {
+            self.spares.clear();
         }
+        let room = self.try_to_make_room(needs, bytes, proof);
         self.space.iter_mut().for_each(|space| space.is_full = room.is_err());
         room
     }
 
-    fn try_to_make_room(&mut self, shares: Shares, bytes: u64) -> Result<Room, Error> {
-        let whole = shares.kept_from(Claim::Append);
-        let grow = |space: &mut Space, bytes: u64| {
-            let grown = space.reserve.grow_to(bytes).map_err(Error::from);
-            if found_full(&grown) { grown } else { Ok(()) }
-        };
-        let Some(space) = &mut self.space else { return Ok(Room::ENDLESS) };
-        let with_extras = whole + shares.extras();
-        if space.reserve.bytes / 2 > with_extras {
-            space.reserve.shrink_to(with_extras);
+    /// Frees the spares, the zeros after the last frame, and what the reserve no longer needs.
+    fn give_back(&mut self) {
+        self.spares.clear();
+        self.active.iter_mut().filter(|it| it.filled > it.end).for_each(Active::trim);
+        if let Some(Space { reserve, shares, .. }) = &mut self.space {
+            reserve.shrink_to(shares.kept_from(Claim::Append) + shares.extras());
         }
-        grow(space, whole)?;
-        let missing = with_extras.saturating_sub(space.reserve.bytes);
-        let can_spare = || self.files.measure_free_bytes().is_none_or(|free| free / 4 > missing);
-        if missing > 0 && !space.is_full && can_spare() {
-            let _works_without = grow(space, with_extras);
-        }
-        space.whole_bytes = space.reserve.bytes;
+    }
+
+    fn try_to_make_room(&mut self, needs: Needs, bytes: u64, proof: Proof) -> Result<Room, Error> {
+        let Some(space) = &mut self.space else { return Ok(self.room_on(None)) };
+        space.fit_reserve(self.files.free_bytes())?;
         let was_full = std::mem::take(&mut space.is_full);
-        let mut room = self.measure_room(shares);
-        let is_unknown = was_full && room.bytes == u64::MAX;
-        if let Some(space) = self.space.as_mut().filter(|_| room.bytes < bytes || is_unknown) {
-            // The free space that a system reports can be too low, for example for root. Only an
-            // allocation shows that the disk is full.
-            let before = space.reserve.bytes;
-            grow(space, before + bytes + shares.margin)?;
+        let disk = self.measure_disk(needs);
+        let mut room = self.room_on(disk);
+        // A report is no proof against a write that has failed: it leaves out a quota, for example.
+        let must_allocate = if room.bytes < bytes { proof == Proof::Allocation } else { was_full };
+        if let Some(space) = self.space.as_mut().filter(|_| must_allocate) {
+            let (before, margin) = (space.reserve.bytes, needs.shares.margin);
+            let kept_free =
+                disk.filter(|_| room.bytes < bytes).map_or(margin, |disk| disk.kept_free());
+            space.grow_to(before + bytes + kept_free)?;
             space.reserve.shrink_to(before);
-            room.bytes = room.bytes.max(bytes + shares.margin / 2);
+            room.bytes = room.bytes.max(bytes + margin / 2);
         }
         Ok(room)
     }
@@ -162,9 +212,6 @@ impl Writer {
         space.is_full = true;
         self.active.iter_mut().for_each(|active| active.writes_zeros = false);
         while let Some(batch) = batches.get(*done) {
-            if batch.claim == Claim::Append {
-                return written;
-            }
             let tried = self.write_all(now, batches.get(..=*done).unwrap_or(batches), false, done);
             if !found_full(&tried) || !self.give_up_space(batch) {
                 tried?;
@@ -179,6 +226,8 @@ impl Writer {
             return false;
         };
         let kept = match batch.claim {
+            // The next append will purge. This one cannot wait for that, because its place is fixed.
+            Claim::Append => whole_bytes.saturating_sub(shares.margin / 2),
             Claim::Vote => shares.kept_from_votes(*whole_bytes),
             claim => shares.kept_from(claim),
         };

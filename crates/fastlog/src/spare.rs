@@ -90,8 +90,10 @@ impl Spares {
         }
         let Some((mut spare, size)) = state.unfinished.take() else { return Ok(()) };
         let end = spare.filled.saturating_add(self.piece_bytes).min(size);
-        let written = write_zeros(&spare.file, spare.filled, end);
-        if written.and_then(|()| spare.file.sync()).is_err() {
+        // Another program may have taken the space since the spare was requested.
+        let can_spare = self.files.measure_free_bytes().is_none_or(|free| free / 2 > size);
+        let write = || write_zeros(&spare.file, spare.filled, end).and_then(|()| spare.file.sync());
+        if !can_spare || write().is_err() {
             self.remove(state.next);
             return Ok(());
         }
@@ -125,16 +127,28 @@ impl Spares {
         let mut state = self.state();
         (state.next, state.requested) = (number.next(), None);
         let begun = state.unfinished.take().map(|(spare, _)| spare);
-        if let Some(spare) = state.ready.pop_front().or(begun) {
+        if let Some(spare) = state.ready.pop_front().or(begun).and_then(|it| self.by_name(it)) {
             return Ok(spare);
         }
         match self.create(number) {
-            // The existing file is a spare that could not be removed earlier.
+            // The existing file is a spare that could not be removed earlier, or that was changed.
             Err(error) if error.source.kind() == std::io::ErrorKind::AlreadyExists => {
                 self.files.remove(number)?;
                 self.create(number)
             }
             created => created,
+        }
+    }
+
+    /// The spare as its name finds it; `None` if somebody who needed space has removed or cut it.
+    fn by_name(&self, spare: Spare) -> Option<Spare> {
+        match self.files.open(&spare.file.path, OpenMode::ReadWrite) {
+            Ok(file) => {
+                (file.size().ok()? == spare.filled).then(|| Spare { file: Arc::new(file), ..spare })
+            }
+            Err(error) if error.source.kind() == std::io::ErrorKind::NotFound => None,
+            // For example, the process has no file descriptor left. The check of the active segment follows.
+            Err(_) => Some(spare),
         }
     }
 

@@ -9,6 +9,8 @@
 //! learn a commit index again, so a rider is not worth a flush: it stays in the queue until another
 //! batch causes one, or until the log has been idle for a while.
 
+mod room;
+
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -16,6 +18,7 @@ use std::time::Duration;
 use crate::batch::{Batch, Change, Effect, GroupExtent};
 use crate::cache::FrameCache;
 use crate::core::Chore;
+use crate::disk::Needs;
 use crate::format::{
     FRAMES_OFFSET, GroupNo, Payload, REUSABLE_BYTES_MAX, SegmentNo, Settings, TooLarge,
     keep_for_reuse,
@@ -212,11 +215,25 @@ pub(super) struct State {
     /// The last measurement of the disk, less what was accepted since.
     pub(super) room: Room,
     /// The size of a batch that `try_submit` handed back for lack of room on the disk.
-    pub(super) wanted_room: Option<usize>,
+    pub(super) wanted_room: Option<u64>,
+    /// Whether not even a purge has found room for the last append, and nothing was removed since.
+    pub(super) refuses_appends: bool,
+    /// What the current round of a purge has yet to copy.
+    copies_left_bytes: u64,
+    /// The room that the running purge is to find.
+    awaited_bytes: u64,
+    /// [`Shares::margin`], which does not change while the log is open.
+    margin: u64,
     /// With memory first, the most bytes that were acknowledged and not written.
     queue_peak_bytes: u64,
     /// The sum of `segments`.
-    pub(super) log_bytes: u64,
+    log_bytes: u64,
+    /// The largest of `segments`.
+    largest_segment_bytes: u64,
+    /// Where the last batch that was written begins, or else the active segment.
+    pub(super) newest_header: FramePlace,
+    /// The same when the log last looked whether its segments are still there.
+    pub(super) checked_header: FramePlace,
     /// After a flush whose batches were put back, the background thread waits until this time.
     pub(super) retry_at: Duration,
     /// The thread that is purging.
@@ -283,10 +300,17 @@ impl State {
         let Opened { mut writer, mut tables, segments, settings, lock, .. } = opened;
         tables.count_state_bytes();
         if writer.files.vfs.can_fill_up() {
-            writer.space = Some(Space::new(Reserve::open(Arc::clone(&writer.files))));
+            writer.space =
+                Some(Space::new(Reserve::open(Arc::clone(&writer.files)), settings.segment_bytes));
         }
         let groups = tables.groups.len() as u64;
-        let shares = Shares::new(settings.segment_bytes, groups, tables.state_bytes);
+        let margin = Shares::margin_for(settings.segment_bytes, &writer.files);
+        let shares = Shares::new(margin, groups, tables.state_bytes);
+        let (log_bytes, base_bytes) = (segments.values().sum(), tables.state_bytes);
+        let largest_segment_bytes = segments.values().copied().max().unwrap_or_default();
+        let room =
+            writer.measure_room(Needs { shares, log_bytes, largest_segment_bytes, base_bytes });
+        let newest_header = FramePlace { offset: 0, ..writer.end().place };
         let may_poll = options.follow_load && options.stepping == Stepping::Thread;
         State {
             next_group: GroupNo(tables.highest_group.0.saturating_add(1)),
@@ -295,11 +319,18 @@ impl State {
             skipped_sync_at: Duration::ZERO,
             tail: Tail::of(&writer),
             oldest_file: writer.syncs.with_anchor(|anchor| anchor.current().oldest),
-            log_bytes: segments.values().sum(),
+            log_bytes,
+            largest_segment_bytes,
+            newest_header,
+            checked_header: newest_header,
             segments,
             wanted_room: None,
+            refuses_appends: false,
+            copies_left_bytes: 0,
+            awaited_bytes: 0,
+            margin,
             queue_peak_bytes: 0,
-            room: writer.measure_room(shares),
+            room,
             retry_at: Duration::ZERO,
             purger: None,
             active_segment: writer.end().place.segment,
@@ -359,22 +390,6 @@ impl State {
             is_full: self.room.is_full,
             ..self.counted
         }
-    }
-
-    /// The reserve that the log needs now.
-    pub(super) fn shares(&self) -> Shares {
-        Shares::new(self.rules.segment_bytes, self.group_count, self.tables.state_bytes)
-            .with_extras(self.rules.segment_bytes, self.log_bytes, self.queue_peak_bytes)
-    }
-
-    /// Records a measurement that does not count the batches in the queue.
-    pub(super) fn record_room(&mut self, room: Room) {
-        self.room = Room { bytes: room.bytes.saturating_sub(self.queued.bytes), ..room };
-    }
-
-    /// Whether the disk has room for `batch`, as far as is known.
-    pub(super) fn fits_on_disk(&self, batch: &Batch) -> bool {
-        batch.entries == 0 || batch.payload.bytes().len() as u64 <= self.room.bytes
     }
 
     /// Makes the flush of the waiting batches due at once.
@@ -479,7 +494,10 @@ impl State {
         let ack = promise.ack_of(batch.entries, is_vote);
         self.urgent |= ack > promise.ack;
         let claim = match batch.entries {
-            0 if batch.removes_entries() => Claim::Compaction,
+            0 if batch.removes_entries() => {
+                self.refuses_appends = false;
+                Claim::Compaction
+            }
             0 => Claim::Vote,
             // These entries are acknowledged before the write finds the disk full.
             _ if promise.visible == Ack::Accepted => Claim::Compaction,
@@ -707,6 +725,9 @@ impl State {
             self.cache.record_written(&mut self.tables, done.len(), last.end.place);
             self.active_segment = last.end.place.segment;
             self.counted.flushes += 1;
+            if !last.bytes.is_empty() {
+                self.newest_header = last.place;
+            }
         }
         for in_one_segment in done.chunk_by(|one, next| one.place.segment == next.place.segment) {
             if let Some(FramePlace { segment, offset }) =
@@ -714,6 +735,7 @@ impl State {
             {
                 let bytes = offset - FRAMES_OFFSET;
                 self.log_bytes += bytes - self.segments.insert(segment, bytes).unwrap_or_default();
+                self.largest_segment_bytes = self.largest_segment_bytes.max(bytes);
             }
         }
         for accepted in done {

@@ -347,20 +347,19 @@ impl Syncs {
         sealed.map_err(|error| self.poison(error))
     }
 
-    /// Periodically checks that the log is still in the directory where it was opened.
+    /// Periodically checks that the log is still in the directory where it was opened. Returns
+    /// whether a check was due.
     ///
     /// # Errors
     /// `Poisoned` if the directory was removed, renamed or replaced: later writes would be durable,
     /// but nobody could find them.
-    pub(super) fn check_directory(&self, now: Duration) -> Result<(), Error> {
+    pub(super) fn check_directory(&self, now: Duration) -> Result<bool, Error> {
         let mut state = lock(&self.state);
         if state.closed || now.saturating_sub(state.checked_at) < CHECK_INTERVAL {
-            return Ok(());
+            return Ok(false);
         }
         state.checked_at = now;
-        // Other programs use the disk too, and the counters should show that.
-        self.files.measure_free_bytes();
-        state.anchor.check_path(&self.files).map_err(|error| self.poison(error))
+        state.anchor.check_path(&self.files).map(|()| true).map_err(|error| self.poison(error))
     }
 
     /// Stops all writing to segments and the anchor, because another process may use them from now

@@ -105,8 +105,19 @@ impl Group {
     /// Whether the entry `index` is still the one that was stored in the frame `old`, given that it
     /// is in another frame now.
     pub(super) fn was_only_moved(&self, index: LogIndex, old: FramePlace) -> bool {
+        self.has_copies && !self.was_cut(index, old)
+    }
+
+    /// Whether a later entry or a snapshot has taken the place of the entry `index` of `old`.
+    pub(super) fn was_replaced(&self, index: LogIndex, old: &Span) -> bool {
+        let in_snapshot = self.compacted.filter(|last| last.index == index);
+        self.was_cut(index, old.frame) || in_snapshot.is_some_and(|it| it.term != old.shape.term)
+    }
+
+    /// Whether a frame after `old` has removed the entry `index` from the end.
+    fn was_cut(&self, index: LogIndex, old: FramePlace) -> bool {
         let later_cut = self.cuts.get(self.cuts.partition_point(|(frame, _)| *frame <= old));
-        self.has_copies && later_cut.is_none_or(|(_, first)| index < *first)
+        later_cut.is_some_and(|(_, first)| index >= *first)
     }
 
     /// Removes the entries from `first` on, for a record in `frame`.
@@ -133,9 +144,13 @@ impl Group {
         }
         self.history_end = None;
         self.compacted = Some(through);
-        // The last cut within the compacted entries may still concern later ones.
+        // The last cut within the compacted entries may still concern later ones. It also stands for
+        // the cuts before it, because a slow reader may still be among these entries.
         let passed = self.cuts.partition_point(|(_, first)| *first <= through.index);
-        self.cuts.drain(..passed.saturating_sub(1));
+        let lowest = self.cuts.drain(..passed.saturating_sub(1)).next();
+        if let (Some((_, lowest)), Some((_, first))) = (lowest, self.cuts.first_mut()) {
+            *first = lowest;
+        }
         let Some(bounds) = self.bounds.filter(|bounds| through.index >= bounds.first()) else {
             return;
         };

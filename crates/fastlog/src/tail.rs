@@ -43,7 +43,7 @@ pub(super) struct Tail {
     pub(super) end: Point,
     /// The checksum seed of the segment in which the log ends.
     salt: Salt,
-    segment_bytes: u64,
+    pub(super) segment_bytes: u64,
 }
 
 impl Tail {

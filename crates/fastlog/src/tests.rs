@@ -5,14 +5,17 @@ mod ageing;
 mod anchors;
 mod batches;
 mod bulk;
+mod copies;
 mod counters;
 mod creation;
 mod full_disk;
+mod harm;
 mod memory;
 mod modes;
 mod nonblocking;
 mod purges;
 mod spares;
+mod tight_disk;
 mod torn_tails;
 mod waiters;
 

@@ -263,7 +263,7 @@ impl Writer {
             _ => (1, FRAMES_OFFSET),
         };
         let is_due = self.end().place.offset > segment_bytes / 4 * due_after_quarters;
-        let requests = spares && is_due && !self.has_requested_spare && !self.is_full();
+        let requests = spares && is_due && !self.has_requested_spare && !self.is_tight();
         if requests {
             self.has_requested_spare = true;
             self.spares.request(size);
@@ -271,7 +271,11 @@ impl Writer {
         requests
     }
 
-    fn is_full(&self) -> bool {
+    pub(super) fn is_tight(&self) -> bool {
+        self.space.as_ref().is_some_and(Space::is_tight)
+    }
+
+    pub(super) fn is_full(&self) -> bool {
         self.space.as_ref().is_some_and(Space::is_full)
     }
 
@@ -298,6 +302,9 @@ impl Writer {
             self.syncs.sync(now)?;
         } else if self.syncs.unsynced_segments() > unsynced_max {
             self.syncs.sync_oldest(now, 1)?;
+        }
+        if self.is_tight() {
+            self.active.iter_mut().for_each(Active::trim);
         }
         let number = match &self.active {
             Some(active) => active.number.next(),
@@ -484,6 +491,13 @@ impl Active {
             self.filled = target;
         }
         Ok(())
+    }
+
+    /// Gives back the space after the last frame, also what the file system has set aside there.
+    pub(super) fn trim(&mut self) {
+        if self.file.trim(self.end) {
+            (self.filled, self.writes_zeros) = (self.end, false);
+        }
     }
 
     /// Overwrites `from..to` with zeros, without extending or syncing the file.

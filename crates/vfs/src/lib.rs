@@ -153,6 +153,10 @@ pub trait OpenDir: Send + Sync {
     fn sync(&self) -> io::Result<()>;
     /// Like [`Fs::free_bytes`].
     fn free_bytes(&self) -> io::Result<u64>;
+    /// The size of the file system; `None` if it does not tell.
+    fn disk_bytes(&self) -> Option<u64> {
+        None
+    }
 }
 
 /// An open file. There is no cursor: reads and writes take an explicit offset.

@@ -1,5 +1,5 @@
 //! raft-engine as an ageing log: with FastLog's file size, without compression, and with a purge as
-//! soon as it has four files.
+//! soon as it has four files. It does not look at the size of its disk.
 
 use protobuf::well_known_types::BytesValue;
 use raft_engine::{Command, Config, Engine, LogBatch, ReadableSize};

@@ -1,5 +1,5 @@
 //! The workloads of an ageing log. Busy groups take turns to append, and keep their newest entries.
-//! Quiet groups write one entry at the start, and never compact it.
+//! Quiet groups write at the start, one entry each or half of a small disk, and never compact.
 
 use std::fmt;
 use std::path::Path;
@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use crate::bench::ageing::small_disk::bytes_in;
 use crate::bench::ageing::{Log, Open, Position, Unit};
-use crate::bench::job_limits::files_at;
 use crate::bench::logs::noise;
 use crate::bench::rounds::notify;
 use crate::bench::{Error, LogShape};
@@ -20,6 +20,10 @@ const KEPT_ENTRIES: u64 = 100;
 const BATCH_ENTRIES: u64 = 100;
 /// How many entries are appended between two purges in steady use.
 const PURGE_ENTRIES: u64 = 2000;
+/// The payload of the entries that fill half of a disk.
+const FILLING_BYTES: usize = 1000;
+/// The other half must have room for FastLog's reserve.
+const DISK_BYTES_MIN: u64 = 16 << 20;
 /// The pause between the appends of the writer whose waits are measured.
 const PROBE_PAUSE: Duration = Duration::from_millis(2);
 
@@ -28,6 +32,8 @@ pub(super) struct Setup<'a> {
     pub(super) clock: &'a Arc<dyn Clock>,
     pub(super) dir: &'a Path,
     pub(super) segment_bytes: u64,
+    /// The size of the disk, if the log is to see a small one.
+    pub(super) disk_bytes: Option<u64>,
     /// Whether each batch is synced.
     pub(super) syncs: bool,
 }
@@ -44,6 +50,8 @@ pub(super) struct Workload {
 enum Kind {
     /// Appends, compactions and purges in turn.
     Steady,
+    /// The same on a disk that the quiet groups have filled to a half.
+    HalfLive,
     /// One purge frees the whole log.
     LargePurge,
     Opening,
@@ -54,7 +62,10 @@ type Figures = Vec<(String, Unit, f64)>;
 impl fmt::Display for Workload {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}, groups: {}", self.log.description(), self.busy + self.quiet)?;
-        if self.quiet > 0 { write!(f, " ({} quiet)", self.quiet) } else { Ok(()) }
+        if self.quiet > 0 {
+            write!(f, " ({} quiet)", self.quiet)?;
+        }
+        self.disk_bytes().map_or(Ok(()), |bytes| write!(f, ", half of {} MiB live", bytes >> 20))
     }
 }
 
@@ -65,6 +76,7 @@ impl Workload {
             Workload { kind: Kind::Steady, log, busy: 10, quiet: 1 },
             Workload { kind: Kind::Steady, log: times(10), busy: 10, quiet: 1 },
             Workload { kind: Kind::Steady, log, busy: 100, quiet: 900 },
+            Workload { kind: Kind::HalfLive, log, busy: 10, quiet: 100 },
             Workload { kind: Kind::LargePurge, log: times(3), busy: 10, quiet: 0 },
         ];
         let log = LogShape { payload_bytes: 100, ..log };
@@ -75,7 +87,14 @@ impl Workload {
     }
 
     pub(super) fn is_timed(&self) -> bool {
-        self.kind != Kind::Steady
+        !matches!(self.kind, Kind::Steady | Kind::HalfLive)
+    }
+
+    /// A disk that the busy groups would fill about four times, but not between two purges.
+    fn disk_bytes(&self) -> Option<u64> {
+        let entries = (self.log.entries / 4).max(8 * self.log.entries.min(PURGE_ENTRIES));
+        let bytes = entries.saturating_mul(self.log.payload_bytes as u64).max(DISK_BYTES_MIN);
+        bytes.checked_next_power_of_two().filter(|_| self.kind == Kind::HalfLive)
     }
 
     pub(super) fn setup<'a>(
@@ -84,8 +103,15 @@ impl Workload {
         clock: &'a Arc<dyn Clock>,
         dir: &'a Path,
     ) -> Setup<'a> {
-        let segment_bytes = if self.kind == Kind::Steady { 4 << 20 } else { 64 << 20 };
-        Setup { fs, clock, dir, segment_bytes, syncs: self.kind != Kind::Opening }
+        let segment_bytes = if self.is_timed() { 64 << 20 } else { 4 << 20 };
+        Setup {
+            fs,
+            clock,
+            dir,
+            segment_bytes,
+            disk_bytes: self.disk_bytes(),
+            syncs: self.kind != Kind::Opening,
+        }
     }
 
     pub(super) fn run(
@@ -104,16 +130,15 @@ impl Workload {
             if done % (100 * PURGE_ENTRIES) == 0 {
                 notify(observer, &Event::Noted { message })?;
             }
-            if self.kind == Kind::Steady {
+            if !self.is_timed() {
                 self.compact(log.as_ref(), done)?;
                 log.purge()?;
-                let files = files_at(setup.fs.as_ref(), setup.dir).unwrap_or_default();
-                disk_bytes = files.iter().map(|(_, bytes)| bytes).sum::<u64>().max(disk_bytes);
+                disk_bytes = bytes_in(setup.fs.as_ref(), setup.dir).unwrap_or(0).max(disk_bytes);
             }
             Ok(())
         })?;
         Ok(match self.kind {
-            Kind::Steady => {
+            Kind::Steady | Kind::HalfLive => {
                 let written =
                     written_bytes(setup).zip(written_before).map(|(now, then)| now - then);
                 let written = written.map(|bytes| figure("written", Unit::Bytes, bytes as f64));
@@ -135,6 +160,18 @@ impl Workload {
         })
     }
 
+    fn append_quiet(&self, log: &dyn Log) -> Result<(), Error> {
+        let (entries, bytes) = match self.disk_bytes() {
+            Some(disk) => (disk / 2 / FILLING_BYTES as u64 / u64::from(self.quiet), FILLING_BYTES),
+            None => (1, self.log.payload_bytes),
+        };
+        let payload = noise().slice(0..bytes).unwrap_or_default();
+        (1..=entries).try_for_each(|index| {
+            let quiet: Vec<Position> = (0..self.quiet).map(|it| (self.busy + it, index)).collect();
+            quiet.chunks(100).try_for_each(|positions| log.append(positions, &payload))
+        })
+    }
+
     /// Appends all entries. Calls `pause` now and then with the number of the busy groups' entries.
     fn append_all(
         &self,
@@ -142,8 +179,7 @@ impl Workload {
         pause: &mut dyn FnMut(u64) -> Result<(), Error>,
     ) -> Result<(), Error> {
         let payload = noise().slice(0..self.log.payload_bytes).unwrap_or_default();
-        let quiet: Vec<Position> = (0..self.quiet).map(|group| (self.busy + group, 1)).collect();
-        quiet.chunks(100).try_for_each(|positions| log.append(positions, &payload))?;
+        self.append_quiet(log)?;
         let (mut positions, mut groups) = (Vec::new(), (0..self.busy).cycle());
         for done in 1..=self.log.entries {
             positions.extend(groups.next().map(|group| (group, done.div_ceil(self.busy.into()))));
@@ -162,7 +198,7 @@ impl Workload {
         let through = (done / u64::from(self.busy)).saturating_sub(KEPT_ENTRIES);
         let positions: Vec<Position> = (0..self.busy).map(|group| (group, through)).collect();
         // The last entries may be too few to have moved the end of every group.
-        let has_moved = self.kind != Kind::Steady || done.is_multiple_of(PURGE_ENTRIES);
+        let has_moved = self.is_timed() || done.is_multiple_of(PURGE_ENTRIES);
         if through > 0 && has_moved { log.compact(&positions) } else { Ok(()) }
     }
 }

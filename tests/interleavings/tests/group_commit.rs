@@ -458,8 +458,11 @@ fn a_full_disk_is_freed_beside_writers_that_keep_trying() {
             if log.write(compaction(2, 20)).is_err() {
                 log.write(compaction(2, 20)).expect("compacted");
             }
-            assert!(log.purge().expect("purged").segments > 2);
-            let last = writer.join().expect("ended");
+            // One of the appends may have purged first.
+            log.purge().expect("purged");
+            assert!(disk.fs.open(Path::new("/log/00000003.seg"), OpenMode::Read).is_err());
+            let last = writer.join().expect("ended") + 1;
+            log.write(append(3, last)).expect("appended");
             log.sync().expect("synced");
             check_after_a_power_cut(&disk, &options, &[6, 0, last]);
         };

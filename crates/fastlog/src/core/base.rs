@@ -26,18 +26,19 @@ impl Core {
     /// Writes a base after which the log needs no segment before `oldest_needed`.
     pub(super) fn write_base(&self, oldest_needed: SegmentNo) -> Result<(), Error> {
         let mut cursor = Some(Cursor { group: GroupNo(0), next: Record::Name });
+        let step_bytes = self.step_bytes();
         for number in 1.. {
             let mut is_done = true;
             self.write_between_batches(Claim::Base, |tables| {
                 let mut base = Payload::default();
-                if number == 1 && tables.state_bytes <= self.step_bytes as u64 {
+                if number == 1 && tables.state_bytes <= step_bytes as u64 {
                     add_whole_base(&mut base, tables, oldest_needed)?;
                     return Ok(base);
                 }
                 base.base_part(BasePart { oldest_needed, number, is_last: cursor.is_none() });
                 match cursor.take() {
                     Some(from) => {
-                        cursor = add_part(&mut base, tables, from, self.step_bytes)?;
+                        cursor = add_part(&mut base, tables, from, step_bytes)?;
                         is_done = false;
                     }
                     None => add_highest_group(&mut base, tables),

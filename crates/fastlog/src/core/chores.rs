@@ -21,20 +21,21 @@ pub(crate) enum Chore {
     Flush,
     /// Syncs what is written. This is a separate chore, so that a slow sync does not delay a flush.
     Sync,
-    /// Creates the next segment in advance; that file is called a spare.
-    Spare,
+    /// Creates the next segment in advance; that file is called a spare. Also finds room for a batch
+    /// that `try_submit` has handed back.
+    Space,
     /// Loads frames that readers did not find in memory.
     Load,
 }
 
 impl Chore {
-    pub(crate) const ALL: [Chore; 4] = [Chore::Flush, Chore::Sync, Chore::Spare, Chore::Load];
+    pub(crate) const ALL: [Chore; 4] = [Chore::Flush, Chore::Sync, Chore::Space, Chore::Load];
 
     fn thread_name(self) -> &'static str {
         match self {
             Chore::Flush => "fastlog",
             Chore::Sync => "fastlog-sync",
-            Chore::Spare => "fastlog-spare",
+            Chore::Space => "fastlog-spare",
             Chore::Load => "fastlog-load",
         }
     }
@@ -50,7 +51,7 @@ pub(super) fn earlier(one: Option<Duration>, other: Option<Duration>) -> Option<
 }
 
 impl Core {
-    pub(crate) fn step(&self) -> Result<Option<Duration>, Error> {
+    pub(crate) fn step(self: &Arc<Self>) -> Result<Option<Duration>, Error> {
         let mut due = None;
         for chore in Chore::ALL {
             // If the log has background threads, creating segments and loading frames is left to
@@ -73,15 +74,15 @@ impl Core {
     /// the log is durable. [`Core::due`] does not take sync points into account. So for the sync
     /// chore, this function returns the time at which the next sync point is due, or `None` if no
     /// sync point is waiting to be written. For all other chores it returns `None`.
-    fn work(&self, chore: Chore) -> Result<Option<Duration>, Error> {
+    fn work(self: &Arc<Self>, chore: Chore) -> Result<Option<Duration>, Error> {
         let mut state = self.state();
         let now = state.clock.now();
         let is_due = self.due(&state, chore).is_some_and(|due| due <= now);
-        if chore == Chore::Flush
+        if chore == Chore::Space
             && let Some(bytes) = state.wanted_room.take()
         {
             drop(state);
-            self.look_for_room(bytes);
+            let _shows_in_the_state = self.find_room(bytes);
             return Ok(None);
         }
         match chore {
@@ -93,7 +94,7 @@ impl Core {
             Chore::Sync => {
                 let has_only_riders = state.has_only_riders();
                 drop(state);
-                self.syncs.check_directory(now).map_err(|error| self.notify_failure(error))?;
+                self.check_files(now).map_err(|error| self.notify_failure(error))?;
                 if is_due {
                     self.sync_written()?;
                 }
@@ -103,7 +104,7 @@ impl Core {
                 }
                 self.syncs.sync_point_when_idle(now).map_err(|error| self.notify_failure(error))
             }
-            Chore::Spare if is_due => {
+            Chore::Space if is_due => {
                 drop(state);
                 let written = self.spares.write_piece(&self.syncs);
                 written.map(|()| None).map_err(|error| self.notify_failure(error))
@@ -122,18 +123,30 @@ impl Core {
         }
     }
 
+    /// From time to time, looks at what others may have done to the log's files and to its disk.
+    fn check_files(&self, now: Duration) -> Result<(), Error> {
+        if !self.syncs.check_directory(now)? {
+            return Ok(());
+        }
+        if let Some(free) = self.files.measure_free_bytes() {
+            let room = &mut self.state().room;
+            room.bytes = room.bytes.min(free);
+        }
+        self.check_segments()
+    }
+
     /// The time at which a chore is due: zero means now, and `None` means that there is no work
     /// until something changes.
     pub(super) fn due(&self, state: &State, chore: Chore) -> Option<Duration> {
         let now_if = |has_work: bool| has_work.then_some(Duration::ZERO);
         match chore {
-            Chore::Flush if state.wanted_room.is_some() => Some(Duration::ZERO),
+            Chore::Space if state.wanted_room.is_some() => Some(Duration::ZERO),
             Chore::Flush => {
                 let due = state.flush_due().filter(|_| state.writer.is_some());
                 due.map(|due| due.max(state.retry_at))
             }
             Chore::Sync => state.sync_due(),
-            Chore::Spare => now_if(self.spares.has_work()),
+            Chore::Space => now_if(self.spares.has_work()),
             Chore::Load => now_if(state.cache.has_misses()),
         }
     }
@@ -153,7 +166,7 @@ impl Core {
     }
 
     /// The loop of a chore's thread. It ends when the chore fails or the log is dropped.
-    fn serve(&self, chore: Chore) {
+    fn serve(self: &Arc<Self>, chore: Chore) {
         while self.work(chore).is_ok() {
             let mut state = self.state();
             if state.stopping {
@@ -198,8 +211,7 @@ impl Threads {
     pub(crate) fn start(core: &Arc<Core>, options: &Options) -> Result<Threads, Error> {
         let mut threads = Threads { core: Arc::clone(core), running: Vec::new() };
         let is_needed = |chore: &Chore| match chore {
-            Chore::Flush | Chore::Sync => true,
-            Chore::Spare => options.spares,
+            Chore::Flush | Chore::Sync | Chore::Space => true,
             Chore::Load => matches!(options.memory, Memory::Lazy { .. }),
         };
         for chore in Chore::ALL.into_iter().filter(is_needed) {

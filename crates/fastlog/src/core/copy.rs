@@ -1,24 +1,35 @@
-//! Copies the live entries of old segments to the end of the log, in steps. Each step reads while
-//! the writers go on, and then writes those entries that are still in the log.
+//! Copies the live entries of old segments to the end of the log. They are read in the order of the
+//! files, so that each frame is read once, while the writers go on. Those that are still in the log
+//! are then written in steps.
 
+use std::convert::Infallible;
+use std::iter::Peekable;
 use std::sync::Arc;
 
-use super::{Core, GROUPS_AT_ONCE};
+use super::Core;
 use crate::Error;
-use crate::format::{GroupNo, Payload, SegmentNo};
-use crate::index::{EntryIndex, Span};
-use crate::read::{RangeReader, Source};
+use crate::cache::Block;
+use crate::format::{GroupNo, Payload, SegmentNo, content_len};
+use crate::index::{Chunk, Span};
+use crate::read::{Lookup, RangeReader, Source};
 use crate::reserve::Claim;
+use crate::segment::FramePlace;
 use crate::tables::Tables;
-use raftlog_model::{Entry, IndexRange, LogIndex};
+use raftlog_model::{Code, Entry, Fault, FaultKind, IndexRange, LogIndex};
 
-/// Consecutive spans share a record up to this size, so that reading one entry stays cheap.
-const RECORD_BYTES: usize = 64 << 10;
-/// What a span counts for at least. This limits the number of reads in a step.
-const SPAN_BYTES_MIN: usize = 32;
+/// So much memory is filled with entries before they are sorted by group. The more entries of a group
+/// come together, the fewer records they need.
+const READ_BYTES: usize = 4 << 20;
+/// About what an entry takes in a record besides its contents.
+const ENTRY_HEAD_BYTES: usize = 4;
 
-/// A group, and an index in it.
-type Cursor = (GroupNo, LogIndex);
+/// A span that was live, by its frame and its first entry. There may be millions, so it is small.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Listed {
+    frame: FramePlace,
+    group: GroupNo,
+    first: LogIndex,
+}
 
 /// The live entries of a span, as they were read.
 struct Read {
@@ -27,61 +38,138 @@ struct Read {
     entries: Vec<Entry>,
 }
 
+impl Read {
+    fn bytes(&self, per_entry: usize) -> usize {
+        self.entries.iter().map(|entry| per_entry + content_len(entry)).sum()
+    }
+}
+
+/// Gives a reader the frames that are in memory, which outlive damage to their file. It loads none,
+/// so that old frames do not fill the cache.
+struct CachedFrames(Arc<Core>);
+
+impl Lookup for CachedFrames {
+    fn chunk(&self, _group: GroupNo, _index: LogIndex) -> Option<Arc<Chunk>> {
+        None
+    }
+
+    fn knows_all_purges(&self) -> bool {
+        true
+    }
+
+    fn block(&self, place: FramePlace) -> Option<Block> {
+        self.0.state().cache.find(place).cloned()
+    }
+}
+
 impl Core {
-    /// Copies all live entries of the segments before `kept`.
-    pub(super) fn copy_forward(&self, kept: SegmentNo) -> Result<(), Error> {
-        // The reader is given its spans, and must not fill the cache with old frames.
-        let (files, lookup) = (Arc::clone(&self.files), Arc::new(EntryIndex::default()));
+    /// Copies all live entries of the segments before `kept`, up to the first that cannot be read.
+    pub(super) fn copy_forward(self: &Arc<Self>, kept: SegmentNo) -> Result<(), Error> {
+        let (files, lookup) = (Arc::clone(&self.files), Arc::new(CachedFrames(Arc::clone(self))));
         let source = Source { files, lookup, uid: self.uid, live: true };
         let mut reader = RangeReader::new(source, GroupNo(0), IndexRange::ALL);
-        let mut next = Some((GroupNo(0), LogIndex(0)));
-        while let Some(from) = next {
-            let mut spans = Vec::new();
-            next = self.find_spans(kept, from, &mut spans);
-            // Many groups may share a frame.
-            spans.sort_unstable_by_key(|(_, span)| span.frame);
-            let read = spans.into_iter().map(|((group, first), span)| {
-                let entries = reader.read_span(span, first)?.iter().map(detached).collect();
-                Ok(Read { group, span, entries })
-            });
-            let mut read = read.collect::<Result<Vec<Read>, Error>>()?;
-            read.sort_unstable_by_key(|read| (read.group, read.span.range.first()));
-            if !read.is_empty() {
-                let copies = |tables: &Tables| Ok(copies_of(tables, read));
-                let bytes = self.write_between_batches(Claim::Compaction, copies)?;
-                self.state().counted.copied_bytes += bytes;
+        let (mut read, mut bytes, step_bytes) = (Vec::new(), 0, self.step_bytes());
+        let listed = self.list_spans(kept);
+        for in_segment in listed.chunk_by(|one, next| one.frame.segment == next.frame.segment) {
+            for listed in in_segment {
+                let found = match self.read_listed(&mut reader, listed) {
+                    Ok(found) => found,
+                    Err(error) => return self.write_copies(read).and(Err(error)),
+                };
+                bytes += found.as_ref().map_or(0, |it| it.bytes(size_of::<Entry>()));
+                read.extend(found);
+                if bytes >= READ_BYTES {
+                    self.write_copies(std::mem::take(&mut read))?;
+                    bytes = 0;
+                }
             }
+            // If the disk fills up later, this segment can still be removed.
+            if bytes >= step_bytes {
+                self.write_copies(std::mem::take(&mut read))?;
+                bytes = 0;
+            }
+        }
+        self.write_copies(read)
+    }
+
+    /// The live spans before `kept`, in the order of the files.
+    fn list_spans(&self, kept: SegmentNo) -> Vec<Listed> {
+        let mut listed = Vec::new();
+        let Ok(()) = self.each_group(|group, known| {
+            let spans =
+                known.bounds.iter().flat_map(|it| known.entries.spans_before(kept, it.first()));
+            listed.extend(spans.map(|span| Listed {
+                frame: span.frame,
+                group,
+                first: span.range.first(),
+            }));
+            Ok::<(), Infallible>(())
+        });
+        listed.sort_unstable();
+        listed
+    }
+
+    /// Reads what is left of a span; `None` if nothing is.
+    fn read_listed(
+        &self,
+        reader: &mut RangeReader,
+        listed: &Listed,
+    ) -> Result<Option<Read>, Error> {
+        let Listed { frame, group, first } = *listed;
+        let live = self.state().tables.group(group).and_then(|known| {
+            let live_from = known.bounds?.first().max(first);
+            let span = known.entries.span(live_from)?;
+            ((span.frame, span.range.first()) == (frame, first)).then_some((span, live_from))
+        });
+        let Some((span, first)) = live else { return Ok(None) };
+        match reader.read_span(span, first) {
+            Ok(entries) => {
+                Ok(Some(Read { group, span, entries: entries.iter().map(detached).collect() }))
+            }
+            Err(error) => {
+                self.state().counted.needed_by = Some(group);
+                Err(self.with_group(group, self.as_damage(error, frame, first)))
+            }
+        }
+    }
+
+    /// Bytes that the disk does not return stop every purge, as wrong bytes do. Other errors, such as
+    /// too many open files, pass.
+    fn as_damage(&self, error: Error, frame: FramePlace, index: LogIndex) -> Error {
+        match &error {
+            Error::Io(cause) if cause.offset_bytes.is_some() => {
+                let kind =
+                    FaultKind::Note { found: format!("a frame cannot be read: {}", cause.source) };
+                let place = self.files.place(frame.segment, frame.offset, 0);
+                Fault::new(Code::DAMAGE, kind).at(place).at_index(index).into()
+            }
+            _ => error,
+        }
+    }
+
+    fn write_copies(&self, mut read: Vec<Read>) -> Result<(), Error> {
+        read.sort_unstable_by_key(|read| (read.group, read.span.range.first()));
+        let (mut read, step_bytes) = (read.into_iter().peekable(), self.step_bytes());
+        while read.peek().is_some() {
+            let step = next_step(&mut read, step_bytes);
+            let copies = |tables: &Tables| Ok(copies_of(tables, step));
+            let bytes = self.write_between_batches(Claim::Compaction, copies)?;
+            self.state().record_copies(bytes);
         }
         Ok(())
     }
+}
 
-    /// Collects the spans for one step, each with its first live entry. Returns where the next step
-    /// begins.
-    fn find_spans(
-        &self,
-        kept: SegmentNo,
-        mut from: Cursor,
-        spans: &mut Vec<(Cursor, Span)>,
-    ) -> Option<Cursor> {
-        let mut bytes = 0;
-        loop {
-            let state = self.state();
-            let mut groups = state.tables.groups.iter_from(from.0);
-            for (number, group) in groups.by_ref().take(GROUPS_AT_ONCE) {
-                let Some(bounds) = group.bounds else { continue };
-                let first = bounds.first().max(if number == from.0 { from.1 } else { LogIndex(0) });
-                for span in group.entries.spans_before(kept, first) {
-                    let (at, len) = ((number, first.max(span.range.first())), bytes_of(&span));
-                    if bytes > 0 && bytes + len > self.step_bytes {
-                        return Some(at);
-                    }
-                    bytes += len;
-                    spans.push((at, span));
-                }
-            }
-            from = (groups.next()?.0, LogIndex(0));
-        }
+/// The spans for one batch of about `bytes_max`, and at least one.
+fn next_step(read: &mut Peekable<impl Iterator<Item = Read>>, bytes_max: usize) -> Vec<Read> {
+    let (mut step, mut bytes) = (Vec::new(), 0);
+    while let Some(next) =
+        read.next_if(|it| bytes == 0 || bytes + it.bytes(ENTRY_HEAD_BYTES) <= bytes_max)
+    {
+        bytes += next.bytes(ENTRY_HEAD_BYTES);
+        step.push(next);
     }
+    step
 }
 
 /// The entry in memory of its own, so that it does not keep its whole frame there.
@@ -92,29 +180,22 @@ fn detached(entry: &Entry) -> Entry {
     own
 }
 
-fn bytes_of(span: &Span) -> usize {
-    let encoded = span.lengths.and_then(|lengths| usize::try_from(lengths.encoded).ok());
-    encoded.unwrap_or(RECORD_BYTES).max(SPAN_BYTES_MIN)
-}
-
-/// A batch with those of the entries that are still where they were read. Each record ends where a
-/// span ends, as [`EntryIndex::relocate`] needs it.
+/// A batch with those of the entries that are still where they were read. It has each span whole, as
+/// [`EntryIndex::relocate`](crate::index::EntryIndex::relocate) needs it.
 fn copies_of(tables: &Tables, read: Vec<Read>) -> Payload {
     let mut payload = Payload::default();
-    let (mut record_group, mut record, mut record_bytes) = (GroupNo(0), Vec::<Entry>::new(), 0);
+    let (mut run_group, mut run) = (GroupNo(0), Vec::<Entry>::new());
     for Read { group, span, mut entries } in read {
         let Some(live) = still_live(tables, group, &span) else { continue };
         entries.retain(|entry| live.contains(entry.index));
-        let next = record.last().and_then(|last| last.index.next());
-        let follows = group == record_group && next == entries.first().map(|first| first.index);
-        if !follows || record_bytes + bytes_of(&span) > RECORD_BYTES {
-            payload.copy(record_group, &std::mem::take(&mut record));
-            (record_group, record_bytes) = (group, 0);
+        let next = run.last().and_then(|last| last.index.next());
+        if group != run_group || next != entries.first().map(|first| first.index) {
+            payload.copy(run_group, &std::mem::take(&mut run));
+            run_group = group;
         }
-        record_bytes += bytes_of(&span);
-        record.append(&mut entries);
+        run.append(&mut entries);
     }
-    payload.copy(record_group, &record);
+    payload.copy(run_group, &run);
     payload
 }
 

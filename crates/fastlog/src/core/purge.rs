@@ -1,34 +1,37 @@
-//! Removes old segments. A purge copies their few live entries forward, hands them to the archive if
-//! there is one, and writes a base: the state of every group. Once all that is durable, the old
-//! segments hold nothing that the log needs.
+//! A purge as its caller and the writers see it: whose turn it is, whether it has freed enough, and how
+//! it writes between their batches. Its work is done in [rounds](super::rounds).
 //!
 //! Writers wait only while one batch of copies or of the base is written.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::Core;
-use super::survey::Plan;
-use crate::archive::{self, Archive, PurgedSegment};
-use crate::format::{GroupNo, Payload, SegmentNo};
+use crate::archive::{self, Archive};
+use crate::error::group_words;
+use crate::events;
+use crate::format::Payload;
 use crate::old_files::OldFiles;
 use crate::policy::Ack;
 use crate::reserve::Claim;
+use crate::space::Proof;
 use crate::state::State;
 use crate::tables::Tables;
 use crate::threads::{current, lock};
 use crate::watermarks::OpNo;
 use crate::writer::Writer;
 use crate::{Error, Purged};
+use raftlog_model::IoError;
 
 /// How long a purge leaves the log to the writers that it has held up.
 const WRITERS_TURN: Duration = Duration::from_micros(500);
+const STEP_BYTES_MAX: usize = 512 << 10;
 
 /// What one purge leaves for the next.
 pub(super) struct Purges {
     old_files: OldFiles,
-    /// The last operation that the previous purge saw, and the group that it named. `None` if it
-    /// left work undone.
-    finished: Option<(OpNo, Option<GroupNo>)>,
+    /// The last operation that the previous purge saw. `None` if it left work undone.
+    finished: Option<OpNo>,
 }
 
 impl Purges {
@@ -51,9 +54,17 @@ impl Drop for Turn<'_> {
 impl Core {
     /// Waits until no other thread is purging. `None` if this thread is, and runs a callback.
     pub(super) fn wait_for_purge(&self) -> Option<Turn<'_>> {
+        self.wait_for_purge_unless(|_| false)
+    }
+
+    /// Like [`Core::wait_for_purge`], but gives up as soon as `is_needless` holds.
+    pub(super) fn wait_for_purge_unless(
+        &self,
+        is_needless: impl Fn(&State) -> bool,
+    ) -> Option<Turn<'_>> {
         let (mut state, thread) = (self.state(), current().id());
         while let Some(purger) = state.purger {
-            if purger == thread {
+            if purger == thread || is_needless(&state) {
                 return None;
             }
             state = self.sleep(state, None, false);
@@ -62,58 +73,127 @@ impl Core {
         Some(Turn(self))
     }
 
-    pub(crate) fn purge(&self) -> Result<Purged, Error> {
+    /// The size of the batches that a purge writes. Writers wait for one of them at most.
+    pub(super) fn step_bytes(&self) -> usize {
+        let quarter = usize::try_from(self.state().room.segment_bytes / 4);
+        quarter.unwrap_or(usize::MAX).min(STEP_BYTES_MAX)
+    }
+
+    pub(crate) fn purge(self: &Arc<Self>) -> Result<Purged, Error> {
+        let has_archive = lock(&self.archive).is_some();
+        if has_archive || self.state().purge_must_flush() {
+            let flushed = self.despite_full_disk(self.flush_all());
+            flushed.inspect_err(|error| self.count_failed_purge(error))?;
+        }
+        let Some(turn) = self.wait_for_purge() else { return Ok(Purged::default()) };
+        // With less room than for one of its own batches, a purge has not done what it is called for.
+        self.purge_for(&turn, self.step_bytes() as u64)
+    }
+
+    /// Purges, and fails unless `wanted_bytes` can be appended afterwards.
+    pub(super) fn purge_for(
+        self: &Arc<Self>,
+        _turn: &Turn<'_>,
+        wanted_bytes: u64,
+    ) -> Result<Purged, Error> {
+        let purged = self.purge_with(&mut lock(&self.purges), wanted_bytes);
+        purged.inspect_err(|error| self.count_failed_purge(error))
+    }
+
+    fn count_failed_purge(&self, error: &Error) {
+        self.state().counted.failed_purges += 1;
+        events::purge_failed(&self.files.dir, error);
+    }
+
+    pub(super) fn check_running(&self) -> Result<(), Error> {
+        let state = self.state();
+        if state.stopping { Err(Error::Closed) } else { self.check_open(&state) }
+    }
+
+    fn purge_with(
+        self: &Arc<Self>,
+        purges: &mut Purges,
+        wanted_bytes: u64,
+    ) -> Result<Purged, Error> {
+        self.check_running()?;
         let archive = lock(&self.archive).clone();
-        // All segments before the newest one are full. They are synced before they are archived.
-        // Otherwise a power cut could lose the end of an archived segment, and the log would
-        // diverge from its archive.
-        let mut limit = SegmentNo(u64::MAX);
-        if archive.is_some() {
-            limit = self.syncs.with_anchor(|anchor| anchor.current().newest);
-            self.despite_full_disk(self.flush_all()).and_then(|()| self.sync_written())?;
-        } else if self.state().purge_must_flush() {
-            self.despite_full_disk(self.flush_all())?;
-        }
-        let Some(_turn) = self.wait_for_purge() else { return Ok(Purged::default()) };
-        if self.state().stopping {
-            return Err(Error::Closed);
-        }
-        self.check_open(&self.state())?;
         if let Some(directory) = archive.as_deref().and_then(Archive::directory) {
             // Recording the archive's path fails if the disk is full, which is when the purge is
             // needed to make room. The log itself does not need the path, so errors are ignored.
             let _written_by_a_later_purge = archive::record_path(&self.files, directory);
         }
-        let mut purges = lock(&self.purges);
-        let (seen, was_full) = {
-            let state = self.state();
-            (state.marks.at(self.promise.visible), state.room.is_used_up())
-        };
-        if let Some((_, needed_by)) = purges.finished.filter(|(op, _)| *op == seen && !was_full) {
-            return Ok(Purged { segments: 0, needed_by });
+        let (disk, state) = (self.disk(), self.state());
+        let is_short = disk.is_tight() || state.room.bytes.min(disk.for_appends()) < wanted_bytes;
+        let seen = state.marks.at(self.promise.visible);
+        let has_one_file = state.oldest_file == state.active_segment;
+        if !is_short && (has_one_file || purges.finished == Some(seen)) {
+            return Ok(Purged {
+                segments: 0,
+                needed_by: state.counted.needed_by.filter(|_| !has_one_file),
+            });
         }
+        drop(state);
         purges.finished = None;
-        if was_full {
-            self.end_segment_if_it_can_go()?;
+        let (old_files, first) = (&mut purges.old_files, self.state().oldest_file);
+        // A previous purge may have failed to remove all of its segments.
+        self.remove_old_files(old_files)?;
+        if is_short {
+            self.purge_for_room(old_files, archive.as_deref(), wanted_bytes)?;
+        } else {
+            self.purge_in_rounds(old_files, archive.as_deref(), wanted_bytes)?;
         }
-        // What this purge writes is not for it to purge, or it might never end.
-        let limit = limit.min(self.state().active_segment);
-        let mut purged = Purged::default();
-        loop {
-            let was_full = self.state().room.is_used_up();
-            let round = self.purge_once(&mut purges.old_files, archive.as_deref(), limit);
-            self.state().oldest_file = purges.old_files.oldest;
-            if self.state().room.is_used_up() {
-                self.look_for_room(0);
-            }
-            let round = round?;
-            purged = Purged { segments: purged.segments + round.segments, ..round };
-            // On a full disk, each round makes room for the copies of the next.
-            if !was_full || round.segments == 0 {
-                purges.finished = Some((seen, purged.needed_by));
-                return Ok(purged);
-            }
+        purges.finished = Some(seen);
+        Ok(Purged {
+            segments: old_files.oldest.0 - first.0,
+            needed_by: self.state().counted.needed_by,
+        })
+    }
+
+    /// Purges on a disk that may not have room for `wanted_bytes`, and checks that it has afterwards.
+    fn purge_for_room(
+        self: &Arc<Self>,
+        old_files: &mut OldFiles,
+        archive: Option<&dyn Archive>,
+        wanted_bytes: u64,
+    ) -> Result<(), Error> {
+        self.state().await_room(wanted_bytes);
+        self.give_back(old_files);
+        let first = old_files.oldest;
+        let mut purged = self.purge_in_rounds(old_files, archive, wanted_bytes);
+        // The plan rested on estimates.
+        if purged.is_ok() && old_files.oldest > first && self.disk().lacking_for(wanted_bytes) > 0 {
+            purged = self.purge_in_rounds(old_files, archive, wanted_bytes);
         }
+        let found = self.make_room(0, Proof::Allocation);
+        self.state().stop_awaiting_room(found.is_ok());
+        purged.and(found.map_err(|error| self.too_little_freed(error)))
+    }
+
+    /// Frees the space that holds no frames.
+    fn give_back(&self, old_files: &mut OldFiles) {
+        let state = self.state();
+        let full = state.segments.range(..state.active_segment);
+        let full: Vec<_> = full.map(|(number, bytes)| (*number, *bytes)).collect();
+        drop(state);
+        old_files.trim(&full);
+        self.spares.clear();
+    }
+
+    /// Adds to the error of a full disk what would free it.
+    fn too_little_freed(&self, error: Error) -> Error {
+        let (Error::Io(cause), state) = (&error, self.state()) else { return error };
+        let group = state.counted.needed_by.and_then(|number| state.tables.group(number));
+        let why = match group {
+            Some(group) => format!(
+                "the disk is full, and a purge frees too little: compact {}, which has the oldest entries, or remove other files",
+                group_words(&group.id)
+            ),
+            None => {
+                "the disk is full, and the log has nothing to free: remove other files".to_owned()
+            }
+        };
+        let why = std::io::Error::new(cause.source.kind(), why);
+        IoError::new("make room in", &self.files.dir, why).into()
     }
 
     /// Lets a purge go on after the batches of others have found the disk full. Their callers get the
@@ -124,73 +204,6 @@ impl Core {
             Err(error @ Error::Io(_)) if error.is_full() && is_queue_empty => Ok(()),
             flushed => flushed,
         }
-    }
-
-    /// On a full disk no append fills the active segment, so its dead entries would stay for ever.
-    fn end_segment_if_it_can_go(&self) -> Result<(), Error> {
-        let state = self.state();
-        let (active, margin) = (state.active_segment, state.shares().margin);
-        let is_large = state.segments.get(&active).is_some_and(|bytes| *bytes > margin);
-        drop(state);
-        let plan = is_large.then(|| self.survey(true).plan(active.next(), true)).flatten();
-        if plan.is_none_or(|plan| plan.kept <= active) {
-            return Ok(());
-        }
-        self.between_batches(|state| {
-            state.tail.end_segment(&self.syncs);
-            state.accept_from_purge(Payload::default(), Claim::Base)
-        })
-    }
-
-    /// Removes segments before `limit`. After an error, it still removes those that it can.
-    fn purge_once(
-        &self,
-        old_files: &mut OldFiles,
-        archive: Option<&dyn Archive>,
-        limit: SegmentNo,
-    ) -> Result<Purged, Error> {
-        let mut survey = self.survey(false);
-        let (mut plan, mut result) = (survey.plan(limit, true), Ok(()));
-        if let Some(Plan { kept, copies: true }) = plan {
-            result = self.copy_forward(kept);
-            // Only what the index shows to be free is removed.
-            survey = self.survey(false);
-            plan = survey.plan(kept, false);
-        }
-        let mut oldest = self.files.oldest_in_use(old_files.oldest);
-        if let Some(Plan { mut kept, .. }) = plan {
-            if let Some(archive) = archive {
-                let mut unarchived = oldest;
-                result = result.and(self.archive_segments(archive, kept, &mut unarchived));
-                kept = unarchived;
-            }
-            if kept > oldest {
-                self.write_base(kept)?;
-                self.record_oldest(kept)?;
-                oldest = kept;
-            }
-        }
-        self.check_open(&self.state())?;
-        let recycles = !self.state().room.is_used_up();
-        // A previous purge may have failed to remove all of its segments.
-        let segments = old_files.remove_before(oldest, recycles)?;
-        result.map(|()| Purged { segments, needed_by: survey.needed_by(oldest) })
-    }
-
-    /// Archives the segments in `next..kept`, and advances `next` past each.
-    fn archive_segments(
-        &self,
-        archive: &dyn Archive,
-        kept: SegmentNo,
-        next: &mut SegmentNo,
-    ) -> Result<(), Error> {
-        while *next < kept {
-            let segment = self.files.segment(*next)?;
-            let (path, file) = (segment.path.as_ref(), segment.file.as_ref());
-            archive.keep(&PurgedSegment { uid: self.uid, number: *next, path, file })?;
-            *next = next.next();
-        }
-        Ok(())
     }
 
     /// Writes the batch that `make` returns, and returns its size. `make` sees the state at the batch's
@@ -212,7 +225,7 @@ impl Core {
 
     /// Runs `work` when all accepted batches are written, and writes what it has queued before any other
     /// batch is accepted.
-    fn between_batches<T>(
+    pub(super) fn between_batches<T>(
         &self,
         work: impl FnOnce(&mut State) -> Result<T, Error>,
     ) -> Result<T, Error> {
@@ -234,29 +247,5 @@ impl Core {
             self.clock.sleep(WRITERS_TURN);
         }
         written
-    }
-
-    /// Makes the copies and the base durable, and then records that the log begins with `oldest`.
-    fn record_oldest(&self, oldest: SegmentNo) -> Result<(), Error> {
-        let mut state = self.state();
-        self.check_open(&state)?;
-        let ((op, now), newest) = (state.begin_sync(), state.active_segment);
-        drop(state);
-        let recorded = self.syncs.sync(now).and_then(|()| {
-            self.syncs.update_anchor(|anchor| {
-                anchor.oldest = oldest;
-                anchor.newest = anchor.newest.max(newest);
-                anchor.sync_point = anchor.sync_point.max(self.syncs.durable());
-            })
-        });
-        recorded.map_err(|error| self.notify_failure(error))?;
-        self.files.record_purge(oldest);
-        let mut state = self.state();
-        state.cache.remove_before(oldest);
-        state.segments = state.segments.split_off(&oldest);
-        state.log_bytes = state.segments.values().sum();
-        state.record_sync(op);
-        self.notify(state, None);
-        Ok(())
     }
 }

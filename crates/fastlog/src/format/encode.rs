@@ -4,7 +4,7 @@
 use std::cell::Cell;
 use std::fmt;
 
-use crate::format::entry::{checked_len, count_fitting, put_entry};
+use crate::format::entry::{checked_len, content_len, count_fitting, put_entry};
 use crate::format::frame::seal_frame;
 use crate::format::wire::{put_string, put_varint};
 use crate::format::{
@@ -81,6 +81,11 @@ impl fmt::Display for TooLarge {
 /// Approximate encoded size of an entry without its contents. Used with [`RECORD_OVERHEAD_BYTES`]
 /// to size a batch's buffer in one allocation.
 const ENTRY_HEAD_BYTES: usize = 16;
+/// What an entry with a payload takes at least, besides its contents.
+const ENTRY_HEAD_BYTES_MIN: usize = 3;
+/// A frame of copies ends when it has this size, and a larger entry gets its own. Reading one entry
+/// checks its whole frame, and a bad sector costs the whole frame. The headers take about 1 %.
+const COPY_FRAME_BYTES: usize = 4 << 10;
 /// Approximate size of a frame header plus one record header.
 const RECORD_OVERHEAD_BYTES: usize = FRAME_HEADER_BYTES + 32;
 
@@ -252,10 +257,24 @@ impl Payload {
         Ok(())
     }
 
-    /// Adds one record that repeats consecutive entries of the log.
+    /// Adds records that repeat consecutive entries of the log, in small frames.
     pub(crate) fn copy(&mut self, group: GroupNo, entries: &[Entry]) {
-        if let Some(first) = entries.first() {
-            self.record(COPY, group, |out| put_entries(out, first.index, entries));
+        let bytes = |entry: &Entry| content_len(entry) + ENTRY_HEAD_BYTES_MIN;
+        let mut rest = entries;
+        while let Some(first) = rest.first() {
+            let mut used = self.open_frame();
+            if used >= COPY_FRAME_BYTES || (used > 0 && bytes(first) >= COPY_FRAME_BYTES) {
+                self.begin_frame();
+                used = 0;
+            }
+            let joins = |entry: &&Entry| {
+                let has_room = used < COPY_FRAME_BYTES;
+                used += bytes(entry);
+                has_room && bytes(entry) < COPY_FRAME_BYTES
+            };
+            let (now, later) = rest.split_at(rest.iter().take_while(joins).count().max(1));
+            self.record(COPY, group, |out| put_entries(out, first.index, now));
+            rest = later;
         }
     }
 

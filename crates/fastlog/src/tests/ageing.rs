@@ -37,7 +37,7 @@ fn record_kinds(fs: &SimFs) -> Vec<&'static str> {
 }
 
 /// Appends `count` entries of 1,000 bytes to a group, and compacts all of them.
-fn churn(log: &FastLog, count: u64) {
+pub(super) fn churn(log: &FastLog, count: u64) {
     let group = log.group_or_create(&GroupId::named("busy")).expect("created");
     let last = log.state(group).expect("a group").compacted.map_or(0, |id| id.index.0);
     for index in last + 1..=last + count {
@@ -47,7 +47,7 @@ fn churn(log: &FastLog, count: u64) {
 }
 
 /// A log whose first group has the entries 1 to 6 in its first two segments, with much garbage after them.
-fn with_quiet_group(options: &Options) -> (SimFs, FastLog, GroupNo) {
+pub(super) fn with_quiet_group(options: &Options) -> (SimFs, FastLog, GroupNo) {
     let (fs, log, quiet) = fresh(options);
     for index in 1..=6 {
         log.write(append_batch(quiet, &[entry(index, 1, 50)])).expect("written");

@@ -36,6 +36,10 @@ fn groups() -> impl Iterator<Item = GroupNo> + Clone {
 /// A log whose groups have appended until the disk was full. The first group has only one entry.
 fn filled(options: &Options) -> (SimFs, FastLog) {
     let fs = SimFs::new(Profile::StrictPosix);
+    // One level stands for the systems that do not report their free space.
+    if options.level == Some(Durability::Mid) {
+        fs.hide_free_space();
+    }
     fs.leave_free(1 << 20);
     let log = sim_log(&fs, options).expect("created");
     for group in groups() {
@@ -125,10 +129,11 @@ fn the_sources_of_an_error_have_each_message_once_and_end_with_that_of_the_syste
     }
 }
 
-/// A log with one group, on a disk with 8 MiB.
+/// A log with one group, on a disk with 8 MiB that does not report its free space.
 fn on_small_disk(options: &Options) -> (SimFs, FastLog, GroupNo) {
     let fs = SimFs::new(Profile::StrictPosix);
     fs.leave_free(8 << 20);
+    fs.hide_free_space();
     let log = sim_log(&fs, options).expect("created");
     let group = log.create_group(&GroupId::Unnamed).expect("created");
     (fs, log, group)

@@ -29,6 +29,11 @@ impl OpenDir for OsDir {
         }
     }
 
+    fn disk_bytes(&self) -> Option<u64> {
+        let found = rustix::fs::fstatvfs(&self.0).ok()?;
+        Some(found.f_blocks.saturating_mul(found.f_frsize)).filter(|bytes| *bytes > 0)
+    }
+
     fn free_bytes(&self) -> io::Result<u64> {
         let found = rustix::fs::fstatvfs(&self.0)?;
         // A file system without a size, such as some on FUSE, reports zeros.

@@ -13,8 +13,8 @@ use super::profile::Profile;
 use super::trace::{Moment, Operation, TracedCall};
 use crate::locks::Locks;
 use crate::{
-    Fs, Held, LockError, LockMode, LockState, Metadata, OpenMode, Vfs, VfsFile, append_components,
-    check_same_directory,
+    Fs, Held, LockError, LockMode, LockState, Metadata, OpenDir, OpenMode, Vfs, VfsFile,
+    append_components, check_same_directory,
 };
 
 /// A file system on a simulated disk. Clones share the disk. Relative paths are resolved from the
@@ -39,6 +39,7 @@ struct State {
     can_exchange: bool,
     /// The most that the sizes of all files may add up to; `None` for no limit.
     capacity_bytes: Option<u64>,
+    hides_free_space: bool,
 }
 
 impl SimFs {
@@ -59,6 +60,7 @@ impl SimFs {
             locks: HashMap::new(),
             can_exchange: false,
             capacity_bytes: None,
+            hides_free_space: false,
         };
         SimFs { state: Arc::new(Mutex::new(state)) }
     }
@@ -92,6 +94,12 @@ impl SimFs {
     pub fn leave_free(&self, bytes: u64) {
         let mut state = self.state();
         state.capacity_bytes = Some(state.used_bytes().saturating_add(bytes));
+    }
+
+    /// Lets only a failed write show that the disk is full, as a quota does.
+    #[doc(hidden)]
+    pub fn hide_free_space(&self) {
+        self.state().hides_free_space = true;
     }
 
     /// Removes the watcher.
@@ -199,6 +207,12 @@ impl Vfs for SimFs {
         self.state().capacity_bytes.is_some()
     }
 
+    fn open_dir(&self, dir: &Path) -> io::Result<Option<Box<dyn OpenDir>>> {
+        let open =
+            || Box::new(SimDir { fs: self.clone(), path: dir.to_owned() }) as Box<dyn OpenDir>;
+        Ok(self.can_fill_up().then(open))
+    }
+
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Box<dyn VfsFile>> {
         let ino = if mode == OpenMode::CreateNew {
             self.mutate(path, Operation::Open(mode), |disk| disk.create(path))?
@@ -251,6 +265,28 @@ impl Vfs for SimFs {
             let ino = disk.find(dir)?;
             disk.sync_dir(ino)
         })
+    }
+}
+
+/// A directory on a disk that has a size.
+struct SimDir {
+    fs: SimFs,
+    path: PathBuf,
+}
+
+impl OpenDir for SimDir {
+    fn sync(&self) -> io::Result<()> {
+        self.fs.sync_dir(&self.path)
+    }
+
+    fn free_bytes(&self) -> io::Result<u64> {
+        let capacity = self.disk_bytes().ok_or(io::ErrorKind::Unsupported)?;
+        Ok(capacity.saturating_sub(self.fs.state().used_bytes()))
+    }
+
+    fn disk_bytes(&self) -> Option<u64> {
+        let state = self.fs.state();
+        state.capacity_bytes.filter(|_| !state.hides_free_space)
     }
 }
 

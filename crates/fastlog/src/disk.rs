@@ -1,0 +1,111 @@
+//! Divides a disk among segments, the reserve, the copies of a purge and new entries.
+//!
+//! A purge removes only the oldest segment. To reach dead entries behind live ones, it copies the
+//! live ones, a few segments at a time. So segments must be small beside the disk, and appends must
+//! leave room for those copies.
+
+use crate::reserve::{Claim, Shares};
+
+/// A disk has room for about this many segments at least.
+const SEGMENTS_MIN: u64 = 64;
+/// A small disk makes no segment smaller than this, or the headers would take too much of it.
+const SMALL_SEGMENT_BYTES: u64 = 128 << 10;
+/// A disk is tight if fewer segments fit beside a quarter of the log.
+const SEGMENTS_OF_SLACK: u64 = 8;
+/// Appends leave at most one part in so many of the disk for copies.
+const HEADROOM_PARTS: u64 = 8;
+/// The headers of their frames make copies larger by about one part in so many.
+const COPY_GROWTH_PARTS: u64 = 64;
+
+/// The size of a segment on a disk on which the log can have `disk_bytes`.
+pub(super) fn segment_bytes_on(disk_bytes: u64, configured: u64) -> u64 {
+    (disk_bytes / SEGMENTS_MIN).max(1).next_multiple_of(SMALL_SEGMENT_BYTES).min(configured)
+}
+
+/// What the copies of entries take, if their records have `live_bytes`.
+pub(super) fn copy_bytes(live_bytes: u64) -> u64 {
+    live_bytes + live_bytes / COPY_GROWTH_PARTS
+}
+
+/// What a log needs of its disk.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Needs {
+    pub(super) shares: Shares,
+    pub(super) log_bytes: u64,
+    pub(super) largest_segment_bytes: u64,
+    pub(super) base_bytes: u64,
+}
+
+/// A disk as it was measured.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Disk {
+    pub(super) needs: Needs,
+    /// `u64::MAX` if the system does not tell, and nothing has found the disk full.
+    pub(super) free_bytes: u64,
+    pub(super) reserve_bytes: u64,
+    /// The size at which a segment is full now.
+    pub(super) segment_bytes: u64,
+}
+
+impl Disk {
+    /// What the log could have, beside the files of others.
+    fn bytes(&self) -> u64 {
+        self.free_bytes.saturating_add(self.reserve_bytes + self.needs.log_bytes)
+    }
+
+    /// The size for the next segments. It follows only large changes of the disk, because a file of
+    /// another size is not reused.
+    pub(super) fn fitting_segment_bytes(&self, configured: u64) -> u64 {
+        let fitting = segment_bytes_on(self.bytes(), configured);
+        let is_near = fitting.abs_diff(self.segment_bytes) <= self.segment_bytes / 4;
+        if is_near && fitting < configured { self.segment_bytes } else { fitting }
+    }
+
+    /// Whether the log must do without the space that only makes it faster: spares, and zeros after
+    /// the last frame of a full segment.
+    pub(super) fn is_tight(&self) -> bool {
+        let slack = SEGMENTS_OF_SLACK * self.segment_bytes + self.needs.log_bytes / 4;
+        self.free_bytes < slack + self.needs.shares.margin
+    }
+
+    /// The room with which a purge gets past all live entries, even if they lie together.
+    pub(super) fn headroom(&self) -> u64 {
+        let Needs { log_bytes, largest_segment_bytes, base_bytes, .. } = self.needs;
+        // Each round leaves a base behind, so the next has that much less room. Rounds that begin
+        // with the room R copy R² / (2 × base) bytes before it is used up.
+        let for_bases = (2 * base_bytes).isqrt() * log_bytes.isqrt();
+        let growth = copy_bytes(log_bytes) - log_bytes;
+        (largest_segment_bytes + for_bases + growth).min(self.bytes() / HEADROOM_PARTS)
+    }
+
+    /// The free space that appends leave. It has room for a segment, so that a purge does not fill
+    /// the disk for other programs.
+    pub(super) fn kept_free(&self) -> u64 {
+        let shares = self.needs.shares;
+        let reserve = self.reserve_bytes.max(shares.kept_from(Claim::Append));
+        let of_reserve = reserve - shares.kept_from(Claim::Compaction);
+        shares.margin + self.headroom().saturating_sub(of_reserve).max(self.segment_bytes)
+    }
+
+    /// The free space that an append of `bytes` needs.
+    fn needed_for(&self, bytes: u64) -> u64 {
+        let missing = self.needs.shares.kept_from(Claim::Append).saturating_sub(self.reserve_bytes);
+        bytes + missing + self.kept_free()
+    }
+
+    /// How much may be appended once the reserve is whole.
+    pub(super) fn for_appends(&self) -> u64 {
+        self.free_bytes.saturating_sub(self.needed_for(0))
+    }
+
+    /// How much must be freed before `bytes` can be appended.
+    pub(super) fn lacking_for(&self, bytes: u64) -> u64 {
+        self.needed_for(bytes).saturating_sub(self.free_bytes)
+    }
+
+    /// How much a purge can copy, and still write its base.
+    pub(super) fn for_copies(&self) -> u64 {
+        let for_base = self.needs.shares.kept_from(Claim::Compaction) + self.needs.shares.margin;
+        self.free_bytes.saturating_add(self.reserve_bytes).saturating_sub(for_base)
+    }
+}

@@ -1,0 +1,92 @@
+//! What the shared state knows about the room on the disk between two measurements.
+
+use super::State;
+use crate::batch::Batch;
+use crate::disk::{Disk, Needs};
+use crate::format::{FRAMES_OFFSET, SegmentNo};
+use crate::reserve::Shares;
+use crate::segment::FramePlace;
+use crate::space::Room;
+
+impl State {
+    /// What the log needs of its disk now.
+    pub(crate) fn needs(&self) -> Needs {
+        let State { log_bytes, largest_segment_bytes, .. } = *self;
+        let (configured, base_bytes) = (self.rules.segment_bytes, self.tables.state_bytes);
+        // A disk that has no room for whole segments has none for a long queue either.
+        let queue_max = Some(self.room.segment_bytes).filter(|bytes| *bytes < configured);
+        let queue_bytes = self.queue_peak_bytes.min(queue_max.unwrap_or(u64::MAX));
+        let shares = Shares::new(self.margin, self.group_count, base_bytes).with_extras(
+            largest_segment_bytes.min(configured),
+            log_bytes,
+            queue_bytes,
+        );
+        Needs { shares, log_bytes, largest_segment_bytes, base_bytes }
+    }
+
+    /// The disk once the queue is written, given the free space that the system reports.
+    pub(crate) fn disk(&self, reported: Option<u64>) -> Disk {
+        let Room { reserve_bytes, segment_bytes, is_full, .. } = self.room;
+        let unwritten = self.queued.plus(self.in_flight).bytes;
+        let free_bytes = reported.map_or(u64::MAX, |free| free.saturating_sub(unwritten));
+        let disk = Disk { needs: self.needs(), free_bytes, reserve_bytes, segment_bytes };
+        // A full disk that seems to have plenty of room hides its limit, as with a quota.
+        if is_full && !disk.is_tight() { Disk { free_bytes: 0, ..disk } } else { disk }
+    }
+
+    /// The free space that the queue and a running purge need.
+    pub(crate) fn promised_bytes(&self) -> u64 {
+        self.queued.bytes + self.copies_left_bytes + self.awaited_bytes
+    }
+
+    /// Records a measurement that does not count [`State::promised_bytes`].
+    pub(crate) fn record_room(&mut self, room: Room) {
+        self.room = Room { bytes: room.bytes.saturating_sub(self.promised_bytes()), ..room };
+        self.tail.segment_bytes = room.segment_bytes;
+        self.refuses_appends &= room.is_full;
+    }
+
+    /// Keeps appends from the room for `bytes` of copies.
+    pub(crate) fn keep_for_copies(&mut self, bytes: u64) {
+        self.room.bytes = self.room.bytes.saturating_sub(bytes);
+        self.copies_left_bytes = bytes;
+    }
+
+    /// Keeps other appends from the room that a purge finds for `bytes`.
+    pub(crate) fn await_room(&mut self, bytes: u64) {
+        self.room.bytes = self.room.bytes.saturating_sub(bytes);
+        self.awaited_bytes = bytes;
+    }
+
+    pub(crate) fn stop_awaiting_room(&mut self, was_found: bool) {
+        let awaited = std::mem::take(&mut self.awaited_bytes);
+        if was_found {
+            self.room.bytes = self.room.bytes.saturating_add(awaited);
+        }
+    }
+
+    pub(crate) fn record_copies(&mut self, bytes: u64) {
+        self.counted.copied_bytes += bytes;
+        self.copies_left_bytes = self.copies_left_bytes.saturating_sub(bytes);
+    }
+
+    pub(crate) fn forget_segments_before(&mut self, oldest: SegmentNo) {
+        self.segments = self.segments.split_off(&oldest);
+        self.log_bytes = self.segments.values().sum();
+        self.largest_segment_bytes = self.segments.values().copied().max().unwrap_or_default();
+    }
+
+    /// Where the written part of the log ends.
+    pub(crate) fn written_end(&self) -> FramePlace {
+        let bytes = self.segments.get(&self.active_segment).filter(|bytes| **bytes > 0);
+        FramePlace {
+            segment: self.active_segment,
+            offset: bytes.map_or(0, |it| FRAMES_OFFSET + it),
+        }
+    }
+
+    /// Whether the disk has room for `batch`, as far as is known.
+    pub(crate) fn fits_on_disk(&self, batch: &Batch) -> bool {
+        batch.entries == 0 || batch.payload.bytes().len() as u64 <= self.room.bytes
+    }
+}

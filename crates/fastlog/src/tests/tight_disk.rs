@@ -1,0 +1,128 @@
+//! Tests of a log with default segments on a disk that has room for few or none of them.
+
+use super::*;
+use crate::ArchiveDir;
+
+fn defaults() -> Options {
+    Options { stepping: Stepping::Caller, ..Options::default() }
+}
+
+fn on_disk_of(bytes: u64) -> (SimFs, FastLog, GroupNo) {
+    let fs = SimFs::new(Profile::StrictPosix);
+    fs.leave_free(bytes);
+    let log = sim_log(&fs, &defaults()).expect("created");
+    let group = log.create_group(&GroupId::named("a")).expect("created");
+    (fs, log, group)
+}
+
+fn append(log: &FastLog, group: GroupNo, index: u64) -> Result<(), Error> {
+    log.write(append_batch(group, &[entry(index, 1, 100_000)]))
+}
+
+/// Returns the last index.
+fn fill(log: &FastLog, group: GroupNo) -> u64 {
+    (1..).take_while(|index| append(log, group, *index).is_ok()).last().expect("some")
+}
+
+#[test]
+fn after_a_restart_a_compaction_frees_the_disk_with_or_without_a_purge() {
+    for (mib, purges) in [(12, true), (16, false), (16, true)] {
+        let (fs, log, group) = on_disk_of(mib << 20);
+        let last = fill(&log, group);
+        drop(log);
+        let log = sim_log(&fs, &defaults()).expect("opens");
+        log.write(compacted(group, last, 1)).expect("compacted");
+        if purges {
+            log.purge().expect("purged");
+            assert!(log.counters().log_bytes < 1 << 20);
+        }
+        (last + 1..2 * last - 2).for_each(|index| append(&log, group, index).expect("appended"));
+    }
+}
+
+#[test]
+fn no_spare_fills_the_disk() {
+    let (_, log, group) = on_disk_of(80 << 20);
+    for index in 1..=300 {
+        append(&log, group, index).expect("appended");
+        finish_due_work(&log);
+    }
+    let counters = log.counters();
+    assert!(counters.segments > 20 && counters.free_bytes > Some(38 << 20), "{counters:?}");
+}
+
+#[test]
+fn a_large_dead_segment_is_freed_when_another_program_fills_the_disk() {
+    for restarts in [false, true] {
+        let (fs, mut log, group) = on_disk_of(10 << 30);
+        (1..=120).for_each(|index| append(&log, group, index).expect("appended"));
+        log.write(compacted(group, 118, 1)).expect("compacted");
+        fs.leave_free(0);
+        if restarts {
+            drop(log);
+            log = sim_log(&fs, &defaults()).expect("opens");
+        }
+        (121..=210).for_each(|index| append(&log, group, index).expect("appended"));
+        assert_eq!(log.entries(group, IndexRange::ALL).flatten().count(), 92);
+    }
+}
+
+#[test]
+fn a_purge_that_frees_too_little_says_so_and_writes_nothing() {
+    let (fs, log, group) = on_disk_of(40 << 20);
+    let last = fill(&log, group);
+    drop(log);
+    let log = sim_log(&fs, &defaults()).expect("opens");
+    assert!(log.purge().is_err_and(|error| error.is_full()));
+    let counters = log.counters();
+    assert_eq!((counters.is_full, counters.failed_purges), (true, 1));
+    assert_eq!((counters.needed_by, counters.written_bytes), (Some(group), 0));
+    log.write(compacted(group, last / 2, 1)).expect("compacted");
+    log.purge().expect("purged");
+    assert!(!log.counters().is_full);
+}
+
+#[test]
+fn a_caller_that_never_blocks_gets_the_room_of_dead_entries() {
+    let (_, log, group) = on_disk_of(12 << 20);
+    let last = fill(&log, group);
+    log.write(compacted(group, last, 1)).expect("compacted");
+    let batch = append_batch(group, &[entry(last + 1, 1, 100_000)]);
+    let Ok(Err(batch)) = log.try_submit(batch) else { panic!("not handed back") };
+    finish_due_work(&log);
+    assert!(matches!(log.try_submit(batch), Ok(Ok(_))));
+}
+
+#[test]
+fn a_power_cut_in_any_round_loses_nothing_and_the_log_goes_on() {
+    for level in Durability::ALL {
+        let options = Options { level: Some(level), segment_bytes: Some(64 << 10), ..options() };
+        let (fs, disk_bytes) = (SimFs::new(Profile::StrictPosix), 1200 << 10);
+        fs.leave_free(disk_bytes);
+        let log = sim_log(&fs, &options).expect("created");
+        let elsewhere = SimFs::new(Profile::StrictPosix);
+        elsewhere.create_dir(Path::new("/archive")).expect("created");
+        let archive = ArchiveDir::on(Arc::new(elsewhere), "/archive");
+        *log.core.archive.lock().expect("no panic") = Some(Arc::new(archive));
+        let quiet = log.create_group(&GroupId::Unnamed).expect("created");
+        let entries: Vec<Entry> = (1..=500).map(|index| entry(index, 1, 1000)).collect();
+        entries.chunks(10).for_each(|it| log.write(append_batch(quiet, it)).expect("written"));
+        ageing::churn(&log, 190);
+        log.sync().expect("synced");
+        let disks = purges::disks_during(&fs, || _ = log.purge().expect("purged"));
+        assert!(log.counters().copied_bytes > 500_000);
+        for (number, disk) in disks.iter().enumerate().step_by(3) {
+            let image =
+                disk.images(ImageSampling::default()).distinct().take(1 + number % 5).last();
+            let fs = SimFs::on(image.expect("an image").disk);
+            let size = |path: &std::path::PathBuf| fs.open(path, OpenMode::Read).ok()?.size().ok();
+            let used: u64 =
+                fs.list(Path::new("/log")).expect("listed").iter().filter_map(size).sum();
+            fs.leave_free(disk_bytes.saturating_sub(used));
+            let log = sim_log(&fs, &options).expect("opens");
+            ageing::churn(&log, 120);
+            let found = log.entries(quiet, IndexRange::ALL).map(|it| it.expect("reads").entry);
+            assert!(found.eq(entries.iter().cloned()), "{level:?}, call {number}");
+        }
+    }
+}
