@@ -33,7 +33,7 @@ fn run(arguments: &[&str]) -> Outcome {
         ["fill", dir, by @ ("own" | "other")] => full::fill_and_free(Path::new(dir), by == "other"),
         ["live", log, seed, bytes] => {
             let life = life::Life::drawn(seed.parse()?, bytes.parse()?);
-            let cost = life.run(3, |options| FastLog::on_disk(log, options));
+            let cost = life.run(2, |options| FastLog::on_disk(log, options));
             println!("{:.1}", cost.map_err(|error| format!("{life:?}: {error:?}"))?);
             Ok(())
         }
