@@ -17,9 +17,7 @@ use crate::threads::lock;
 use crate::{Error, FastLog, Options};
 use raftlog_model::{Code, Fault, FaultKind, IoError, Place, Severity};
 use raftlog_vfs::os::OsFs;
-use raftlog_vfs::{
-    Clock, Held, LockError, LockMode, OpenMode, Vfs, VfsFile, have_same_bytes, parent_of,
-};
+use raftlog_vfs::{Clock, Held, LockError, LockMode, OpenMode, Vfs, VfsFile, parent_of};
 
 #[cfg(feature = "lz4")]
 mod lz4;
@@ -138,6 +136,22 @@ impl ArchiveDir {
     }
 }
 
+/// Whether `archived` has all bytes of `segment`. The log may have shortened a segment to its frames
+/// since an interrupted purge archived it.
+fn begins_with(archived: &dyn VfsFile, segment: &dyn VfsFile) -> io::Result<bool> {
+    let (mut ours, mut theirs, mut at) = (vec![0; BLOCK_BYTES], vec![0; BLOCK_BYTES], 0);
+    loop {
+        let len = segment.read_at(at, &mut ours)?;
+        if len == 0 {
+            return Ok(true);
+        }
+        if archived.read_at(at, &mut theirs)? < len || ours.get(..len) != theirs.get(..len) {
+            return Ok(false);
+        }
+        at += len as u64;
+    }
+}
+
 impl Archive for ArchiveDir {
     fn keep(&self, segment: &PurgedSegment<'_>) -> Result<(), IoError> {
         let (vfs, dir) = (self.vfs.as_ref(), directory_of(&self.path, segment.uid));
@@ -146,7 +160,7 @@ impl Archive for ArchiveDir {
         for suffix in SUFFIXES {
             let path = dir.join(format!("{name}{suffix}"));
             let is_copy =
-                open(vfs, &path).and_then(|found| have_same_bytes(found.as_ref(), segment.file));
+                open(vfs, &path).and_then(|found| begins_with(found.as_ref(), segment.file));
             match is_copy {
                 // An interrupted purge made this copy. Its name may not be durable yet.
                 Ok(true) => return sync_dir(vfs, &dir),

@@ -206,6 +206,7 @@ impl Core {
         batch: &mut Batch,
         may_ride: bool,
     ) -> Result<(Locked<'_>, Receipt), Error> {
+        self.measure_before(batch);
         let mut state = self.state();
         self.check_open(&state)?;
         let receipt = if state.pauses == 0 && state.has_room(batch) {

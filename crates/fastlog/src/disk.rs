@@ -10,7 +10,7 @@ use crate::reserve::{Claim, Shares};
 const SEGMENTS_MIN: u64 = 64;
 /// A small disk makes no segment smaller than this, or the headers would take too much of it.
 const SMALL_SEGMENT_BYTES: u64 = 128 << 10;
-/// A disk is tight if fewer segments fit beside a quarter of the log.
+/// A disk is nearly full if appends have room for fewer segments.
 const SEGMENTS_OF_SLACK: u64 = 8;
 /// Appends leave at most one part in so many of the disk for copies.
 const HEADROOM_PARTS: u64 = 8;
@@ -64,8 +64,16 @@ impl Disk {
     /// Whether the log must do without the space that only makes it faster: spares, and zeros after
     /// the last frame of a full segment.
     pub(super) fn is_tight(&self) -> bool {
-        let slack = SEGMENTS_OF_SLACK * self.segment_bytes + self.needs.log_bytes / 4;
-        self.free_bytes < slack + self.needs.shares.margin
+        self.free_bytes < self.slack_bytes() + self.needs.log_bytes / 4
+    }
+
+    /// Whether the log cannot wait for readers to close the files that it has removed.
+    pub(super) fn is_nearly_full(&self) -> bool {
+        self.free_bytes < self.slack_bytes()
+    }
+
+    fn slack_bytes(&self) -> u64 {
+        SEGMENTS_OF_SLACK * self.segment_bytes + self.kept_free()
     }
 
     /// The room with which a purge gets past all live entries, even if they lie together.

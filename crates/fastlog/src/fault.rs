@@ -4,7 +4,9 @@
 use std::path::Path;
 
 use crate::Error;
-use crate::format::{FORMAT_VERSION, FRAME_HEADER_BYTES, Found, Masked, SectorError, Sequence};
+use crate::format::{
+    FORMAT_VERSION, FRAME_HEADER_BYTES, Found, Masked, SectorError, SegmentNo, Sequence,
+};
 use crate::tables::ApplyError;
 use raftlog_model::{Code, Fault, FaultKind, IndexRange, Place};
 
@@ -18,6 +20,13 @@ pub(super) fn unreadable_words(gap: IndexRange) -> String {
         1 => format!("entry {} cannot be read", gap.first()),
         _ => format!("entries {} … {} cannot be read", gap.first(), gap.last()),
     }
+}
+
+pub(super) fn missing_segment_fault(number: SegmentNo) -> Fault {
+    Fault::new(
+        Code::MISSING_FILES,
+        FaultKind::Missing { what: "segment", name: number.file_name() },
+    )
 }
 
 pub(super) fn sector_fault(what: &'static str, error: &SectorError) -> FaultKind {

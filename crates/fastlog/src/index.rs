@@ -369,6 +369,14 @@ impl Chunk {
         self.shared.iter().any(|shared| shared.segment < segment)
     }
 
+    /// The most that `count` of the entries of `slot`, which has `range`, may take. If that is too much,
+    /// a purge copies more than it has planned, once. Too little would keep dead entries for ever.
+    fn bytes_of_removed(&self, slot: &Slot, range: IndexRange, count: u64) -> u32 {
+        let largest = self.shared.get(usize::from(slot.shared)).map_or(0, |it| it.payload_max);
+        let each = (u64::from(slot.encoded) / range.count()).max(largest.into());
+        u32::try_from(each.saturating_mul(count)).unwrap_or(u32::MAX).min(slot.encoded)
+    }
+
     /// Calls `visit` with a segment and the bytes that entries from `first` on take there.
     fn live_bytes(&self, first: LogIndex, visit: &mut impl FnMut(SegmentNo, u64)) {
         if self.first >= first {
@@ -377,8 +385,8 @@ impl Chunk {
         }
         let Some(begin) = self.slot_of(first) else { return };
         if let Some((span, slot)) = self.span_at(begin).zip(self.slots.get(begin)) {
-            let each = u64::from(slot.bytes(self.first)).div_ceil(span.range.count());
-            visit(span.frame.segment, each * (span.range.last().0 - first.0 + 1));
+            let dead = self.bytes_of_removed(slot, span.range, first.0 - span.range.first().0);
+            visit(span.frame.segment, (slot.bytes(self.first) - dead).into());
         }
         let later = self.slots.get(begin + 1..).unwrap_or_default();
         for slots in later.chunk_by(|one, next| one.shared == next.shared) {
@@ -403,10 +411,10 @@ impl Chunk {
                 shared.bytes = shared.bytes.saturating_sub(slot.bytes(self.first));
             }
         }
-        if let (Some(slot), Some(range)) = (self.slots.last_mut(), cut) {
-            // A purge must not take the removed entries for live ones. Their size is an estimate.
-            let removed = u64::from(slot.encoded) / range.count() * (range.last().0 - last.0);
-            let removed = u32::try_from(removed).unwrap_or(slot.encoded);
+        let removed = self.slots.last().zip(cut);
+        let removed =
+            removed.map(|(slot, it)| self.bytes_of_removed(slot, it, it.last().0 - last.0));
+        if let (Some(slot), Some(removed)) = (self.slots.last_mut(), removed) {
             (slot.encoded, slot.payload) = (slot.encoded - removed, UNKNOWN);
             if let Some(shared) = self.shared.get_mut(usize::from(slot.shared)) {
                 shared.bytes = shared.bytes.saturating_sub(removed);

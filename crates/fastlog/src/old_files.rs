@@ -2,7 +2,6 @@
 
 use std::io::ErrorKind;
 use std::sync::Arc;
-use std::time::Duration;
 
 use crate::Error;
 use crate::disk::Disk;
@@ -12,7 +11,8 @@ use crate::segment::Files;
 use crate::spare::Spares;
 use crate::syncs::Syncs;
 use crate::writer::{RotationSync, Writer, WriterOptions};
-use raftlog_vfs::{Clock, OpenMode};
+use raftlog_model::IoError;
+use raftlog_vfs::OpenMode;
 
 /// How many spares a single purge leaves: one created in advance, and one more.
 const SPARES: u64 = 2;
@@ -20,8 +20,6 @@ const SPARES: u64 = 2;
 const SPARES_MAX: u64 = 16;
 /// The directory is synced whenever this much was removed.
 const SYNC_AFTER_BYTES: u64 = 32 << 20;
-/// How long a purge on a tight disk waits for the space of removed files.
-const FREEING_MS_MAX: u32 = 100;
 
 pub(super) struct OldFiles {
     files: Arc<Files>,
@@ -65,17 +63,9 @@ impl OldFiles {
 
     /// Removes the segments before `kept`, which the anchor no longer lists, oldest first. If a removal
     /// fails, the next purge retries it.
-    pub(super) fn remove_before(
-        &mut self,
-        kept: SegmentNo,
-        disk: &Disk,
-        clock: &dyn Clock,
-    ) -> Result<(), Error> {
+    pub(super) fn remove_before(&mut self, kept: SegmentNo, disk: &Disk) -> Result<(), Error> {
         let (count, recycles) = (kept.0.saturating_sub(self.oldest.0), !disk.is_tight());
         self.options.segment_bytes = disk.segment_bytes;
-        let size = |number| self.files.segment(SegmentNo(number)).ok()?.size().ok();
-        let awaited =
-            disk.is_tight().then(|| (self.oldest.0..kept.0).filter_map(size).sum::<u64>());
         // A log that frees many files again and again will fill them again. New files would have to
         // be zero-filled, which doubles what is written.
         self.freed.rotate_right(1);
@@ -90,7 +80,7 @@ impl OldFiles {
             let number = self.oldest;
             let is_wanted = recycles && self.is_worth_recycling(number);
             if !is_wanted || self.spares.recycle(number, spares).is_none() {
-                match self.files.remove(number) {
+                match self.remove(number, disk.is_nearly_full()) {
                     // `Spares::recycle` failed and has already removed it.
                     Err(error) if error.source.kind() == ErrorKind::NotFound => {}
                     removed => removed?,
@@ -108,19 +98,20 @@ impl OldFiles {
         self.files.sync_dir().map_err(|error| self.syncs.poison(error))?;
         self.spares.record_durable_names();
         events::purged(&self.files.dir, count, kept);
-        if let Some(bytes) = awaited {
-            // Others may be writing, so half is taken as the sign.
-            self.wait_until_free(disk.free_bytes + bytes / 2, clock);
-        }
         Ok(())
     }
 
-    /// xfs frees a removed file in the background. Until then, the next round would find no room.
-    fn wait_until_free(&self, bytes: u64, clock: &dyn Clock) {
-        let is_pending = |_: &u32| self.files.measure_free_bytes().is_some_and(|free| free < bytes);
-        (0..FREEING_MS_MAX)
-            .take_while(is_pending)
-            .for_each(|_| clock.sleep(Duration::from_millis(1)));
+    /// With `at_once`, the space is free when this returns, even if a reader has the file open or the
+    /// file system frees files in the background. Such a reader fails as if the file had been reused.
+    fn remove(&self, number: SegmentNo, at_once: bool) -> Result<(), IoError> {
+        let path = self.files.segment_path(number);
+        let file = at_once.then(|| self.files.open(&path, OpenMode::ReadWrite).ok()).flatten();
+        self.files.remove(number)?;
+        // Another name may be somebody's backup.
+        if let Some(file) = file.filter(|file| file.file.has_no_name()) {
+            file.trim(0);
+        }
+        Ok(())
     }
 
     /// Whether a purged segment may become a spare: it must have about the usual size. Level -1

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use crate::Error;
 use crate::cache::Block;
-use crate::fault::{frame_fault, unreadable_words};
+use crate::fault::{frame_fault, missing_segment_fault, unreadable_words};
 use crate::format::{
     EntryView, FRAME_HEADER_BYTES, Found, GroupNo, LogUid, Masked, SegmentNo, Sequence,
 };
@@ -376,8 +376,7 @@ impl RangeReader {
                     if !self.source.lookup.knows_all_purges() {
                         return Err(Error::Gone { index });
                     }
-                    let kind = FaultKind::Missing { what: "segment", name: segment.file_name() };
-                    let fault = Fault::new(Code::MISSING_FILES, kind).at_index(index);
+                    let fault = missing_segment_fault(segment).at_index(index);
                     return Err(fault.at(self.place_of(span, at, len)).into());
                 }
                 Err(error) => return Err(error.into()),

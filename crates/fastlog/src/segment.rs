@@ -396,7 +396,7 @@ impl SegmentReader {
             return Ok(Found::Field { what: "offset of a frame", value: self.next });
         }
         loop {
-            match Found::at_start(self.buffered(), remaining, self.salt) {
+            match Found::at_start(self.buffered(), self.remaining(), self.salt) {
                 Found::NeedBytes(len) => self.fill(len)?,
                 Found::Frame(frame)
                     if frame.kind != FrameType::Filler && self.is_in_broken_batch() =>
@@ -435,7 +435,7 @@ impl SegmentReader {
     }
 
     /// Fills the buffer with at least `len` bytes, starting at the next frame. The caller has
-    /// checked that the file is long enough, so this fails if the file has since shrunk.
+    /// checked that the file is long enough, and must check again: a writer may have shortened it.
     fn fill(&mut self, len: usize) -> Result<(), IoError> {
         let kept = self.buffered().len();
         let from = self.filled - kept;
@@ -458,6 +458,11 @@ impl SegmentReader {
         let read = self.file.read(offset, room)?;
         self.filled = kept + read;
         if self.filled < len {
+            let size = self.file.size()?;
+            if size < self.size {
+                self.size = size;
+                return Ok(());
+            }
             let eof = std::io::ErrorKind::UnexpectedEof.into();
             return Err(self.file.error_at("read", offset)(eof));
         }
@@ -494,6 +499,7 @@ impl SegmentReader {
         while self.remaining() >= header {
             if self.buffered().len() < FRAME_HEADER_BYTES {
                 self.fill(FRAME_HEADER_BYTES)?;
+                continue;
             }
             let buffered = self.buffered();
             let candidate = buffered
@@ -524,6 +530,20 @@ impl SegmentReader {
 mod tests {
     use super::*;
     use raftlog_vfs::os::OsFs;
+
+    #[test]
+    fn a_reader_ends_where_a_writer_has_shortened_the_file() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let (files, segment) = (Files::new(Arc::new(OsFs), dir.path()), SegmentNo(1));
+        let created =
+            files.open(&files.segment_path(segment), OpenMode::CreateNew).expect("created");
+        created.write(FRAMES_OFFSET, &[0; 1000]).expect("written");
+        let (file, place) =
+            (files.segment(segment).expect("there"), FramePlace { segment, offset: FRAMES_OFFSET });
+        let mut reader = SegmentReader::new(file, LogUid([1; 16]), place).expect("opens");
+        assert!(created.trim(FRAMES_OFFSET));
+        assert_eq!(reader.peek().expect("read"), Found::Nothing);
+    }
 
     #[test]
     fn a_frame_beyond_the_highest_possible_offset_is_refused() {

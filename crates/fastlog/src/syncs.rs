@@ -154,8 +154,8 @@ impl Syncs {
     pub(super) fn sync_file(&self, file: &NamedFile) -> Result<(), Error> {
         let _state = lock(&self.state);
         self.check()?;
-        // After a failed write, the caller overwrites the partly written bytes with zeros. This
-        // sync is not needed for safety. It only makes those zeros durable.
+        // This sync is not needed for safety. It makes the zeros over a failed write durable, or the
+        // size of a shortened segment.
         file.sync().map_err(|error| self.poison(error))
     }
 

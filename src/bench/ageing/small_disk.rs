@@ -26,6 +26,10 @@ impl OpenDir for SmallDisk {
         self.below.sync_dir(&self.dir)
     }
 
+    fn disk_bytes(&self) -> Option<u64> {
+        Some(self.bytes)
+    }
+
     fn free_bytes(&self) -> io::Result<u64> {
         let used = bytes_in(self.below.as_ref(), &self.dir).ok_or(io::ErrorKind::NotFound)?;
         Ok(self.bytes.saturating_sub(used))

@@ -132,8 +132,10 @@ impl Workload {
             }
             if !self.is_timed() {
                 self.compact(log.as_ref(), done)?;
+                let size = || bytes_in(setup.fs.as_ref(), setup.dir).unwrap_or_default();
+                let before = if self.kind == Kind::HalfLive { size() } else { 0 };
                 log.purge()?;
-                disk_bytes = bytes_in(setup.fs.as_ref(), setup.dir).unwrap_or(0).max(disk_bytes);
+                disk_bytes = disk_bytes.max(before).max(size());
             }
             Ok(())
         })?;
@@ -142,7 +144,9 @@ impl Workload {
                 let written =
                     written_bytes(setup).zip(written_before).map(|(now, then)| now - then);
                 let written = written.map(|bytes| figure("written", Unit::Bytes, bytes as f64));
-                let on_disk = figure("most on disk after a purge", Unit::Bytes, disk_bytes as f64);
+                let when = if self.kind == Kind::HalfLive { "before or after" } else { "after" };
+                let on_disk =
+                    figure(&format!("most on disk {when} a purge"), Unit::Bytes, disk_bytes as f64);
                 [on_disk].into_iter().chain(written).collect()
             }
             Kind::LargePurge => {

@@ -128,10 +128,7 @@ impl Core {
         if !self.syncs.check_directory(now)? {
             return Ok(());
         }
-        if let Some(free) = self.files.measure_free_bytes() {
-            let room = &mut self.state().room;
-            room.bytes = room.bytes.min(free);
-        }
+        self.follow_free_space();
         self.check_segments()
     }
 

@@ -231,6 +231,7 @@ impl Core {
     ) -> Result<T, Error> {
         let (mut state, mut guard) = self.wait_for_writer();
         state.pauses += 1;
+        state.let_queue_pass();
         let open = self.check_open(&state);
         let (state, flushed) = self.flush_with(state, &mut guard, 0);
         drop(state);

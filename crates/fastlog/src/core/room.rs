@@ -4,28 +4,53 @@ use std::sync::Arc;
 
 use super::Core;
 use crate::Error;
+use crate::batch::Batch;
 use crate::space::Proof;
+use crate::state::State;
+use crate::threads::current;
+
+/// The disk is measured before a batch of this size. The reserve covers a smaller one if another
+/// program has filled the disk since the last measurement.
+const LARGE_BATCH_BYTES: usize = 120 << 10;
 
 impl Core {
+    #[inline(always)]
+    pub(super) fn measure_before(&self, batch: &Batch) {
+        if batch.payload.bytes().len() >= LARGE_BATCH_BYTES {
+            self.follow_free_space();
+        }
+    }
+
+    /// Takes away the room that other programs have used.
+    pub(super) fn follow_free_space(&self) {
+        if let Some(free) = self.files.measure_free_bytes() {
+            let room = &mut self.state().room;
+            room.bytes = room.bytes.min(free);
+        }
+    }
+
     /// Makes room for `bytes`. Other threads may take it before the caller does.
     ///
     /// # Errors
     /// `Io` if the disk is full; `Poisoned`, `Closed`.
     #[cold]
     pub(super) fn find_room(self: &Arc<Self>, bytes: u64) -> Result<(), Error> {
-        let turn = self.wait_for_purge_unless(|state| state.room.bytes >= bytes);
-        let has_room = || self.state().room.bytes >= bytes;
-        if has_room() || (self.make_room(bytes, Proof::Report).is_ok() && has_room()) {
+        // A callback of a purge cannot wait for that purge.
+        if self.state().purger == Some(current().id()) {
+            return self.make_room(bytes, Proof::Allocation);
+        }
+        let has_room = |state: &State| state.room.bytes >= bytes;
+        let Some(turn) = self.wait_for_purge_unless(has_room) else { return Ok(()) };
+        if self.make_room(bytes, Proof::Report).is_ok() && has_room(&self.state()) {
             return Ok(());
         }
-        let found = match &turn {
-            Some(turn) => self.purge_for(turn, bytes).map(drop),
-            None => self.make_room(bytes, Proof::Allocation),
+        let purged = self.purge_for(&turn, bytes).map(drop);
+        let found = match purged {
+            Err(error) if error.is_full() && self.state().room.is_full => Err(error),
+            // A purge that fails for another reason is counted. An append fails only for lack of room.
+            Err(_) => self.make_room(bytes, Proof::Allocation),
+            Ok(()) => Ok(()),
         };
-        // A purge that fails for another reason is counted. The append fails only for lack of room.
-        let found = found.or_else(|error| {
-            if error.is_full() { Err(error) } else { self.make_room(bytes, Proof::Allocation) }
-        });
         self.state().refuses_appends = found.is_err();
         found
     }

@@ -2,12 +2,14 @@
 //! them to the archive if there is one, and writes a base: the state of every group. Once all that is
 //! durable, the old segments hold nothing that the log needs.
 
+use std::io::ErrorKind;
 use std::sync::Arc;
 
 use super::Core;
 use super::survey::{Plan, Survey};
 use crate::Error;
 use crate::archive::{Archive, PurgedSegment};
+use crate::fault::missing_segment_fault;
 use crate::format::{Payload, SegmentNo};
 use crate::old_files::OldFiles;
 use crate::reserve::Claim;
@@ -25,7 +27,9 @@ impl Core {
         self.state().counted.needed_by = survey.needed_by();
         let Some(Plan { kept, .. }) = survey.plan(wanted_bytes) else { return Ok(()) };
         self.end_segments_before(kept)?;
-        while let Some(round) = survey.round(kept) {
+        // Dead segments go to the archive first. While it refuses them, copies would only fill the disk.
+        let end_of_round = |survey: &Survey| archive.and(survey.end_of_dead(kept)).unwrap_or(kept);
+        while let Some(round) = survey.round(end_of_round(&survey)) {
             let first = old_files.oldest;
             let copied = self.copy_for(&round, &mut survey);
             // Only what the index shows to be free is removed.
@@ -104,7 +108,7 @@ impl Core {
             return Ok(());
         }
         self.check_open(&self.state())?;
-        let removed = old_files.remove_before(kept, &self.disk(), self.clock.as_ref());
+        let removed = old_files.remove_before(kept, &self.disk());
         self.state().oldest_file = old_files.oldest;
         removed
     }
@@ -117,7 +121,17 @@ impl Core {
         next: &mut SegmentNo,
     ) -> Result<(), Error> {
         while *next < kept {
-            let segment = self.files.segment(*next)?;
+            let segment = match self.files.segment(*next) {
+                // The log does not need the file, so this is said once and stops no later purge.
+                Err(error) if error.source.kind() == ErrorKind::NotFound => {
+                    let fault = missing_segment_fault(*next).at(self.files.place(*next, 0, 0));
+                    *next = next.next();
+                    return Err(fault.into());
+                }
+                opened => opened?,
+            };
+            // A power cut must not make a shortened segment longer than its copy again.
+            self.syncs.sync_file(&segment).map_err(|error| self.notify_failure(error))?;
             let (path, file) = (segment.path.as_ref(), segment.file.as_ref());
             archive.keep(&PurgedSegment { uid: self.uid, number: *next, path, file })?;
             *next = next.next();

@@ -4,7 +4,8 @@ use super::State;
 use crate::batch::Batch;
 use crate::disk::{Disk, Needs};
 use crate::format::{FRAMES_OFFSET, SegmentNo};
-use crate::reserve::Shares;
+use crate::policy::Ack;
+use crate::reserve::{Claim, Shares};
 use crate::segment::FramePlace;
 use crate::space::Room;
 
@@ -62,6 +63,14 @@ impl State {
         let awaited = std::mem::take(&mut self.awaited_bytes);
         if was_found {
             self.room.bytes = self.room.bytes.saturating_add(awaited);
+        }
+    }
+
+    /// With memory first, a purge cannot write before the queue is written. If its copies have used the
+    /// reserve of the votes, a short queue therefore shares that of the base.
+    pub(crate) fn let_queue_pass(&mut self) {
+        if self.rules.promise.visible == Ack::Accepted && self.queued.bytes <= self.margin / 4 {
+            self.waiting.iter_mut().for_each(|batch| batch.claim = Claim::Base);
         }
     }
 

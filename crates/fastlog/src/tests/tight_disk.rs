@@ -1,7 +1,7 @@
 //! Tests of a log with default segments on a disk that has room for few or none of them.
 
 use super::*;
-use crate::ArchiveDir;
+use crate::{Archive, ArchiveDir, PurgedSegment};
 
 fn defaults() -> Options {
     Options { stepping: Stepping::Caller, ..Options::default() }
@@ -125,4 +125,70 @@ fn a_power_cut_in_any_round_loses_nothing_and_the_log_goes_on() {
             assert!(found.eq(entries.iter().cloned()), "{level:?}, call {number}");
         }
     }
+}
+
+#[test]
+fn a_large_append_purges_when_another_program_has_just_filled_the_disk() {
+    let (fs, log, group) = on_disk_of(64 << 20);
+    (1..=100).for_each(|index| append(&log, group, index).expect("appended"));
+    log.write(compacted(group, 100, 1)).expect("compacted");
+    fs.leave_free(0);
+    log.write(append_batch(group, &[entry(101, 1, 3 << 20)])).expect("appended");
+}
+
+#[test]
+fn a_large_dead_entry_among_small_live_ones_is_freed() {
+    let (_, log, _) = on_disk_of(8 << 20);
+    let entries =
+        Vec::from_iter((1..=100).map(|it| entry(it, 1, if it == 1 { 200_000 } else { 1 })));
+    for number in 0..80 {
+        let group = log.create_group(&GroupId::named(&number.to_string())).expect("created");
+        log.write(append_batch(group, &entries)).expect("appended");
+        log.write(compacted(group, 1, 1)).expect("compacted");
+    }
+}
+
+#[test]
+fn no_writer_fails_while_another_one_purges() {
+    for strategy in Strategy::ALL {
+        let (fs, log, quiet) = on_disk_of(8 << 20);
+        (1..=50).for_each(|index| append(&log, quiet, index).expect("appended"));
+        drop(log);
+        let log =
+            sim_log(&fs, &Options { strategy: Some(strategy), follow_load: false, ..defaults() })
+                .expect("opens");
+        let write = |name: &str| {
+            let group = log.create_group(&GroupId::named(name)).expect("created");
+            for index in 1..=30 {
+                append(&log, group, index).expect("appended");
+                log.write(compacted(group, index, 1)).expect("compacted");
+                if name == "purger" {
+                    log.purge().expect("purged");
+                }
+            }
+        };
+        std::thread::scope(|scope| {
+            ["b", "c", "d", "purger"].map(|it| _ = scope.spawn(|| write(it)))
+        });
+        assert_eq!(log.entries(quiet, IndexRange::ALL).flatten().count(), 50);
+    }
+}
+
+#[test]
+fn an_archive_takes_a_segment_again_after_it_was_shortened() {
+    let (fs, log, _) = fresh(&options());
+    ageing::churn(&log, 30);
+    fs.create_dir(Path::new("/archive")).expect("created");
+    let archive = Arc::new(ArchiveDir::on(Arc::new(fs.clone()), "/archive"));
+    let path = Path::new("/log/00000001.seg");
+    let (file, uid) =
+        (fs.open(path, OpenMode::ReadWrite).expect("opens"), options().uid.expect("set"));
+    archive
+        .keep(&PurgedSegment { uid, number: SegmentNo(1), path, file: file.as_ref() })
+        .expect("kept");
+    file.set_size(file.size().expect("known") - 100).expect("shortened");
+    *log.core.archive.lock().expect("no panic") = Some(archive);
+    fs.remove(Path::new("/log/00000002.seg")).expect("removed");
+    assert!(matches!(log.purge(), Err(Error::Fault(fault)) if fault.code == Code::MISSING_FILES));
+    assert!(log.purge().expect("purged").segments > 0);
 }

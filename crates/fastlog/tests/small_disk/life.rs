@@ -26,7 +26,7 @@ enum Mix {
 pub struct Life {
     seed: u64,
     disk_bytes: u64,
-    live_percent: u64,
+    pub live_percent: u64,
     mix: Mix,
     groups: usize,
     payload_bytes: u64,
@@ -53,10 +53,10 @@ impl Life {
         Life {
             seed,
             disk_bytes,
-            live_percent: [75, 75, 75, 20 + dice.below(55)][dice.index(4)],
+            live_percent: [75, 75, 75, 20 + 15 * dice.below(4)][dice.index(4)],
             mix: mixes[seed as usize % mixes.len()],
             groups: [2, 11, 100, 1000][dice.index(4)],
-            payload_bytes: [200, 1000, 5000, 100_000, 700_000][dice.index(5)],
+            payload_bytes: [60, 1000, 5000, 100_000, disk_bytes / 17][dice.index(5)],
             purge_bytes: [200_000, 1_000_000, 5_000_000, u64::MAX][dice.index(4)],
             has_default_options: dice.below(3) > 0,
         }

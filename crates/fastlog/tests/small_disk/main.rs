@@ -11,7 +11,9 @@ use raftlog_fastlog::{FastLog, Options};
 use crate::life::Life;
 
 /// The guide's limit for the bytes that are copied for each appended byte.
-const COST_MAX: f64 = 10.0;
+fn cost_max(life: &Life) -> f64 {
+    if life.live_percent <= 50 { 2.0 } else { 10.0 }
+}
 
 #[test]
 fn a_log_that_is_three_quarters_live_runs_on() {
@@ -29,6 +31,6 @@ fn a_log_that_is_three_quarters_live_runs_on() {
             FastLog::open_or_create(Arc::new(fs.clone()), clock, Path::new("/log"), options)
         };
         let cost = life.run(2, open);
-        assert!(cost.as_ref().is_ok_and(|cost| *cost <= COST_MAX), "{life:?}: {cost:?}");
+        assert!(cost.as_ref().is_ok_and(|cost| *cost <= cost_max(&life)), "{life:?}: {cost:?}");
     }
 }

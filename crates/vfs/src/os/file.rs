@@ -142,6 +142,11 @@ fn refuse_irregular(found: &std::fs::Metadata) -> io::Result<()> {
 }
 
 impl VfsFile for OsFile {
+    fn has_no_name(&self) -> bool {
+        use std::os::unix::fs::MetadataExt;
+        self.system().and_then(|file| file.metadata().ok()).is_some_and(|found| found.nlink() == 0)
+    }
+
     fn lacks_blocks(&self) -> bool {
         use std::os::unix::fs::MetadataExt;
         let found = self.system().and_then(|file| file.metadata().ok());
