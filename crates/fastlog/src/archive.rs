@@ -264,7 +264,9 @@ fn write_atomically(
     path: &Path,
     write: impl FnOnce(&dyn VfsFile) -> Result<(), IoError>,
 ) -> Result<(), IoError> {
-    let partial = &path.with_added_extension("partial");
+    let partial = &mut path.to_owned();
+    partial.as_mut_os_string().push(".partial");
+    let partial = partial.as_path();
     let failed = |action| move |error| IoError::new(action, partial, error);
     match vfs.remove(partial) {
         Err(error) if error.kind() != ErrorKind::NotFound => return Err(failed("remove")(error)),

@@ -477,7 +477,9 @@ impl EntryIndex {
     /// Removes the chunks in which all entries are compacted. `last` is the last compacted index.
     /// The first of the remaining chunks may still contain compacted entries.
     pub(super) fn compact(&mut self, last: LogIndex) {
-        while self.0.pop_front_if(|(_, chunk)| chunk.last <= last).is_some() {}
+        while self.0.front().is_some_and(|(_, chunk)| chunk.last <= last) {
+            self.0.pop_front();
+        }
     }
 
     /// The chunk that contains the entry `index`.
