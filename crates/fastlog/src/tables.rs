@@ -198,6 +198,8 @@ pub(super) struct Tables {
     pub(super) highest_group: GroupNo,
     /// About how many bytes a base takes.
     pub(super) state_bytes: u64,
+    /// Whether a copy or a base part was applied.
+    pub(super) has_format_2: bool,
     base: BaseProgress,
     /// How many parts of the latest base were applied without a gap.
     base_parts: u64,
@@ -230,6 +232,7 @@ impl Tables {
             keeps_history: false,
             highest_group: GroupNo(0),
             state_bytes: 0,
+            has_format_2: false,
             base: BaseProgress::None,
             base_parts: 0,
         }
@@ -435,6 +438,7 @@ impl Tables {
         range: IndexRange,
         spans: &[Span],
     ) -> Result<(), ApplyError> {
+        self.has_format_2 = true;
         let is_complete = self.is_complete;
         let group = self.group_mut(number)?;
         let present = group.bounds.and_then(|bounds| bounds.intersection(range));
@@ -490,6 +494,7 @@ impl Tables {
     }
 
     fn begin_base_part(&mut self, part: BasePart) {
+        self.has_format_2 = true;
         if self.skips_base(part.oldest_needed) {
             (self.base, self.base_parts) = (BaseProgress::Skipping, 0);
             return;

@@ -293,6 +293,12 @@ impl LogView {
         self.tables.is_complete
     }
 
+    /// Whether the log has a record that a reader of format 1 refuses.
+    #[doc(hidden)]
+    pub fn needs_format_2(&self) -> bool {
+        self.tables.has_format_2
+    }
+
     /// Whether damage begins at `offset` of the segment in `file`.
     pub(super) fn has_damage_at(&self, file: &Path, offset: u64) -> bool {
         let mut places = self
