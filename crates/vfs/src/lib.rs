@@ -443,6 +443,23 @@ pub trait Fs: Vfs {
     fn move_up(&self, _path: &Path) -> io::Result<()> {
         Err(io::ErrorKind::Unsupported.into())
     }
+    /// Opens or creates the memo of the directory `dir`. `None` if the system has no place for one.
+    #[doc(hidden)]
+    fn memo(&self, _dir: &Path) -> Option<Box<dyn Memo>> {
+        None
+    }
+}
+
+/// Numbers in the machine's memory. They outlive a process, but not a reboot, and whatever happens to
+/// a disk leaves them alone. They may be gone at any time, but never have an older value.
+#[doc(hidden)]
+pub trait Memo: Send + Sync {
+    /// What `slot` was last given, or zeros.
+    fn read(&self, slot: u64) -> [u64; 4];
+    /// Replaces a slot. Never waits for a disk.
+    fn write(&self, slot: u64, numbers: [u64; 4]) -> io::Result<()>;
+    /// Gives the memory back.
+    fn remove(&self) -> io::Result<()>;
 }
 
 /// The parent directory of `path`; `.` for a bare file name.

@@ -14,6 +14,8 @@ mod linux;
 mod linux_locks;
 mod lock;
 mod machine;
+#[cfg(all(target_os = "linux", not(feature = "fallbacks")))]
+mod memo;
 mod open_files;
 mod pause;
 mod pipe;
@@ -255,6 +257,11 @@ impl Fs for OsFs {
 
     fn writers(&self, path: &Path) -> io::Result<Writers> {
         open_files::writers(path)
+    }
+
+    #[cfg(all(target_os = "linux", not(feature = "fallbacks")))]
+    fn memo(&self, dir: &Path) -> Option<Box<dyn crate::Memo>> {
+        Some(Box::new(memo::OsMemo::open(dir)?))
     }
 
     fn deleted_file(&self, path: &Path) -> Option<(Holder, PathBuf)> {

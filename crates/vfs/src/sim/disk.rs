@@ -129,6 +129,8 @@ pub struct Disk {
     pub(super) name_events: Vec<NameEvent>,
     pub(super) next_change: ChangeNo,
     pub(super) next_call: CallNo,
+    /// The slots of each directory's memo. No image of a power cut has them.
+    pub(super) memos: BTreeMap<(PathBuf, u64), [u64; 4]>,
 }
 
 impl Disk {
@@ -141,6 +143,7 @@ impl Disk {
             name_events: Vec::new(),
             next_change: ChangeNo(0),
             next_call: CallNo(0),
+            memos: BTreeMap::new(),
         }
     }
 

@@ -13,8 +13,8 @@ use super::profile::Profile;
 use super::trace::{Moment, Operation, TracedCall};
 use crate::locks::Locks;
 use crate::{
-    Fs, Held, LockError, LockMode, LockState, Metadata, OpenMode, Vfs, VfsFile, append_components,
-    check_same_directory,
+    Fs, Held, LockError, LockMode, LockState, Memo, Metadata, OpenMode, Vfs, VfsFile,
+    append_components, check_same_directory,
 };
 
 /// A file system on a simulated disk. Clones share the disk. Relative paths are resolved from the
@@ -381,7 +381,32 @@ impl VfsFile for SimFile {
     }
 }
 
+struct SimMemo {
+    fs: SimFs,
+    dir: PathBuf,
+}
+
+impl Memo for SimMemo {
+    fn read(&self, slot: u64) -> [u64; 4] {
+        self.fs.state().disk.memos.get(&(self.dir.clone(), slot)).copied().unwrap_or_default()
+    }
+
+    fn write(&self, slot: u64, numbers: [u64; 4]) -> io::Result<()> {
+        self.fs.state().disk.memos.insert((self.dir.clone(), slot), numbers);
+        Ok(())
+    }
+
+    fn remove(&self) -> io::Result<()> {
+        self.fs.state().disk.memos.retain(|(dir, _), _| *dir != self.dir);
+        Ok(())
+    }
+}
+
 impl Fs for SimFs {
+    fn memo(&self, dir: &Path) -> Option<Box<dyn Memo>> {
+        Some(Box::new(SimMemo { fs: self.clone(), dir: self.canonicalize(dir).ok()? }))
+    }
+
     fn as_vfs(&self) -> &dyn Vfs {
         self
     }
