@@ -386,7 +386,8 @@ impl Core {
                 // because any progress wakes this thread anyway.
                 if !state.watchers.has(op, mark) {
                     let (failure, callback) = (Arc::clone(failure), Box::new(|_| {}));
-                    self.add_watcher(&mut state, Watcher { op, mark, failure, callback });
+                    self.add_watcher(&mut state, Watcher { op, mark, failure, callback })
+                        .for_each(Condvar::notify_one);
                 }
                 locked = Some(self.sleep(state, deadline, has_batch));
                 continue;
@@ -490,20 +491,31 @@ impl Core {
     pub(super) fn watch(&self, watcher: Watcher) {
         let mut state = self.state();
         let is_finished = state.reached(watcher.op, watcher.mark, &watcher.failure).is_some();
-        self.add_watcher(&mut state, watcher);
+        let sleepers = self.add_watcher(&mut state, watcher);
         // The check below catches earlier failures. If a sync fails later, the thread that ran the
         // sync calls the watcher.
         let broken = self.check_open(&state).err();
         if is_finished || broken.is_some() {
-            self.notify(state, broken.as_ref());
+            sleepers.for_each(Condvar::notify_one);
+            return self.notify(state, broken.as_ref());
         }
+        // Release the lock first, or the threads would wake up only to wait for it.
+        drop(state);
+        sleepers.for_each(Condvar::notify_one);
     }
 
-    fn add_watcher(&self, state: &mut State, watcher: Watcher) {
+    /// Returns the threads that the caller must wake.
+    fn add_watcher<'c>(
+        &'c self,
+        state: &mut State,
+        watcher: Watcher,
+    ) -> impl Iterator<Item = &'c Condvar> + use<'c> {
         state.record_waiter(watcher.op, watcher.mark);
         state.watchers.add(watcher);
-        self.wake_thread(state, Chore::Flush);
-        self.wake_thread(state, Chore::Sync);
+        [Chore::Flush, Chore::Sync]
+            .map(|chore| self.thread_to_wake(state, chore))
+            .into_iter()
+            .flatten()
     }
 
     /// Like [`State::reached`]. The caller does not flush, so this wakes the flush thread if the
