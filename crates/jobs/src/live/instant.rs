@@ -7,6 +7,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,10 +17,11 @@ use crate::live::listing::{Lister, Listing, Role};
 use crate::live::{Error, Options};
 use crate::model::IoError;
 use crate::store::StoreError;
+use crate::store::fastlog::FastLogStore;
 use crate::store::open::live::{FileCopy, Habits};
 use crate::vfs::os::Pause;
 use crate::vfs::view::{Shown, View};
-use crate::vfs::{Clock, Fs, Holder, Metadata, OpenMode, Writers};
+use crate::vfs::{Clock, Fs, Holder, Metadata, OpenMode, Writers, parent_of};
 
 /// How often the instant is tried between two listings, unless that takes longer than `BURST`.
 const TRIES: usize = 32;
@@ -44,6 +46,16 @@ pub(super) struct Catcher<'c> {
     pause_left: Duration,
     /// The file that spoiled the last try.
     busy: PathBuf,
+}
+
+/// Whether `dir` is the log of an adapter, which confirms no write before it is written.
+fn is_of_adapter(fs: &Arc<dyn Fs>, dir: &Path, observer: &mut dyn Observer) -> bool {
+    let mut watch = |_| {
+        let told = tell(observer, Event::Advanced { phase: Phase::Copying, bytes: 0, entries: 0 });
+        told.map_or(ControlFlow::Break(()), ControlFlow::Continue)
+    };
+    let live = true;
+    FastLogStore::open_watched(fs, dir, live, &mut watch).is_ok_and(|log| log.is_of_adapter())
 }
 
 impl<'c> Catcher<'c> {
@@ -77,15 +89,19 @@ impl<'c> Catcher<'c> {
             }
         }
         lister.is_server_seen = server.is_some();
-        if let Some(delay) = known.iter().filter_map(|(.., delay)| *delay).max() {
+        let delays = known.iter().filter_map(|(_, path, delay)| Some(((*delay)?, path)));
+        if let Some((delay, file)) = delays.max() {
             let wait = delay.min(Duration::from_secs(60)) * 2 + Duration::from_millis(500);
             let message = format!(
                 "this log acknowledges writes before it has written them (mem-first), so raftlog \
                  gives it {} ms. A write that takes longer is missing, as after a crash",
                 wait.as_millis()
             );
-            tell(observer, Event::Noted { message })?;
             let (began, step) = (clock.monotonic(), Duration::from_millis(50));
+            // The wait stays, because a program without an adapter may have taken the log over.
+            if !is_of_adapter(fs, parent_of(file), observer) {
+                tell(observer, Event::Noted { message })?;
+            }
             while clock.monotonic().saturating_sub(began) < wait {
                 clock.sleep(step);
                 tell(observer, Event::Advanced { phase: Phase::Copying, bytes: 0, entries: 0 })?;

@@ -17,7 +17,7 @@ use crate::api::{
 use crate::formats::embedded::GroupLayout;
 use crate::formats::fastlog::{PROFILE, store_error};
 use raftlog_fastlog::format::Settings;
-use raftlog_fastlog::policy::{Flush, Promise, QUEUE_ENTRIES};
+use raftlog_fastlog::policy::{Flush, Promise, QUEUE_ENTRIES, Strategy};
 use raftlog_fastlog::{Error, Followed, Follower, LogView, PlacedEntry, RecordView, Standing};
 use raftlog_model::{Fault, GroupId, IndexRange, LogState, Place};
 use raftlog_vfs::{Fs, Vfs};
@@ -101,10 +101,16 @@ impl FastLogStore {
         let Some(anchor) = self.view.anchor() else { return Vec::new() };
         let Settings { level, strategy, flush, .. } = anchor.settings;
         let version = format!(
-            "format version 1, created by {}, opens at durability {level}, {}",
+            "format version {}, created by {}, opens at durability {level}, {}",
+            if self.view.needs_format_2() { 2 } else { 1 },
             anchor.created_by,
             if anchor.clean { "closed" } else { "not closed" }
         );
+        if self.is_of_adapter() {
+            // An adapter waits for what the engine itself waits for with disk first.
+            let promise = Promise::of(level, Strategy::DiskFirst, flush, QUEUE_ENTRIES);
+            return vec![version, format!("its adapter syncs every vote, and {promise}")];
+        }
         let flushes = match flush {
             Flush::Immediate => "immediately".to_owned(),
             Flush::Batch { threshold_entries, interval } => {
@@ -114,6 +120,14 @@ impl FastLogStore {
         let promise = Promise::of(level, strategy, flush, QUEUE_ENTRIES);
         let strategy = strategy.as_str();
         vec![version, format!("{strategy}, flushes {flushes}: {promise}")]
+    }
+
+    /// Whether the adapter for a Raft library has opened this log.
+    #[doc(hidden)]
+    pub fn is_of_adapter(&self) -> bool {
+        let was_opened = |group| GroupLayout::of(&self.view.state(group)?)?.is_opaque();
+        self.view.anchor().is_some_and(|anchor| anchor.settings.strategy == Strategy::MemFirst)
+            && self.view.groups().iter().any(|group| was_opened(group).is_some())
     }
 
     /// Returns a function that converts read errors and attributes their faults to `group`.

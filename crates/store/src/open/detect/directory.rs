@@ -49,7 +49,7 @@ pub(super) fn detect_directory(
     // A running server may be in the middle of creating its log.
     let missing_at = place_without_log(&contents).filter(|_| !options.live);
     let mut candidates = mem::take(&mut contents.candidates);
-    let old_logs = take_old_logs(fs, &mut candidates, &contents.placeholders)?;
+    let mut old_logs = take_old_logs(fs, &mut candidates, &contents.placeholders)?;
     if let Some(requested) = options.format {
         let (matching, others): (Vec<_>, Vec<_>) =
             candidates.into_iter().partition(|one| one.format == requested);
@@ -78,11 +78,14 @@ pub(super) fn detect_directory(
     }
     let Chosen { log, mut other_logs, mut unrelated } =
         choose_log(fs, path, candidates, &mut contents, options)?;
-    let Some(mut log) = log else {
+    // The program's own store may be one that raftlog cannot read.
+    let may_be_fastlog = options.format.is_none_or(|format| format == Format::FastLog);
+    let Some(mut log) = log.or_else(|| old_logs.exported.pop_if(|_| may_be_fastlog)) else {
         return Err(no_log_error(shared, path, contents, missing_at, &unrelated));
     };
     other_logs.extend(old_logs.copies);
     unrelated.extend(old_logs.imported.into_iter().map(|old| (old, Unrelated::Imported)));
+    unrelated.extend(old_logs.exported.into_iter().map(|old| (old, Unrelated::Exported)));
     log.evidence.extend(describe_unrelated(&unrelated));
     // A setting can put a log elsewhere, so another log in its format may be the one that seems lost.
     let is_elsewhere =
@@ -364,7 +367,7 @@ fn faults_beside(
             Unrelated::Database if is_whole_directory && file.path.starts_with(&log.path) => {
                 faults.push(fault.as_severity(Severity::Info));
             }
-            Unrelated::Database | Unrelated::Imported => {}
+            Unrelated::Database | Unrelated::Imported | Unrelated::Exported => {}
         }
     }
     for (link, description) in &contents.broken_links {

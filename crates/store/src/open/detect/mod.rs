@@ -183,6 +183,7 @@ fn describe(
     mut faults: Vec<Finding>,
     options: &OpenOptions,
 ) -> Result<Recognised, StoreError> {
+    faults.extend(moved::retired_fault(&candidate).filter(|_| !options.alone));
     let Candidate { path: store, format, evidence, files, unreadable } = candidate;
     if let Some(what) = unreadable {
         let way_out = "convert it on a machine with the same byte order first".to_owned();

@@ -1,24 +1,28 @@
 //! Follows a log that has moved from redb to FastLog. The old name then belongs to a placeholder. If
-//! the program imported the log itself, the old file is beside it as `NAME.imported`.
+//! the program imported the log itself, the old file is beside it as `NAME.imported`. A FastLog
+//! that the program has left again is `NAME.exported`.
 
 use std::io::ErrorKind::PermissionDenied;
 use std::path::{Path, PathBuf};
 
-use crate::api::Format;
+use crate::api::{Format, leftover};
 use crate::io::shell::with_suffix;
 use crate::open::OpenError;
 use crate::open::detect::missing::no_log_fault;
 use crate::open::detect::not_found;
 use crate::open::detect::redb_files::is_copy_beside;
 use crate::open::detect::walk::{Candidate, directory_store};
+use raftlog_model::Finding;
 use raftlog_model::remedy::{Precaution, Remedy};
 use raftlog_vfs::Fs;
 
-/// The redb files that a FastLog has replaced.
+/// The logs that another has replaced.
 #[derive(Default)]
 pub(super) struct OldLogs {
     /// The files that an import keeps. They are part of a sound data directory.
     pub(super) imported: Vec<Candidate>,
+    /// The FastLogs that an export keeps, oldest first.
+    pub(super) exported: Vec<Candidate>,
     /// Other logs that are named after a placeholder.
     pub(super) copies: Vec<Candidate>,
 }
@@ -40,6 +44,8 @@ pub(super) fn take_old_logs(
     if !fastlogs.is_empty() {
         old.imported.extend(candidates.extract_if(.., |one| is_imported(one)));
     }
+    old.exported.extend(candidates.extract_if(.., |one| export_number(one).is_some()));
+    old.exported.sort_by_key(export_number);
     for (placeholder, fastlog) in placeholders {
         let Some(own) = real(fastlog).filter(|own| fastlogs.contains(own)) else {
             return Err(error(fs, placeholder, fastlog));
@@ -55,6 +61,22 @@ pub(super) fn take_old_logs(
 pub(super) fn is_imported(log: &Candidate) -> bool {
     let name = log.path.file_name().unwrap_or_default().to_string_lossy();
     log.format == Format::Redb && name.contains(".imported")
+}
+
+/// 1 for a FastLog named `NAME.exported`, 2 for `NAME.exported.2` and so on.
+pub(super) fn export_number(log: &Candidate) -> Option<u64> {
+    let name = log.path.file_name().filter(|_| log.format == Format::FastLog)?.to_string_lossy();
+    match name.rsplit_once(".exported")?.1 {
+        "" => Some(1),
+        rest => rest.strip_prefix('.')?.parse().ok(),
+    }
+}
+
+/// The warning for a command that reads `log`, if an export has retired that.
+pub(super) fn retired_fault(log: &Candidate) -> Option<Finding> {
+    let explanation = "this log is retired. Its program has exported it to another store, which has \
+                       all later entries and votes";
+    export_number(log).map(|_| leftover(&log.path, 0, explanation))
 }
 
 /// The error for a command that finds only the `placeholder`: where the log is, or that it is lost.

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::api::leftover;
 use crate::api::{Format, RedbSchema, StoreError, StoreFile, io_error};
-use crate::open::detect::moved::is_imported;
+use crate::open::detect::moved::{export_number, is_imported};
 use crate::open::detect::redb_files::{Unrelated, is_database, is_lost_group};
 use crate::open::detect::walk::{Candidate, directory_store, file_candidate};
 use crate::open::reads;
@@ -104,7 +104,7 @@ pub(super) fn other_logs_beside(
         });
         let Some(other) = found.filter(|other| reads(other.format)) else { continue };
         let is_replaced = format == Format::FastLog && is_imported(&other);
-        if is_replaced || is_database(fs, &other, schema)? {
+        if is_replaced || export_number(&other).is_some() || is_database(fs, &other, schema)? {
             continue;
         }
         if let Some(why) = Owner::of(Clue::HalfCopy(fs, &path)).map(|(_, claim)| claim.evidence) {

@@ -24,6 +24,7 @@ pub(super) enum Unrelated {
     /// Usually the state machine.
     Database,
     Imported,
+    Exported,
 }
 
 impl Unrelated {
@@ -33,6 +34,7 @@ impl Unrelated {
             Unrelated::OtherName => "its name does not match --redb-file-pattern",
             Unrelated::Database => "a redb database without a Raft log",
             Unrelated::Imported => "the log as it was before its import into FastLog",
+            Unrelated::Exported => "the log as it was before its export from FastLog",
         }
     }
 }
