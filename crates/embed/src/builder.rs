@@ -47,6 +47,8 @@ pub(crate) struct Settings {
     pub(crate) syncs_commits: bool,
     /// Whether a new log may be created beside the logs of other stores.
     pub(crate) has_neighbours: bool,
+    /// What lies beside the log, and is none.
+    pub(crate) no_logs: Vec<PathBuf>,
     /// Whether the program's own code reads the old store.
     pub(crate) has_own_store: bool,
 }
@@ -72,6 +74,7 @@ impl<A: Adapter> Builder<A> {
             keys: Vec::new(),
             syncs_commits: false,
             has_neighbours: false,
+            no_logs: Vec::new(),
             has_own_store: false,
         };
         Builder { settings, adapter: PhantomData }
@@ -152,9 +155,18 @@ impl<A: Adapter> Builder<A> {
         self
     }
 
+    /// Says that the file or directory at `path`, such as the store of the state machine, is not this
+    /// node's log. A new log may then be created beside it, but still beside no other store. Call it
+    /// once for each such path.
+    pub fn beside(mut self, path: impl Into<PathBuf>) -> Builder<A> {
+        self.settings.no_logs.push(normalised(path));
+        self
+    }
+
     /// Syncs each new commit index before the node acts on it, which costs a second sync for a write.
     /// Only a program that reads a state machine in memory without asking Raft needs this: after a
-    /// power cut, that state machine is otherwise behind until the next leader has reached it.
+    /// power cut, that state machine is otherwise behind until the next leader has reached it. A
+    /// leader on openraft then also syncs each entry before it sends it, and resumes after any crash.
     pub fn sync_commit_index(mut self) -> Builder<A> {
         self.settings.syncs_commits = true;
         self
@@ -227,12 +239,9 @@ impl Settings {
         let options = Options { strategy: Some(Strategy::MemFirst), ..self.options };
         let vfs: Arc<dyn Vfs> = Arc::<dyn Fs>::clone(&self.fs);
         let engine = FastLog::open_or_create(vfs, Arc::clone(&self.clock), &self.path, &options)?;
-        let counters = engine.counters();
-        if counters.free_bytes.is_some_and(|free| free < counters.log_bytes) {
-            // A node that a full disk has stopped may not get as far as its next compaction.
-            crate::group::free_space(&engine)?;
-        }
         open_group::note_crash(&engine)?;
+        // A node that a full disk has stopped may not get as far as its next compaction.
+        crate::group::free_space(&engine)?;
         Ok(Arc::new(Log::new(engine, new_group, self)))
     }
 }

@@ -5,13 +5,13 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::groups::Log;
-use crate::records::Records;
+use crate::records::{Change, Records, has_grant};
 use crate::{Error, Value};
 use raftlog_fastlog::format::GroupNo;
 use raftlog_fastlog::policy::{Ack, Durability};
-use raftlog_fastlog::{AppliedAndSynced, Batch, FastLog, Refusal};
+use raftlog_fastlog::{AppliedAndSynced, Batch, FastLog, Refusal, Ticket};
 use raftlog_model::{
-    Entry, HardState, LogId, LogIndex, LogState, SharedBytes, SnapshotNote, StableValue,
+    Entry, HardState, IoError, LogId, LogIndex, LogState, SharedBytes, SnapshotNote, StableValue,
 };
 use raftlog_store_core::formats::embedded::{GroupLayout, Record, RestartVote};
 
@@ -24,16 +24,18 @@ pub struct Group {
     records: Arc<Records>,
 }
 
-/// Purges. A Raft library stops its node at any error, so one that the next purge may overcome is not
-/// returned.
+/// Purges. A Raft library stops its node at any error, so only that of a stopped log is returned: the
+/// next purge may find room, and damage may be that of another group.
 pub(crate) fn free_space(engine: &FastLog) -> Result<(), Error> {
+    use raftlog_fastlog::Error::{Closed, Poisoned};
     match engine.purge() {
-        Err(raftlog_fastlog::Error::Io(_error)) => {
-            #[cfg(feature = "tracing")]
-            tracing::warn!(error = %_error, cause = %_error.source, "a purge failed");
+        Err(error @ (Poisoned { .. } | Closed)) => Err(error.into()),
+        #[cfg(feature = "tracing")]
+        Err(error) => {
+            tracing::warn!(%error, cause = std::error::Error::source(&error), "a purge failed");
             Ok(())
         }
-        purged => Ok(purged.map(drop)?),
+        _ => Ok(()),
     }
 }
 
@@ -50,7 +52,7 @@ impl Group {
     /// Frees the space of removed entries.
     ///
     /// # Errors
-    /// Only if the log has stopped or is damaged.
+    /// Only if the log has stopped.
     pub fn free_space(&self) -> Result<(), Error> {
         free_space(self.engine())
     }
@@ -128,6 +130,10 @@ impl Group {
 
     /// Removes the entries from `first` on.
     pub fn truncate(&self, batch: &mut Batch, first: LogIndex) {
+        if let Some(change) = self.records.change().as_mut().filter(|it| it.index >= first) {
+            // An earlier change may still be open.
+            *change = Change { index: first, is_joint: false };
+        }
         if let Some(bounds) = self.state().bounds.filter(|bounds| first <= bounds.last()) {
             batch.truncate(self.number, first.max(bounds.first()));
         }
@@ -208,6 +214,45 @@ impl Group {
         if self.log.settings.syncs_commits { Ack::Durable } else { Ack::Written }
     }
 
+    /// What to wait for until `write` and every earlier write that came here have reached their stages.
+    pub fn after_earlier(&self, write: Option<(Ticket, Ack)>) -> Vec<(Arc<Ticket>, Ack)> {
+        let mut awaited = self.records.awaited();
+        if let Some((ticket, mark)) = write {
+            // The log passes each stage in order.
+            awaited.retain(|(_, earlier)| *earlier > mark);
+            awaited.push((Arc::new(ticket), mark));
+        }
+        awaited.clone()
+    }
+
+    /// Says that the entry `index`, which is about to be appended, changes the members.
+    pub fn note_change(&self, index: LogIndex, is_joint: bool) {
+        *self.records.change() = Some(Change { index, is_joint });
+    }
+
+    /// Completes a batch with entries or a commit index. Returns whether it must be durable before the
+    /// node acts on it, because the node would resume as the leader after any crash.
+    pub fn prepare_for_crash(&self, batch: &mut Batch) -> Result<bool, Error> {
+        let (settings, mut state) = (&self.log.settings, self.known_state()?);
+        let Some(restart) = RestartVote::of(&state) else { return Ok(false) };
+        let (kept, keeps) = (has_grant(&restart), self.records.keeps_grant(settings));
+        if kept != keeps {
+            self.records.write_restart_vote(
+                (settings, self.engine()),
+                (batch, self.number),
+                &mut state,
+            )?;
+        }
+        Ok(kept || keeps)
+    }
+
+    /// Must be called after each write, before the node acts on it. Never waits for the disk.
+    pub fn tell_witness(&self) -> Result<(), Error> {
+        let Some(witness) = &self.log.witness else { return Ok(()) };
+        let noted = witness.note(self.number, &self.known_state()?);
+        Ok(noted.map_err(|error| IoError::new("write the shared memory of", self.path(), error))?)
+    }
+
     /// Appends entries that the program has encoded.
     pub fn append(&self, batch: &mut Batch, rows: Vec<(LogId, Vec<u8>)>) -> Result<(), Error> {
         let entries: Vec<_> =
@@ -255,11 +300,7 @@ impl Group {
         let hard = Records::hard_state(self.layout(), &stored, vote);
         batch.hard_state(self.number, &HardState { commit: state.hard.commit, ..hard })?;
         self.write(batch, &mut state, Record::Vote, vote)?;
-        match self.records.restart_vote((settings, self.engine()), &state)? {
-            Some(restart) => batch.set_stable(self.number, RestartVote::KEY, &restart.value())?,
-            None => batch.remove_stable(self.number, RestartVote::KEY)?,
-        }
-        Ok(())
+        self.records.write_restart_vote((settings, self.engine()), (batch, self.number), &mut state)
     }
 
     /// Replaces the committed entry. `is_in_log` says whether the log has this very entry. A snapshot can
@@ -276,8 +317,10 @@ impl Group {
         if (is_in_log || is_purged) && index != state.hard.commit {
             batch.hard_state(self.number, &HardState { commit: index, ..state.hard.clone() })?;
         }
-        // The index alone would not give this value again.
-        if is_purged || (is_in_log && index < state.hard.commit) {
+        self.records.change().take_if(|change| !change.is_joint && Some(change.index) <= index);
+        let keeps_grant = self.records.keeps_grant(&self.log.settings);
+        // The index alone would not give this value again, here or on the way back.
+        if is_purged || (is_in_log && (keeps_grant || index < state.hard.commit)) {
             match &committed {
                 Some(value) => self.write(batch, &mut state, Record::Committed, value)?,
                 None if self.records.committed().is_none() => {}
@@ -295,6 +338,8 @@ impl Group {
             return Ok(());
         }
         self.compact(batch, last.id)?;
+        // A snapshot may hold the entry that ends a change.
+        self.records.change().take_if(|change| change.index <= last.id.index);
         self.write(batch, &mut state, Record::Purged, last)?;
         let committed = self.records.committed().clone();
         if let Some(committed) = committed.filter(|value| value.id.index <= last.id.index) {

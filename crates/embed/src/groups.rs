@@ -6,7 +6,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::builder::Settings;
-use crate::records::Records;
+use crate::records::{Records, has_grant};
+use crate::witness::{Witness, last_index};
 use crate::{Adapter, Error, Group, open_group};
 use raftlog_fastlog::format::GroupNo;
 use raftlog_fastlog::policy::Ack;
@@ -25,9 +26,11 @@ pub(crate) struct Log {
     /// The schema name and the note of a new group.
     new_group: LogState,
     pub(crate) settings: Settings,
+    pub(crate) witness: Option<Witness>,
     open: Mutex<OpenGroups>,
     /// Whether the program has asked for its groups, and not for a single one.
     is_shared: AtomicBool,
+    is_closed: AtomicBool,
 }
 
 impl Drop for Log {
@@ -39,7 +42,9 @@ impl Drop for Log {
 
 impl Log {
     pub(crate) fn new(engine: FastLog, new_group: LogState, settings: Settings) -> Log {
-        Log { engine, new_group, settings, open: Mutex::default(), is_shared: false.into() }
+        let (witness, (open, is_shared, is_closed)) =
+            (Witness::open(&settings), Default::default());
+        Log { engine, new_group, settings, witness, open, is_shared, is_closed }
     }
 
     pub(crate) fn engine(&self) -> &FastLog {
@@ -62,13 +67,27 @@ impl Log {
     pub(crate) fn close(&self) -> Result<(), Error> {
         let open = std::mem::take(&mut *self.open_groups());
         let finished =
-            open.iter().try_for_each(|(number, (_, records))| self.finish(*number, records));
+            open.iter().try_for_each(|(number, (id, records))| self.finish(id, *number, records));
         let closed = self.engine.close_shared();
+        // At a second close, the witness may be that of the next run.
+        if !self.is_closed.swap(true, Ordering::Relaxed)
+            && closed.is_ok()
+            && !self.has_crashed_group()
+        {
+            self.witness.iter().for_each(Witness::dismiss);
+        }
         finished.and(closed.map_err(Error::from))
     }
 
+    /// Whether a group was not opened since a crash, and so still needs the witness.
+    fn has_crashed_group(&self) -> bool {
+        let mut states =
+            self.engine.groups().into_iter().filter_map(|(_, it)| self.engine.state(it));
+        states.any(|state| RestartVote::run_in(&state.note).is_some())
+    }
+
     /// Puts the committed entry into its key, and removes the vote for the start after a crash.
-    fn finish(&self, number: GroupNo, records: &Records) -> Result<(), Error> {
+    fn finish(&self, id: &GroupId, number: GroupNo, records: &Records) -> Result<(), Error> {
         let (Some(mut state), mut batch) = (self.engine.state(number), Batch::new()) else {
             return Ok(());
         };
@@ -84,7 +103,14 @@ impl Log {
                 (Record::Committed, committed),
             )?;
         }
-        if RestartVote::of(&state).is_some() {
+        if RestartVote::run_in(&state.note).is_some() {
+            let note = RestartVote::note_with_run(&state.note, None);
+            batch.name_group(number, id, state.schema.as_deref(), &note)?;
+        }
+        // Without the key, a crash of the log before the group is open again would take the grant.
+        let may_be_changing = state.hard.commit < last_index(&state);
+        if RestartVote::of(&state).is_some_and(|restart| !(has_grant(&restart) && may_be_changing))
+        {
             batch.remove_stable(number, RestartVote::KEY)?;
         }
         if !batch.is_empty() {
@@ -129,6 +155,7 @@ impl Log {
                 (&self.settings, &self.engine),
                 (id, number),
                 &self.new_group,
+                self.witness.as_ref(),
             )?),
         };
         open.insert(number, (id.clone(), Arc::clone(&records)));

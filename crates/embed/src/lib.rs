@@ -17,6 +17,7 @@ mod neighbours;
 mod open_group;
 mod program;
 mod records;
+mod witness;
 
 pub use builder::Builder;
 pub use error::Error;

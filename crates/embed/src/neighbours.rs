@@ -71,13 +71,19 @@ pub(crate) fn refuse_new_log(settings: &Settings) -> Result<(), Error> {
             continue;
         }
         // The old store may be this very directory, if the wrong name lies inside it.
-        let itself = || (settings.has_own_store && has_known_names(settings, dir)).then_some(dir);
-        let found = paths.iter().map(PathBuf::as_path).find(|path| may_hold_log(settings, path));
+        let itself = || {
+            (settings.has_own_store && has_known_names(settings, dir) && !is_no_log(settings, dir))
+                .then_some(dir)
+        };
+        let found = paths
+            .iter()
+            .map(PathBuf::as_path)
+            .find(|path| !is_no_log(settings, path) && may_hold_log(settings, path));
         if let Some(found) = found.or_else(itself) {
             return refused(format!(
                 "expected no other Raft log beside a new one, found {}. If that is this node's log, \
                  name it in `import_redb` or `import_from`: with an empty log the node could vote \
-                 twice. If it is not, add `beside_other_logs`",
+                 twice. If it is not, name it in `beside`, or add `beside_other_logs`",
                 found.display()
             ));
         }
@@ -90,6 +96,12 @@ fn is_accounted_for(settings: &Settings, path: &Path) -> bool {
     let name = path.file_name();
     settings.other_tables.as_deref().is_some_and(|own| own.file_name() == name)
         || name.is_some_and(|name| name.to_string_lossy().contains(IMPORTED))
+}
+
+/// Whether the program has said so, with any spelling of the path.
+fn is_no_log(settings: &Settings, path: &Path) -> bool {
+    let real = |path| settings.fs.canonicalize(path).ok();
+    settings.no_logs.iter().filter_map(|named| real(named)).any(|named| Some(named) == real(path))
 }
 
 fn size_of_file(settings: &Settings, path: &Path) -> Option<u64> {
@@ -123,7 +135,9 @@ fn may_hold_log(settings: &Settings, path: &Path) -> bool {
         let inside = || fs.list(path).unwrap_or_default();
         return is_database_file(settings, path)
             || has_known_names(settings, path)
-            || inside().iter().any(|file| is_database_file(settings, file));
+            || inside()
+                .iter()
+                .any(|file| !is_no_log(settings, file) && is_database_file(settings, file));
     }
     size_of_file(settings, path).is_some()
         && Files(&settings.fs).begins_with(path, REDB)

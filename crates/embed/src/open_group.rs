@@ -5,7 +5,8 @@ use std::path::Path;
 
 use crate::builder::Settings;
 use crate::keys::Key;
-use crate::records::Records;
+use crate::records::{Change, Records, has_grant};
+use crate::witness::{Witness, last_index};
 use crate::{Error, Types, Value};
 use raftlog_fastlog::format::GroupNo;
 use raftlog_fastlog::{Batch, FastLog};
@@ -29,6 +30,7 @@ pub(crate) fn open(
     (settings, engine): (&Settings, &FastLog),
     (id, number): (&GroupId, GroupNo),
     new_group: &LogState,
+    witness: Option<&Witness>,
 ) -> Result<Records, Error> {
     let stored = engine.state(number).unwrap_or_default();
     let state = RecordedLayout::for_adapter(&stored).unwrap_or_else(|| stored.clone());
@@ -64,7 +66,8 @@ pub(crate) fn open(
     is_opaque |= was_examined.is_none() && group.has_unread_row(&layout)?;
     group.state.note = GroupLayout::note_with_opaque(&group.state.note, is_opaque);
     let records = Records::new(group.layout()?, keys, committed);
-    group.prepare_restart(&records)?;
+    group.settle_crash(&records, witness.and_then(|witness| witness.confirms(number, &stored)))?;
+    group.prepare_restart(&records, witness)?;
     group.write_changes(id, &stored)?;
     Ok(records)
 }
@@ -234,23 +237,37 @@ impl<'l> Opening<'l> {
         Ok(false)
     }
 
-    /// Takes the vote for the start after a crash if there was one, and leaves one for the next.
-    fn prepare_restart(&mut self, records: &Records) -> Result<(), Error> {
-        let context = (self.settings, self.engine);
-        let next = records.restart_vote(context, &self.state)?;
-        // The key only says that there was a crash: an earlier release may have voted since.
-        let was_whole = RestartVote::of(&self.state).is_some_and(|left| left.is_log_whole);
-        let has_crashed = self.state.stable.remove(RestartVote::KEY).is_some();
-        let left = records.unelected(context, &self.state)?.filter(|_| has_crashed);
-        let left =
-            left.map(|left| RestartVote { is_log_whole: left.is_log_whole && was_whole, ..left });
-        let (key, value) = match (left.filter(|left| left.is_needed(&self.state)), next) {
-            (Some(left), _) => (records.key(Record::Vote).to_vec(), StableValue::bytes(&left.vote)),
-            (None, Some(next)) => (RestartVote::KEY.to_vec(), next.value()),
-            (None, None) => return Ok(()),
-        };
-        self.state.stable.insert(key, value);
+    /// Takes the grant from the vote, if a crash may have left less than the node had acted on.
+    /// `is_confirmed` is what the witness says.
+    fn settle_crash(&mut self, records: &Records, is_confirmed: Option<bool>) -> Result<(), Error> {
+        let has_crashed = self.state.stable.contains_key(RestartVote::KEY);
+        let unelected = records.unelected((self.settings, self.engine), &self.state)?;
+        let Some(mut unelected) = unelected.filter(|_| has_crashed) else { return Ok(()) };
+        let left = RestartVote::of(&self.state);
+        unelected.is_log_whole &= left.as_ref().is_some_and(|left| left.is_log_whole);
+        // An earlier release may have voted since.
+        let left = left.filter(|left| left.belongs_to(Some(&unelected.granted)));
+        let is_whole = left.and_then(|left| is_confirmed.or(has_grant(&left).then_some(true)));
+        if !is_whole.unwrap_or_else(|| !unelected.is_needed(&self.state)) {
+            let key = records.key(Record::Vote).to_vec();
+            self.state.stable.insert(key, StableValue::bytes(&unelected.vote));
+        }
         Ok(())
+    }
+
+    /// Leaves what the start after the next crash needs.
+    fn prepare_restart(
+        &mut self,
+        records: &Records,
+        witness: Option<&Witness>,
+    ) -> Result<(), Error> {
+        let state = &mut self.state;
+        state.note = RestartVote::note_with_run(&state.note, witness.map(|witness| witness.run));
+        // Any entry may be a change of members, and the witness knows nothing of this run yet.
+        *records.change() = last_index(state).map(|index| Change { index, is_joint: false });
+        // `write_changes` finds the changes in the state.
+        let unused = (&mut Batch::new(), self.number);
+        records.write_restart_vote((self.settings, self.engine), unused, state)
     }
 
     /// Nobody waits for this batch. The log keeps its order, so it is durable before anything that

@@ -4,20 +4,28 @@
 //! their numbers for the engine and the tool.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::builder::Settings;
 use crate::keys::Key;
 use crate::{Error, Value};
 use raftlog_fastlog::format::GroupNo;
-use raftlog_fastlog::policy::Durability;
-use raftlog_fastlog::{Batch, FastLog};
-use raftlog_model::{HardState, LogState, StableValue};
+use raftlog_fastlog::policy::{Ack, Durability};
+use raftlog_fastlog::{Batch, FastLog, Ticket};
+use raftlog_model::{HardState, LogIndex, LogState, StableValue};
 use raftlog_store_core::codec::ValueCodec;
 use raftlog_store_core::formats::embedded::{GroupLayout, Record, RestartVote};
 
 /// How a log was opened, and its engine.
 pub(crate) type Context<'l> = (&'l Settings, &'l FastLog);
+
+/// The newest entry that may change the members, until that change is over.
+#[derive(Clone, Copy)]
+pub(crate) struct Change {
+    pub(crate) index: LogIndex,
+    /// Whether a second entry has to follow.
+    pub(crate) is_joint: bool,
+}
 
 /// What all handles of a group share.
 pub(crate) struct Records {
@@ -28,6 +36,9 @@ pub(crate) struct Records {
     committed: Mutex<Option<Value>>,
     /// Whether the group's note is known to say that raftlog's codec does not read everything.
     is_marked: AtomicBool,
+    change: Mutex<Option<Change>>,
+    /// The newest write that has to reach each stage, oldest first.
+    awaited: Mutex<Vec<(Arc<Ticket>, Ack)>>,
 }
 
 fn codec_error(settings: &Settings, why: String) -> Error {
@@ -42,7 +53,8 @@ impl Records {
     ) -> Records {
         let is_marked =
             (layout.is_opaque() == Some(true) || layout.codec() == ValueCodec::Raw).into();
-        Records { layout, keys, committed: Mutex::new(committed), is_marked }
+        let (change, awaited) = Default::default();
+        Records { layout, keys, committed: Mutex::new(committed), is_marked, change, awaited }
     }
 
     /// The HardState for a vote that is stored as `bytes`. It names the node if raftlog reads that.
@@ -62,6 +74,14 @@ impl Records {
 
     pub(crate) fn committed(&self) -> MutexGuard<'_, Option<Value>> {
         self.committed.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn change(&self) -> MutexGuard<'_, Option<Change>> {
+        self.change.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn awaited(&self) -> MutexGuard<'_, Vec<(Arc<Ticket>, Ack)>> {
+        self.awaited.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The value in the key of a record.
@@ -145,14 +165,37 @@ impl Records {
         }))
     }
 
-    /// The vote for the start after a crash, if the one in `state` would let a leader resume with less
-    /// than it had.
-    pub(crate) fn restart_vote(
+    /// Whether a leader must be able to resume after any crash, and so syncs all that it acts on. While
+    /// the members change, it may be no voter any more, and yet the only node that can lead.
+    pub(crate) fn keeps_grant(&self, settings: &Settings) -> bool {
+        settings.syncs_commits || self.change().is_some()
+    }
+
+    /// Brings the vote for the start after a crash in line with the vote in `state`.
+    pub(crate) fn write_restart_vote(
         &self,
         context: Context<'_>,
-        state: &LogState,
-    ) -> Result<Option<RestartVote>, Error> {
-        let loses_nothing = |vote: &RestartVote| vote.is_log_whole && context.0.syncs_commits;
-        Ok(self.unelected(context, state)?.filter(|vote| !loses_nothing(vote)))
+        (batch, number): (&mut Batch, GroupNo),
+        state: &mut LogState,
+    ) -> Result<(), Error> {
+        let Some(mut restart) = self.unelected(context, state)? else {
+            state.stable.remove(RestartVote::KEY);
+            return Ok(batch.remove_stable(number, RestartVote::KEY)?);
+        };
+        if self.keeps_grant(context.0) {
+            restart.vote.clone_from(&restart.granted);
+            // The way back keeps this vote too, and cannot make the entry from its index in every codec.
+            let committed = self.committed().clone();
+            if let Some(value) = committed.filter(|it| Some(it.id.index) == state.hard.commit) {
+                self.write(context.0, (batch, number), state, (Record::Committed, &value))?;
+            }
+        }
+        state.stable.insert(RestartVote::KEY.to_vec(), restart.value());
+        Ok(batch.set_stable(number, RestartVote::KEY, &restart.value())?)
     }
+}
+
+/// Whether the node that stored `restart` syncs all that it acts on.
+pub(crate) fn has_grant(restart: &RestartVote) -> bool {
+    restart.belongs_to(Some(&restart.vote))
 }

@@ -103,6 +103,16 @@ impl<T: Types, K: Codec> Store<T, K> {
         }
     }
 
+    /// Submits a batch on which the node acts once it has reached `mark`.
+    async fn write(&self, batch: Batch, mark: Ack) -> Result<Ticket, Error> {
+        let ticket = self.submit(batch).await?;
+        if mark > Ack::Accepted {
+            ticket.reaching(mark).await?;
+        }
+        self.group.tell_witness()?;
+        Ok(ticket)
+    }
+
     /// The entries of `range` that the log has. If `is_limited`, only the first of them, if they are
     /// large.
     pub(crate) async fn entries(
@@ -148,8 +158,7 @@ impl<T: Types, K: Codec> Store<T, K> {
     pub(crate) async fn save_vote(&self, vote: &T::Vote) -> Result<(), Error> {
         let (group, mut batch) = (&self.group, Batch::new());
         group.save_vote(&mut batch, &self.storable(vote, vote_value::<T, K>)?)?;
-        let durable = self.submit(batch).await?.reaching(Ack::Durable);
-        Ok(durable.await?)
+        self.write(batch, Ack::Durable).await.map(drop)
     }
 
     pub(crate) fn committed(&self) -> Result<Option<T::LogId>, Error> {
@@ -157,20 +166,21 @@ impl<T: Types, K: Codec> Store<T, K> {
     }
 
     /// openraft applies the entries and answers their clients when this returns. So the index must
-    /// have left the process by then, but it needs no sync.
+    /// have left the process by then, but it rarely needs a sync.
     pub(crate) async fn save_committed(&self, committed: Option<T::LogId>) -> Result<(), Error> {
         let (group, mut batch) = (&self.group, Batch::new());
         let value = committed.as_ref().map(|id| self.storable(id, id_value::<T, K>)).transpose()?;
         let in_log = self.log_id_at(value.as_ref().map(|value| value.id.index)).await?;
         group.save_committed(&mut batch, value, in_log.is_some() && in_log == committed)?;
+        let mark =
+            if group.prepare_for_crash(&mut batch)? { Ack::Durable } else { group.commit_mark() };
         if !batch.is_empty() {
-            let stored = self.submit(batch).await?.reaching(group.commit_mark());
-            stored.await?;
+            self.write(batch, mark).await?;
         }
         Ok(())
     }
 
-    /// The entries can be read when this returns.
+    /// The entries can be read and sent when this returns.
     pub(crate) async fn append(
         &self,
         entries: impl IntoIterator<Item = T::Entry>,
@@ -192,19 +202,26 @@ impl<T: Types, K: Codec> Store<T, K> {
                         ))
                     },
                 )?;
+                if let Some(sets) = T::voter_sets(&entry) {
+                    group.note_change(id.index, sets > 1);
+                }
                 rows.push((id, row));
             }
         }
         group.append(&mut batch, rows)?;
+        let mark = match group.prepare_for_crash(&mut batch)? {
+            true => Ack::Durable,
+            false if T::APPENDS_BEFORE_SENDING => group.append_mark(),
+            false => Ack::Accepted,
+        };
         // An empty batch is submitted too, so that callbacks run in the order of the appends.
-        self.submit(batch).await
+        self.write(batch, mark).await
     }
 
     pub(crate) async fn truncate(&self, first: u64) -> Result<(), Error> {
         let mut batch = Batch::new();
         self.group.truncate(&mut batch, LogIndex(first));
-        let written = self.submit(batch).await?.reaching(Ack::Written);
-        Ok(written.await?)
+        self.write(batch, Ack::Written).await.map(drop)
     }
 
     pub(crate) async fn purge(&self, last: &T::LogId) -> Result<(), Error> {

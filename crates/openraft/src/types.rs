@@ -19,6 +19,8 @@ pub(crate) trait Types: 'static {
     const APPENDS_BEFORE_SENDING: bool;
 
     fn log_id_of(entry: &Self::Entry) -> Self::LogId;
+    /// How many sets of voters the entry has, if it changes the members.
+    fn voter_sets(entry: &Self::Entry) -> Option<usize>;
     fn plain(id: &Self::LogId) -> LogId;
     fn term_of(vote: &Self::Vote) -> Term;
     /// The vote as it was before a majority granted it. `None` if no node resumes as the leader with it.

@@ -7,6 +7,8 @@ use std::ops::{Range, RangeBounds};
 use std::path::PathBuf;
 
 use openraft10::entry::RaftEntry;
+#[allow(unused_imports, reason = "earlier alphas have `get_membership` there")]
+use openraft10::entry::RaftPayload;
 use openraft10::storage::{IOFlushed, LogState, RaftLogStorage, RaftLogStorageExt};
 use openraft10::type_config::alias::{LogIdOf, VoteOf};
 use openraft10::vote::{RaftLeaderId, RaftTerm, RaftVote};
@@ -39,7 +41,7 @@ fn term_in(leader: &impl Serialize) -> Term {
 /// Whether this release lets a node resume as the leader. From 0.10.2 on it holds an election, and a
 /// follower needs its granted vote to keep the leader's lease. That release also removed
 /// `RaftVote::to_owned_vote`, which is how it is told here.
-fn resumes_as_leader<V: RaftVote>(vote: &V) -> bool {
+fn resumes_as_leader<C: RaftTypeConfig>(vote: &VoteOf<C>) -> bool {
     #[allow(dead_code, reason = "only used where openraft lacks the method")]
     trait Removed {
         fn to_owned_vote(&self) {}
@@ -91,6 +93,10 @@ impl<C: RaftTypeConfig> Types for Release<C> {
         entry.log_id()
     }
 
+    fn voter_sets(entry: &C::Entry) -> Option<usize> {
+        entry.get_membership().map(|members| members.get_joint_config().len())
+    }
+
     fn plain(id: &LogIdOf<C>) -> LogId {
         LogId { index: LogIndex(id.index()), term: term_in(id.committed_leader_id()) }
     }
@@ -100,7 +106,7 @@ impl<C: RaftTypeConfig> Types for Release<C> {
     }
 
     fn unelected(vote: &VoteOf<C>) -> Option<VoteOf<C>> {
-        let may_resume = vote.is_committed() && resumes_as_leader(vote);
+        let may_resume = vote.is_committed() && resumes_as_leader::<C>(vote);
         may_resume.then(|| VoteOf::<C>::from_leader_id(vote.leader_id().clone(), false))
     }
 }

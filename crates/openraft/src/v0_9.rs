@@ -5,6 +5,7 @@ use std::marker::PhantomData;
 use std::ops::{Range, RangeBounds};
 use std::path::PathBuf;
 
+use openraft::entry::RaftPayload;
 use openraft::storage::{LogFlushed, LogState, RaftLogStorage, RaftLogStorageExt};
 use openraft::{
     LogId, OptionalSend, RaftLogId, RaftLogReader, RaftTypeConfig, StorageError, StorageIOError,
@@ -30,6 +31,10 @@ impl<C: RaftTypeConfig> Types for Release<C> {
 
     fn log_id_of(entry: &C::Entry) -> Self::LogId {
         entry.get_log_id().clone()
+    }
+
+    fn voter_sets(entry: &C::Entry) -> Option<usize> {
+        entry.get_membership().map(|members| members.get_joint_config().len())
     }
 
     fn plain(id: &Self::LogId) -> raftlog_model::LogId {
@@ -94,12 +99,11 @@ impl<C: RaftTypeConfig, K: Codec> RaftLogStorage<C> for LogStore<C, K> {
         I: IntoIterator<Item = C::Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        let ticket =
-            self.0.append(entries).await.map_err(|error| StorageIOError::write_logs(&error))?;
         // This release waits for the callback before it does anything else. Waiting here instead keeps
         // the callback on its thread, as the feature `singlethreaded` demands.
-        let confirmed = ticket.reaching(self.0.group.append_mark()).await;
-        callback.log_io_completed(confirmed.map_err(std::io::Error::other));
+        let appended = self.0.append(entries).await;
+        appended.map_err(|error| StorageIOError::write_logs(&error))?;
+        callback.log_io_completed(Ok(()));
         Ok(())
     }
 

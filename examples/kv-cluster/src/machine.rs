@@ -36,6 +36,9 @@ impl State {
     }
 }
 
+/// Makes the bytes of a snapshot durable.
+type Keep = dyn Fn(&[u8]) -> std::io::Result<()> + Send + Sync;
+
 /// The default keeps its snapshots in memory only.
 #[derive(Clone, Default)]
 pub struct Machine {
@@ -43,21 +46,27 @@ pub struct Machine {
     /// How many snapshots came from a leader since the start.
     pub installed: Arc<Mutex<u64>>,
     saved: Arc<Mutex<Option<State>>>,
-    file: Option<PathBuf>,
+    keep: Option<Arc<Keep>>,
 }
 
 impl Machine {
     pub fn open(file: PathBuf) -> Result<Machine> {
-        let saved: Option<State> = match fs::read(&file) {
-            Ok(bytes) => Some(postcard::from_bytes(&bytes)?),
+        let saved = match fs::read(&file) {
+            Ok(bytes) => Some(bytes),
             Err(error) if error.kind() == ErrorKind::NotFound => None,
             Err(error) => return Err(error.into()),
         };
+        Machine::restore(saved, Arc::new(move |bytes| replace(&file, bytes)))
+    }
+
+    /// Starts from the snapshot that `keep` got last.
+    pub fn restore(saved: Option<Vec<u8>>, keep: Arc<Keep>) -> Result<Machine> {
+        let saved: Option<State> = saved.as_deref().map(postcard::from_bytes).transpose()?;
         Ok(Machine {
             state: Arc::new(Mutex::new(saved.clone().unwrap_or_default())),
             installed: Arc::default(),
             saved: Arc::new(Mutex::new(saved)),
-            file: Some(file),
+            keep: Some(keep),
         })
     }
 
@@ -67,8 +76,8 @@ impl Machine {
         let mut saved = self.saved.lock().await;
         // A snapshot from the leader can overtake one that is being built.
         if saved.as_ref().is_none_or(|saved| saved.applied < state.applied) {
-            if let Some(file) = &self.file {
-                block_in_place(|| replace(file, snapshot.snapshot.get_ref()))?;
+            if let Some(keep) = &self.keep {
+                block_in_place(|| keep(snapshot.snapshot.get_ref()))?;
             }
             *saved = Some(state);
         }

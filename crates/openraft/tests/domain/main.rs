@@ -6,6 +6,7 @@
 
 #![allow(clippy::disallowed_methods)]
 
+mod crashes;
 mod ids;
 mod own_store;
 mod plain;

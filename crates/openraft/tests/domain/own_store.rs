@@ -16,10 +16,17 @@ use crate::story::{ALL, NAMES, Raft};
 
 type Program = v0_9::Program<crate::id_u64::Old, Postcard>;
 
-fn node_on(fs: &SimFs, state: Option<&str>) -> Node {
+pub fn node_on(fs: &SimFs, state: Option<&str>) -> Node {
     let keys = Keys { names: NAMES[0], are_options: false };
     let (fs, clock) = (Arc::new(fs.clone()), Arc::new(SimClock::new()));
-    Node { fs, clock: Some(clock), dir: "/".into(), keys, state: state.map(Into::into) }
+    Node {
+        fs,
+        clock: Some(clock),
+        dir: "/".into(),
+        keys,
+        state: state.map(Into::into),
+        mode: Default::default(),
+    }
 }
 
 fn old_store(node: &Node) -> Result<Box<dyn Log>, String> {

@@ -51,6 +51,12 @@ pub trait Log {
     fn read(&mut self, range: Range<u64>) -> (Contents, Option<Vec<u8>>);
 }
 
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Mode {
+    pub level: Option<raftlog_openraft::Durability>,
+    pub syncs_commits: bool,
+}
+
 /// Where a node keeps its logs.
 #[derive(Clone)]
 pub struct Node {
@@ -60,6 +66,7 @@ pub struct Node {
     pub keys: Keys,
     /// Where the old store goes, if the state machine is in it.
     pub state: Option<PathBuf>,
+    pub mode: Mode,
 }
 
 impl Node {
@@ -88,7 +95,11 @@ impl Node {
         if let Some(state) = &self.state {
             builder = builder.other_tables_to(state);
         }
+        if self.mode.syncs_commits {
+            builder = builder.sync_commit_index();
+        }
         builder.options(|options| {
+            options.level = self.mode.level;
             (options.segment_bytes, options.spares) = (Some(16 << 10), false);
             options.fill = raftlog_openraft::Fill::Never;
         })

@@ -31,6 +31,8 @@ pub struct Raft {
     log: BTreeMap<u64, At>,
     committed: Option<At>,
     purged: Option<At>,
+    /// The log may sync each commit index until it reaches this one.
+    syncs_until: Option<u64>,
 }
 
 impl Raft {
@@ -41,6 +43,7 @@ impl Raft {
             log: BTreeMap::new(),
             committed: None,
             purged: None,
+            syncs_until: None,
         }
     }
 
@@ -78,6 +81,7 @@ impl Raft {
             2..=4 => {
                 let Some(at) = self.pick(self.committed, self.last()) else { return Vec::new() };
                 self.committed = Some(at);
+                self.syncs_until.take_if(|until| *until <= at.index);
                 vec![Call::Commit(at)]
             }
             5 => {
@@ -96,6 +100,8 @@ impl Raft {
                     .map(|index| At { index, ..self.vote.0 })
                     .collect();
                 self.log.extend(new.iter().map(|at| (at.index, *at)));
+                let change = new.iter().map(|at| at.index).rfind(|index| index % 5 == 0);
+                self.syncs_until = self.syncs_until.max(change);
                 vec![Call::Append(new)]
             }
         }
@@ -103,11 +109,11 @@ impl Raft {
 
     /// Whether the node may have committed entries whose commit index a power cut has taken.
     fn may_have_committed_more(&self) -> bool {
-        self.vote.1 && self.last() != self.committed
+        self.vote.1 && self.last() != self.committed && self.syncs_until.is_none()
     }
 }
 
-/// Copies the files of a running log, which is what a kill leaves.
+/// Copies the files of a running log, of which nobody can tell that they are complete.
 fn copy_dir(from: &Path, to: &Path) {
     fs::create_dir(to).unwrap();
     for file in fs::read_dir(from).unwrap().map(Result::unwrap) {
@@ -230,6 +236,7 @@ impl Story<'_> {
         let mut ways = [0, 1, 2, 3, 4, 5];
         random.shuffle(&mut ways);
         for way in ways {
+            self.raft.syncs_until = self.raft.last().map(|last| last.index);
             for call in (0..random.u8(2..14)).flat_map(|_| self.raft.next()).collect::<Vec<_>>() {
                 self.plain.call(&call);
                 log.call(&call);
@@ -253,8 +260,14 @@ pub fn run(program: &dyn AnyProgram, name: &str) {
     for seed in (0..count).map(|number| first.wrapping_add(number)) {
         let (dir, mut random) = (tempfile::tempdir().unwrap(), Rng::with_seed(!seed));
         let keys = Keys { names: random.choice(NAMES).unwrap(), are_options: random.bool() };
-        let node =
-            Node { fs: Arc::new(OsFs), clock: None, dir: dir.path().to_owned(), keys, state: None };
+        let node = Node {
+            fs: Arc::new(OsFs),
+            clock: None,
+            dir: dir.path().to_owned(),
+            keys,
+            state: None,
+            mode: Default::default(),
+        };
         let expected = Arc::<Shared>::default();
         let plain = program.plain(Arc::clone(&expected));
         let mut story = Story { program, node, raft: Raft::new(seed), expected, plain };

@@ -23,6 +23,8 @@ pub enum Moment {
     AfterWrites,
     /// While writes are under way.
     AmidWrites,
+    /// While the leader hands the cluster to another node.
+    AmidHandover,
 }
 
 #[derive(Clone, Copy)]
@@ -49,7 +51,12 @@ impl Fault {
     fn all_with(loss: Loss) -> Vec<Fault> {
         let moments = [Moment::AfterWrites, Moment::AmidWrites];
         let of = |victims| moments.map(|moment| Fault { loss, victims, moment });
-        [Victims::Follower, Victims::Leader, Victims::All].into_iter().flat_map(of).collect()
+        let handover = Fault { loss, victims: Victims::Leader, moment: Moment::AmidHandover };
+        [Victims::Follower, Victims::Leader, Victims::All]
+            .into_iter()
+            .flat_map(of)
+            .chain([handover])
+            .collect()
     }
 
     /// The disk that a victim finds at its next start.
@@ -58,7 +65,7 @@ impl Fault {
             // What was not synced stays so, and a later power cut can still take it.
             (Loss::Kill, _) => return disk,
             // All that was not synced is lost, which is the worst case for the commit index.
-            (Loss::PowerCut, Moment::AfterWrites) => Profile::Drop,
+            (Loss::PowerCut, Moment::AfterWrites | Moment::AmidHandover) => Profile::Drop,
             // Any part of it is lost.
             (Loss::PowerCut, Moment::AmidWrites) => Profile::StrictPosix,
         };
@@ -84,6 +91,7 @@ impl fmt::Display for Fault {
         let moment = match self.moment {
             Moment::AfterWrites => "just after a write",
             Moment::AmidWrites => "amid writes",
+            Moment::AmidHandover => "amid a change of members",
         };
         write!(out, "{loss} of {victims} {moment}")
     }

@@ -9,10 +9,12 @@ mod check;
 mod clients;
 mod cluster;
 mod fault;
+mod handover;
 mod network;
 mod node;
 mod record;
 mod round;
+mod snapshot_file;
 mod v0_10;
 mod v0_10_machine;
 mod v0_9;
@@ -45,8 +47,8 @@ pub struct Options {
     /// Chooses the faults and the delays
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// How many faults there are; twelve rounds have every kind
-    #[arg(long, default_value_t = 12, value_parser = clap::value_parser!(u16).range(2..))]
+    /// How many faults there are; fourteen rounds have every kind
+    #[arg(long, default_value_t = 14, value_parser = clap::value_parser!(u16).range(2..))]
     rounds: u16,
     /// The openraft that the nodes run
     #[arg(long, default_value = "0.9")]
@@ -103,5 +105,11 @@ async fn play<N: Node>(faults: &[Fault], record: &Arc<Record>, dice: &mut Dice) 
     // A fault must not have harmed the keys of earlier rounds either.
     let read = clients::read_all(&cluster.network, record, faults.len(), dice);
     timeout(PATIENCE, read).await.context("the last reads get no answer")?;
+    let clients = clients::Clients::start(&cluster.network, record, faults.len(), dice);
+    let written = timeout(PATIENCE, clients.wait_for_writes(node::SNAPSHOT_EVERY)).await;
+    written.context("the cluster takes no writes at the end")?;
+    clients.stop().await;
+    let has_purged = cluster.network.nodes().iter().any(|(_, node)| node.has_purged());
+    ensure!(has_purged, "no node has purged its log, so the run shows too little");
     cluster.check_health().await
 }

@@ -1,6 +1,6 @@
 //! Carries messages between nodes, late and out of order, and lets nothing out of a dead node.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -35,13 +35,24 @@ impl Life {
 pub enum Traffic {
     /// An append that can tell the leader how much of its log a follower has.
     Replication,
+    /// An append with a configuration that has a single voter.
+    Handover,
     /// A vote, or an append that only confirms the leader.
     Other,
 }
 
 impl Traffic {
-    pub fn of_append(has_previous_id: bool, entries: usize) -> Traffic {
-        if has_previous_id || entries > 0 { Traffic::Replication } else { Traffic::Other }
+    /// `voters` are those of the last configuration among the entries.
+    pub fn of_append(
+        has_previous_id: bool,
+        entries: usize,
+        voters: Option<&[BTreeSet<u64>]>,
+    ) -> Traffic {
+        match voters {
+            Some([only]) if only.len() == 1 => Traffic::Handover,
+            _ if has_previous_id || entries > 0 => Traffic::Replication,
+            _ => Traffic::Other,
+        }
     }
 }
 
@@ -51,12 +62,19 @@ struct State<N> {
     nodes: BTreeMap<u64, (N, Life)>,
     dice: Dice,
     replication_resumes: Instant,
+    /// While handovers are lost: whether one was.
+    withheld: Option<bool>,
 }
 
 impl<N: Clone> Network<N> {
     pub fn new(seed: Seed) -> Network<N> {
         let (nodes, dice) = (BTreeMap::new(), Dice::new(seed));
-        Network(Mutex::new(State { nodes, dice, replication_resumes: Instant::now() }))
+        Network(Mutex::new(State {
+            nodes,
+            dice,
+            replication_resumes: Instant::now(),
+            withheld: None,
+        }))
     }
 
     fn state(&self) -> MutexGuard<'_, State<N>> {
@@ -81,6 +99,14 @@ impl<N: Clone> Network<N> {
     /// Holds replication back, so that a restarted leader has only its own disk to go by.
     pub fn stall_replication(&self, time: Duration) {
         self.state().replication_resumes = Instant::now() + time;
+    }
+
+    pub fn withhold_handover(&self, withholds: bool) {
+        self.state().withheld = withholds.then_some(false);
+    }
+
+    pub fn has_withheld(&self) -> bool {
+        self.state().withheld == Some(true)
     }
 
     /// Takes a request to node `id`, and brings the answer back.
@@ -123,6 +149,12 @@ impl<N: Clone + Send + 'static> Link<N> {
         T: Send + 'static,
         F: Future<Output = Result<T>> + Send,
     {
+        if traffic == Traffic::Handover
+            && let Some(withheld) = &mut self.network.state().withheld
+        {
+            *withheld = true;
+            return Err(io::ErrorKind::TimedOut.into());
+        }
         self.life.check().map_err(io::Error::other)?;
         let network = self.network.clone();
         // In a task of its own, a message arrives even if its sender has given up or died.

@@ -1,5 +1,6 @@
 //! What the run needs of a node, on either release of openraft.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use anyhow::Result;
@@ -15,14 +16,23 @@ pub const IDS: [u64; 3] = [1, 2, 3];
 pub const HEARTBEAT: u64 = 80;
 pub const ELECTION_MIN: u64 = 200;
 pub const ELECTION_MAX: u64 = 400;
+/// In entries. A node that misses a few writes may need a snapshot.
+pub const SNAPSHOT_EVERY: u64 = 16;
+pub const KEPT_ENTRIES: u64 = 1;
 pub const LOG: &str = "/log.fastlog";
 
 pub trait Node: Clone + Send + Sync + 'static {
-    /// Starts with an empty state machine, and replays the log on `disk`.
+    /// Starts from the snapshot on `disk`, and replays the log there.
     async fn start(id: u64, disk: SimFs, link: Link<Self>) -> Result<Self>;
     async fn initialize(&self) -> Result<()>;
     /// Whether the node takes itself for the leader. It may be wrong.
     fn leads(&self) -> bool;
+    /// The voters of its newest configuration: two sets while that is joint.
+    fn voters(&self) -> Vec<BTreeSet<u64>>;
+    /// The other nodes become learners.
+    async fn change_voters(&self, voters: BTreeSet<u64>) -> Result<()>;
+    fn allow_elections(&self, allows: bool);
+    fn has_purged(&self) -> bool;
     fn write(&self, key: usize, value: u64) -> impl Future<Output = Result<()>> + Send;
     /// A linearizable read. A key that was never written has the value 0.
     fn read(&self, key: usize) -> impl Future<Output = Result<u64>> + Send;

@@ -10,7 +10,7 @@ use tokio::time::sleep;
 use super::clients::{Clients, find_leader};
 use super::cluster::Cluster;
 use super::fault::{Fault, Moment, Victims};
-use super::node::{ELECTION_MAX, IDS, Node};
+use super::node::{ELECTION_MAX, IDS, Node, SNAPSHOT_EVERY};
 use super::record::Record;
 
 /// Long enough for a read on a busy machine, and no longer than an election.
@@ -24,13 +24,16 @@ pub async fn play<N: Node>(
     fault: Fault,
     dice: &mut Dice,
 ) -> Result<()> {
+    if fault.moment == Moment::AmidHandover {
+        return super::handover::play(cluster, record, key, fault, dice).await;
+    }
     let clients = Clients::start(&cluster.network, record, key, dice);
     clients.wait_for_writes(8 + dice.below(8)).await;
 
     // The pause lasts beyond the restart, since a new write would cover up a lost one.
     let pause = match fault.moment {
         Moment::AfterWrites => Some(clients.pause_writes().await),
-        Moment::AmidWrites => None,
+        Moment::AmidWrites | Moment::AmidHandover => None,
     };
     let leader = find_leader(&cluster.network, dice).await;
     let followers: Vec<u64> = IDS.into_iter().filter(|id| *id != leader).collect();
@@ -45,7 +48,7 @@ pub async fn play<N: Node>(
 
     // Sometimes the others go on alone. Else a leader is back before anybody has missed it.
     if pause.is_none() && victims.len() == 1 && dice.below(2) == 0 {
-        clients.wait_for_writes(4).await;
+        clients.wait_for_writes(SNAPSHOT_EVERY).await;
     } else {
         sleep(Duration::from_millis(dice.below(20))).await;
     }

@@ -4,19 +4,20 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use anyhow::Result;
+use openraft10::async_runtime::WatchReceiver;
 use openraft10::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft10::network::{Backoff, RPCOption, RaftNetworkFactory, RaftNetworkV2};
 use openraft10::raft::{AppendEntriesRequest, AppendEntriesResponse};
 use openraft10::raft::{SnapshotResponse, VoteRequest, VoteResponse};
 use openraft10::type_config::alias::{SnapshotOf, VoteOf};
-use openraft10::{Config, EmptyNode, Raft, ReadPolicy, SnapshotPolicy};
+use openraft10::{Config, EmptyNode, EntryPayload, Raft, ReadPolicy, SnapshotPolicy};
 use raftlog_openraft::Postcard;
 use raftlog_openraft::v0_10::LogStore;
 use raftlog_vfs::sim::SimFs;
 
 use super::network::{Link, Peer, RETRY, Traffic};
 use super::node::{self, Node};
-use super::v0_10_machine::{Machine, Put, Types};
+use super::v0_10_machine::{Machine, Put, State, Types};
 
 #[derive(Clone)]
 pub struct Member {
@@ -30,13 +31,14 @@ impl Node for Member {
             heartbeat_interval: node::HEARTBEAT,
             election_timeout_min: node::ELECTION_MIN,
             election_timeout_max: node::ELECTION_MAX,
-            snapshot_policy: SnapshotPolicy::Never,
+            snapshot_policy: SnapshotPolicy::LogsSinceLast(node::SNAPSHOT_EVERY),
+            max_in_snapshot_log_to_keep: node::KEPT_ENTRIES,
             ..Config::default()
         };
-        let (fs, clock) = node::disk_and_clock(disk);
+        let (fs, clock) = node::disk_and_clock(disk.clone());
         let builder = LogStore::<Types, Postcard>::builder(node::LOG).on(fs, clock);
         let log = builder.options(node::small_segments).open().await?;
-        let machine = Machine::default();
+        let machine = Machine::open(disk)?;
         let raft = Raft::new(id, Arc::new(config.validate()?), link, log, machine.clone()).await?;
         Ok(Member { raft, machine })
     }
@@ -47,6 +49,29 @@ impl Node for Member {
 
     fn leads(&self) -> bool {
         self.raft.is_leader()
+    }
+
+    fn voters(&self) -> Vec<BTreeSet<u64>> {
+        self.raft
+            .metrics()
+            .borrow_watched()
+            .membership_config
+            .membership()
+            .get_joint_config()
+            .clone()
+    }
+
+    async fn change_voters(&self, voters: BTreeSet<u64>) -> Result<()> {
+        self.raft.change_membership(voters, true).await?;
+        Ok(())
+    }
+
+    fn allow_elections(&self, allows: bool) {
+        self.raft.runtime_config().elect(allows);
+    }
+
+    fn has_purged(&self) -> bool {
+        self.raft.metrics().borrow_watched().purged.is_some()
     }
 
     async fn write(&self, key: usize, value: u64) -> Result<()> {
@@ -77,14 +102,19 @@ impl RaftNetworkFactory<Types> for Link<Member> {
 }
 
 impl RaftNetworkV2<Types> for Peer<Member> {
-    type SnapshotData = ();
+    type SnapshotData = State;
 
     async fn append_entries(
         &mut self,
         request: AppendEntriesRequest<Types>,
         _: RPCOption,
     ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
-        let traffic = Traffic::of_append(request.prev_log_id.is_some(), request.entries.len());
+        let voters = request.entries.iter().rev().find_map(|entry| match &entry.payload {
+            EntryPayload::Membership(members) => Some(members.get_joint_config().as_slice()),
+            _ => None,
+        });
+        let traffic =
+            Traffic::of_append(request.prev_log_id.is_some(), request.entries.len(), voters);
         let append = |peer: Member| async move { Ok(peer.raft.append_entries(request).await?) };
         Ok(self.link.send(self.id, traffic, append).await.map_err(|e| Unreachable::new(&e))?)
     }
@@ -100,12 +130,16 @@ impl RaftNetworkV2<Types> for Peer<Member> {
 
     async fn full_snapshot(
         &mut self,
-        _: VoteOf<Types>,
-        _: SnapshotOf<Types, ()>,
+        vote: VoteOf<Types>,
+        snapshot: SnapshotOf<Types, State>,
         _: impl Future<Output = ReplicationClosed> + Send + 'static,
         _: RPCOption,
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
-        unreachable!("no node takes a snapshot")
+        let install = move |peer: Member| async move {
+            Ok(peer.raft.install_full_snapshot(vote, snapshot).await?)
+        };
+        let sent = self.link.send(self.id, Traffic::Replication, install).await;
+        Ok(sent.map_err(|e| Unreachable::new(&e))?)
     }
 
     fn backoff(&self) -> Option<Backoff> {

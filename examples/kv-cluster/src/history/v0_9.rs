@@ -8,12 +8,13 @@ use openraft::error::{InstallSnapshotError, RPCError, RaftError, Unreachable};
 use openraft::network::{Backoff, RPCOption};
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, VoteRequest, VoteResponse};
 use openraft::raft::{InstallSnapshotRequest, InstallSnapshotResponse};
-use openraft::{BasicNode, Config, RaftNetwork, RaftNetworkFactory, SnapshotPolicy};
+use openraft::{BasicNode, Config, EntryPayload, RaftNetwork, RaftNetworkFactory, SnapshotPolicy};
 use raftlog_openraft::{LogStore, Postcard};
 use raftlog_vfs::sim::SimFs;
 
 use super::network::{Link, Peer, RETRY, Traffic};
 use super::node::{self, Node};
+use super::snapshot_file;
 use crate::machine::Machine;
 use crate::types::{Put, Raft, Types};
 
@@ -31,13 +32,16 @@ impl Node for Member {
             heartbeat_interval: node::HEARTBEAT,
             election_timeout_min: node::ELECTION_MIN,
             election_timeout_max: node::ELECTION_MAX,
-            snapshot_policy: SnapshotPolicy::Never,
+            snapshot_policy: SnapshotPolicy::LogsSinceLast(node::SNAPSHOT_EVERY),
+            max_in_snapshot_log_to_keep: node::KEPT_ENTRIES,
             ..Config::default()
         };
-        let (fs, clock) = node::disk_and_clock(disk);
+        let (fs, clock) = node::disk_and_clock(disk.clone());
         let builder = LogStore::<Types, Postcard>::builder(node::LOG).on(fs, clock);
         let log = builder.options(node::small_segments).open().await?;
-        let machine = Machine::default();
+        let saved = snapshot_file::load(&disk)?;
+        let machine =
+            Machine::restore(saved, Arc::new(move |bytes| snapshot_file::save(&disk, bytes)))?;
         let raft = Raft::new(id, Arc::new(config.validate()?), link, log, machine.clone()).await?;
         Ok(Member { raft, machine })
     }
@@ -48,6 +52,23 @@ impl Node for Member {
 
     fn leads(&self) -> bool {
         self.raft.metrics().borrow().state.is_leader()
+    }
+
+    fn voters(&self) -> Vec<BTreeSet<u64>> {
+        self.raft.metrics().borrow().membership_config.membership().get_joint_config().clone()
+    }
+
+    async fn change_voters(&self, voters: BTreeSet<u64>) -> Result<()> {
+        self.raft.change_membership(voters, true).await?;
+        Ok(())
+    }
+
+    fn allow_elections(&self, allows: bool) {
+        self.raft.runtime_config().elect(allows);
+    }
+
+    fn has_purged(&self) -> bool {
+        self.raft.metrics().borrow().purged.is_some()
     }
 
     async fn write(&self, key: usize, value: u64) -> Result<()> {
@@ -84,7 +105,12 @@ impl RaftNetwork<Types> for Peer<Member> {
         request: AppendEntriesRequest<Types>,
         _: RPCOption,
     ) -> Answer<AppendEntriesResponse<u64>> {
-        let traffic = Traffic::of_append(request.prev_log_id.is_some(), request.entries.len());
+        let voters = request.entries.iter().rev().find_map(|entry| match &entry.payload {
+            EntryPayload::Membership(members) => Some(members.get_joint_config().as_slice()),
+            _ => None,
+        });
+        let traffic =
+            Traffic::of_append(request.prev_log_id.is_some(), request.entries.len(), voters);
         let append = |peer: Member| async move { Ok(peer.raft.append_entries(request).await?) };
         Ok(self.link.send(self.id, traffic, append).await.map_err(|e| Unreachable::new(&e))?)
     }
@@ -96,10 +122,13 @@ impl RaftNetwork<Types> for Peer<Member> {
 
     async fn install_snapshot(
         &mut self,
-        _: InstallSnapshotRequest<Types>,
+        request: InstallSnapshotRequest<Types>,
         _: RPCOption,
     ) -> Answer<InstallSnapshotResponse<u64>, RaftError<u64, InstallSnapshotError>> {
-        unreachable!("no node takes a snapshot")
+        let install =
+            move |peer: Member| async move { Ok(peer.raft.install_snapshot(request).await?) };
+        let sent = self.link.send(self.id, Traffic::Replication, install).await;
+        Ok(sent.map_err(|e| Unreachable::new(&e))?)
     }
 
     fn backoff(&self) -> Backoff {

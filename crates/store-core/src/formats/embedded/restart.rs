@@ -3,13 +3,14 @@
 //! openraft lets a leader resume, and answer reads at its stored commit index. A power cut may have
 //! taken the newest one. So while a log is open, it also holds its vote as it was before a majority
 //! granted it. A node that starts with that vote has to win an election first. Closing the log
-//! removes the key.
+//! removes the key. While the node syncs all that it acts on, both votes in the key are the granted one.
 //!
 //! Earlier releases ignore the key: they vote again beside it, and copy it to redb. So it also names
 //! the vote that it was made from, and replaces no other.
 
+use crate::formats::redb::note::RedbNote;
 use crate::formats::redb::other_tables::RESTART_KEY;
-use raftlog_model::{IndexRange, LogState, StableValue};
+use raftlog_model::{IndexRange, LogState, SharedBytes, StableValue};
 
 /// The value of the key: one byte for `is_log_whole`, the length of `granted` in four bytes, and the
 /// two votes.
@@ -42,6 +43,20 @@ impl RestartVote {
     /// Whether it was made from `current`, the vote that the program would read now.
     pub fn belongs_to(&self, current: Option<&[u8]>) -> bool {
         !self.granted.is_empty() && current == Some(&self.granted)
+    }
+
+    /// The run of the program that a group's note names.
+    #[doc(hidden)]
+    pub fn run_in(note: &[u8]) -> Option<u64> {
+        RedbNote::read(note).run
+    }
+
+    /// Returns `note` with the answer to [`RestartVote::run_in`].
+    #[doc(hidden)]
+    pub fn note_with_run(note: &[u8], run: Option<u64>) -> SharedBytes {
+        let mut note = RedbNote::read(note);
+        note.run = run;
+        note.write()
     }
 
     /// The value for the key.

@@ -49,6 +49,9 @@ pub struct RedbNote {
     /// until an adapter has looked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub opaque: Option<bool>,
+    /// A random number for the run of the program that has the group open.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub run: Option<u64>,
     /// The first and the last index when the log left a file with other keys or tables.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub left_with: Option<(u64, u64)>,
@@ -102,7 +105,7 @@ impl RedbNote {
     pub fn after_writing(mut self, schema: &Schema, stable: &StableMap) -> RedbNote {
         // A redb file has no place for these facts.
         (self.other_tables, self.other_tables_file, self.tables_unknown) = (None, None, false);
-        (self.split_tables, self.split_was_empty) = (Vec::new(), false);
+        (self.split_tables, self.split_was_empty, self.run) = (Vec::new(), false, None);
         self = self.with_facts_of(RedbNote::default());
         if let Some(description) = self.described.take() {
             return RedbNote { described: Some(description.into_redb()), ..self };
