@@ -111,3 +111,23 @@ fn a_log_whose_vote_has_an_unknown_key_is_refused() {
     assert!([0, 3].contains(&code), "{out}{err}");
     assert!(matches!(block_on(Store::open(dir.join("again"))), Err(Error::Import { .. })));
 }
+
+#[test]
+fn a_new_node_starts_beside_the_stores_that_it_names_and_no_other() {
+    use raftlog_raft_rs::Switch;
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::create_dir(dir.path().join("cache")).unwrap();
+    let stores = ["sm.redb", "cache/../cache/sm.redb"].map(|name| dir.path().join(name));
+    let _open = stores.each_ref().map(|path| redb::Database::create(path).unwrap());
+    let start = |named: &[std::path::PathBuf]| {
+        let builder = raftlog_raft_rs::LogStore::builder(dir.path().join("log.fastlog"));
+        let builder = named.iter().fold(builder, |builder, path| builder.beside(path));
+        builder.import_from(dir.path().join("log.redb"), |_| {
+            raft::Result::Ok(raft::storage::MemStorage::new())
+        })
+    };
+    for named in [&stores[..1], &stores[1..]] {
+        assert!(matches!(start(named), Err(raftlog_raft_rs::Error::Import { .. })));
+    }
+    start(&stores).unwrap();
+}

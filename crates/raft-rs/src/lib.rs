@@ -7,9 +7,10 @@ mod write;
 
 use std::fmt;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use protobuf::Message;
-use raft::eraftpb::{Entry, HardState};
+use raft::eraftpb::{Entry, HardState, Snapshot};
 
 use raftlog_embed::{Adapter, Group, Program};
 pub use raftlog_embed::{Builder, Error, Groups};
@@ -24,10 +25,13 @@ pub use raftlog_store_core::formats::embedded::Record;
 pub use switch::{Switch, WritableStorage};
 pub use write::Persisting;
 
+type MakeSnapshot = dyn Fn(u64, u64) -> raft::Result<Snapshot> + Send + Sync;
+
 /// The log of one Raft group. Clones share the group; one of them may write at a time.
 #[derive(Clone)]
 pub struct LogStore {
     group: Group,
+    make_snapshot: Option<Arc<MakeSnapshot>>,
 }
 
 impl LogStore {
@@ -42,6 +46,17 @@ impl LogStore {
     /// Opens the log in the directory `path` with an import, with many groups, or with other options.
     pub fn builder(path: impl Into<PathBuf>) -> Builder<LogStore> {
         Builder::new(path)
+    }
+
+    /// Lets `make` answer `Storage::snapshot` for this handle and its clones, in place of the stored
+    /// snapshot. It gets the lowest index that the snapshot may have, and the node that needs it. While
+    /// it returns an older one or `SnapshotTemporarilyUnavailable`, raft-rs asks again later.
+    #[must_use]
+    pub fn with_snapshots(
+        self,
+        make: impl Fn(u64, u64) -> raft::Result<Snapshot> + Send + Sync + 'static,
+    ) -> LogStore {
+        LogStore { make_snapshot: Some(Arc::new(make)), ..self }
     }
 
     /// Makes everything that was written durable, at every level.
@@ -75,7 +90,7 @@ impl fmt::Debug for LogStore {
 
 impl From<Group> for LogStore {
     fn from(group: Group) -> LogStore {
-        LogStore { group }
+        LogStore { group, make_snapshot: None }
     }
 }
 

@@ -9,13 +9,16 @@ use raftlog_model::{Candidate, IndexRange, LogIndex, Term};
 use raftlog_store_core::formats::embedded::Record;
 
 fn failed(error: impl Into<Error>) -> raft::Error {
-    match error.into() {
-        Error::Log(raftlog_fastlog::Error::Gone { .. }) => StorageError::Compacted.into(),
-        error => StorageError::Other(Box::new(error)).into(),
-    }
+    StorageError::Other(Box::new(error.into())).into()
 }
 
 impl LogStore {
+    /// The error for a read from `low` on that has failed. Another thread may have compacted the log
+    /// meanwhile. Anything else must not pass for that, or a leader would hide damage behind a snapshot.
+    fn unreadable(&self, low: u64, error: raftlog_fastlog::Error) -> raft::Error {
+        if low <= self.base().0 { StorageError::Compacted.into() } else { failed(error) }
+    }
+
     fn decoded<M: Message + Default>(&self, what: &str, bytes: &[u8]) -> Result<M, Error> {
         decode(bytes)
             .map_err(|why| self.group.codec_error(&format!("{what} does not decode: {why}")))
@@ -102,7 +105,7 @@ impl Storage for LogStore {
         let (limit, mut size) = (max_size.into().unwrap_or(u64::MAX), 0);
         let mut entries: Vec<Entry> = Vec::new();
         for placed in stored {
-            let entry = placed.map_err(failed)?.entry;
+            let entry = placed.map_err(|error| self.unreadable(low, error))?.entry;
             let row = self.group.row(&entry).map_err(failed)?;
             size += row.len() as u64;
             // raft-rs wants at least one entry, however large it is.
@@ -111,11 +114,10 @@ impl Storage for LogStore {
             }
             entries.push(self.decoded("an entry", &row).map_err(failed)?);
         }
-        // Another thread may have compacted the log since the check above.
-        match entries.first() {
-            Some(first) if first.index != low => Err(StorageError::Compacted.into()),
-            _ => Ok(entries),
+        if low < high && entries.first().is_none_or(|first| first.index != low) {
+            return Err(self.unreadable(low, raftlog_fastlog::Error::Gone { index: LogIndex(low) }));
         }
+        Ok(entries)
     }
 
     fn term(&self, index: u64) -> raft::Result<u64> {
@@ -138,6 +140,11 @@ impl Storage for LogStore {
     }
 
     fn snapshot(&self, request_index: u64, to: u64) -> raft::Result<Snapshot> {
+        let lowest = request_index.max(self.base().0).max(1);
+        if let Some(make) = &self.make_snapshot {
+            let made = Some(make(lowest, to)?).filter(|made| made.get_metadata().index >= lowest);
+            return made.ok_or(StorageError::SnapshotTemporarilyUnavailable.into());
+        }
         // Such a program kept the data elsewhere. A follower would install an empty state.
         let record = self.group.record(Record::Snapshot).map_err(failed)?;
         if decode_known::<SnapshotMetadata>(&record.unwrap_or_default()).is_ok() {
@@ -150,7 +157,7 @@ impl Storage for LogStore {
             [&members.voters, &members.learners, &members.voters_outgoing, &members.learners_next];
         // A node ignores a snapshot that does not list it, so it has to wait for a newer one.
         let is_for_node = to == 0 || lists.iter().any(|list| list.contains(&to));
-        match metadata.index >= request_index.max(self.base().0).max(1) && is_for_node {
+        match metadata.index >= lowest && is_for_node {
             true => Ok(snapshot),
             false => Err(StorageError::SnapshotTemporarilyUnavailable.into()),
         }

@@ -1,5 +1,7 @@
 //! Writes what raft-rs hands out.
 
+use std::sync::Arc;
+
 use protobuf::Message;
 use raft::Ready;
 use raft::eraftpb::{ConfState, Entry, HardState, Snapshot};
@@ -12,16 +14,18 @@ use raftlog_store_core::codec::raft_hard_state;
 use raftlog_store_core::formats::embedded::Record;
 
 /// A `Ready` that the log has accepted. raft-rs can read it, but it may not be durable yet.
+///
+/// It is done only when all earlier ones of its group are, so they may be awaited in any order.
 #[must_use = "wait for it before you send the persisted messages of the Ready"]
-pub struct Persisting(Option<(Ticket, Ack)>);
+pub struct Persisting(Vec<(Arc<Ticket>, Ack)>);
 
 impl Persisting {
-    /// Waits until the `Ready` is durable. One that only moves the commit index needs no sync.
+    /// Waits until this `Ready` and all earlier ones are durable. A commit index needs no sync.
     ///
     /// # Errors
     /// If the write or the sync fails. The log must then be opened again.
     pub fn wait(self) -> Result<(), Error> {
-        Ok(self.0.map_or(Ok(()), |(ticket, mark)| ticket.wait_for(mark))?)
+        Ok(self.0.into_iter().try_for_each(|(ticket, mark)| ticket.wait_for(mark))?)
     }
 
     /// Like [`Persisting::wait`], for any async runtime.
@@ -29,8 +33,10 @@ impl Persisting {
     /// # Errors
     /// As [`Persisting::wait`].
     pub async fn done(self) -> Result<(), Error> {
-        let Some((ticket, mark)) = self.0 else { return Ok(()) };
-        Ok(ticket.reaching(mark).await?)
+        for (ticket, mark) in self.0 {
+            ticket.reaching(mark).await?;
+        }
+        Ok(())
     }
 }
 
@@ -81,7 +87,8 @@ impl LogStore {
             group.set_vote(&mut batch, hard, &self.encoded(new)?)?;
         }
         if batch.is_empty() {
-            return Ok(Persisting(None));
+            // Its messages may repeat what an earlier `Ready` has promised.
+            return Ok(Persisting(group.after_earlier(None)));
         }
         let marks = [
             (has_vote || snapshot.is_some()).then_some(Ack::Durable),
@@ -89,7 +96,8 @@ impl LogStore {
             new.map(|_| group.commit_mark()),
         ];
         let ticket = group.engine().submit(batch)?;
-        Ok(Persisting(marks.into_iter().flatten().max().map(|mark| (ticket, mark))))
+        let write = marks.into_iter().flatten().max().map(|mark| (ticket, mark));
+        Ok(Persisting(group.after_earlier(write)))
     }
 
     /// Appends entries, and waits until they are durable. Entries from the first new index on are
@@ -164,6 +172,44 @@ impl LogStore {
         self.group.free_space()
     }
 
+    /// Stores the snapshot that nodes get from now on, and keeps all entries. Does nothing if the log has
+    /// a newer one, or begins after it.
+    ///
+    /// # Errors
+    /// If the write or the sync fails.
+    pub fn save_snapshot(&self, snapshot: &Snapshot) -> Result<(), Error> {
+        let mut batch = Batch::new();
+        if snapshot.get_metadata().index >= self.newest_snapshot_index()? {
+            self.set_snapshot(&mut batch, snapshot)?;
+            self.group.engine().submit(batch)?.wait_for(Ack::Durable)?;
+        }
+        Ok(())
+    }
+
+    fn newest_snapshot_index(&self) -> Result<u64, Error> {
+        Ok(self.stored_snapshot()?.get_metadata().index.max(self.base().0))
+    }
+
+    /// Removes the entries before `first` and frees their space, as `MemStorageCore::compact` does. A
+    /// durable state machine or a snapshot must hold them. Nodes that need them get a snapshot from
+    /// [`LogStore::save_snapshot`] or [`LogStore::with_snapshots`].
+    ///
+    /// # Errors
+    /// If the log ends before `first - 1`, or the write or the sync fails.
+    pub fn compact_before(&self, first: u64) -> Result<(), Error> {
+        let (group, mut batch, last) =
+            (&self.group, Batch::new(), LogIndex(first.saturating_sub(1)));
+        if last.0 > self.base().0 {
+            // The engine refuses an index that it does not have.
+            let term = group.engine().term(group.number(), last).unwrap_or_default();
+            batch.compact(group.number(), log_id(last.0, term.0), AppliedAndSynced::through(last));
+            // raft-rs does not start with a commit index before its log.
+            group.set_commit(&mut batch, group.state().hard.commit.max(Some(last)))?;
+            group.engine().submit(batch)?.wait_for(Ack::Durable)?;
+        }
+        group.free_space()
+    }
+
     fn add_snapshot(&self, batch: &mut Batch, snapshot: &Snapshot) -> Result<(), Error> {
         let (group, metadata) = (&self.group, snapshot.get_metadata());
         let (id, state) = (log_id(metadata.index, metadata.term), group.state());
@@ -172,6 +218,11 @@ impl LogStore {
             let marker = SnapshotNote { index: id.index, term: id.term, id: None, note };
             batch.snapshot_marker(group.number(), &marker, AppliedAndSynced::through(id.index))?;
         }
+        self.set_snapshot(batch, snapshot)
+    }
+
+    fn set_snapshot(&self, batch: &mut Batch, snapshot: &Snapshot) -> Result<(), Error> {
+        let (group, metadata, state) = (&self.group, snapshot.get_metadata(), self.group.state());
         // A program that keeps only the metadata in redb finds it in that form again.
         let stored = group.layout().whole_record(&state, Record::Snapshot);
         let is_metadata = stored.is_some_and(|bytes| {
