@@ -4,12 +4,15 @@ use std::io::ErrorKind;
 use std::sync::Arc;
 
 use crate::Error;
+use crate::disk::Disk;
 use crate::events;
-use crate::format::SegmentNo;
+use crate::format::{FRAMES_OFFSET, SegmentNo};
 use crate::segment::Files;
 use crate::spare::Spares;
 use crate::syncs::Syncs;
 use crate::writer::{RotationSync, Writer, WriterOptions};
+use raftlog_model::IoError;
+use raftlog_vfs::OpenMode;
 
 /// How many spares a single purge leaves: one created in advance, and one more.
 const SPARES: u64 = 2;
@@ -26,6 +29,8 @@ pub(super) struct OldFiles {
     /// The oldest segment whose file may still exist. It is below the anchor's oldest segment if a
     /// purge could not remove a file.
     pub(super) oldest: SegmentNo,
+    /// The newest segment that [`OldFiles::trim`] has shortened.
+    trimmed: SegmentNo,
     /// How many segments each of the latest purges freed.
     freed: [u64; 8],
 }
@@ -38,17 +43,29 @@ impl OldFiles {
             syncs: Arc::clone(&writer.syncs),
             options: writer.options,
             oldest: writer.syncs.with_anchor(|anchor| anchor.current().oldest),
+            trimmed: SegmentNo(0),
             freed: [0; _],
         }
     }
 
-    /// Removes the segments before `kept`, which the anchor no longer lists, oldest first. Returns
-    /// their number. If a removal fails, the next purge retries it.
-    pub(super) fn remove_before(&mut self, kept: SegmentNo, recycles: bool) -> Result<u64, Error> {
-        let count = kept.0.saturating_sub(self.oldest.0);
-        if count == 0 {
-            return Ok(0);
+    /// Shortens full segments, given with the bytes of their frames, to these frames.
+    pub(super) fn trim(&mut self, full: &[(SegmentNo, u64)]) {
+        for (number, bytes) in full {
+            if *number > self.trimmed
+                && let Ok(file) =
+                    self.files.open(&self.files.segment_path(*number), OpenMode::ReadWrite)
+            {
+                file.trim(FRAMES_OFFSET + bytes);
+                self.trimmed = *number;
+            }
         }
+    }
+
+    /// Removes the segments before `kept`, which the anchor no longer lists, oldest first. If a removal
+    /// fails, the next purge retries it.
+    pub(super) fn remove_before(&mut self, kept: SegmentNo, disk: &Disk) -> Result<(), Error> {
+        let (count, recycles) = (kept.0.saturating_sub(self.oldest.0), !disk.is_tight());
+        self.options.segment_bytes = disk.segment_bytes;
         // A log that frees many files again and again will fill them again. New files would have to
         // be zero-filled, which doubles what is written.
         self.freed.rotate_right(1);
@@ -56,14 +73,14 @@ impl OldFiles {
         let mut sorted = self.freed;
         sorted.sort_unstable();
         let [.., steady, _largest] = sorted;
-        let can_spare = self.files.free_bytes().map(|free| free / 8 / self.options.segment_bytes);
-        let spares = (SPARES + steady.min(can_spare.unwrap_or(u64::MAX))).min(SPARES_MAX);
+        let can_spare = disk.free_bytes / 8 / disk.segment_bytes;
+        let spares = (SPARES + steady.min(can_spare)).min(SPARES_MAX);
         let mut unsynced_bytes = 0;
         while self.oldest < kept {
             let number = self.oldest;
             let is_wanted = recycles && self.is_worth_recycling(number);
             if !is_wanted || self.spares.recycle(number, spares).is_none() {
-                match self.files.remove(number) {
+                match self.remove(number, disk.is_nearly_full()) {
                     // `Spares::recycle` failed and has already removed it.
                     Err(error) if error.source.kind() == ErrorKind::NotFound => {}
                     removed => removed?,
@@ -81,7 +98,20 @@ impl OldFiles {
         self.files.sync_dir().map_err(|error| self.syncs.poison(error))?;
         self.spares.record_durable_names();
         events::purged(&self.files.dir, count, kept);
-        Ok(count)
+        Ok(())
+    }
+
+    /// With `at_once`, the space is free when this returns, even if a reader has the file open or the
+    /// file system frees files in the background. Such a reader fails as if the file had been reused.
+    fn remove(&self, number: SegmentNo, at_once: bool) -> Result<(), IoError> {
+        let path = self.files.segment_path(number);
+        let file = at_once.then(|| self.files.open(&path, OpenMode::ReadWrite).ok()).flatten();
+        self.files.remove(number)?;
+        // Another name may be somebody's backup.
+        if let Some(file) = file.filter(|file| file.file.has_no_name()) {
+            file.trim(0);
+        }
+        Ok(())
     }
 
     /// Whether a purged segment may become a spare: it must have about the usual size. Level -1

@@ -153,6 +153,10 @@ pub trait OpenDir: Send + Sync {
     fn sync(&self) -> io::Result<()>;
     /// Like [`Fs::free_bytes`].
     fn free_bytes(&self) -> io::Result<u64>;
+    /// The size of the file system; `None` if it does not tell.
+    fn disk_bytes(&self) -> Option<u64> {
+        None
+    }
 }
 
 /// An open file. There is no cursor: reads and writes take an explicit offset.
@@ -185,6 +189,11 @@ pub trait VfsFile: Send + Sync {
     /// reserved counts as taken. False if the system does not tell.
     #[doc(hidden)]
     fn lacks_blocks(&self) -> bool {
+        false
+    }
+    /// Whether the last name of the file was removed. False if the system does not tell.
+    #[doc(hidden)]
+    fn has_no_name(&self) -> bool {
         false
     }
     /// Hints that the system may start writeback of `len` bytes at `offset`, because they will not
@@ -443,6 +452,23 @@ pub trait Fs: Vfs {
     fn move_up(&self, _path: &Path) -> io::Result<()> {
         Err(io::ErrorKind::Unsupported.into())
     }
+    /// Opens or creates the memo of the directory `dir`. `None` if the system has no place for one.
+    #[doc(hidden)]
+    fn memo(&self, _dir: &Path) -> Option<Box<dyn Memo>> {
+        None
+    }
+}
+
+/// Numbers in the machine's memory. They outlive a process, but not a reboot, and whatever happens to
+/// a disk leaves them alone. They may be gone at any time, but never have an older value.
+#[doc(hidden)]
+pub trait Memo: Send + Sync {
+    /// What `slot` was last given, or zeros.
+    fn read(&self, slot: u64) -> [u64; 4];
+    /// Replaces a slot. Never waits for a disk.
+    fn write(&self, slot: u64, numbers: [u64; 4]) -> io::Result<()>;
+    /// Gives the memory back.
+    fn remove(&self) -> io::Result<()>;
 }
 
 /// The parent directory of `path`; `.` for a bare file name.

@@ -1,0 +1,74 @@
+//! Finds room for an append that does not fit: the log first gives back what it can, and then purges.
+
+use std::sync::Arc;
+
+use super::Core;
+use crate::Error;
+use crate::batch::Batch;
+use crate::space::Proof;
+use crate::state::State;
+use crate::threads::current;
+
+/// The disk is measured before a batch of this size. The reserve covers a smaller one if another
+/// program has filled the disk since the last measurement.
+const LARGE_BATCH_BYTES: usize = 120 << 10;
+
+impl Core {
+    #[inline(always)]
+    pub(super) fn measure_before(&self, batch: &Batch) {
+        if batch.payload.bytes().len() >= LARGE_BATCH_BYTES {
+            self.follow_free_space();
+        }
+    }
+
+    /// Takes away the room that other programs have used.
+    pub(super) fn follow_free_space(&self) {
+        if let Some(free) = self.files.measure_free_bytes() {
+            let room = &mut self.state().room;
+            room.bytes = room.bytes.min(free);
+        }
+    }
+
+    /// Makes room for `bytes`. Other threads may take it before the caller does.
+    ///
+    /// # Errors
+    /// `Io` if the disk is full; `Poisoned`, `Closed`.
+    #[cold]
+    pub(super) fn find_room(self: &Arc<Self>, bytes: u64) -> Result<(), Error> {
+        // A callback of a purge cannot wait for that purge.
+        if self.state().purger == Some(current().id()) {
+            return self.make_room(bytes, Proof::Allocation);
+        }
+        let has_room = |state: &State| state.room.bytes >= bytes;
+        let Some(turn) = self.wait_for_purge_unless(has_room) else { return Ok(()) };
+        if self.make_room(bytes, Proof::Report).is_ok() && has_room(&self.state()) {
+            return Ok(());
+        }
+        let purged = self.purge_for(&turn, bytes).map(drop);
+        let found = match purged {
+            Err(error) if error.is_full() && self.state().room.is_full => Err(error),
+            // A purge that fails for another reason is counted. An append fails only for lack of room.
+            Err(_) => self.make_room(bytes, Proof::Allocation),
+            Ok(()) => Ok(()),
+        };
+        self.state().refuses_appends = found.is_err();
+        found
+    }
+
+    /// Lets the writer make the reserve whole and look for `bytes` more. The state then has the room.
+    pub(super) fn make_room(&self, bytes: u64, proof: Proof) -> Result<(), Error> {
+        let (mut state, mut guard) = self.wait_for_writer();
+        let mut made = self.check_open(&state);
+        if let (Ok(()), Some(writer)) = (&made, &mut guard.writer) {
+            let (needs, promised) = (state.needs(), state.promised_bytes());
+            drop(state);
+            let room = writer.make_room(needs, bytes + promised, proof);
+            let measured = room.as_ref().map_or_else(|_| writer.measure_room(needs), |room| *room);
+            made = room.map(drop);
+            state = self.state();
+            state.record_room(measured);
+        }
+        self.return_writer(state, guard);
+        made
+    }
+}
