@@ -4,10 +4,9 @@
 use std::error::Error;
 use std::io;
 use std::path::PathBuf;
-use std::sync::Arc;
 
 use openraft::storage::RaftLogStorage;
-use openraft::{OptionalSend, Raft, RaftNetworkFactory, RaftTypeConfig};
+use openraft::{OptionalSend, RaftTypeConfig};
 use raftlog_openraft::Json;
 #[cfg(feature = "v0_10")]
 use raftlog_openraft::v0_10::{LogStore, Switch};
@@ -30,26 +29,16 @@ pub fn there_and_back<C: RaftTypeConfig, S: RaftLogStorage<C>>(
 #[allow(deprecated)]
 pub async fn start<C: RaftTypeConfig>(
     id: C::NodeId,
-    network: impl RaftNetworkFactory<C>,
+    network: impl openraft::RaftNetworkFactory<C>,
     store: impl openraft::storage::RaftStorage<C>,
-) -> Result<Raft<C>, Box<dyn Error>> {
+) -> Result<openraft::Raft<C>, Box<dyn Error>> {
     let log = LogStore::<C, Json>::builder("log.fastlog").open().await?;
     let (_, machine) = raftlog_openraft::Adaptor::new(store);
-    Ok(Raft::new(id, Arc::default(), network, log, machine).await?)
+    Ok(openraft::Raft::new(id, Default::default(), network, log, machine).await?)
 }
 
 #[cfg(feature = "v0_10")]
-pub async fn start<C, N, M>(
-    id: C::NodeId,
-    network: N,
-    machine: M,
-) -> Result<Raft<C, M>, Box<dyn Error>>
-where
-    C: RaftTypeConfig,
-    N: RaftNetworkFactory<C>,
-    N::Network: openraft::network::NetSnapshot<C, SnapshotData = M::SnapshotData>,
-    M: openraft::storage::RaftStateMachine<C>,
-{
-    let log = LogStore::<C, Json>::builder("log.fastlog").open().await?;
-    Ok(Raft::new(id, Arc::default(), network, log, machine).await?)
+pub async fn start<C: RaftTypeConfig>() -> Result<impl RaftLogStorage<C>, Box<dyn Error>> {
+    // This is all that `Raft::new` asks of a log. Its other bounds differ from alpha to alpha.
+    Ok(LogStore::<C, Json>::builder("log.fastlog").open().await?)
 }

@@ -69,7 +69,8 @@ impl PageBuffer {
         const EARLIER_MAX: usize = 64;
         self.earlier.push_back(std::mem::take(&mut self.bytes));
         let is_full = self.earlier.len() > EARLIER_MAX;
-        let oldest = self.earlier.pop_front_if(|bytes| is_full || Arc::strong_count(bytes) == 1);
+        let is_unused = self.earlier.front().is_some_and(|bytes| Arc::strong_count(bytes) == 1);
+        let oldest = if is_full || is_unused { self.earlier.pop_front() } else { None };
         oldest.and_then(Arc::into_inner).unwrap_or_default()
     }
 
