@@ -94,6 +94,14 @@ impl<C: RaftTypeConfig> Types for Release<C> {
     }
 
     fn voter_sets(entry: &C::Entry) -> Option<usize> {
+        // From 0.10.2 on the members may be of any type. No leader resumes there, so any answer will do.
+        #[allow(dead_code, reason = "only used where openraft lacks the method")]
+        trait AnyMembers {
+            fn get_joint_config(&self) -> &[()] {
+                &[]
+            }
+        }
+        impl<M> AnyMembers for M {}
         entry.get_membership().map(|members| members.get_joint_config().len())
     }
 
