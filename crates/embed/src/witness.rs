@@ -47,7 +47,11 @@ impl Witness {
     pub(crate) fn confirms(&self, group: GroupNo, state: &LogState) -> Option<bool> {
         let [run, noted @ ..] = self.memo.read(group.0.into());
         let has_all = progress(state).into_iter().zip(noted).all(|(found, noted)| found >= noted);
-        (RestartVote::run_in(&state.note) == Some(run)).then_some(has_all)
+        if RestartVote::run_in(&state.note) == Some(run) {
+            return Some(has_all);
+        }
+        // Another run proves nothing, unless it got further: then this log is an older copy.
+        (progress(state) < noted).then_some(false)
     }
 
     pub(crate) fn dismiss(&self) {

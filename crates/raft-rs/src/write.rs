@@ -165,8 +165,13 @@ impl LogStore {
     /// If the entry at that index has another term, or the write or the sync fails.
     pub fn compact(&self, snapshot: &Snapshot) -> Result<(), Error> {
         let mut batch = Batch::new();
-        if snapshot.get_metadata().index >= self.base().0 {
-            self.add_snapshot(&mut batch, snapshot)?;
+        let index = snapshot.get_metadata().index;
+        if index >= self.base().0 {
+            self.add_marker(&mut batch, snapshot)?;
+            // `save_snapshot` may have stored a newer one, on which a later compaction relies.
+            if index >= self.newest_snapshot_index()? {
+                self.set_snapshot(&mut batch, snapshot)?;
+            }
             self.group.engine().submit(batch)?.wait_for(Ack::Durable)?;
         }
         self.group.free_space()
@@ -191,7 +196,8 @@ impl LogStore {
     }
 
     /// Removes the entries before `first` and frees their space, as `MemStorageCore::compact` does. A
-    /// durable state machine or a snapshot must hold them. Nodes that need them get a snapshot from
+    /// durable state machine or a snapshot must hold them, so they count as committed: call this on the
+    /// thread that stores each `Ready`, and never beyond the applied index. Nodes that need them get a snapshot from
     /// [`LogStore::save_snapshot`] or [`LogStore::with_snapshots`].
     ///
     /// # Errors
@@ -204,13 +210,20 @@ impl LogStore {
             let term = group.engine().term(group.number(), last).unwrap_or_default();
             batch.compact(group.number(), log_id(last.0, term.0), AppliedAndSynced::through(last));
             // raft-rs does not start with a commit index before its log.
-            group.set_commit(&mut batch, group.state().hard.commit.max(Some(last)))?;
+            if group.state().hard.commit < Some(last) {
+                group.set_commit(&mut batch, Some(last))?;
+            }
             group.engine().submit(batch)?.wait_for(Ack::Durable)?;
         }
         group.free_space()
     }
 
     fn add_snapshot(&self, batch: &mut Batch, snapshot: &Snapshot) -> Result<(), Error> {
+        self.add_marker(batch, snapshot)?;
+        self.set_snapshot(batch, snapshot)
+    }
+
+    fn add_marker(&self, batch: &mut Batch, snapshot: &Snapshot) -> Result<(), Error> {
         let (group, metadata) = (&self.group, snapshot.get_metadata());
         let (id, state) = (log_id(metadata.index, metadata.term), group.state());
         if state.compacted.is_none_or(|known| known.index < id.index) {
@@ -218,7 +231,7 @@ impl LogStore {
             let marker = SnapshotNote { index: id.index, term: id.term, id: None, note };
             batch.snapshot_marker(group.number(), &marker, AppliedAndSynced::through(id.index))?;
         }
-        self.set_snapshot(batch, snapshot)
+        Ok(())
     }
 
     fn set_snapshot(&self, batch: &mut Batch, snapshot: &Snapshot) -> Result<(), Error> {

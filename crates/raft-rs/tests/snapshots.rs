@@ -84,6 +84,18 @@ fn a_slow_follower_gets_the_entries_behind_the_snapshot() {
 }
 
 #[test]
+fn a_compaction_keeps_a_newer_snapshot_and_leaves_no_commit_index_behind() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = filled(LogStore::open(dir.path().join("log")).unwrap());
+    store.save_snapshot(&snapshot(18)).unwrap();
+    store.compact(&snapshot(15)).unwrap();
+    assert_eq!(sent_to(&store, 9, 0), Some((18, None)));
+    store.append(&[Entry { index: 21, term: 1, ..Entry::default() }]).unwrap();
+    store.compact_before(22).unwrap();
+    assert_eq!(store.initial_state().unwrap().hard_state.commit, 21);
+}
+
+#[test]
 fn a_log_goes_to_redb_and_returns_wherever_its_snapshot_is() {
     for saved in [None, Some(5), Some(10), Some(18)] {
         let (dir, fs): (_, Arc<dyn Fs>) = (tempfile::tempdir().unwrap(), Arc::new(OsFs));

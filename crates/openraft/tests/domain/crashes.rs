@@ -121,6 +121,22 @@ fn a_copy_that_is_put_back_without_a_reboot_does_not_resume() {
 }
 
 #[test]
+fn a_copy_from_a_time_when_all_was_synced_does_not_resume_either() {
+    for program in programs() {
+        let (fs, log) = leader(&*program, Mode::default());
+        drop(log);
+        drop(open(&*program, &fs, Mode::default()));
+        let copy = after_kill(&fs);
+        let mut log = open(&*program, &fs, Mode::default());
+        for call in [Call::Commit(at(3)), Call::Append(vec![at(4)]), Call::Commit(at(4))] {
+            log.call(&call);
+        }
+        let mut restored = open(&*program, &without_reboot(copy, &fs), Mode::default());
+        assert_ne!(restored.read(ALL).0.vote, log.read(ALL).0.vote);
+    }
+}
+
+#[test]
 fn a_log_that_lost_power_in_another_machine_does_not_resume() {
     for program in programs() {
         let (first, _killed) = leader(&*program, Mode::default());
