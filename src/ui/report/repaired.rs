@@ -6,6 +6,7 @@ use serde::Serialize;
 use crate::model::remedy::{Advice, Remedy};
 use crate::model::{Code, Findings, GroupId};
 use crate::repair::{Account, GroupRepair, Repair, Wholeness};
+use crate::store::Format;
 use crate::ui::remedy::last_sentence;
 use crate::ui::report::table::detail;
 use crate::ui::report::{Paint, findings, words};
@@ -60,8 +61,7 @@ pub(crate) fn text_with_advice(
     let run = words::index_span(repair.first_index, repair.last_index);
     let saved = words::entries_with_payload(repair.entries, repair.payload_bytes);
     line("entries", &format!("{run}   {saved}"));
-    let format =
-        crate::store::Format::ALL.into_iter().find(|format| format.as_str() == repair.format);
+    let format = Format::ALL.into_iter().find(|format| format.as_str() == repair.format);
     let orphans = match format.is_some_and(|format| format.puts_files_aside()) {
         true => "recovered from files that the server had put aside",
         false => "recovered from orphaned pages",
@@ -209,6 +209,7 @@ fn next_step(repair: &Repair, advice: &Advice) -> String {
     if !repair.lost_names().is_empty() {
         return do_not_start(advice);
     }
+    let is_any_of = |formats: [Format; 2]| formats.iter().any(|it| it.as_str() == repair.format);
     let (remedy, advice) = (&advice.remedy, last_sentence(advice));
     match remedy {
         Remedy::Rejoin(_) if !repair.rejoin => {
@@ -220,11 +221,11 @@ fn next_step(repair: &Repair, advice: &Advice) -> String {
         Remedy::StartOnSnapshot(..) => {
             format!("no server can use this log, and this node is the only voter. {advice}")
         }
-        Remedy::Rejoin(_) if repair.format == crate::store::Format::Redb.as_str() => format!(
+        Remedy::Rejoin(_) if repair.format == Format::Redb.as_str() => format!(
             "no server can use this log: it lacks entries that it counts as its own, so `verify` finds R101, R105 \
              or R107 in it. {advice}. Use the new log only to read entries from it"
         ),
-        Remedy::Rejoin(_) if repair.format == crate::store::Format::FastLog.as_str() => format!(
+        Remedy::Rejoin(_) if is_any_of([Format::FastLog, Format::Dqlite]) => format!(
             "no server can use this log without a snapshot of the missing entries, because a leader \
              sends only later ones. {advice}"
         ),

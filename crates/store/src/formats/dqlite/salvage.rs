@@ -3,14 +3,19 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::api::{Entries, Format, StoreError, StoreFile, io_error, leftover_fault};
+use crate::api::{
+    Entries, Format, StoreError, StoreFile, fault_with_message, io_error, leftover_fault, place_of,
+};
+use crate::formats::dqlite::directory::Directory;
 use crate::formats::dqlite::entries::{Flipped, by_segment, entries, mended_bytes};
-use crate::formats::dqlite::format::{Checksum, METADATA_FILES, Metadata, SegmentName, VERSION};
-use crate::formats::dqlite::layout::Spot;
+use crate::formats::dqlite::format::{
+    Checksum, METADATA_BYTES, METADATA_FILES, Metadata, SegmentName, VERSION,
+};
+use crate::formats::dqlite::layout::{Layout, Spot};
 use crate::formats::dqlite::read::DqliteStore;
 use crate::salvage::{Salvage, Salvaged, StateOrigin};
 use crate::target::{PartialTarget, Sealed, Target};
-use raftlog_model::{Code, Fault, GroupId, IndexRange, LogIndex, LogState, Place};
+use raftlog_model::{Code, Fault, GroupId, IndexRange, LogIndex, LogState, Place, Severity};
 use raftlog_vfs::{FileKind, Fs, OpenMode, VfsFile, have_same_bytes};
 
 /// The server pads an open segment to whole blocks.
@@ -29,7 +34,11 @@ pub struct DqliteSalvage {
 impl DqliteSalvage {
     pub fn new(store: DqliteStore) -> DqliteSalvage {
         let DqliteStore { dir, layout, diagnosis, fs, .. } = &store;
-        let spots = layout.usable(dir.covered());
+        let mut spots = layout.usable(dir.covered());
+        let lacks_beginning = spots.is_empty() && dir.covered() == 0;
+        if lacks_beginning {
+            spots = first_sound_run(layout);
+        }
         let reached = LogIndex(spots.last().map_or(dir.covered(), |spot| spot.last));
         let mut salvaged = Salvaged {
             missing: Vec::from_iter(
@@ -40,6 +49,7 @@ impl DqliteSalvage {
         };
         // The name of a segment shows its entries, even if none of them can be read.
         let named = dir.closed.iter().filter_map(|it| it.range()).map(IndexRange::first).min();
+        let named = if lacks_beginning { Some(LogIndex(1)) } else { named };
         let before = spots.first().and_then(|spot| LogIndex(spot.first).previous());
         salvaged.missing.splice(..0, named.zip(before).and_then(|(a, b)| IndexRange::new(a, b)));
         let flipped = |spot: &Spot| {
@@ -74,6 +84,7 @@ impl DqliteSalvage {
         {
             left_out.push(leftover_fault(other, 0, "a directory, which is not copied"));
         }
+        renewed.extend(cut_metadata(dir));
         let mut metadata = dir.metadata;
         if !renewed.is_empty() {
             metadata = Some(dir.best_metadata());
@@ -87,6 +98,26 @@ impl DqliteSalvage {
         }
         DqliteSalvage { store, spots, metadata, salvaged, mended, renewed, left_out }
     }
+}
+
+/// No server starts on these entries alone, but they can still be read. Only a closed segment proves
+/// its indexes.
+fn first_sound_run(layout: &Layout) -> Vec<Spot> {
+    let first = layout.spots.iter().find(|spot| spot.batch().checksum != Checksum::Wrong);
+    let first = first.filter(|spot| spot.segment.range().is_some());
+    first.map_or(Vec::new(), |spot| layout.usable(spot.first.saturating_sub(1)))
+}
+
+/// The server silently deletes a metadata file that is too short, although it may be the newer one.
+fn cut_metadata(dir: &Directory) -> Option<Fault> {
+    let is_cut = |file: &&StoreFile| {
+        file.size_bytes < METADATA_BYTES as u64
+            && METADATA_FILES.iter().any(|name| file.path.ends_with(name))
+    };
+    let file = dir.files.iter().find(is_cut).filter(|_| dir.metadata.is_some())?;
+    let found = "this file with term and vote is too short, and may have been the newer of the two";
+    let fault = fault_with_message(Code::IMPOSSIBLE_STATE, found).at(place_of(&file.path));
+    Some(fault.as_severity(Severity::Warning))
 }
 
 /// Whether every batch of the segment in `file` is among `spots`.

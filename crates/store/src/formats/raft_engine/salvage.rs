@@ -23,7 +23,9 @@ use crate::salvage::{
     CorrectedView, DROPPED_MAX, Salvage, Salvaged, StateOrigin, add_run, indexes_not_kept,
 };
 use raftlog_model::bytes::crc32_wrong_byte;
-use raftlog_model::{Code, Fault, GroupId, IndexRange, LogIndex, LogState, Place, Severity};
+use raftlog_model::{
+    Code, Fault, FaultKind, GroupId, IndexRange, LogIndex, LogState, Place, Severity,
+};
 use raftlog_vfs::{Fs, Held};
 
 /// Largest batch for which header correction is attempted. Without a limit, the search for the
@@ -110,6 +112,15 @@ impl RaftEngineSalvage {
                 salvaged.state = salvaged.state.max(StateOrigin::Unproven);
             }
         }
+        // A power cut leaves a wrong checksum, and so does damage to an acknowledged batch.
+        let files = RaftEngineStore::log_files(mended.view(), dir)?.0;
+        for fault in dropped.iter().filter(|it| it.code == Code::TORN_WRITE) {
+            let is_in_doubt = is_at_wrong_checksum(fault, &files)?;
+            for (kept, salvaged) in groups.values_mut().filter(|_| is_in_doubt) {
+                salvaged.open_end = Some(kept.map(IndexRange::last));
+                salvaged.state = salvaged.state.max(StateOrigin::CommitBefore);
+            }
+        }
         // Nothing says what a missing file held.
         let lacks_files = dropped
             .iter()
@@ -140,6 +151,20 @@ impl RaftEngineSalvage {
         let mended = mended.places().to_vec();
         Ok(RaftEngineSalvage { store, groups, mended, dropped, may_lack_groups, _lock: lock })
     }
+}
+
+/// Whether `fault` is about a batch that has its full length, and a wrong checksum.
+fn is_at_wrong_checksum(fault: &Fault, files: &[LogFile]) -> Result<bool, StoreError> {
+    let Some(place) = &fault.place else { return Ok(false) };
+    let Some(file) = files.iter().find(|it| *it.source.path == *place.file) else {
+        return Ok(false);
+    };
+    let Ok(header) = file.header else { return Ok(false) };
+    Ok(match Batches::new(file, header, place.offset_bytes).step()? {
+        Step::Batch(batch) => batch.block.is_err(),
+        Step::Broken(kind) => matches!(kind, FaultKind::Checksum { .. }),
+        Step::End => false,
+    })
 }
 
 /// Selects which of a region's entries to keep, and lists what is missing. `losses` is the number

@@ -87,11 +87,10 @@ impl RaftFastlogSalvage {
         let mut salvaged = find_missing(&mut store, &lost)?;
         // A power cut leaves zeros, and so does a lost block with acknowledged entries and votes.
         if has_zeroed_end {
-            salvaged.open_end.get_or_insert(store.entries.bounds().map(IndexRange::last));
-            salvaged.state = salvaged.state.max(StateOrigin::CommitBefore);
+            doubt_end(&mut salvaged, &store);
         }
         if let Some(fault) = torn {
-            salvaged.open_end.get_or_insert(store.entries.bounds().map(IndexRange::last));
+            doubt_end(&mut salvaged, &store);
             salvaged.add_dropped(fault);
         }
         for range in &lost {
@@ -115,7 +114,7 @@ impl RaftFastlogSalvage {
             // This damage could not be replaced with no-op records, so entries after the last
             // readable one may be lost.
             if fault.code == Code::DAMAGE {
-                salvaged.open_end.get_or_insert(store.entries.bounds().map(IndexRange::last));
+                doubt_end(&mut salvaged, &store);
             }
             salvaged.add_dropped(fault.clone());
         }
@@ -402,6 +401,15 @@ fn find_missing(store: &mut RaftFastlogStore, lost: &[Range<u64>]) -> Result<Sal
         false => StateOrigin::Lost,
     };
     Ok(salvaged)
+}
+
+/// Notes that the end of the file may be missing. Votes are appended to it as entries are.
+fn doubt_end(salvaged: &mut Salvaged, store: &RaftFastlogStore) {
+    let last = store.entries.bounds().map(IndexRange::last);
+    salvaged.open_end.get_or_insert(last);
+    let lacks_term = last.is_some() && !store.replay.stable.contains_key(KEYS[0]);
+    let state = if lacks_term { StateOrigin::Lost } else { StateOrigin::CommitBefore };
+    salvaged.state = salvaged.state.max(state);
 }
 
 impl Salvage for RaftFastlogSalvage {

@@ -133,7 +133,7 @@ impl Questions for Etcd {
     }
 
     fn remedy(&self, plight: &Plight<'_>) -> Option<Remedy> {
-        let Recognised { format, path, .. } = plight.description;
+        let Recognised { format, path, store, .. } = plight.description;
         match (plight.need, &plight.general) {
             (_, Remedy::MoveAway(obstacle, paths)) => moving_away(*obstacle, paths),
             (Need::Found | Need::NewLog(_), Remedy::Rejoin(_)) => Some(add_member_again()),
@@ -142,7 +142,12 @@ impl Questions for Etcd {
             }
             _ if *format != Format::EtcdWal => None,
             (Need::StateIsAhead(fs), Remedy::Rejoin(rejoin)) => {
-                let by_words = || new_member(rejoin.is_only_voter == Some(true));
+                let has_store =
+                    snap_dir(fs, store).is_some_and(|snap| fs.metadata(&snap.join("db")).is_ok());
+                let by_words = || match has_store {
+                    true => new_member(rejoin.is_only_voter == Some(true)),
+                    false => add_member_again(),
+                };
                 Some(from_store(fs, path).flatten().unwrap_or_else(by_words))
             }
             (Need::Entries, general) => {

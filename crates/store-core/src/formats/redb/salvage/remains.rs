@@ -55,6 +55,7 @@ impl Remains {
         let mut mended: Vec<Place> = slots.into_iter().map(|at| pages.place(at, 1)).collect();
         let (mut tables, mut format) = (Vec::new(), RedbFormat::default());
         if let Some(newest) = commits.first() {
+            pages.geometry = proven_geometry(&mut pages, newest)?;
             mended.extend(correct::correct_pages(&mut pages, newest)?);
             let (listed, faults) = read_tables(&pages, newest.user)?;
             tables = if faults.is_empty() { listed } else { Vec::new() };
@@ -72,6 +73,22 @@ impl Remains {
             && self.mended.is_empty()
             && first_damage(&self.pages, newest)?.is_none())
     }
+}
+
+/// No checksum covers the geometry in the header. But the checksums of the `newest` commit match only
+/// with the right one, so an unusual geometry has to prove itself against the usual ones.
+fn proven_geometry(pages: &mut Pages, newest: &Slot) -> Result<Geometry, StoreError> {
+    let (recorded, usual) = (pages.geometry, [Geometry::OF_REDB_3, Geometry::OF_REDB_2]);
+    if usual.contains(&Geometry { full_regions: 0, trailing_pages: 0, ..recorded }) {
+        return Ok(recorded);
+    }
+    for geometry in [recorded].into_iter().chain(usual) {
+        pages.geometry = geometry;
+        if read_tables(pages, newest.user)?.1.is_empty() {
+            return Ok(geometry);
+        }
+    }
+    Ok(recorded)
 }
 
 /// Whether the newest commit may be lost because its slot is damaged. If redb closed the file
