@@ -41,10 +41,14 @@ fn take_back(program: &str) -> Vec<ProcedureStep> {
     let secret = format!(
         r#"{program} kv get {copy} -format=json -field=data "${{SECRET:?}}" | {program} kv put {cluster} "${{SECRET:?}}" -"#
     );
+    // If the secret has a field of that name, `-field=data` gives only this field.
+    let secret = format!(
+        r#"(t=$({program} kv get {copy} -format=table "${{SECRET:?}}") || exit 1; case $(printf %s "$t" | grep -c '^data ') in 0) ;; *) echo 'it has a field called data: copy it by hand' >&2; exit 1;; esac) && {secret}"#
+    );
     steps(&[
         (
             "to take single keys back, set SECRET to the path of one, and enable its mount if that is gone. A secret with a \
-             field that is called data must be copied by hand. This overwrites its present value",
+             field that is called data is refused, and must be copied by hand. This overwrites its present value",
             &secret,
         ),
         (
