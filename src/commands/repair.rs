@@ -25,7 +25,9 @@ use crate::ui::quote::{group_flag, new_path, quoted_path, redb_flags};
 use crate::ui::remedy::{self, NO_LOG_LEFT, backup_step};
 use crate::ui::replacement::{is_at_server_log_path, replacement_commands, steps_to_move_back};
 use crate::ui::report::repaired::Outcome;
+use crate::ui::report::table::detail;
 use crate::ui::report::{Exit, Sources, repaired, words};
+use crate::ui::rescue;
 use crate::ui::session::{Answer, Session};
 use crate::ui::step::Step;
 use crate::vfs::parent_of;
@@ -73,6 +75,7 @@ fn repair(session: &Session, arguments: &Arguments, answer: &mut Answer<Outcome>
             if let Some(steps) = steps_without_log(&advice) {
                 failure.hints = steps;
             }
+            failure.hints.splice(..0, rescue::steps(session, Some(&advice)));
             failure.advice = Some(advice);
         }
         failure
@@ -85,8 +88,15 @@ fn repair(session: &Session, arguments: &Arguments, answer: &mut Answer<Outcome>
     let restore = advice.as_ref().and_then(steps_without_log).map(commands);
     (answer.findings, answer.advice) = (findings, advice);
     let (from, to) = (path.to_string_lossy(), arguments.out.to_string_lossy());
+    // After a swap, `verify` has the advice for the files beside the log.
+    let beside = rescue::costly_advice(&answer.findings).filter(|_| !repair.is_needed());
+    let rewinds = rescue::steps(session, answer.advice.as_ref().or(beside));
     let outcome = (&repair, &account, answer.advice.as_ref());
     answer.text = repaired::text_with_advice(&from, &to, outcome, &answer.findings, session.out);
+    if let Some((verdict, rest)) = answer.text.split_once('\n').filter(|_| !rewinds.is_empty()) {
+        answer.text = format!("{verdict}\n{}{rest}", detail("first", rescue::POINTER));
+    }
+    answer.next.steps(rewinds);
     answer.text.push_str(&uncopied_files_line(session, description, snapshots.as_ref()));
     answer.is_plan = dry_run;
     answer.exit = if account.is_settled() {
@@ -259,7 +269,12 @@ fn next_steps(
     };
     if *needs_new_log {
         // The node has to rejoin its cluster with an empty directory, so suggest a backup first.
-        return vec![Step { say: None, ..backup_step(&arguments.source) }];
+        let mut next = vec![Step { say: None, ..backup_step(&arguments.source) }];
+        if !redb_flags(&repair.told).is_empty() {
+            let say = "raftlog needs these flags to find the log in the new store".to_owned();
+            next.push(Step { say: Some(say), ..verify(&arguments.out) });
+        }
+        return next;
     }
     let fs = session.fs.as_ref();
     let is_in_place = is_at_server_log_path(fs, description, &arguments.out);
@@ -279,18 +294,20 @@ fn next_steps(
         advice.as_ref().map(|it| &it.remedy),
         Some(Remedy::StartAfterLeader { has_other_voters: true })
     );
+    let what = if repair.misses_entries() { "the missing entries" } else { "the vote" };
+    let giving_up = Step::say(format!("to continue without {what}, stop the server and run:"));
     if !(request.should_be_replaced(repair) || starts_after_leader)
         || description.store.file_name().is_none()
     {
         let mut next = vec![verify(&arguments.out)];
         if request.is_last_resort(repair) {
-            let what = if repair.misses_entries() { "the missing entries" } else { "the vote" };
-            next.push(Step::say(format!("to continue without {what}, stop the server and run:")));
-            next.push(replace());
+            next.extend([giving_up, replace()]);
         }
         return next;
     }
-    let mut next = vec![replace()];
+    let gives_up = advice.as_ref().is_some_and(|it| it.remedy == Remedy::RestoreOrContinue);
+    let mut next = Vec::from_iter(gives_up.then_some(giving_up));
+    next.push(replace());
     if let Some(snapshots) = snapshots {
         let dir = parent_of(snapshots.dir());
         next.extend(repair.set_aside.iter().map(|name| {

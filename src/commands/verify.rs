@@ -18,13 +18,14 @@ use crate::ui::flags::*;
 use crate::ui::opening::{is_stream, source_found};
 use crate::ui::pipe::is_piped;
 use crate::ui::quote::{group_flag, new_path, quoted_path};
-use crate::ui::remedy;
 use crate::ui::report::findings::explain_commands;
 use crate::ui::report::metrics::{self, Sample};
 use crate::ui::report::start::{self, BackupNote, VerdictWithStart, VerdictsWithStart};
+use crate::ui::report::table::detail;
 use crate::ui::report::{Exit, Length, Source, SourceFile, Sources, StoreVerdict, words};
 use crate::ui::session::{Answer, Session, exit_for_severity};
 use crate::ui::step::Step;
+use crate::ui::{remedy, rescue};
 use crate::verify::{Problem, Report, Request, Start};
 use crate::vfs::Clock;
 
@@ -164,7 +165,13 @@ fn report(
         // Only suggest `compact` for a sound store.
         compact = compact.or(judged.compact.clone().filter(|_| judged.findings.is_sound()));
         let lines = judged.start.as_ref().map(|it| start::text(it, is_verbose, session.out));
-        let lines = lines.or(judged.backup.as_ref().map(BackupNote::text)).unwrap_or_default();
+        let mut lines = lines.or(judged.backup.as_ref().map(BackupNote::text)).unwrap_or_default();
+        let advice = match &judged.start {
+            Some(start) => start.advice.as_ref(),
+            None => rescue::costly_advice(&judged.findings),
+        };
+        let mut next = rescue::steps(session, advice.filter(|_| judged.failure.is_none()));
+        lines.extend(next.first().map(|_| detail("first", rescue::POINTER)));
         let mut of_path = metrics::of_verdict(
             &judged.verdict,
             &judged.findings,
@@ -181,7 +188,7 @@ fn report(
             }
             let text = judged.verdict.text_with(&lines, &judged.findings, length, session.out);
             answer.text.push_str(&text);
-            let next = next_steps(&session.context(path), &judged);
+            next.extend(next_steps(&session.context(path), &judged));
             steps.extend((!next.is_empty()).then(|| (judged.findings.worst(), next)));
         } else {
             answer.text.push_str(&lines);

@@ -14,6 +14,7 @@ pub(crate) mod reach;
 pub(crate) mod remedy;
 pub(crate) mod replacement;
 pub mod report;
+pub(crate) mod rescue;
 pub(crate) mod session;
 pub(crate) mod step;
 mod wal_dir;

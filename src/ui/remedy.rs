@@ -350,7 +350,7 @@ fn loss_name(loss: Loss) -> &'static str {
 }
 
 /// `path` under a name to which a suffix can be added: `.` has none.
-fn beside(path: &Path) -> PathBuf {
+pub fn beside(path: &Path) -> PathBuf {
     match path.file_name() {
         Some(_) => path.to_owned(),
         None => path.canonicalize().unwrap_or_else(|_| path.to_owned()),
@@ -524,7 +524,8 @@ fn restoring(lost: LostFile, otherwise: WithoutBackup) -> (&'static str, String)
              --mark-compacted): the store has everything that was applied, up to {applied}"
         ),
         WithoutBackup::Nothing => {
-            ". This is the only member, so no other node has the data".to_owned()
+            ". This is the only member, so no other node has the data. An older backup loses every later write, \
+             unless `raftlog rewind --base` joins it with this log".to_owned()
         }
         _ => ", or remove the member from the cluster and let it join again".to_owned(),
     };

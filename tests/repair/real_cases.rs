@@ -398,7 +398,7 @@ fn entries_after_damage_are_reported_with_the_command_that_shows_them() {
     assert!(report.contains("27 … 76   50 entries after the damage"), "{report}");
     assert!(report.contains("this node is the only voter") && !report.contains("peer"), "{report}");
     let command = ["inspect", text(&source), "--entries", "--index", "27..76"];
-    let suggested = format!("next: raftlog {} --payload auto\n", command.join(" "));
+    let suggested = format!(" raftlog {} --payload auto\n", command.join(" "));
     assert!(report.contains(&suggested), "{report}");
     let (_, shown, _) = result_of(&raftlog(command));
     assert!(shown.contains("\n     27  ") && shown.contains("\n     76  "), "{shown}");
@@ -428,7 +428,7 @@ fn verify_and_repair_say_which_entries_follow_a_lost_sector() {
     assert!(report.contains("1 … 26   26 entries") && report.contains("27 … 76"), "{report}");
     assert!(report.contains("29 … 76   48 entries after the damage"), "{report}");
     let command = ["inspect", text(&source), "--entries", "--index", "29..76"];
-    let suggested = format!("next: raftlog {} --payload auto\n", command.join(" "));
+    let suggested = format!(" raftlog {} --payload auto\n", command.join(" "));
     assert!(report.contains(&suggested), "{report}");
     let (_, shown, _) = result_of(&raftlog(command));
     assert!(shown.contains("\n     29  ") && shown.contains("\n     76  "), "{shown}");

@@ -4,6 +4,7 @@ mod dkron;
 mod drilled_servers;
 mod etcd_pasts;
 mod files_beside;
+mod only_voters;
 mod other_servers;
 mod repair_harm;
 mod undo;

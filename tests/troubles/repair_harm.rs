@@ -22,7 +22,7 @@ impl Case {
         fs::write(self.dir.join(file), bytes).unwrap();
     }
 
-    fn zero(&self, file: &str, at: usize, len: usize) {
+    pub(super) fn zero(&self, file: &str, at: usize, len: usize) {
         self.edit(file, |bytes| bytes.iter_mut().skip(at).take(len).for_each(|it| *it = 0));
     }
 
@@ -191,4 +191,50 @@ fn a_file_of_which_nothing_can_be_read_forbids_a_start() {
     let case = Case::at("redb/redb-schema");
     case.zero("protobuf-etcd.redb", 4096, 4096);
     case.partial("protobuf-etcd.redb", "rejoin");
+}
+
+#[test]
+fn wrong_region_sizes_in_a_header_cost_no_entry() {
+    let report = Case::of("repair-doubts").json("repair geometry.redb --out new");
+    assert!(
+        report["exit_code"] == 3 && report["result"]["entries"].as_u64() >= Some(514),
+        "{report}"
+    );
+}
+
+#[test]
+fn a_vote_may_be_lost_with_the_end_of_its_file() {
+    let case = Case::of("repair-doubts");
+    for (source, state) in
+        [("cut.db", "lost"), ("cut-metadata", "commit-before"), ("last-batch", "commit-before")]
+    {
+        let report = case.json(&format!("repair {source} --out {source}.new"));
+        assert_eq!(
+            json!([report["exit_code"], report["result"]["state"]]),
+            json!([4, state]),
+            "{report}"
+        );
+        assert_ne!(report["remedy"]["name"], "start-after-leader");
+    }
+}
+
+#[test]
+fn the_entries_after_a_lost_first_one_are_kept() {
+    let result = Case::of("repair-doubts").partial("first-entry", "refill");
+    assert_eq!(json!([result["holes"], result["entries"]]), json!([hole(1, 1), 35]));
+}
+
+#[test]
+fn a_result_that_needs_flags_comes_with_them() {
+    let case = Case::of("repair-doubts");
+    let report = case.json("repair no-meta.redb --out new");
+    let verify = report["next"][1]["command"].as_str().unwrap();
+    let verified: Value =
+        serde_json::from_slice(&case.shell(&format!("{verify} --json")).stdout).unwrap();
+    assert_eq!(verified["result"]["stores"][0]["entries"], 201);
+}
+
+#[test]
+fn no_member_is_made_from_a_store_that_is_not_there() {
+    Case::of("repair-doubts").partial("no-store", "add-member-again");
 }

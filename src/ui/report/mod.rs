@@ -23,7 +23,7 @@ pub mod simulation;
 pub(crate) mod start;
 pub mod stream;
 mod style;
-mod table;
+pub(crate) mod table;
 mod verdict;
 pub mod words;
 

@@ -29,7 +29,9 @@ use crate::store::redb::described::SCHEMA_NAME;
 use crate::store::salvage::{Salvage, StateOrigin};
 use crate::store::snapshots::Proven;
 use crate::store::target::{Sealed, Target};
-use crate::store::{Format, Level, OpenStore, RedbSchema, Snapshots, StoreError, unwatched};
+use crate::store::{
+    Format, HeadPiece, Level, OpenStore, RedbSchema, Snapshots, StoreError, unwatched,
+};
 use crate::vfs::{Clock, Fs};
 
 pub use account::{Account, LostKey};
@@ -414,43 +416,44 @@ impl Job<'_> {
             snapshots.findings.iter().filter(|it| it.is_error()).cloned().collect();
         let mut account = Account::of(self.salvage);
         let options = OpenOptions { redb: self.redb.clone(), ..OpenOptions::default() };
-        let opened = match OpenStore::open(self.fs, self.clock, source, &options, &mut unwatched) {
-            Ok(opened) => opened,
-            Err(error) if matches!(error.other(), Some(StoreError::Io(_))) => {
-                return Err(Error::Store(error.into()));
-            }
-            Err(error) => {
-                // The source is too damaged to be opened as usual, but the saved entries may name the
-                // members.
-                if needs_other_voters {
-                    repair.voters = self.saved_voter_count(snapshots)?;
+        let mut opened =
+            match OpenStore::open(self.fs, self.clock, source, &options, &mut unwatched) {
+                Ok(opened) => opened,
+                Err(error) if matches!(error.other(), Some(StoreError::Io(_))) => {
+                    return Err(Error::Store(error.into()));
                 }
-                return Ok(Seen {
-                    beside,
-                    in_source: error.finding().map(as_found).into_iter().collect(),
-                    account,
-                });
-            }
-        };
+                Err(error) => {
+                    // The source is too damaged to be opened as usual, but the saved entries may name the
+                    // members.
+                    if needs_other_voters {
+                        repair.voters = self.saved_voter_count(snapshots)?;
+                    }
+                    return Ok(Seen {
+                        beside,
+                        in_source: error.finding().map(as_found).into_iter().collect(),
+                        account,
+                    });
+                }
+            };
         let covered_to = |group: &GroupId| self.covered_to(group, snapshots);
         account.add_unsaved(opened.store.as_ref(), self.salvage, &covered_to, repair);
         // A new member from etcd's store has all that the store has applied.
         let in_store = opened.store.applied().filter(|_| self.salvage.outrun().is_some());
-        let (holes, mut readable) = (&repair.holes, Vec::<IndexRange>::new());
-        let mut add_readable = |_: &GroupId, head: &EntryHead| {
-            let next = holes.partition_point(|hole| hole.last() < head.index);
-            if !holes.get(next).is_some_and(|hole| hole.contains(head.index))
-                || Some(head.index) <= in_store
+        let (holes, mut readable) = (repair.holes.clone(), Vec::new());
+        let add = |readable: &mut Vec<IndexRange>, index: LogIndex| {
+            let next = holes.partition_point(|hole| hole.last() < index);
+            if !holes.get(next).is_some_and(|hole| hole.contains(index)) || Some(index) <= in_store
             {
                 return;
             }
             let is_full = readable.len() == HOLES_MAX;
-            match readable.last_mut().filter(|last| last.last().next() == Some(head.index)) {
-                Some(last) => *last = IndexRange::new(last.first(), head.index).unwrap_or(*last),
+            match readable.last_mut().filter(|last| last.last().next() == Some(index)) {
+                Some(last) => *last = IndexRange::new(last.first(), index).unwrap_or(*last),
                 None if is_full => {}
-                None => readable.push(IndexRange::single(head.index)),
+                None => readable.push(IndexRange::single(index)),
             }
         };
+        let mut add_readable = |_: &GroupId, head: &EntryHead| add(&mut readable, head.index);
         let has_one_log = opened.store.groups().is_ok_and(|groups| groups.len() == 1);
         // Do not search a raft-fastlog for the missing entries. That format has no checksums, so
         // the entries that could be read from it may be damaged.
@@ -516,6 +519,19 @@ impl Job<'_> {
             return Ok(Seen { beside, in_source, account });
         }
         let voters = Cluster::of_nodes([&node], &GroupId::Unnamed).voter_count();
+        // The usual reader may begin at a snapshot, although the files have earlier entries.
+        if let Some(reach) = opened.store.reach_back().filter(|_| can_find_missing) {
+            readable.clear();
+            let pieces = opened.store.head_runs(&GroupId::Unnamed, IndexRange::ALL);
+            for piece in pieces.into_iter().flatten().flatten() {
+                let run = match piece {
+                    HeadPiece::Run(run) => run.range,
+                    HeadPiece::One(one) => IndexRange::single(one.head.index),
+                };
+                let first = run.first().0.max(reach.doubtful_to.saturating_add(1));
+                (first..=run.last().0).for_each(|index| add(&mut readable, LogIndex(index)));
+            }
+        }
         repair.left_in_source = readable;
         repair.voters = match voters {
             Some(voters) => Some(voters as u64),

@@ -10,6 +10,7 @@ mod outcome;
 mod own_layout;
 mod plan;
 mod procedures;
+mod rescue;
 mod saved;
 mod skip;
 mod states;
@@ -33,6 +34,8 @@ use plan::Plan;
 use supply::Supply;
 
 pub use outcome::{Error, LeftOut, Refusal, Rewound};
+#[doc(hidden)]
+pub use rescue::Rescue;
 pub use warnings::{Warning, WarningKind};
 
 /// Where the log changes.

@@ -25,6 +25,8 @@ pub(super) struct Plan<'p> {
     pub has_chunks: bool,
     /// The deletions that have not ended before the cut.
     pub deletions: Vec<Deletion>,
+    /// Whether the cut lies at a hole or at the end of the log, and so undoes nothing by choice.
+    keeps_what_it_can: bool,
 }
 
 impl<'p> Plan<'p> {
@@ -98,16 +100,19 @@ impl<'p> Plan<'p> {
             emptied,
             has_chunks,
             deletions,
+            keeps_what_it_can: skipped.is_none() && !chain.has(cut),
         })
     }
 
-    /// Whether it gives an only member a new state in the place of one that is lost, and keeps every entry.
+    /// Whether it is to take the place of an only member that has lost its state or entries.
     pub fn is_rebuild(&self) -> bool {
         let node = self.node();
         let is_only_member = node.summary().and_then(|log| log.is_only_voter()) == Some(true);
         let has_lost_state = node.states.iter().all(|state| state.files.is_none());
         let keeps_all = self.skipped.is_none() && self.last == node.last();
-        self.undo.own_layout.is_some() && is_only_member && has_lost_state && keeps_all
+        let renews_database =
+            self.undo.own_layout.is_some() && is_only_member && has_lost_state && keeps_all;
+        renews_database || self.keeps_what_it_can && node.may_need_rebuild()
     }
 
     pub fn node(&self) -> &'p Supply {

@@ -27,10 +27,19 @@ pub(super) fn steps(plan: &Plan<'_>, out: &Path, id: Option<&str>) -> Vec<Proced
             .steps;
     }
     if plan.is_rebuild() {
-        let replace = "with the server stopped, put the new files in the place of the old ones, which are kept";
+        // Damage may have taken the entries that added other voters.
+        let replace = "only if this node is the only voter, or THE CLUSTER CAN LOSE DATA: with the server stopped, put \
+                       the new files in the place of the old ones, which are kept";
+        let identity = match (undo.own_layout, undo.keyrings) {
+            (Some(_), _) => ". It has a new cluster id",
+            (None, []) => "",
+            (None, _) => {
+                ". It keeps its gossip key. The rest of the new directory has another one, and is not needed"
+            }
+        };
         return steps
             .step(replace, swap(plan, out))
-            .step(&format!("start {name} as usual. It has a new cluster id"), [])
+            .step(&format!("start {name} as usual{identity}"), [])
             .steps;
     }
     let id = id.map_or(String::new(), |id| format!(", as the member {id}"));
@@ -85,15 +94,17 @@ fn swap(plan: &Plan<'_>, out: &Path) -> Vec<Word> {
     let Some((top, opened)) = node.data_dir().zip(node.opened()).filter(|_| !node.is_backup) else {
         return Vec::new();
     };
-    let folder =
-        opened.description.store.strip_prefix(top).ok().and_then(|below| below.iter().next());
+    let Ok(below) = opened.description.store.strip_prefix(top) else { return Vec::new() };
+    // The folder above that of the log has the gossip keys, and those of a rebuilt node are new.
+    let depth = if plan.is_rebuild() { below.iter().count().saturating_sub(2) } else { 0 };
+    let [top, out] =
+        [top, out].map(|dir| below.iter().take(depth).fold(dir.to_owned(), |dir, it| dir.join(it)));
+    let folder = below.iter().nth(depth);
     let names = folder.into_iter().chain(plan.server.state_file.map(|file| file.name.as_ref()));
-    let paths = |dir: &Path| {
-        names.clone().map(|name| quoted_path(&dir.join(name))).collect::<Vec<_>>().join(" ")
-    };
-    let (away, back) = (
-        format!(" && mv {} ", paths(top)),
-        format!("/ && mv {} {}/", paths(out), quoted_path(top)),
-    );
+    let old = names.clone().map(|name| top.join(name)).filter(|it| node.fs.metadata(it).is_ok());
+    let old: Vec<String> = old.map(|path| quoted_path(&path)).collect();
+    let new: Vec<String> = names.map(|name| quoted_path(&out.join(name))).collect();
+    let away = format!(" && mv {} ", old.join(" "));
+    let back = format!("/ && mv {} {}/", new.join(" "), quoted_path(&top));
     vec![Word::shell("mkdir "), Word::Aside, Word::Shell(away), Word::Aside, Word::Shell(back)]
 }

@@ -34,6 +34,9 @@ const DAMAGE: [Rule; 7] = [
     Rule::MISSING_FILES,
 ];
 
+const LOST_STATE: [Rule; 3] =
+    [Rule::BROKEN_SNAPSHOT, Rule::GAP_AFTER_SNAPSHOT, Rule::STATE_MISMATCH];
+
 /// A state from which a server can start.
 pub(super) struct State {
     /// The last entry that it holds. For the empty state, the last of those that found the cluster.
@@ -300,6 +303,19 @@ impl Supply {
     /// What was read of its log.
     pub fn summary(&self) -> Option<&Log> {
         self.log.as_ref()?.1.logs.first()
+    }
+
+    /// Whether it is a data directory that has lost entries or its state, and shows no other voter.
+    pub fn may_need_rebuild(&self) -> bool {
+        let Some((_, node)) = self.log.as_ref().filter(|_| !self.is_backup) else { return false };
+        let is_loss = |it: &Finding| {
+            it.is_error() && (DAMAGE.contains(&it.code) || LOST_STATE.contains(&it.code))
+        };
+        let is_broken = self.states.is_empty()
+            || self.damage.iter().any(Finding::is_error)
+            || node.findings().iter().any(is_loss);
+        let members = self.summary().and_then(Log::last_known_membership);
+        is_broken && members.is_none_or(|it| it.voter_sets().iter().all(|set| set.len() == 1))
     }
 
     /// The entries in `range` that can be read.

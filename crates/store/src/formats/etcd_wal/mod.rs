@@ -37,7 +37,8 @@ pub(crate) use driver::EtcdWalDriver;
 pub use format::{Metadata, is_segment};
 pub use member::etcd_restore;
 pub(crate) use member::{REFUSALS, reads_snap_files};
-pub(crate) use procedures::RESTORE_FILE;
+#[doc(hidden)]
+pub use procedures::RESTORE_FILE;
 pub use read::EtcdWalStore;
 pub(crate) use renamed::{DERIVED_NAMES_MAX, needed_names};
 pub use salvage::{EtcdWalSalvage, store_without_log};

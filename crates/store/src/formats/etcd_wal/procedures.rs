@@ -7,6 +7,7 @@ use raftlog_model::IndexRange;
 use raftlog_model::remedy::{Loss, Procedure, Word};
 use raftlog_vfs::parent_of;
 
+/// The name of the procedure that joins a backup with the log.
 pub const RESTORE_FILE: &str = "restore-file";
 
 /// Joins an older backup with the log in `wal`. `enough` has the entries at which that backup may end.
@@ -23,7 +24,10 @@ pub(super) fn from_backup_and_log(
         _ => {
             let older = match loses {
                 Loss::Nothing => "An older one is refused",
-                _ => "An older one is refused, and to restore it instead loses every later write",
+                _ => {
+                    "It must have been taken after this cluster was restored or downgraded. An older one is refused, \
+                      also the one that it was restored from, and to restore that instead loses every later write"
+                }
             };
             let how = format!(
                 "But the log has every entry after {first}, so with a backup or a saved snapshot of this cluster that \

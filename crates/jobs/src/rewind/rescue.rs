@@ -1,0 +1,86 @@
+//! Finds out whether a rewind keeps more of a broken only voter than its remedy does.
+//!
+//! A remedy is chosen from findings. Only this job knows which states and entries can be joined, so
+//! whoever shows a remedy that gives up writes asks here first.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use crate::event::Observer;
+use crate::live;
+use crate::model::LogIndex;
+use crate::model::remedy::{Advice, Loss, Lost, Remedy};
+use crate::rewind::Cut;
+use crate::rewind::Request;
+use crate::rewind::chain::Chain;
+use crate::rewind::indexes::previous;
+use crate::rewind::supply::{State, Supply};
+use crate::store::etcd_wal::RESTORE_FILE;
+use crate::store::open::recognise;
+use crate::store::{Found, OpenOptions};
+use crate::vfs::{Clock, Fs};
+
+/// The rewinds that keep more than a remedy. There is at least one.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Rescue {
+    /// The data directory.
+    pub node: PathBuf,
+    /// The last entry that can be read.
+    pub last: LogIndex,
+    /// The entry that a backup must reach to keep all up to `last`. `None` if no backup is needed.
+    pub backup_reaches: Option<LogIndex>,
+    /// The last entry that is kept without a backup. `None` if the remedy keeps as much.
+    pub last_alone: Option<LogIndex>,
+}
+
+impl Rescue {
+    /// Whether an only voter loses writes by this advice, and the advice is no rewind itself.
+    pub fn may_improve(advice: &Advice) -> bool {
+        match &advice.remedy {
+            Remedy::Procedure(procedure) if procedure.name == RESTORE_FILE => false,
+            Remedy::RestoreOrContinue => !advice.lost.is_empty(),
+            remedy => matches!(remedy.loses(), Loss::LaterWrites | Loss::OwnCopyOrLaterWrites),
+        }
+    }
+
+    /// Reads the subject of `advice`. `None` also if that fails, because a rewind would fail too.
+    pub fn instead_of(
+        advice: &Advice,
+        (fs, clock): (&Arc<dyn Fs>, &dyn Clock),
+        (open, live): (OpenOptions, Option<live::Options>),
+        observer: &mut dyn Observer,
+    ) -> Option<Rescue> {
+        let Found::Store(found) = recognise(fs, &advice.subject, &open).ok()? else { return None };
+        let is_other_server = found.server().is_some_and(|it| it.is_known && it.undo.is_none());
+        let node = found.data_dir.clone().filter(|_| !is_other_server)?;
+        let caught = live.map(|it| live::catch(fs, clock, (node.as_path(), &open), &it, observer));
+        let fs = caught.transpose().ok()?.unwrap_or(Arc::clone(fs));
+        let request = Request { open, ..Request::new(Cut::Before(LogIndex(0))) };
+        let own = Supply::open(&fs, clock, &node, &request, observer).ok()?;
+        let (last, kept) = (own.last(), last_kept(advice));
+        let has_more = !own.parts.is_empty() && Some(last) > kept;
+        if own.server()?.undo.is_none() || !own.may_need_rebuild() || !has_more {
+            return None;
+        }
+        let chain = Chain::of(&own, &[], observer).ok()?;
+        let end = |state: &&State| {
+            Some(previous(chain.first_missing_after(state.needs_after)))
+                .filter(|end| *end >= state.index)
+        };
+        let last_alone = chain.states.iter().filter_map(end).max().filter(|end| Some(*end) > kept);
+        let needed = chain.complete_after(last).max(LogIndex(own.reach.needs_state_at));
+        let backup_reaches = (last_alone != Some(last)).then_some(needed);
+        Some(Rescue { node, last, backup_reaches, last_alone })
+    }
+}
+
+/// The entry before the first that `advice` gives up, if it names any.
+fn last_kept(advice: &Advice) -> Option<LogIndex> {
+    let before = |lost: &Lost| match lost {
+        Lost::Range(range) => Some(previous(range.first())),
+        Lost::After(last) => Some(*last),
+        _ => None,
+    };
+    advice.lost.iter().filter_map(before).min()
+}

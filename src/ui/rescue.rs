@@ -1,0 +1,53 @@
+//! The steps that come before a remedy by which an only voter would lose more than it must.
+
+use crate::model::remedy::Advice;
+use crate::model::{Findings, LogIndex};
+use crate::rewind::Rescue;
+use crate::ui::quote::{new_path, quoted_path};
+use crate::ui::remedy::beside;
+use crate::ui::session::Session;
+use crate::ui::step::Step;
+
+/// For a report that names the remedy above the steps.
+pub const POINTER: &str =
+    "an only voter keeps more with the `raftlog rewind` below: try it before any other advice";
+
+/// The advice of the first error by which an only voter loses writes.
+pub fn costly_advice(findings: &Findings) -> Option<&Advice> {
+    let errors = findings.iter().filter(|it| it.is_error());
+    errors.filter_map(|it| it.advice.as_ref()).find(|it| Rescue::may_improve(it))
+}
+
+/// Empty unless a rewind keeps more than `advice`.
+pub fn steps(session: &Session, advice: Option<&Advice>) -> Vec<Step> {
+    let rescue = advice.filter(|it| Rescue::may_improve(it)).and_then(|advice| {
+        let options = (session.open_options(), session.live_options());
+        Rescue::instead_of(advice, (&session.fs, &session.clock), options, &mut session.watch())
+    });
+    let Some(Rescue { node, last, backup_reaches, last_alone, .. }) = rescue else {
+        return Vec::new();
+    };
+    let (flags, out) = (session.context(&node).redb_flags(), new_path(&beside(&node), ".rebuilt"));
+    let step = |condition: &str, last: LogIndex, base: &str| {
+        let (node, cut) = (quoted_path(&node), last.0.saturating_add(1));
+        Step::both(
+            format!("if this is the only voter{condition}, this keeps every entry up to {last}"),
+            format!("raftlog rewind {node}{flags} --before {cut}{base} --out {out}"),
+        )
+    };
+    let joined = backup_reaches.map(|needed| {
+        let reach =
+            if needed.0 > 0 { format!(" that reaches entry {needed}") } else { String::new() };
+        let condition =
+            format!(", and BACKUP is a backup or a saved snapshot{reach}, taken since any restore");
+        step(&condition, last, " --base BACKUP")
+    });
+    let condition = if joined.is_some() { ", and there is no such backup" } else { "" };
+    let alone = last_alone.map(|last| step(condition, last, ""));
+    let then = Step::say(
+        "then run the step that `rewind` prints, which puts the result in place, and stop there. To restore a backup \
+         instead destroys every write after it. Follow the other advice only if no `rewind` works, or if a backup \
+         reaches further",
+    );
+    joined.into_iter().chain(alone).chain([then]).collect()
+}
