@@ -90,6 +90,8 @@ impl fmt::Display for Error {
                 {
                     let (group, file) = (group_words(group), place.file.display());
                     write!(f, " (entry {index} of {group}, in {file})")?;
+                } else if let Some(place) = &fault.place {
+                    write!(f, " (in {})", place.file.display())?;
                 }
                 Ok(())
             }

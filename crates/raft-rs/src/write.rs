@@ -181,8 +181,13 @@ impl LogStore {
     /// a newer one, or begins after it.
     ///
     /// # Errors
-    /// If the write or the sync fails.
+    /// If the log ends before the snapshot, or the write or the sync fails.
     pub fn save_snapshot(&self, snapshot: &Snapshot) -> Result<(), Error> {
+        let index = LogIndex(snapshot.get_metadata().index);
+        let last = self.group.state().bounds.map_or(LogIndex(self.base().0), |it| it.last());
+        if index > last {
+            return Err(raftlog_fastlog::Refusal::BeyondEnd { index, last }.into());
+        }
         let mut batch = Batch::new();
         if snapshot.get_metadata().index >= self.newest_snapshot_index()? {
             self.set_snapshot(&mut batch, snapshot)?;

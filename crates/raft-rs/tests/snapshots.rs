@@ -74,7 +74,7 @@ fn a_slow_follower_gets_the_entries_behind_the_snapshot() {
         store.save_snapshot(&snapshot(index)).unwrap();
         store.compact_before(first).unwrap();
     }
-    assert!(store.compact_before(22).is_err());
+    assert!(store.compact_before(22).is_err() && store.save_snapshot(&snapshot(21)).is_err());
     drop(store);
     let store = LogStore::open(dir.path().join("log")).unwrap();
     assert_eq!(sent_to(&store, 10, 0), Some((0, Some(11))));

@@ -5,7 +5,7 @@ use std::io::ErrorKind;
 
 use super::Core;
 use crate::Error;
-use crate::format::{FRAME_HEADER_BYTES, SegmentNo};
+use crate::format::{FRAME_HEADER_BYTES, FRAMES_OFFSET, SegmentNo};
 use crate::segment::FramePlace;
 use raftlog_model::IoError;
 use raftlog_vfs::OpenMode;
@@ -22,7 +22,9 @@ impl Core {
         drop(state);
         for number in (checked.segment.0..=end.segment.0).map(SegmentNo) {
             // A write after a cut brings the size back, and leaves zeros where these headers were.
-            let headers = [checked, newest, FramePlace { segment: number, offset: 0 }];
+            let has_frames = self.state().segments.get(&number).is_some_and(|bytes| *bytes > 0);
+            let at = |offset| FramePlace { segment: number, offset };
+            let headers = [checked, newest, at(if has_frames { FRAMES_OFFSET } else { 0 })];
             let size = if number == end.segment { end.offset } else { 0 };
             if let Some(cause) = self.find_loss(number, size, &headers)
                 && !self.files.is_purged(number)

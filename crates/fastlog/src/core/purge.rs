@@ -180,7 +180,7 @@ impl Core {
     }
 
     /// Adds to the error of a full disk what would free it.
-    fn too_little_freed(&self, error: Error) -> Error {
+    pub(super) fn too_little_freed(&self, error: Error) -> Error {
         let (Error::Io(cause), state) = (&error, self.state()) else { return error };
         let group = state.counted.needed_by.and_then(|number| state.tables.group(number));
         let why = match group {

@@ -48,7 +48,9 @@ impl Core {
         let found = match purged {
             Err(error) if error.is_full() && self.state().room.is_full => Err(error),
             // A purge that fails for another reason is counted. An append fails only for lack of room.
-            Err(_) => self.make_room(bytes, Proof::Allocation),
+            Err(_) => {
+                self.make_room(bytes, Proof::Allocation).map_err(|it| self.too_little_freed(it))
+            }
             Ok(()) => Ok(()),
         };
         self.state().refuses_appends = found.is_err();

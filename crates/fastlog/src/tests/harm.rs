@@ -112,3 +112,14 @@ fn an_active_segment_that_is_removed_or_cut_stops_the_log() {
         }
     }
 }
+
+#[test]
+fn a_segment_that_is_cut_behind_its_header_before_any_check_stops_the_log() {
+    let (fs, log, _) = fresh(&options());
+    churn(&log, 2);
+    harm(&fs, OLDEST, Some(4096));
+    churn(&log, 1);
+    assert!(matches!(log.close(), Err(Error::Poisoned { .. })));
+    let error = sim_log(&fs, &options()).err().expect("damaged").to_string();
+    assert!(error.ends_with(&format!("(in {OLDEST})")), "{error}");
+}
