@@ -301,7 +301,8 @@ fn next_steps(
     {
         let mut next = vec![verify(&arguments.out)];
         if request.is_last_resort(repair) {
-            next.extend([giving_up, replace()]);
+            // Only the whole directory shows whether the server needs more than its log.
+            next.extend([giving_up, replace(), verify(&arguments.source)]);
         }
         return next;
     }

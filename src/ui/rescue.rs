@@ -24,7 +24,7 @@ pub fn steps(session: &Session, advice: Option<&Advice>) -> Vec<Step> {
         let options = (session.open_options(), session.live_options());
         Rescue::instead_of(advice, (&session.fs, &session.clock), options, &mut session.watch())
     });
-    let Some(Rescue { node, last, backup_reaches, last_alone, .. }) = rescue else {
+    let Some(Rescue { node, last, backup_reaches, last_alone, last_by_remedy, .. }) = rescue else {
         return Vec::new();
     };
     let (flags, out) = (session.context(&node).redb_flags(), new_path(&beside(&node), ".rebuilt"));
@@ -49,5 +49,8 @@ pub fn steps(session: &Session, advice: Option<&Advice>) -> Vec<Step> {
          instead destroys every write after it. Follow the other advice only if no `rewind` works, or if a backup \
          reaches further",
     );
-    joined.into_iter().chain(alone).chain([then]).collect()
+    // A repair can correct an entry that a rewind cannot read.
+    let further = last_by_remedy.filter(|kept| last_alone.is_some_and(|alone| alone < *kept));
+    let further = further.map(|kept| Step::say(format!("without a backup, the steps below reach further, to entry {kept}, if you also do what their last `verify` says")));
+    joined.into_iter().chain(alone).chain([then]).chain(further).collect()
 }

@@ -30,8 +30,11 @@ pub struct Rescue {
     pub last: LogIndex,
     /// The entry that a backup must reach to keep all up to `last`. `None` if no backup is needed.
     pub backup_reaches: Option<LogIndex>,
-    /// The last entry that is kept without a backup. `None` if the remedy keeps as much.
+    /// The last entry that is kept without a backup. `None` if the remedy keeps as much, and
+    /// leaves a node that starts.
     pub last_alone: Option<LogIndex>,
+    /// The last entry that the remedy keeps, if it names one.
+    pub last_by_remedy: Option<LogIndex>,
 }
 
 impl Rescue {
@@ -68,10 +71,15 @@ impl Rescue {
             Some(previous(chain.first_missing_after(state.needs_after)))
                 .filter(|end| *end >= state.index)
         };
-        let last_alone = chain.states.iter().filter_map(end).max().filter(|end| Some(*end) > kept);
+        // A repaired log does not bring back a lost database, and a rewind needs none.
+        let lacks_database = advice.remedy == Remedy::RestoreOrContinue
+            && own.server()?.undo?.own_layout.is_some()
+            && own.states.iter().all(|state| state.files.is_none());
+        let last_alone = chain.states.iter().filter_map(end).max();
+        let last_alone = last_alone.filter(|end| Some(*end) > kept || lacks_database);
         let needed = chain.complete_after(last).max(LogIndex(own.reach.needs_state_at));
         let backup_reaches = (last_alone != Some(last)).then_some(needed);
-        Some(Rescue { node, last, backup_reaches, last_alone })
+        Some(Rescue { node, last, backup_reaches, last_alone, last_by_remedy: kept })
     }
 }
 

@@ -10,6 +10,7 @@ use crate::model::{
 };
 use crate::model::{IndexRange, Rule, Severity};
 use crate::node::{Log, NodeState, check_snapshots, watching};
+use crate::rewind::indexes::next;
 use crate::rewind::{Error, Refusal, Request, saved};
 use crate::store::etcd_wal::SavedStore;
 use crate::store::open::recognise;
@@ -218,6 +219,7 @@ impl Supply {
                 Err(error) => return Err(error.into()),
             }
         }
+        self.add_store_past_hole()?;
         // Such a server reads its log only after its state has unsealed it.
         let needs_state =
             opened.description.server().is_some_and(|server| server.state_file.is_some());
@@ -284,6 +286,23 @@ impl Supply {
             let revision = node.state.map_or(0, |mark| mark.revision);
             self.states.push(State { revision, index, needs_after, term: None, members, files });
         }
+        Ok(())
+    }
+
+    /// A store in its place needs every entry since its snapshot. If the log has lost some that the
+    /// store has applied, the store still serves as a saved one does, which needs only the later ones.
+    fn add_store_past_hole(&mut self) -> Result<(), StoreError> {
+        let Some(state) = self.states.last() else { return Ok(()) };
+        let Some(Files { kind: Kind::Store(_), path, .. }) = &state.files else { return Ok(()) };
+        let State { index, revision, .. } = *state;
+        let part = self.parts.iter().find(|it| it.contains(index) || it.contains(next(index)));
+        if part.is_none_or(|part| part.first() <= next(state.needs_after)) {
+            return Ok(());
+        }
+        let Some(store) = SavedStore::open(self.fs.as_ref(), path)? else { return Ok(()) };
+        let members = store.members().to_vec();
+        let files = Some(self.files(path.clone(), Kind::SavedStore(Box::new(store))));
+        self.states.push(State { revision, index, needs_after: index, term: None, members, files });
         Ok(())
     }
 

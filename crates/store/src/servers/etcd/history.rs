@@ -21,6 +21,10 @@ pub(super) fn revision_before(
     read: &ReadEntry<'_>,
 ) -> Option<u64> {
     let store = SavedStore::open(fs, path).ok()??;
+    // The entries that the store has not applied make revisions of which it knows nothing.
+    if store.applied().saturating_add(1) < cut.0 {
+        return None;
+    }
     let history = History { store, read, lease_reads_left: Cell::new(LEASE_READS_MAX) };
     // A deletion of a missing key writes nothing, and looks like the one that has deleted it. So the
     // revisions are matched with the latest entries that fit, and then with the earliest ones.
@@ -72,7 +76,7 @@ impl History<'_> {
     fn walk_forward(&self, anchor: Anchor, cut: LogIndex) -> Option<u64> {
         let mut number = anchor.revision;
         let mut next = self.store.changes_at(number.checked_add(1)?).ok()?;
-        for index in anchor.index + 1..cut.0.min(self.store.applied().saturating_add(1)) {
+        for index in anchor.index + 1..cut.0 {
             if self.may_have_written(index, &next)? {
                 number += 1;
                 next = self.store.changes_at(number.checked_add(1)?).ok()?;
