@@ -10,6 +10,7 @@ use crate::model::remedy::{
     Remedy, RepairEffect, WithoutBackup, Word,
 };
 use crate::model::{FaultKind, Findings, LogIndex};
+use crate::store::snapshots::TERM_BEGINS_ANEW;
 use crate::store::{Recognised, procedure_of, quoted, rejoin, shell_command};
 use crate::ui::flags::time_form_word;
 use crate::ui::quote::{new_path, quoted_path};
@@ -214,7 +215,7 @@ pub fn told(advice: &Advice, flags: &str) -> Told {
             ("start", format!(". Delete nothing: {PACKS}. {text}"), vec![backup(), Step::say(text)])
         }
         Remedy::StartOnSnapshot(log, last) => {
-            let text = format!("Move the log away. {}", starting(*last));
+            let text = format!("Move the log away. {}. {TERM_BEGINS_ANEW}", starting(*last));
             let aside = new_path(&subject_name(subject), ".damaged");
             let step = Step::both(&text, format!("mv {} {aside}", quoted_path(log)));
             ("start", format!(". {text}"), vec![backup(), step])

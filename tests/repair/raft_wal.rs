@@ -211,10 +211,9 @@ fn without_the_segment_list_the_entries_are_recovered_but_not_the_vote() {
         let result = &report["result"];
         assert_eq!((&result["entries"], &result["state"]), (&401.into(), &"lost".into()), "{name}");
         let repaired = inspected(&out);
-        assert!(
-            repaired.entries == damaged.original.entries && repaired.stable.is_empty(),
-            "{name}"
-        );
+        assert!(repaired.entries == damaged.original.entries, "{name}");
+        // The only key is the term, which the entries show.
+        assert!(repaired.stable.len() == 1 && result["raised_term"].is_u64(), "{name}");
     }
 }
 

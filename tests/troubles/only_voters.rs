@@ -101,3 +101,105 @@ fn a_secret_with_a_field_called_data_is_not_overwritten() {
         assert_eq!((done.status.success(), case.dir.join("put").exists()), (is_copied, is_copied));
     }
 }
+
+/// Runs all steps of a repair, and returns its result.
+fn repair_and_swap(case: &Case, node: &str) -> Value {
+    let report = case.json(&format!("repair {node} --out new"));
+    let steps = commands(&report);
+    assert_eq!(steps.last(), Some(&format!("raftlog verify {node}").as_str()), "{report}");
+    for step in steps.iter().filter(|it| it.starts_with("mv ")) {
+        assert!(case.shell(step).status.success(), "{step}");
+    }
+    report["result"].clone()
+}
+
+/// Changes the bytes from each copy of `key` on.
+fn edit_at(case: &Case, file: &str, key: &[u8], change: impl Fn(&mut [u8])) {
+    case.edit(file, |bytes| {
+        for at in 0..bytes.len() {
+            if bytes[at..].starts_with(key) {
+                change(&mut bytes[at..]);
+            }
+        }
+    });
+}
+
+#[test]
+fn a_repaired_log_gets_the_term_of_its_entries() {
+    let case = Case::of("vault-mount");
+    case.zero("n1/raft/raft.db", 0, 8192);
+    let result = repair_and_swap(&case, "n1");
+    assert!(result["state"] == "lost" && result["raised_term"].as_u64() > Some(1), "{result}");
+    assert_eq!(case.verdict("n1"), "yes yes");
+
+    let case = Case::of("nomad-wal");
+    case.remove("server/raft/wal/wal-meta.db");
+    assert!(case.json("repair . --out new")["result"]["raised_term"].as_u64() > Some(1));
+}
+
+#[test]
+fn a_missing_or_low_term_forbids_a_start_until_it_is_raised() {
+    let [missing, low] = ["vault-mount"; 2].map(Case::of);
+    // The name of the bucket is followed by its header, and by a page that counts its keys.
+    edit_at(&missing, "n1/raft/raft.db", b"conf\0\0\0\0", |bucket| bucket[4 + 16 + 10] = 0);
+    edit_at(&low, "n1/raft/raft.db", b"CurrentTerm", |row| row[11 + 7] = 1);
+    for (case, state) in [(missing, "lost"), (low, "commit-before")] {
+        case.says("verify n1", 1, &[]);
+        assert_eq!(case.verdict("n1"), "unknown unknown repair unproven-entries");
+        assert_eq!(repair_and_swap(&case, "n1")["state"], state);
+        assert_eq!(case.verdict("n1"), "yes yes");
+    }
+}
+
+#[test]
+fn one_of_several_voters_gets_a_term_only_for_a_recovery() {
+    let case = Case::of("dkron-3node");
+    case.zero("n1/raft/raft.db", 0, 8192);
+    assert_eq!(case.json("repair n1 --out new")["result"]["raised_term"], Value::Null);
+    assert!(case.shell("mv new n1/raft/raft.db").status.success());
+    assert_eq!(case.verdict("n1"), "unknown unknown rejoin own-copy");
+    let peers = r#"[{"id": "n1", "address": "127.0.0.1:16868"}]"#;
+    fs::write(case.dir.join("n1/raft/peers.json"), peers).unwrap();
+    assert_eq!(case.json("repair n1 --out new")["result"]["raised_term"], 4);
+}
+
+#[test]
+fn a_start_on_the_snapshot_alone_comes_with_a_warning() {
+    let case = Case::of("only-voters");
+    case.says("repair consul --out new", 4, &["raises the term"]);
+    case.remove("consul/raft/raft.db");
+    case.says("verify consul", 1, &["raises the term"]);
+}
+
+#[test]
+fn the_own_store_bridges_a_hole() {
+    let case = Case::of("etcd-only-member-intact-tail");
+    let report = case.json("repair n1 --out new");
+    assert_eq!(case.rebuild("n1", commands(&report)[0], ""), 650);
+}
+
+#[test]
+fn a_store_from_before_the_cut_has_no_revision_for_it() {
+    let case = Case::of("etcd-only-member-intact-tail");
+    let log = "n1/member/wal/0000000000000000-0000000000000000.wal";
+    edit_at(&case, log, b"k630.k630", |value| value[..9].fill(1));
+    let report = case.json("rewind n1 --before 651 --dry-run");
+    assert!(report["error"].is_object() && !report.to_string().contains("--rev="), "{report}");
+}
+
+#[test]
+fn a_log_with_a_hole_does_not_stand_in_for_a_broken_snapshot() {
+    let case = Case::of("only-voters");
+    case.zero("consul/raft/snapshots/2-16-1798448239464/state.bin", 0, 64);
+    for report in ["verify consul", "repair consul --out new"].map(|it| case.json(it)) {
+        let broken = report["findings"].as_array().unwrap().iter().find(|it| it["code"] == "R109");
+        assert_eq!(broken.unwrap()["remedy"]["name"], "rejoin");
+    }
+}
+
+#[test]
+fn a_lost_store_is_rebuilt_up_to_the_hole_without_a_backup() {
+    let case = Case::of("only-voters");
+    let report = case.json("repair etcd --out new");
+    assert_eq!(case.rebuild("etcd", commands(&report)[1], ""), 10);
+}

@@ -16,7 +16,7 @@ impl Case {
         Case { dir: temp.path().to_owned(), _temp: temp }
     }
 
-    fn edit(&self, file: &str, change: impl FnOnce(&mut Vec<u8>)) {
+    pub(super) fn edit(&self, file: &str, change: impl FnOnce(&mut Vec<u8>)) {
         let mut bytes = fs::read(self.dir.join(file)).unwrap();
         change(&mut bytes);
         fs::write(self.dir.join(file), bytes).unwrap();

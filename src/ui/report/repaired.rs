@@ -87,6 +87,9 @@ pub(crate) fn text_with_advice(
     for state in state_lines(repair).into_iter().filter(|_| !has_lost_all) {
         line("state", &state);
     }
+    if let Some(term) = account.raised_term {
+        line("", &format!("the new log gets term {term}, the highest that the node's files show"));
+    }
     let lost_names = repair.lost_names();
     if let Some(first) = lost_names.first() {
         let groups = match lost_names.len() {
@@ -327,7 +330,7 @@ fn state_words(state: &str, repair: &Repair) -> String {
             "term, vote and other keys from before the damage: a later vote may be missing"
                 .to_owned()
         }
-        _ => "term and vote are lost: a server would start in term 0 and may vote twice".to_owned(),
+        _ => "term and vote are lost: a server may vote twice".to_owned(),
     }
 }
 

@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 
 use crate::event::{EntryCount, Meter, Observer, Phase, Stopped};
 use crate::model::LogIndex;
+use crate::model::remedy::{Rejoin, Remedy};
 use crate::model::{
-    Fault, Finding, Findings, GroupId, IndexRange, LogState, Place, Rule, Severity,
+    Fault, FaultKind, Finding, Findings, GroupId, IndexRange, LogState, Place, Rule, Severity,
 };
 use crate::node::entries::{EntryVisitor, Onlookers, Pass};
 use crate::node::log::LogReader;
@@ -19,7 +20,7 @@ use crate::rules::{Checker, Surroundings};
 use crate::store::Store;
 use crate::store::open::{memberships, purge_mark, terms_may_fall};
 use crate::store::redb::{Unread, places_of_vote, was_read_without_terms};
-use crate::store::snapshots::Proven;
+use crate::store::snapshots::{Proven, is_hashicorp_format};
 use crate::store::{Examined, Format, Input, Level, Snapshots, StateMark, StoreError};
 
 /// Implements [`NodeState::read`].
@@ -88,6 +89,24 @@ fn without_terms(
     let mut finding = Finding::note(Rule::MISSING_TERM, words).as_severity(Severity::Warning);
     finding.group = Some(group.clone());
     Ok(has_no_term.then_some(finding))
+}
+
+/// The finding for a log without a current term, if it has entries.
+fn lost_term(log: &Log) -> Option<Finding> {
+    let term = log.last?.term;
+    let message = format!(
+        "no current term is recorded, but the log ends in term {term}: the server would begin \
+         again in term 1, and may vote twice or lose new writes"
+    );
+    let kind = FaultKind::Broken { message, expected: format!("at least {term}"), found: None };
+    let finding = Finding::new(Rule::MISSING_TERM, kind).at_term(term).in_group(&log.group);
+    Some(match log.is_only_voter() {
+        // An error would rule the node out, although the others may need it to elect a leader.
+        Some(false) => {
+            finding.as_severity(Severity::Warning).with_remedy(Remedy::Rejoin(Rejoin::default()))
+        }
+        _ => finding,
+    })
 }
 
 /// The damage to a store. Its check and the reading of its entries often meet the same.
@@ -219,6 +238,9 @@ impl<'s> Reader<'s> {
     ) -> Result<Log, StoreError> {
         let (source, store) = (self.source, self.source.store);
         let mut log = LogReader::new(state.is_none());
+        let is_term_reported = self.damage.findings.iter().any(|it| it.code == Rule::MISSING_TERM);
+        let has_lost_keys =
+            !is_term_reported && state.as_ref().is_some_and(|it| self.has_lost_keys(it));
         let mut state = state.unwrap_or_default();
         let snapshot_bytes = self.add_snapshot(&group, &mut state);
         let mut surroundings = self.surroundings(&group, &state);
@@ -231,7 +253,7 @@ impl<'s> Reader<'s> {
             .for_dialect(memberships.dialect)
             .with_snapshot_before_term(store.format() == Format::FastLog)
             .with_places_of_vote(places_of_vote(&state, || store.other_contents()))
-            .with_unread_term(self.damage.findings.iter().any(|it| it.code == Rule::MISSING_TERM));
+            .with_unread_term(is_term_reported || has_lost_keys);
         let (damage, rule_findings) = (&mut self.damage, &mut self.rule_findings);
         let pass = Pass {
             store,
@@ -247,7 +269,17 @@ impl<'s> Reader<'s> {
             self.rule_findings.extend(without_terms(store, (&group, &state))?);
         }
         let newest = self.snapshots.newest.as_ref().filter(|_| group == GroupId::Unnamed);
-        Ok(Log { snapshot_bytes, ..log.finish(source, (group, state), newest)? })
+        let log = Log { snapshot_bytes, ..log.finish(source, (group, state), newest)? };
+        self.rule_findings.extend(lost_term(&log).filter(|_| has_lost_keys));
+        Ok(log)
+    }
+
+    /// The rules allow for a node that never had a term. But hashicorp/raft stores one before its
+    /// first entry, so a server's log without any key has lost it.
+    fn has_lost_keys(&self, state: &LogState) -> bool {
+        let is_in_server =
+            self.snapshots.in_view && is_hashicorp_format(self.source.store.format());
+        is_in_server && !self.is_for_copy && state.stable.is_empty() && state.hard.term.is_none()
     }
 
     /// Records in `state` the newest snapshot that lies beside the log. Returns its size, unless the

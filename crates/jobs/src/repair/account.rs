@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::model::{GroupId, IndexRange, LogIndex, LogState, Severity};
+use crate::model::{GroupId, IndexRange, LogIndex, LogState, Severity, Term};
 use crate::repair::Repair;
 use crate::store::Store;
 use crate::store::salvage::{Salvage, StateOrigin, indexes_not_kept};
@@ -23,6 +23,9 @@ const NAMES_MAX: usize = 1_000;
 pub struct Account {
     /// Whether the damage may hide whole groups or tables, of which not even the name is left.
     pub unknown_groups: bool,
+    /// The current term that a log of hashicorp/raft was given, because its own was lost or too low.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub raised_term: Option<Term>,
     /// Groups of the source that the new store lacks, or has with an older term; null for the unnamed group. At most 1,000.
     pub lost_groups: Vec<Option<String>>,
     /// Keys that can be read in the source, and that the new store lacks. At most 1,000.
@@ -44,7 +47,7 @@ pub struct LostKey {
 impl Account {
     /// Whether a program on the new store would find all that it has stored besides entries.
     pub fn is_settled(&self) -> bool {
-        *self == Account::default()
+        *self == Account { raised_term: self.raised_term, ..Account::default() }
     }
 
     /// What the salvage says itself.

@@ -8,6 +8,7 @@ mod account;
 mod outcome;
 mod request;
 mod rule_check;
+mod term;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -19,7 +20,7 @@ use crate::event::{Meter, Observer, Phase, Stopped};
 use crate::model::remedy::Remedy;
 use crate::model::{
     Code, EntryFields, EntryHead, EntryKind, Fault, Finding, Findings, GroupId, IndexRange,
-    LogIndex, Rule, Severity, StateFields,
+    LogIndex, Rule, Severity, StateFields, Term,
 };
 use crate::node::{Cluster, HeadVisitor, Membership, NodeState, check_snapshots};
 use crate::repair::outcome::state_word;
@@ -157,8 +158,10 @@ fn run_and_examine(
     job.target = job.target.with_permissions_of(source)?;
     let snapshots = check_snapshots(job.snapshots, Level::Full, observer)?;
     let mut repair = initial_report(&job, &snapshots);
-    let written = job.copy(&mut repair, &snapshots, observer)?;
-    let seen = job.examine_source(source, &mut repair, &snapshots, observer)?;
+    let raised = job.raised_term(source, &snapshots, observer)?;
+    let written = job.copy(&mut repair, &snapshots, raised, observer)?;
+    let mut seen = job.examine_source(source, &mut repair, &snapshots, observer)?;
+    seen.account.raised_term = raised;
     repair.rejoin |= job.has_fatal_hole(&repair, &snapshots);
     repair.holes_covered_to = job.holes_covered_to(&repair, &snapshots);
     repair.beside = seen.beside.iter().map(Fault::from).collect();
@@ -169,7 +172,7 @@ fn run_and_examine(
         return Err(Error::Nothing { path, format, faults });
     }
     let Some(sealed) = written else { return Ok((repair, seen)) };
-    match job.compare(&sealed, &mut repair, observer) {
+    match job.compare(&sealed, raised, &mut repair, observer) {
         Ok(()) => {
             let path = sealed.publish()?;
             repair.out = Some(path.to_string_lossy().into_owned());
@@ -249,6 +252,7 @@ impl Job<'_> {
         &self,
         repair: &mut Repair,
         snapshots: &Proven,
+        raised: Option<Term>,
         observer: &mut dyn Observer,
     ) -> Result<Option<Sealed>, Error> {
         let origin = self.salvage.redb();
@@ -273,10 +277,11 @@ impl Job<'_> {
         // The totals are unknown.
         let mut meter = Meter::start(Phase::Copying, None, None, observer)?;
         for (position, group) in self.salvage.groups().into_iter().enumerate() {
+            let state = self.new_state(&group, raised);
             if let Some(writer) = &mut writer {
-                writer.sink().begin_group(&group, &self.salvage.state(&group))?;
+                writer.sink().begin_group(&group, &state)?;
             }
-            let state = rule_check::state_with_snapshot(self.salvage, &group, snapshots);
+            let state = rule_check::state_with_snapshot(state, &group, snapshots);
             let mut checker = RuleCheck::new(self, (&group, &state), snapshots, &options);
             let mut first = None;
             for located in self.salvage.entries(&group)? {
@@ -293,6 +298,9 @@ impl Job<'_> {
             }
             repair.covered_by_snapshot &= self.is_begin_covered(&group, first, snapshots);
             let lost = checker.finish(self.salvage.salvaged(&group), position, repair);
+            if raised.is_some() {
+                self.report_lost_vote(&group, repair);
+            }
             let covered = self.covered_to(&group, snapshots);
             repair.covered_by_snapshot &= lost.is_none_or(|lost| covered >= Some(lost.last()));
             // The new file keeps the commit index, and neither openraft nor raft-rs starts on it.
@@ -370,7 +378,7 @@ impl Job<'_> {
     fn saved_voter_count(&self, snapshots: &Proven) -> Result<Option<u64>, Error> {
         let groups = self.salvage.groups();
         let [group] = &groups[..] else { return Ok(None) };
-        let state = rule_check::state_with_snapshot(self.salvage, group, snapshots);
+        let state = rule_check::state_with_snapshot(self.salvage.state(group), group, snapshots);
         let profile = profile(self.salvage.format(), &SinkOptions::default());
         let dialect = profile.map(|profile| memberships(&state, profile).dialect);
         let dialect = dialect.unwrap_or_default();
@@ -586,6 +594,7 @@ impl Job<'_> {
     fn compare(
         &self,
         sealed: &Sealed,
+        raised: Option<Term>,
         repair: &mut Repair,
         observer: &mut dyn Observer,
     ) -> Result<(), Rejection> {
@@ -601,7 +610,7 @@ impl Job<'_> {
         let state_fields = StateFields { snapshot: false, ..StateFields::MEANING };
         for group in self.salvage.groups() {
             let state = written.state(&group).map_err(Rejection::of_target)?;
-            let differences = self.salvage.state(&group).differences(&state, &state_fields);
+            let differences = self.new_state(&group, raised).differences(&state, &state_fields);
             if let Some(found) = differences.first() {
                 return Err(Rejection::Different(format!("{} of the state", found.field)));
             }

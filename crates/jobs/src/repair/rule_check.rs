@@ -10,17 +10,16 @@ use crate::rules::{Checker, PurgeMark, Surroundings};
 use crate::store::Format;
 use crate::store::open::{SinkOptions, memberships, profile, purge_mark, terms_may_fall};
 use crate::store::redb::places_of_vote;
-use crate::store::salvage::{Salvage, Salvaged, StateOrigin};
+use crate::store::salvage::{Salvaged, StateOrigin};
 use crate::store::snapshots::Proven;
 
 /// The saved state of a group. Snapshots next to the source belong to the unnamed group, which is
 /// the only group of a single-log store. For that group, the newest snapshot is added to the state.
 pub(super) fn state_with_snapshot(
-    salvage: &dyn Salvage,
+    mut state: LogState,
     group: &GroupId,
     snapshots: &Proven,
 ) -> LogState {
-    let mut state = salvage.state(group);
     if *group == GroupId::Unnamed {
         snapshots.record_newest_in(&mut state);
     }

@@ -2,8 +2,11 @@
 //! in all of them.
 
 use crate::servers::questions::{Case, Effect, Need, Plight};
+use crate::servers::snapshots::is_hashicorp_format;
 use crate::servers::{Log, Recognised};
-use raftlog_model::remedy::{Advice, Loss, Lost, Procedure, Rejoin, Remedy, RepairEffect};
+use raftlog_model::remedy::{
+    Advice, Loss, Lost, Obstacle, Procedure, Rejoin, Remedy, RepairEffect,
+};
 use raftlog_model::{Finding, Findings, IndexRange, Rule, Severity};
 
 /// Errors after which a log that cannot be repaired is of no use to its node.
@@ -51,7 +54,7 @@ impl<'a> Advisor<'a> {
         if !self.description.has_path() || finding.advice.as_ref().is_some_and(is_complete) {
             return;
         }
-        let found = finding.advice.take().map(|advice| advice.remedy);
+        let found = finding.advice.take().map(|advice| self.if_possible(advice.remedy, finding));
         let found = self.for_skipped_command(finding).or(found);
         let found =
             found.or_else(|| self.for_node_id(finding)).or_else(|| self.for_stable_file(finding));
@@ -91,6 +94,29 @@ impl<'a> Advisor<'a> {
         };
         let plight = Plight { description, need, general };
         server.and_then(|server| server.ask().remedy(&plight)).unwrap_or(plight.general)
+    }
+
+    /// Whoever finds a broken snapshot knows only where the log begins, and not whether it is whole.
+    fn if_possible(&self, found: Remedy, finding: &Finding) -> Remedy {
+        let lacks_entries =
+            self.log_of(finding).is_some_and(|log| log.is_damaged || log.holes_total > 0);
+        match found {
+            Remedy::MoveAway(Obstacle::BrokenSnapshots, _) if lacks_entries => {
+                Remedy::Rejoin(Rejoin::new(None, &self.description.other_logs))
+            }
+            found => found,
+        }
+    }
+
+    /// Whether a repair mends `finding` by raising the term. Only an only voter can do without its vote.
+    fn needs_higher_term(&self, finding: &Finding) -> bool {
+        let Recognised { format, store, .. } = self.description;
+        let is_alone = |log: &Log| log.is_only_voter() == Some(true) && log.last.is_some();
+        finding.is_error()
+            && matches!(finding.code, Rule::LOW_TERM | Rule::MISSING_TERM)
+            && is_hashicorp_format(*format)
+            && self.description.server().is_some_and(|it| it.stable_file(*format, store).is_none())
+            && self.log_of(finding).is_some_and(is_alone)
     }
 
     /// An only voter that skips one command has more than its last backup.
@@ -164,6 +190,9 @@ impl<'a> Advisor<'a> {
             log.last.is_some_and(|last| Some(last.index) < snapshot)
         });
         if finding.code == Rule::GAP_AFTER_SNAPSHOT && format.is_gapless() && ends_before_snapshot {
+            return Some(Remedy::Repair(RepairEffect::Saves));
+        }
+        if self.needs_higher_term(finding) {
             return Some(Remedy::Repair(RepairEffect::Saves));
         }
         let is_harmless_ghost = (finding.code, finding.severity) == (Rule::GHOST, Severity::Info);

@@ -14,7 +14,7 @@ use crate::open::detect::is_named_like_log;
 use crate::open::detect::walk::{Candidate, OtherFile};
 use crate::servers::content::content;
 use crate::servers::questions::Clue;
-use crate::servers::snapshots::Snapshots;
+use crate::servers::snapshots::{Snapshots, TERM_BEGINS_ANEW};
 use crate::servers::{self, Owner, Recognised, has_usual_name, is_in_copied_folder};
 use raftlog_model::remedy::{Disorder, FileChange, Obstacle, Precaution, Remedy, RepairEffect};
 use raftlog_model::{FaultKind, Finding, Place, Rule, Severity};
@@ -79,7 +79,9 @@ pub(super) fn missing_log_fault(fs: &Arc<dyn Fs>, log: &Path) -> Finding {
         (Some(newest), Some(survivor)) if is_free => {
             let finding =
                 finding.minding_or(state_file.is_none().then_some(Precaution::NotYet), ";");
-            finding.and(&alone(survivor)).with_remedy(Remedy::Start(newest.index))
+            // A state file is the only snapshot, so no older one can be preferred to it.
+            let risk = state_file.map_or(format!(". {TERM_BEGINS_ANEW}"), |_| String::new());
+            finding.and(&alone(survivor)).and(&risk).with_remedy(Remedy::Start(newest.index))
         }
         (_, survivor) => finding
             .minding(Precaution::StayStopped { server: "the server", harm: FORGETS_VOTE })

@@ -21,6 +21,7 @@
 pub mod etcd;
 mod meta;
 mod peers;
+mod procedures;
 mod state;
 pub mod state_file;
 pub(super) mod vault;
@@ -42,6 +43,8 @@ use crate::servers::snapshots::peers::Recovery;
 use crate::servers::snapshots::state::{CheckResult, StateDescription};
 pub use meta::{Meta, read as read_meta};
 pub use peers::{peers_objection, undialable};
+#[doc(hidden)]
+pub use procedures::TERM_BEGINS_ANEW;
 use raftlog_model::remedy::{Disorder, FileChange, Obstacle, Rejoin, Remedy};
 use raftlog_model::{
     FaultKind, Finding, LogId, LogIndex, LogState, Place, Rule, Server, Severity, SharedBytes,
@@ -658,7 +661,8 @@ fn with_facts(finding: &Finding, facts: FaultKind) -> Finding {
 }
 
 /// Whether servers that use hashicorp/raft open logs of this format.
-fn is_hashicorp_format(format: Format) -> bool {
+#[doc(hidden)]
+pub fn is_hashicorp_format(format: Format) -> bool {
     matches!(format, Format::BoltDb | Format::RaftFastlog | Format::RaftWal)
 }
 

@@ -1,0 +1,87 @@
+//! Gives a log of hashicorp/raft a current term again.
+//!
+//! That library starts in the term that it finds, whatever its entries say, and sorts snapshots by term.
+//! An only voter with too low a term takes its next snapshot for the oldest, and still trims its log.
+
+use std::path::Path;
+
+use crate::event::{Meter, Observer, Phase};
+use crate::model::{ByteOrder, GroupId, LogState, SharedBytes, StableValue, Term};
+use crate::repair::outcome::state_word;
+use crate::repair::{Error, Job, Repair};
+use crate::store::Recognised;
+use crate::store::salvage::StateOrigin;
+use crate::store::snapshots::{Proven, is_hashicorp_format};
+
+const KEY: &[u8] = b"CurrentTerm";
+/// No cluster has had so many elections. Such a term is damage, and must remain an error.
+const IMPLAUSIBLE: Term = Term(1 << 32);
+
+impl Job<'_> {
+    /// The current term of the new log, if the saved one is lost or too low.
+    pub(super) fn raised_term(
+        &self,
+        source: &Path,
+        snapshots: &Proven,
+        observer: &mut dyn Observer,
+    ) -> Result<Option<Term>, Error> {
+        let (format, group) = (self.salvage.format(), &GroupId::Unnamed);
+        if !is_hashicorp_format(format) || !self.salvage.groups().contains(group) {
+            return Ok(None);
+        }
+        let LogState { hard, stable, .. } = self.salvage.state(group);
+        let server = Recognised::around(self.fs.as_ref(), source).server();
+        let is_elsewhere = server.is_some_and(|it| it.stable_file(format, source).is_some());
+        // Outside a data directory, an intact log without keys may never have had any.
+        let is_bare = stable.is_empty()
+            && self.snapshots.is_none()
+            && self.salvage.salvaged(group).state == StateOrigin::Newest;
+        // Such a value is copied as it is, and reported as an error.
+        let is_malformed = hard.term.is_none() && stable.contains_key(KEY);
+        if is_elsewhere || is_bare || is_malformed {
+            return Ok(None);
+        }
+        // A sink takes the state before the entries, so they are read once more.
+        let (mut meter, mut last) = (Meter::start(Phase::Reading, None, None, observer)?, None);
+        for located in self.salvage.entries(group)? {
+            let entry = located?.entry;
+            meter.entry(entry.payload_bytes().len() as u64, observer)?;
+            last = Some(entry.term);
+        }
+        meter.finish(observer)?;
+        // The server sorts the damaged snapshots too.
+        let of_snapshots = self.snapshots.iter().flat_map(|all| all.list()).map(|it| it.term);
+        let terms = of_snapshots.chain(last).chain(hard.vote.and_then(|vote| vote.term));
+        let highest = terms.filter(|term| *term < IMPLAUSIBLE).max();
+        let is_empty = last.is_none() && hard.term.is_none();
+        if is_empty || highest.unwrap_or_default() <= hard.term.unwrap_or_default() {
+            return Ok(None);
+        }
+        // One of several voters learns the term from the others, unless a `peers.json` replaces them.
+        // And only its low term shows `verify` and `compare` that it has lost its vote.
+        let is_recovered = self.snapshots.is_some_and(|it| it.recovery_servers().is_some());
+        let has_others = !is_recovered && self.saved_voter_count(snapshots)? > Some(1);
+        Ok(highest.filter(|_| !has_others))
+    }
+
+    /// The state of `group` in the new log.
+    pub(super) fn new_state(&self, group: &GroupId, raised: Option<Term>) -> LogState {
+        let mut state = self.salvage.state(group);
+        if let Some(term) = raised {
+            let bytes = SharedBytes::from(&term.0.to_be_bytes()[..]);
+            state.stable.insert(KEY.to_vec(), StableValue { bytes, integer: Some(ByteOrder::Big) });
+            state.hard.term = Some(term);
+        }
+        state
+    }
+
+    /// A raised term does not bring back the vote that was cast in it.
+    pub(super) fn report_lost_vote(&self, group: &GroupId, repair: &mut Repair) {
+        let origin = match self.salvage.state(group).hard.term {
+            Some(_) => self.salvage.salvaged(group).state.max(StateOrigin::CommitBefore),
+            None => StateOrigin::Lost,
+        };
+        repair.worsen_state(origin);
+        repair.groups.iter_mut().for_each(|it| state_word(origin).clone_into(&mut it.state));
+    }
+}
