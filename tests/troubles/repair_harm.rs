@@ -105,7 +105,7 @@ fn no_leader_sends_the_first_entries() {
 }
 
 #[test]
-fn a_lost_commit_keeps_its_entries_and_forbids_a_start() {
+fn a_lost_commit_names_its_entries_and_forbids_a_start() {
     let case = Case::of("consul-chunk");
     case.edit("n1/raft/raft.db", |bytes| {
         let transaction =
@@ -113,7 +113,7 @@ fn a_lost_commit_keeps_its_entries_and_forbids_a_start() {
         let newest = [0, 4096].into_iter().max_by_key(transaction).unwrap();
         bytes[newest..][..4096].fill(0);
     });
-    assert_eq!(case.partial("n1", "rejoin")["last_index"], 22);
+    assert_eq!(case.partial("n1", "rejoin")["holes"], hole(22, 22));
 }
 
 #[test]

@@ -256,12 +256,10 @@ fn find_unreached(
         runs.map(|(range, _)| range.count()).fold(0, u64::saturating_add)
     };
     if recovered.known.is_undamaged() {
-        let later = match may_lack_newest {
-            true => entries_of_lost_commit(all_pages, &recovered, salvaged)?,
-            false => Vec::new(),
-        };
-        let entries = count(&recovered).saturating_add(count_entries(&later));
-        return Ok((later, entries));
+        if may_lack_newest {
+            list_entries_of_lost_commit(all_pages, &recovered, salvaged)?;
+        }
+        return Ok((Vec::new(), count(&recovered)));
     }
     let used_pages = commits.first().map(UsedPages::of).transpose()?.flatten();
     let found = SearchResult::of_pages(all_pages, &recovered, used_pages.as_ref())?;
@@ -285,30 +283,23 @@ fn find_unreached(
     Ok((unreached, count(&recovered)))
 }
 
-/// Finds the entries that a commit whose meta page is lost has appended to the `older` log. Only those
-/// in the term of its last entry are certain to continue it. Later ones are listed as missing.
-fn entries_of_lost_commit(
+/// Lists the entries that a commit whose meta page is lost may have appended to the `older` log. They are
+/// not kept, because a free page with entries that were truncated looks the same.
+fn list_entries_of_lost_commit(
     all_pages: &Pages,
     older: &Recovered,
     salvaged: &mut Salvaged,
-) -> Result<Vec<LeafRun>, StoreError> {
-    let Some(&(range, term)) = older.known.runs.last() else { return Ok(Vec::new()) };
-    let Some(first) = range.last().next() else { return Ok(Vec::new()) };
+) -> Result<(), StoreError> {
+    let Some(&(range, term)) = older.known.runs.last() else { return Ok(()) };
+    let Some(first) = range.last().next() else { return Ok(()) };
     let mut rest = Recovered::default();
     rest.known.add_damage(first, None);
     let found = SearchResult::of_pages(all_pages, &rest, None)?;
-    let (mut kept, mut next) = (Vec::new(), Some(first));
-    for run in rest.add_from_used_pages(found.orphans) {
-        if run.term == term && Some(run.range.first()) == next {
-            next = run.range.last().next();
-            kept.push(run);
-        } else if run.term >= term {
-            salvaged.unproven += run.range.count();
-            add_run(&mut salvaged.missing, run.range);
-        }
+    for run in rest.add_from_used_pages(found.orphans).iter().filter(|run| run.term >= term) {
+        salvaged.unproven += run.range.count();
+        add_run(&mut salvaged.missing, run.range);
     }
-    salvaged.from_orphans = count_entries(&kept);
-    Ok(kept)
+    Ok(())
 }
 
 /// Reads the log of the newest commit. Returns its sound entries, and the damaged index ranges.
