@@ -1,14 +1,22 @@
-//! Data directories on which raftlog once gave wrong advice.
+//! What raftlog answers and advises on the data directories of troubled servers.
 
 mod dkron;
 mod drilled_servers;
 mod etcd_pasts;
+mod etcd_verdicts;
 mod files_beside;
+mod guesses;
+mod hashicorp_verdicts;
+mod kept_backups;
+mod lost_commits;
+mod messages;
 mod only_voters;
 mod other_servers;
 mod repair_harm;
+mod rescue_remedies;
 mod undo;
 mod undo_harm;
+mod whole_directory;
 
 use std::path::PathBuf;
 

@@ -98,6 +98,9 @@ rules! {
     ALARM 131 like REFUSED_DATA, Warning, "an alarm that makes the server refuse requests";
     NO_ACCESS 132 like REFUSED_DATA, Warning, "a file that the server's user cannot open";
     STATES_DIFFER 133 like STATE_MISMATCH, Error, "nodes that have applied the same entries hold different data";
+    REMOVED_NODE 134 like REFUSED_DATA, Error, "a node that its cluster has removed";
+    CHANGED_VALUE 135 like STATE_MISMATCH, Error, "a stored value differs from its write in the log";
+    LOST_COMMIT 136 like COMMIT_BEYOND_LOG, Error, "committed entries that a majority lacks";
 }
 
 impl Rule {

@@ -7,7 +7,7 @@ use crate::rules::Checker;
 use crate::{EntryHead, Fault, Findings, HeadRun};
 
 pub(crate) use findings::FaultViews;
-pub use findings::{Code, Remedies};
+pub use findings::Remedies;
 
 impl Checker<'_> {
     #[doc(hidden)]

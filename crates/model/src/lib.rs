@@ -11,6 +11,7 @@ mod durability;
 mod entry;
 pub mod event;
 mod fault;
+mod fault_code;
 mod finding;
 mod findings;
 mod ids;
@@ -28,8 +29,6 @@ mod state;
 
 pub use code::{Rule, Severity};
 #[doc(hidden)]
-pub use compat::Code;
-#[doc(hidden)]
 pub use difference::{EntryFields, Field, StateDifference, StateFields};
 pub use durability::Durability;
 #[doc(hidden)]
@@ -38,6 +37,8 @@ pub use entry::{Entry, EntryKind};
 #[doc(hidden)]
 pub use fault::KnownFaults;
 pub use fault::{Fault, FaultKind, IoError, Place};
+#[doc(hidden)]
+pub use fault_code::Code;
 pub use finding::Finding;
 #[doc(hidden)]
 pub use finding::StoredFinding;
