@@ -3,9 +3,16 @@
 use std::fmt::Write;
 use std::path::Path;
 
-use crate::support::{archives, raftlog_in};
+use crate::docs::examples::run;
+use crate::support::archives;
 
-const COMMANDS: [&str; 3] = ["inspect dkron", "inspect dkron --entries --index ~3", "verify dkron"];
+/// Each command with its exit code.
+const COMMANDS: [(&str, i32); 4] = [
+    ("raftlog verify node", 1),
+    ("raftlog repair node --out new.db", 0),
+    ("mv node/raft/raft.db ./raft.db.damaged && mv new.db node/raft/raft.db", 0),
+    ("raftlog verify node", 0),
+];
 const LINE_HEIGHT: usize = 18;
 const MARGIN: usize = 14;
 
@@ -14,6 +21,7 @@ fn style(before: &str, parameters: &str) -> String {
     let one = |before: String, code: &str| match code {
         "" | "0" => String::new(),
         "1" => before + " font-weight=\"bold\"",
+        "31" => before + " fill=\"#ff7b72\"",
         "32" => before + " fill=\"#7ee787\"",
         _ => before,
     };
@@ -55,15 +63,14 @@ fn picture(lines: &[String]) -> String {
 #[test]
 fn the_picture_shows_what_raftlog_prints() {
     let temp = tempfile::tempdir().expect("directory");
-    archives::unpack("dkron-single", temp.path());
-    std::fs::rename(temp.path().join("dkron-single"), temp.path().join("dkron")).expect("renamed");
+    archives::unpack("dkron-damage", temp.path());
+    std::fs::rename(temp.path().join("freelist-zero"), temp.path().join("node")).expect("renamed");
     let mut lines = Vec::new();
-    for command in COMMANDS {
-        let arguments: Vec<&str> = command.split(' ').chain(["--color", "always"]).collect();
-        let (code, out, err) = raftlog_in(temp.path(), &arguments);
-        assert_eq!(code, 0, "{command}: {err}");
+    for (command, code) in COMMANDS {
+        let colour = if command.starts_with("raftlog ") { " --color always" } else { "" };
+        let out = run(&format!("{command}{colour}   # (exit {code})"), temp.path());
         lines.extend((!lines.is_empty()).then(String::new));
-        lines.push(format!("\x1b[32m$\x1b[0m \x1b[1mraftlog {command}\x1b[0m"));
+        lines.push(format!("\x1b[32m$\x1b[0m \x1b[1m{command}\x1b[0m"));
         lines.extend(out.lines().map(str::to_owned));
     }
     let (path, drawn) =

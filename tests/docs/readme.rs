@@ -139,7 +139,7 @@ fn the_first_command_runs_on_the_bundled_fixture() {
     let binary = env!("CARGO_BIN_EXE_raftlog");
     let command = commands[0]
         .trim_start_matches("$ ")
-        .replace("cargo run --release --locked --quiet --", binary)
+        .replace("cargo run --locked --quiet --", binary)
         .replace("target/demo", &temp.path().join("demo").to_string_lossy());
     let output = Command::new("sh")
         .args(["-c", &command])
@@ -148,7 +148,7 @@ fn the_first_command_runs_on_the_bundled_fixture() {
         .expect("sh runs");
     let (code, out, err) = result_of(&output);
     assert_eq!(code, 0, "{out}\n{err}");
-    assert!(out.contains("613 entries"), "{out}");
+    assert!(out.contains("201 entries"), "{out}");
     assert!(out.contains("every field compared: equal"), "{out}");
     assert!(out.contains("identical"), "{out}");
 }
