@@ -1,0 +1,46 @@
+# This workflow passes actionlint. It has not run on GitHub yet.
+name: CI
+
+on:
+  push:
+    branches: [main]
+    tags: ["v*"]
+  pull_request:
+
+permissions:
+  contents: read
+
+env:
+  RUSTUP_TOOLCHAIN: "1.95"
+
+jobs:
+  check:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
+      # Without micromamba, the drills on real servers are skipped.
+      - uses: mamba-org/setup-micromamba@v2
+      - run: bash .ci/run
+
+  packages:
+    if: github.ref_type == 'tag'
+    needs: check
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - name: The tag names this version
+        run: test "$GITHUB_REF_NAME" = "v$(cargo pkgid | sed 's/.*[#@]//')"
+      - run: cargo package --locked --workspace
+      - run: bash packaging/build
+      - uses: actions/upload-artifact@v4
+        with:
+          name: raftlog-${{ github.ref_name }}
+          if-no-files-found: error
+          path: |
+            target/package/raftlog-*.crate
+            target/packages/*.deb
+            target/packages/*.tar.gz
