@@ -16,5 +16,8 @@ fn main() {
     for (reason, tests) in &by_reason {
         println!("{:>5}  {reason}", tests.len());
     }
+    if std::env::var_os("RAFTLOG_TESTS").is_none() {
+        println!("all tests, with those of each crate: RAFTLOG_TESTS=ci cargo test --workspace");
+    }
     println!();
 }

@@ -1,27 +1,19 @@
 //! Checks JSON against the schemas that raftlog prints.
 
-use std::cell::RefCell;
+use std::cell::Cell;
 
-use jsonschema::Validator;
 use serde_json::Value;
 
 thread_local! {
-    /// Compiling a schema takes longer than checking a line of a stream.
-    static LATEST: RefCell<Option<(Value, Validator)>> = const { RefCell::new(None) };
+    /// Each test has its own thread, and may check thousands of values.
+    static HAS_SKIPPED: Cell<bool> = const { Cell::new(false) };
 }
 
 /// Panics with a list of all violations if `value` does not match `schema`.
 pub fn assert_fits(schema: &Value, value: &Value) {
-    LATEST.with_borrow_mut(|latest| {
-        latest.take_if(|(known, _)| known != schema);
-        let compile =
-            || (schema.clone(), jsonschema::validator_for(schema).expect("a valid schema"));
-        let (_, validator) = latest.get_or_insert_with(compile);
-        if !validator.is_valid(value) {
-            let faults = validator
-                .iter_errors(value)
-                .map(|fault| format!("{}: {fault}", fault.instance_path));
-            panic!("{:#?}\n{value:#}", faults.collect::<Vec<_>>());
-        }
-    });
+    match schema_check::CHECK {
+        Some(check) => check(schema, value),
+        None if HAS_SKIPPED.replace(true) => {}
+        None => skipped_tests::skip("holding JSON against its schema needs --workspace"),
+    }
 }

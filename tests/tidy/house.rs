@@ -228,3 +228,11 @@ fn rewind_and_export_ask_the_server_and_not_its_format() {
     };
     assert_eq!(uses(is_chosen, &["Format::", "WalWriter", "servers::jobs"]), NONE);
 }
+
+#[test]
+fn the_tests_reuse_the_build_of_the_program() {
+    let with_features = |edges| packages("raftlog", &[edges, "--format={f}:{p}"]);
+    let (program, tests) = (with_features("--edges=normal"), with_features("--edges=dev"));
+    let built_again: Vec<_> = program.difference(&tests).collect();
+    assert!(built_again.is_empty(), "the tests need more features of {built_again:?}");
+}
