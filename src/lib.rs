@@ -36,9 +36,11 @@ mod ui;
 
 #[doc(no_inline)]
 pub use raftlog_fastlog as fastlog;
+#[doc(inline)]
+pub use raftlog_jobs::dual;
 use raftlog_jobs::histogram;
 #[doc(hidden)]
-pub use raftlog_jobs::{archive, compact, decode, dual, export, node, runbook};
+pub use raftlog_jobs::{archive, compact, decode, export, node, runbook};
 #[doc(no_inline)]
 pub use raftlog_jobs::{backup, compare, inspect, live, migrate, repair, rewind, verify};
 #[doc(no_inline)]

@@ -12,7 +12,6 @@ mod compat;
 mod copy;
 #[doc(hidden)]
 pub mod decode;
-#[doc(hidden)]
 pub mod dual;
 #[doc(hidden)]
 pub mod export;
