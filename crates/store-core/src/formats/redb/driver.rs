@@ -136,7 +136,11 @@ impl Driver for RedbDriver {
             _ => "file format 3: needs redb 3.0 or newer; redb 2 panics on it",
         };
         let mut notes = vec![format.to_owned()];
-        if schema.name() != schemas::default().name() {
+        // `to-redb.sh` looks for "schema NAME:".
+        if schemas::all().any(|it| !it.known && it.name() == schema.name()) {
+            let (name, codec) = (schema.name(), schema.codec.as_str());
+            notes.push(format!("schema {name}: the entries are written in the encoding {codec}"));
+        } else if schema.name() != schemas::default().name() {
             notes.push(format!("schema {}: {}", schema.name(), schema.project));
         }
         if let Some(files) = &options.redb_files {

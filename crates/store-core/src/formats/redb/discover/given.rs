@@ -12,6 +12,7 @@ use crate::formats::redb::discover::proof::{
     Contents, Examiner, as_log, as_record_tables, index_key, is_named_as_a_log, sample_rows, words,
 };
 use crate::formats::redb::discover::records::find_record_tables;
+use crate::formats::redb::discover::unknown::encoding_words;
 use crate::formats::redb::discover::{find_by_contents, several_logs};
 use crate::formats::redb::layout::{KeyForm, Layout, RecordTables, ValueForm};
 use crate::formats::redb::page_reader::Pages;
@@ -51,6 +52,15 @@ pub(super) fn find_as_given(
     search.assign(given.conf_table.as_deref()).map(Some)
 }
 
+/// The name or pattern that was looked for, in quotes.
+fn shown(names: &Names) -> String {
+    match (&names.bare, &names.around) {
+        (Some(bare), None) => format!("{bare:?}"),
+        (Some(bare), Some(_)) => format!("{bare:?} or {:?}", names.pattern()),
+        (None, _) => format!("{:?}", names.pattern()),
+    }
+}
+
 impl Given<'_> {
     /// Assigns a role to each table. `conf_name` is the record table that the operator named.
     fn assign(&self, conf_name: Option<&str>) -> Result<AssignedTables, StoreError> {
@@ -65,9 +75,9 @@ impl Given<'_> {
         }
         let assigned = AssignedTables::new(schema, layout, self.tables);
         if schema.codec != ValueCodec::Raw && self.has_no_entry(&assigned)? {
-            let codec = schema.codec.as_str();
+            let codec = encoding_words(schema.codec);
             return Err(self.not_found(format!(
-                "no row of the log table is an entry in {codec} whose index matches the row key"
+                "no row of the table {} is an entry with the index of its key, if it is read in {codec}", shown(&assigned.layout.logs.names)
             )));
         }
         Ok(assigned)
@@ -75,8 +85,6 @@ impl Given<'_> {
 
     /// Finds the log tables. Returns their schema, and a layout that names them.
     fn find_logs(&self) -> Result<(&'static Schema, Layout), StoreError> {
-        let not_found =
-            || self.not_found("no table with this name has the key and value types of a log");
         let (codec, names) = match (&self.logs, self.project, self.codec) {
             (Some(names), None, None) => (self.find_codec(names)?, Some(names.clone())),
             (Some(names), _, codec) => (codec, Some(names.clone())),
@@ -92,6 +100,7 @@ impl Given<'_> {
         if let Some(names) = names {
             layout.logs.names = names;
         }
+        let name = shown(&layout.logs.names);
         let Some(table) = self.table_named(&layout.logs.names) else {
             // A node that has only voted may lack its log table. A mistyped name must not give an
             // empty log, so the contents have to lead to the same name.
@@ -102,11 +111,14 @@ impl Given<'_> {
                     Ok((schema, found.layout))
                 }
                 Err(error @ StoreError::Io(_)) => Err(error),
-                Ok(_) | Err(_) => Err(not_found()),
+                Ok(_) | Err(_) => Err(self.not_found(format!("no table is named {name}"))),
             };
         };
         let (Some(key), Some(value)) = (index_key(table), ValueForm::of(table)) else {
-            return Err(not_found());
+            return Err(self.not_found(format!(
+                "expected a log with numbers or bytes as keys, and bytes or text as values, found {}",
+                table.describe()
+            )));
         };
         (layout.logs.key, layout.logs.value) = (key, value);
         Ok((schema, layout))
@@ -123,8 +135,13 @@ impl Given<'_> {
         let table = self.table_named(&names);
         let forms = table.and_then(|table| KeyForm::of(table).zip(ValueForm::of(table)));
         let Some((key, value)) = forms else {
-            let reason = "no table with this name has key and value types that can hold votes and \
-                          terms";
+            let reason = match table {
+                Some(table) => format!(
+                    "expected key and value types that can hold votes and terms, found {}",
+                    table.describe()
+                ),
+                None => format!("no table is named {name:?}"),
+            };
             return Err(self.not_found(reason));
         };
         let has_one_record = matches!(key, KeyForm::Unit | KeyForm::Group);

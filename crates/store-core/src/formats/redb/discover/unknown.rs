@@ -51,7 +51,7 @@ pub(super) fn refuse_partly_unknown(
                 0 => "a record beside its empty log is".to_owned(),
                 unread => format!("{unread} of the {} rows that raftlog tried are", rows.sampled),
             };
-            let found = format!("{what} not in {}", codec.as_str());
+            let found = format!("{what} not in {}", encoding_words(codec));
             return Err(error(pages, &log.table, &assigned.layout.logs.names, &found));
         }
     }
@@ -87,7 +87,7 @@ fn unread_record(key: &[u8], codec: ValueCodec) -> String {
     format!(
         "the record {} is not in {} like the entries, or has node ids that raftlog cannot read",
         key.escape_ascii(),
-        codec.as_str()
+        encoding_words(codec)
     )
 }
 
@@ -99,6 +99,19 @@ fn needs_second_byte(codec: ValueCodec, index: Option<LogIndex>) -> bool {
         (ValueCodec::Openraft(Encoding::Postcard, _), Some(LogIndex(128)))
             | (ValueCodec::Openraft(Encoding::Bincode2, _), Some(LogIndex(251)))
     )
+}
+
+/// An encoding by its name for `--redb-codec`, and by what it is if the name does not say so.
+pub(super) fn encoding_words(codec: ValueCodec) -> String {
+    let meaning = match codec {
+        ValueCodec::RaftLog => {
+            " (hashicorp/raft's Log in msgpack, with the fields Index, Term, Type and Data)"
+        }
+        ValueCodec::JsonObject => " (a JSON object with index and term)",
+        ValueCodec::Protobuf(_) => " (the protobuf Entry of etcd or raft-rs)",
+        _ => "",
+    };
+    format!("the encoding {}{meaning}", codec.as_str())
 }
 
 fn error(pages: &Pages, table: &Table, names: &Names, found: &str) -> StoreError {

@@ -1,0 +1,42 @@
+//! Names the tables that a migration leaves behind, and those that it has written.
+
+use std::path::Path;
+
+use crate::migrate::{LossName, Plan};
+use crate::store::redb::{schemas, tables_of_file};
+use crate::store::{Format, OpenStore, SinkOptions};
+use crate::ui::report::words;
+use crate::vfs::Fs;
+
+/// A file may have tables for each of thousands of groups.
+const NAMES_MAX: usize = 8;
+
+pub(super) fn add_lost(plan: &mut Plan, source: &OpenStore) {
+    for loss in plan.losses.iter_mut().filter(|loss| loss.name == LossName::OtherTables) {
+        let tables = source.store.other_contents().into_iter();
+        let tables =
+            tables.map(|(name, rows)| format!("{name} ({})", words::count(rows, "row", "rows")));
+        loss.meaning.extend(listed(tables.collect()).map(|names| format!(": {names}")));
+    }
+}
+
+/// The schema of a known program says which tables it has, and needs no such note.
+pub(super) fn add_written(
+    plan: &mut Plan,
+    fs: &dyn Fs,
+    (to, sink): (Format, &SinkOptions),
+    target: &Path,
+) {
+    if to == Format::Redb && !schemas::of_target(sink).known {
+        let names = listed(tables_of_file(fs, target));
+        plan.notes.extend(names.map(|names| format!("wrote the tables {names}")));
+    }
+}
+
+fn listed(mut names: Vec<String>) -> Option<String> {
+    if let Some(more @ 1..) = names.len().checked_sub(NAMES_MAX) {
+        names.splice(NAMES_MAX.., [format!("{more} more")]);
+    }
+    let last = names.pop()?;
+    Some(if names.is_empty() { last } else { format!("{} and {last}", names.join(", ")) })
+}
