@@ -331,7 +331,7 @@ fn a_moved_tikv_log_is_found() {
         let (log, moved) = (store.join("raft-engine"), store.join(name));
         fs::rename(&log, &moved).expect("moved");
         let output = printed_by(1, &["verify", text(&store)]);
-        assert!(output.contains(&format!("mv {} {}. ", text(&moved), text(&log))), "{output}");
+        assert!(output.contains(&format!("mv {} {}\n", text(&moved), text(&log))), "{output}");
     }
 }
 

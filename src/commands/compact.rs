@@ -144,11 +144,18 @@ fn replace_in_place(
         if in_place.has_stray_copy(fs) {
             let note = format!("; the log is unchanged, and {} is the new copy", words::path(old));
             failure.message.push_str(&note);
-            failure = failure.command(format!("rm {}", quoted_path(old)));
+            failure = failure
+                .hint("the next command deletes only that copy")
+                .command(format!("rm {}", quoted_path(old)));
         }
         return Err(failure);
     }
     if migrate.target_args.dry_run {
+        if let Some(planned) = &mut answer.result {
+            planned.plan.target = store.to_string_lossy().into_owned();
+            planned.plan.notes.push(format!("the old file is kept as {}", old.display()));
+            answer.text = migration::plan_text(&planned.plan, &answer.findings, session.out);
+        }
         return Ok(());
     }
     if let Err(error) = in_place.swap(fs) {
@@ -182,6 +189,7 @@ fn not_replaced(session: &Session, error: Error, source: &Path, old: &Path) -> B
     match &error {
         Error::Unresolved(error) => for_io(error),
         Error::OldFileExists(old) => Failure::new(Kind::Refused, error.to_string())
+            .hint("the next command destroys the log that an earlier compaction has kept")
             .hint("if it is no longer needed:")
             .command(format!("rm {}", quoted_path(old))),
         Error::NotSwapped(error) => {

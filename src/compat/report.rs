@@ -4,6 +4,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::model::{Fault, Findings, GroupId, LogIndex, Place, Severity, Term};
+use crate::ui::remedy;
 use crate::ui::report::{Envelope, ErrorNote, Exit, Shown, Sources};
 
 /// An error, warning or note about a source.
@@ -33,12 +34,12 @@ pub struct Finding {
 
 impl From<&Fault> for Finding {
     fn from(fault: &Fault) -> Finding {
-        let Shown { severity, message, group, index, term, place, expected, found, hint, .. } =
+        let Shown { severity, group, index, term, place, expected, found, hint, .. } =
             Shown::from(&fault.clone().into());
         Finding {
             code: fault.code,
             severity,
-            message,
+            message: fault.kind.to_string(),
             group,
             index,
             term,
@@ -70,6 +71,7 @@ impl<R> Envelope<R> {
         exit: Exit,
         elapsed_ms: u64,
     ) -> Envelope<R> {
+        let findings = findings.worded(remedy::wording);
         let show = |finding: &_| Finding::from(&Fault::from(finding));
         Envelope {
             result,

@@ -19,6 +19,7 @@ use crate::store::servers;
 use crate::store::target::INSIDE;
 use crate::store::{Choice, OpenError, OpenOptions, Recognised, StoreError, with_suffix};
 use crate::ui::failure::{Context, Failure, Kind};
+use crate::ui::finding_parts;
 use crate::ui::flags::time_form_word;
 use crate::ui::quote::{new_path, quoted, quoted_path};
 use crate::ui::remedy::{self, NO_LOG_LEFT};
@@ -70,20 +71,27 @@ pub fn for_io(error: &IoError, context: &Context) -> Box<Failure> {
 }
 
 /// The failure for damage after which the command cannot continue.
-fn for_finding(mut finding: Finding, context: &Context) -> Box<Failure> {
-    finding.tell(remedy::wording);
+fn for_finding(finding: Finding, context: &Context) -> Box<Failure> {
+    let (sentence, detail) = finding_parts::message_and_detail(&finding);
     let (facts, file) = (&finding.facts, finding.file().unwrap_or(&context.path));
-    let mut failure = Failure::new(Kind::Damaged, format!("{}: {facts}", file.display()));
+    let mut failure = Failure::new(Kind::Damaged, format!("{}: {sentence}", file.display()));
     failure.place.clone_from(&finding.place);
+    failure.facts.extend(detail.map(|detail| ("detail", detail)));
     failure.facts.extend(facts.expected().map(|expected| ("expected", expected)));
     failure.facts.extend(facts.found().map(|found| ("found", found)));
     failure.facts.push(("meaning", explain::risk_of(finding.code).to_owned()));
+    let own = finding_parts::own_remedy(&finding);
     failure.hints = match &finding.advice {
+        Some(advice) if matches!(advice.remedy, Remedy::Repair(_)) => {
+            failure.facts.extend(own.iter().map(|effect| ("repair", effect.to_string())));
+            remedy::hints(advice, &context.redb_flags())
+        }
+        Some(_) if !own.is_empty() => own,
         Some(advice) => remedy::hints(advice, &context.redb_flags()),
         None => vec![Step::say(NO_LOG_LEFT)],
     };
     let code = finding.code.to_string();
-    (failure.advice, failure.finding) = (finding.advice.take(), Some(finding));
+    (failure.advice, failure.finding) = (finding.advice.clone(), Some(finding));
     failure.docs(&code)
 }
 

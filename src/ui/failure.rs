@@ -10,6 +10,7 @@ use crate::store::{Found, Recognised};
 use crate::ui::quote::{REDB_FLAGS, quoted, quoted_path};
 use crate::ui::report::{ErrorNote, Exit, Paint, findings, words};
 use crate::ui::step::Step;
+use crate::ui::{finding_parts, remedy, sentences};
 use crate::vfs::Fs;
 use std::sync::Arc;
 
@@ -71,7 +72,7 @@ pub struct Failure {
     pub message: String,
     pub place: Option<Place>,
     /// Details that are printed below the message, each as a label and a value. The labels are
-    /// `expected`, `found` and `meaning`; those that do not apply are left out.
+    /// `detail`, `expected`, `found`, `meaning` and `repair`; those that do not apply are left out.
     pub facts: Vec<(&'static str, String)>,
     /// The causes, the most direct one first.
     pub causes: Vec<String>,
@@ -139,6 +140,32 @@ impl Failure {
         findings
     }
 
+    /// The precautions of its finding, which hold whatever a command has made of the hints, and then
+    /// the hints.
+    pub fn steps(&self) -> Vec<Step> {
+        let precautions = self.finding.iter().flat_map(finding_parts::precautions);
+        precautions.chain(self.hints.iter().cloned()).collect()
+    }
+
+    /// Its steps for a report on several nodes, which shows only the message.
+    pub fn steps_among_others(&self) -> Vec<Step> {
+        let Some(finding) = &self.finding else {
+            return self.hints.iter().filter(|hint| hint.say.is_none()).cloned().collect();
+        };
+        let heading = finding.file().map(|file| format!("for {}:", file.display()));
+        let (_, detail) = finding_parts::message_and_detail(finding);
+        let steps = heading.into_iter().chain(detail).map(Step::say).chain(self.steps());
+        steps.map(|step| step.escaped()).collect()
+    }
+
+    /// The message with the rest of its finding and its remedy, for a file that keeps only one text.
+    pub fn as_one_text(&self) -> String {
+        let Some(mut finding) = self.finding.clone() else { return self.message.clone() };
+        finding.tell(remedy::wording);
+        let file = finding.file().map(|file| format!("{}: ", file.display()));
+        format!("{}{}", file.unwrap_or_default(), finding.facts)
+    }
+
     pub fn hints(mut self: Box<Self>, hints: impl IntoIterator<Item = Step>) -> Box<Self> {
         self.hints.extend(hints);
         self
@@ -161,17 +188,19 @@ impl Failure {
             message: self.message.clone(),
             causes: self.causes.clone(),
             seen: self.seen.clone(),
-            hint: self.hints.first().map(Step::to_string),
+            hint: self.steps().first().map(Step::to_string),
             place: self.place.clone(),
         }
     }
 
     pub fn text(&self, paint: Paint) -> String {
-        let mut text = format!(
-            "{} {}\n",
-            paint.bad("error:"),
-            words::escaped_except_backslashes(&self.message)
-        );
+        // A refusal that is a server's own procedure has one step to a line.
+        let lines = match self.advice.as_ref().filter(|_| self.kind == Kind::Refused) {
+            Some(advice) => sentences::split(&self.message, &advice.subject),
+            None => vec![self.message.as_str()],
+        };
+        let lines: Vec<_> = lines.into_iter().map(words::escaped_except_backslashes).collect();
+        let mut text = format!("{} {}\n", paint.bad("error:"), lines.join(".\n       "));
         let mut fact = |label: &str, value: &str| {
             text.push_str(&format!(
                 "  {:<9} {}\n",
@@ -196,7 +225,7 @@ impl Failure {
             );
         }
         text.extend(
-            self.hints.iter().map(|hint| hint.escaped().lines(&paint.strong("hint:"), paint)),
+            self.steps().iter().map(|hint| hint.escaped().lines(&paint.strong("hint:"), paint)),
         );
         if let Some(topic) = &self.docs {
             text.push_str(&format!("docs: raftlog explain {topic}\n"));

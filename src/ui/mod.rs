@@ -3,6 +3,7 @@
 pub(crate) mod destination;
 pub(crate) mod errors;
 pub(crate) mod failure;
+pub(crate) mod finding_parts;
 pub(crate) mod flags;
 pub(crate) mod interruption;
 pub(crate) mod layout_file;
@@ -15,6 +16,7 @@ pub(crate) mod remedy;
 pub(crate) mod replacement;
 pub mod report;
 pub(crate) mod rescue;
+pub(crate) mod sentences;
 pub(crate) mod session;
 pub(crate) mod step;
 mod wal_dir;

@@ -23,6 +23,7 @@ pub use crate::store::NO_LOG_LEFT;
 
 const NOT_A_COPY: &str =
     "If it is a copy from an earlier time, do not start a node of a cluster with it";
+const BACKUP_LOSES: &str = "A restore destroys every write of an only voter since its backup";
 const PACKS: &str = "`raftlog backup` packs the directory as it is";
 
 /// What to do about a finding.
@@ -38,9 +39,9 @@ pub struct Told {
     pub lost: Vec<LostEntries>,
     /// The steps, in order.
     pub steps: Vec<Step>,
-    /// What a finding's message ends with, including the punctuation before it.
+    /// The remedy as the end of a message, including the punctuation before it.
     #[serde(skip)]
-    ending: String,
+    pub(super) ending: String,
 }
 
 /// Entries that a remedy gives up.
@@ -66,6 +67,18 @@ impl LostEntries {
 
 /// Puts `advice` into words. `flags` are the `--redb-*` flags that find the log, each with a leading space.
 pub fn told(advice: &Advice, flags: &str) -> Told {
+    let mut told = in_paragraphs(advice, flags);
+    // A script finds the condition of a command, and what it destroys, in the same step.
+    let lines = |step: &Step| match step.command {
+        Some(_) => vec![step.clone()],
+        None => step.by_sentence(&advice.subject),
+    };
+    told.steps = told.steps.iter().flat_map(lines).collect();
+    told
+}
+
+/// As [`told`], but a step may have several sentences.
+fn in_paragraphs(advice: &Advice, flags: &str) -> Told {
     let subject = &*advice.subject;
     let path = quoted_path(subject);
     let backup = || backup_step(subject);
@@ -139,7 +152,10 @@ pub fn told(advice: &Advice, flags: &str) -> Told {
             let ending = format!(
                 ". Before you start the node, save the log with `raftlog backup`, and then {cut}"
             );
-            ("cut-tail", ending, vec![backup(), cut])
+            let say = format!(
+                "The next command destroys all of the file from byte {len} on. Before you start the node, cut off these bytes"
+            );
+            ("cut-tail", ending, vec![backup(), Step { say: Some(say), ..cut }])
         }
         Remedy::SaveAndStop => {
             let stop = "Do not start the node on it";
@@ -158,10 +174,16 @@ pub fn told(advice: &Advice, flags: &str) -> Told {
             let step = Step::say(format!("{}: {}", file.display(), ending.1));
             ("restore-file", ending.0.to_owned() + &ending.1, vec![step])
         }
-        Remedy::RestoreLog => sentence("restore-log", "Restore the log that was here before"),
+        Remedy::RestoreLog => sentence(
+            "restore-log",
+            &format!("{BACKUP_LOSES}. Restore the log that was here before"),
+        ),
         Remedy::Rejoin(how) => {
             let text = rejoining(how);
-            ("rejoin", format!(". {text}"), vec![backup(), Step::say(text)])
+            let may_restore = how.other_log.is_none() && how.is_only_voter != Some(false);
+            let loss = may_restore.then(|| Step::say(BACKUP_LOSES));
+            let steps = [backup()].into_iter().chain(loss).chain([Step::say(&text)]).collect();
+            ("rejoin", format!(". {text}"), steps)
         }
         Remedy::KeepAndRejoin { survivor } => {
             let survivor = survivor.as_ref().map_or(String::new(), |it| format!("{it}, and "));
@@ -169,7 +191,7 @@ pub fn told(advice: &Advice, flags: &str) -> Told {
             (
                 "rejoin",
                 format!(". Delete nothing: {survivor}{PACKS}. {text}"),
-                vec![backup(), Step::say(text)],
+                vec![backup(), Step::say(BACKUP_LOSES), Step::say(text)],
             )
         }
         Remedy::KeepImport(unfinished) => {
@@ -180,7 +202,10 @@ pub fn told(advice: &Advice, flags: &str) -> Told {
                 vec![backup(), Step::say(text)],
             )
         }
-        Remedy::FindLog => sentence("find-log", "Its log may be stored elsewhere: see R117"),
+        Remedy::FindLog => sentence(
+            "find-log",
+            "Its log may be stored elsewhere: look at the stray files that raftlog lists (R117)",
+        ),
         Remedy::RestoreOrContinue => sentence(
             "restore-or-continue",
             "this node is the only voter, so nobody else has the missing entries: restore a backup, \
@@ -262,7 +287,8 @@ pub fn steps_of(steps: &[ProcedureStep], subject: &Path) -> Vec<Step> {
     steps.iter().map(step).collect()
 }
 
-/// The [`Wording`](crate::model::remedy::Wording) of the command line.
+/// The [`Wording`](crate::model::remedy::Wording) of the command line, for a manifest, a summary or
+/// a note, which keep a finding as one text.
 pub fn wording(kind: &FaultKind, advice: &Advice) -> FaultKind {
     let ending = told(advice, "").ending;
     match kind.clone() {
@@ -276,9 +302,15 @@ pub fn wording(kind: &FaultKind, advice: &Advice) -> FaultKind {
     }
 }
 
-/// The last step of a remedy in words, for a report that has said the rest.
+/// A remedy in words, for a report that prints the backup and the commands itself.
 pub fn last_sentence(advice: &Advice) -> String {
-    told(advice, "").steps.into_iter().rev().find_map(|step| step.say).unwrap_or_default()
+    // The last step of a procedure would lack its condition, and what it loses.
+    if let Remedy::Procedure(procedure) = &advice.remedy
+        && let Some(whole) = procedure.ending.strip_prefix(". ")
+    {
+        return whole.to_owned();
+    }
+    in_paragraphs(advice, "").steps.into_iter().rev().find_map(|step| step.say).unwrap_or_default()
 }
 
 /// The command of the first finding whose remedy `is_wanted`.
@@ -320,10 +352,9 @@ pub fn hints(advice: &Advice, flags: &str) -> Vec<Step> {
                 false => "raftlog backup DATA_DIR NEW.tar.gz".to_owned(),
             })]
         }
-        // The message has the commands.
-        Remedy::Rearrange(Disorder::Compressed, _) => vec![Step::say("unpack it, and try again")],
-        Remedy::SaveOpenFiles { .. } => vec![Step::say("copy the log before that process ends")],
         Remedy::NameDirectory(_)
+        | Remedy::Rearrange(Disorder::Compressed, _)
+        | Remedy::SaveOpenFiles { .. }
         | Remedy::RenameSegments
         | Remedy::FindNames
         | Remedy::StartOnSnapshot(..) => steps,
@@ -416,7 +447,7 @@ fn rearranging(disorder: &Disorder, changes: &[FileChange], subject: &Path) -> (
     let (step, rest) = match disorder {
         Disorder::Moved => (
             step("If somebody moved the log there, move it back"),
-            format!(". {NOT_A_COPY}. {}", rejoining(&Rejoin::default())),
+            format!(". {NOT_A_COPY}. {BACKUP_LOSES}. {}", rejoining(&Rejoin::default())),
         ),
         Disorder::Nested(folder) => (
             step("In this case, move the folder up before you start the server"),
@@ -500,7 +531,10 @@ fn saving_open_files(pid: u32, file: Option<&(PathBuf, PathBuf)>) -> (String, Ve
     let steps = vec![
         Step::both("pause the process, and copy the log", copy),
         Step::both("go on only if the copy has no error", "raftlog verify saved.db"),
-        Step::both("end the process, and put the copy in place", format!("{kill} && {back}")),
+        Step::both(
+            "Ending the process destroys the deleted log, and leaves only your copy. End it, and put the copy in place",
+            format!("{kill} && {back}"),
+        ),
     ];
     (text, steps)
 }

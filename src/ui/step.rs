@@ -1,12 +1,14 @@
 //! One thing that the operator should do: a sentence, a shell command, or both.
 
 use std::fmt::{self, Display};
+use std::path::Path;
 
 use schemars::JsonSchema;
 use serde::Serialize;
 use unicode_width::UnicodeWidthStr;
 
 use crate::ui::report::{Paint, words};
+use crate::ui::sentences;
 
 /// One thing to do.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
@@ -30,21 +32,34 @@ impl Step {
         Step { say: Some(sentence.into()), command: Some(command.into()) }
     }
 
-    /// The step after a `label` of five columns. On a terminal it is wrapped between words, and a
-    /// command so that it can still be copied into a shell.
+    /// One step for each of its sentences, which may name `path`. The last has the command.
+    pub fn by_sentence(&self, path: &Path) -> Vec<Step> {
+        let said = self.say.iter().flat_map(|say| sentences::split(say, path));
+        let mut steps: Vec<Step> = said.map(Step::say).collect();
+        let say = steps.pop().and_then(|last| last.say);
+        steps.push(Step { say, command: self.command.clone() });
+        steps
+    }
+
+    /// The step after a `label` of five columns.
     pub fn lines(&self, label: &str, paint: Paint) -> String {
-        const INDENT: &str = "      ";
+        format!("{label} {}\n", self.wrapped("next: ".len(), paint))
+    }
+
+    /// The step from column `indent` on. On a terminal it is wrapped between words, and a command so
+    /// that it can still be copied into a shell.
+    pub fn wrapped(&self, indent: usize, paint: Paint) -> String {
         let whole = self.to_string();
-        let Some(width) = paint.width.filter(|width| INDENT.len() + whole.width() > *width) else {
-            return format!("{label} {whole}\n");
+        let Some(width) = paint.width.filter(|width| indent + whole.width() > *width) else {
+            return whole;
         };
-        let width = width.saturating_sub(INDENT.len()).max(20);
+        let width = width.saturating_sub(indent).max(20);
         let colon = if self.command.is_some() { ":" } else { "" };
         let said =
             self.say.iter().flat_map(|say| words::wrap(&format!("{say}{colon}"), Some(width)));
         let lines: Vec<String> =
             said.chain(self.command.iter().flat_map(|it| continued(it, width))).collect();
-        format!("{label} {}\n", lines.join(&format!("\n{INDENT}")))
+        lines.join(&format!("\n{:indent$}", ""))
     }
 
     /// Without characters that a terminal would obey.

@@ -105,7 +105,15 @@ fn a_lost_log_is_explained_in_these_words() {
         },
         {
           "command": null,
-          "say": "If this is the only voter, restore a backup. If there are other voters, wait until they have a leader, then move the data directory away and let the node join again"
+          "say": "A restore destroys every write of an only voter since its backup"
+        },
+        {
+          "command": null,
+          "say": "If this is the only voter, restore a backup"
+        },
+        {
+          "command": null,
+          "say": "If there are other voters, wait until they have a leader, then move the data directory away and let the node join again"
         }
       ]
     }

@@ -440,7 +440,7 @@ fn the_printed_commands_fix_a_log_that_is_one_level_too_deep() {
             }
         }
         let (code, _, shown) = verify(&dir);
-        let command = shown.split("move it back: ").nth(1).and_then(|rest| rest.split(". ").next());
+        let command = shown.split("move it back: ").nth(1).and_then(|rest| rest.lines().next());
         let command = command.unwrap_or_else(|| panic!("{shown}"));
         let done =
             std::process::Command::new("sh").args(["-c", command]).status().expect("a shell");
@@ -479,7 +479,7 @@ fn a_log_in_a_renamed_directory_is_not_found_by_its_server() {
     fs::rename(&raft, &old).expect("renamed");
     let (code, findings, shown) = verify(&dir);
     assert_eq!((code, findings), (1, pairs(&[(LEFTOVER, "error")])), "{shown}");
-    let back = format!("mv {} {}. ", text(&old), text(&raft));
+    let back = format!("mv {} {}\n", text(&old), text(&raft));
     assert!(shown.contains(&back), "the snapshots go back too: {shown}");
     // The log in the renamed directory is sound.
     assert_eq!(verify(&old).0, 0);
@@ -505,7 +505,8 @@ fn the_vault_database_is_mentioned_if_the_log_is_lost() {
     let log = dir.join("raft/raft.db");
     fs::write(&log, "").expect("written");
     let (_, _, err) = result_of(&raftlog(["inspect", text(&log)]));
-    assert!(err.contains("up to entry 64") && err.contains("backup DATA_DIR NEW.tar.gz"), "{err}");
+    let backup = format!("raftlog backup {} openbao-raft.tar.gz", text(&dir));
+    assert!(err.contains("up to entry 64") && err.contains(&backup), "{err}");
     for problem in ["the file is empty", "the log is missing"] {
         let (code, findings, shown) = verify(&dir);
         assert_eq!((code, findings), (1, pairs(&[(DAMAGED_DATABASE, "error")])));
@@ -513,7 +514,7 @@ fn the_vault_database_is_mentioned_if_the_log_is_lost() {
         assert!(shown.contains("vault.db next to it holds the state up to entry 64"), "{shown}");
         assert!(shown.contains("Delete nothing"), "{shown}");
         let (_, _, err) = result_of(&raftlog(["inspect", text(&dir)]));
-        assert!(err.contains(&format!("raftlog backup {} NEW.tar.gz", text(&dir))), "{err}");
+        assert!(err.contains(&backup), "{err}");
         // Remove the log for the second iteration. In that iteration the removal fails, because the
         // file is already gone, so the result is ignored.
         drop(fs::remove_file(&log));
@@ -564,7 +565,7 @@ fn the_advice_for_a_missing_nomad_raft_directory_is_to_mount_it() {
         }
         let (code, findings, shown) = verify(&dir);
         assert_eq!((code, findings), (1, pairs(&[(DAMAGED_DATABASE, "error")])), "{shown}");
-        assert!(shown.contains("mount it. Do not start the server"), "{shown}");
+        assert!(shown.contains("mount it\n      Do not start the server"), "{shown}");
     }
 }
 
@@ -684,7 +685,7 @@ fn a_newest_meta_page_without_a_checksum_is_not_used() {
     let (_temp, log) = unpacked("zero-checksum-meta", "zerosum.db");
     let (code, findings, shown) = verify(&log);
     assert_eq!((code, findings), (3, pairs(&[(OLDER_DATABASE_COMMIT, "warning")])));
-    assert!(shown.contains("has no checksum. bbolt from 1.3.7 on"), "{shown}");
+    assert!(shown.contains("has no checksum") && shown.contains("bbolt from 1.3.7 on"), "{shown}");
 }
 
 #[test]

@@ -140,9 +140,7 @@ fn a_copy_of_a_snapshot_is_useless_without_the_original() {
     }
     let (code, report) = run_json(&["verify", text(&dir)]);
     assert_eq!((code, findings(&report)), (3, pairs(&[(LEFTOVER, "warning")])), "{report}");
-    assert!(
-        report["findings"][0]["message"].as_str().expect("words").contains("move the copy away")
-    );
+    assert!(report["findings"][0]["next"].to_string().contains("move the copy away"));
     fs::remove_dir_all(&original).expect("removed");
     let (code, report) = run_json(&["verify", text(&dir)]);
     assert_eq!((code, findings(&report)), (1, pairs(&[(DAMAGED_SNAPSHOT, "error")])), "{report}");
@@ -169,11 +167,12 @@ fn the_printed_command_puts_renamed_snapshots_back() {
         let (code, report) = run_json(&["verify", text(&dir)]);
         let found = report["findings"].as_array().expect("findings");
         let put_back = found.iter().find_map(|one| {
-            let message = one["message"].as_str()?;
-            message.split_once("Put it back: ").or(message.split_once("Decompress it: "))
+            let step = &one["next"][0];
+            let is_wanted = step["say"] == "Put it back" || step["say"] == "Decompress it";
+            step["command"].as_str().filter(|_| is_wanted)
         });
         assert_eq!(code, 1, "{hide}: {report}");
-        run(put_back.unwrap_or_else(|| panic!("{hide}: {report}")).1);
+        run(put_back.unwrap_or_else(|| panic!("{hide}: {report}")));
         assert_eq!(run_json(&["verify", text(&dir)]).0, 0, "{hide}");
     }
 }
@@ -231,8 +230,8 @@ fn damage_to_the_openbao_database_is_an_error() {
             "{what}: {report}"
         );
         assert_eq!(report["source"]["layout"]["product"], "openbao", "{what}");
-        let message = report["findings"][0]["message"].as_str().expect("words");
-        assert!(message.contains("restore a backup"), "{what}: {message}");
+        let steps = report["findings"][0]["next"].to_string();
+        assert!(steps.contains("restore a backup"), "{what}: {steps}");
     }
     fs::write(&state, &intact).expect("restored");
     assert_eq!(run_json(&["verify", text(&dir)]).0, 0);
@@ -347,7 +346,8 @@ fn verify_warns_about_a_peers_json_that_is_not_utf_8() {
     let (code, report) = run_json(&["verify", text(&dir)]);
     assert_eq!((code, findings(&report)), (3, pairs(&[(UNKNOWN_MEMBERS, "warning")])), "{report}");
     let message = report["findings"][0]["message"].as_str().expect("words");
-    assert!(message.contains("takes its membership") && message.contains("not UTF-8"), "{message}");
+    assert!(message.contains("takes its membership"), "{message}");
+    assert!(report["findings"][0]["detail"].to_string().contains("not UTF-8"), "{report}");
 }
 
 #[test]

@@ -54,10 +54,9 @@ fn the_snap_files_newer_than_the_key_value_store_have_to_be_moved_away() {
     let dir = tempfile::tempdir().expect("directory");
     let root = copy_member("older-than-snap", dir.path().join("data"));
     let problem = expect_problem(&root, 1, STATE_MACHINE_DIFFERS, "error");
-    // The message lists three files. Without them, the member is sound.
-    let (_, advice) = problem
-        .split_once("applies these entries again. The .snap files to move are ")
-        .expect("advice");
+    // A step lists three files. Without them, the member is sound.
+    let (_, advice) = problem.split_once("The .snap files to move are ").expect("advice");
+    let advice = advice.split('"').next().expect("a step");
     let mut files = contents(&root.join("member/snap"));
     files.retain(|(path, _)| {
         let name = path.file_name().and_then(|name| name.to_str()).expect("a name");
@@ -107,7 +106,7 @@ fn a_damaged_key_value_store_has_to_be_moved_away_if_the_log_is_complete() {
         for bytes in [&sound[..9_000], &wiped[..]] {
             fs::write(snap.join("db"), bytes).expect("written");
             let (code, out, err) = result_of(&raftlog(["verify", text(&root)]));
-            assert!(code == 1 && out.contains(advice), "{name}: {out}{err}");
+            assert!(code == 1 && format!("{out}{err}").contains(advice), "{name}: {out}{err}");
             assert!(!out.contains("is empty"), "{name}: {out}{err}");
         }
         remove_files(&snap, "");

@@ -82,7 +82,7 @@ fn foreign_segments_are_reported_and_no_entry_is_lost() {
         write_sparse(&foreign, &segments.next().expect("a segment").1);
         let report = json(1, &["verify", "--json", text(&root)]);
         let findings = report["findings"].as_array().expect("findings").iter();
-        let message = |one: &Value| one["message"].as_str().expect("text").to_owned();
+        let message = |one: &Value| format!("{} {}", one["message"], one["next"]);
         let message = findings.map(message).find(|message| message.contains(text(&foreign)));
         let message = message.unwrap_or_else(|| panic!("{report:#}"));
         assert!(message.contains(whose) && message.contains("move it away"), "{message}");

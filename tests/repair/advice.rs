@@ -326,7 +326,11 @@ fn a_sound_log_is_not_replaced_because_of_damaged_snapshots() {
         let verified = printed_by(1, &["verify", text(&node)]);
         let output = printed_by(1, &["repair", text(&node), "--out", text(&out)]);
         assert!(verified.contains(advice) && output.contains(advice), "{output}");
-        assert!(output.contains("the log needs no repair") && !output.contains("mv "), "{output}");
+        let only_step = format!("next: raftlog verify {}\n", text(&node));
+        assert!(
+            output.contains("the log needs no repair") && output.ends_with(&only_step),
+            "{output}"
+        );
         fs::remove_dir_all(&out).or_else(|_| fs::remove_file(&out)).expect("removed");
     }
 }

@@ -6,6 +6,7 @@ use serde::Serialize;
 
 use crate::model::remedy::Advice;
 use crate::model::{self, Findings, GroupId, LogIndex, Place, Rule, Severity, Term};
+use crate::ui::finding_parts;
 use crate::ui::remedy::{self, Told};
 use crate::ui::report::{Exit, ExitNote, Finding};
 use crate::ui::step::Step;
@@ -84,8 +85,11 @@ pub(crate) struct Shown {
     pub code: Rule,
     /// The severity of this occurrence.
     pub severity: Severity,
-    /// What is wrong, in one line.
+    /// What is wrong, in one sentence.
     pub message: String,
+    /// More about its cause and what follows from it; absent if the message says it all.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub detail: Option<String>,
     /// The group name; null for the unnamed group, or if the finding is not specific to a group.
     pub group: Option<GroupId>,
     /// The index of the entry.
@@ -100,14 +104,20 @@ pub(crate) struct Shown {
     pub found: Option<String>,
     /// A command that explains the finding.
     pub hint: Option<String>,
+    /// Its precautions, and then the steps that are particular to it; absent if it has neither.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub next: Vec<Step>,
 }
 
 impl From<&model::Finding> for Shown {
     fn from(finding: &model::Finding) -> Shown {
+        let (message, detail) = finding_parts::message_and_detail(finding);
         Shown {
             code: finding.code,
             severity: finding.severity,
-            message: finding.facts.to_string(),
+            message,
+            detail,
+            next: finding_parts::steps(finding),
             group: finding.group.clone(),
             index: finding.index,
             term: finding.term,
@@ -246,7 +256,6 @@ impl<R, F> Envelope<R, Summary, F> {
             Sources::One(source) => (Some(source), None),
             Sources::Many(sources) => (None, Some(sources)),
         };
-        let findings = findings.worded(remedy::wording);
         let shown = findings.by_place().into_iter().map(show).collect();
         Envelope {
             source,

@@ -1,19 +1,23 @@
 //! Shows findings as text. Each has a code that names the broken rule, what is
-//! wrong, and where.
+//! wrong, where, and what to do next.
 
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 
 use crate::model::{Fault, FaultKind, Finding, Findings, Rule, Severity};
-use crate::ui::remedy;
+use crate::ui::finding_parts;
 use crate::ui::report::words::wrap;
 use crate::ui::report::{Paint, words};
+use crate::ui::step::Step;
 
 /// Maximum number of findings per code in text output. JSON lists up to 1,000.
 const LISTED_PER_CODE: u64 = 10;
 
 /// Indentation that aligns a finding's continuation lines with its message.
 const INDENT: usize = 14;
+
+/// The width of the labels below a message.
+const LABEL: usize = 10;
 
 /// Maximum line width when the output is not a terminal. If the location of a finding does not fit,
 /// it is printed on a separate line.
@@ -22,16 +26,21 @@ const LINE_COLUMNS: usize = 120;
 /// The findings as text, sorted by severity (highest first), file, offset and index. After the
 /// first 10 of each code, the rest are only counted.
 pub fn text(findings: &Findings, paint: Paint) -> String {
-    let worded = findings.clone().worded(remedy::wording);
-    let mut faults = worded.by_place();
+    let mut faults = findings.by_place();
     faults.sort_by_key(|fault| std::cmp::Reverse(fault.severity));
     let mut listed: BTreeMap<Rule, u64> = BTreeMap::new();
-    let mut text = String::new();
+    let (mut text, mut steps_above) = (String::new(), Vec::new());
     for fault in &faults {
         let listed = listed.entry(fault.code).or_default();
         *listed += 1;
         if *listed <= LISTED_PER_CODE {
-            text.push_str(&lines_of(fault, paint));
+            let steps = finding_parts::steps(fault);
+            text.push_str(&facts_text(fault, paint));
+            text.push_str(&match steps.len() > 1 && steps == steps_above {
+                true => steps_text(&[Step::say("the same steps as above")], paint),
+                false => steps_text(&steps, paint),
+            });
+            steps_above = steps;
         }
     }
     for code in listed.keys() {
@@ -53,32 +62,44 @@ pub(crate) fn is_listed(findings: &Findings, fault: &Fault) -> bool {
 #[doc(hidden)]
 pub use crate::compat::findings::*;
 
-/// Like [`text`], but info-level findings are only counted, in one line with their codes.
+/// Like [`text`], but of the info-level findings only the first of each code is listed.
 pub fn brief(findings: &Findings, paint: Paint) -> String {
     let mut text = text(&findings.clone().without_infos(), paint);
     let infos = findings.iter().filter(|fault| fault.severity == Severity::Info);
-    let mut codes: Vec<String> = infos.map(|fault| fault.code.to_string()).collect();
-    codes.dedup();
-    if !codes.is_empty() {
+    let mut infos: Vec<&Finding> = infos.collect();
+    infos.dedup_by_key(|info| info.code);
+    if !infos.is_empty() {
         let number = words::count(findings.infos(), "info", "infos");
-        text.push_str(&format!("{number} about the source: {}\n", codes.join(", ")));
+        text.push_str(&format!("{number} about the source:\n"));
     }
+    text.extend(infos.into_iter().map(|info| lines_of(info, paint)));
     text
 }
 
-/// One finding: severity, code, what is wrong and where, and below it what was expected.
-pub(crate) fn lines_of(fault: &Finding, paint: Paint) -> String {
+/// One finding with its steps.
+pub(crate) fn lines_of(finding: &Finding, paint: Paint) -> String {
+    facts_text(finding, paint) + &steps_text(&finding_parts::steps(finding), paint)
+}
+
+fn steps_text(steps: &[Step], paint: Paint) -> String {
+    let line = |(at, step): (usize, &Step)| {
+        let label = if at == 0 { "next" } else { "" };
+        let step = step.escaped().wrapped(INDENT + LABEL, paint);
+        format!("{:INDENT$}{label:<LABEL$}{step}\n", "")
+    };
+    steps.iter().enumerate().map(line).collect()
+}
+
+/// Severity, code, what is wrong and where, and below it what was expected.
+fn facts_text(fault: &Finding, paint: Paint) -> String {
+    let (sentence, detail) = finding_parts::message_and_detail(fault);
     let word = format!("{:<7}", fault.severity.as_str());
     let severity = match fault.severity {
         Severity::Error => paint.bad(word),
         Severity::Warning => paint.warning(word),
         Severity::Info => word,
     };
-    let message = format!(
-        "{}{}",
-        subject(fault),
-        words::escaped_except_backslashes(&fault.facts.to_string())
-    );
+    let message = format!("{}{}", subject(fault), words::escaped_except_backslashes(&sentence));
     let place = fault.place.as_ref().map(words::place);
     let fits_on_line = place.as_ref().is_none_or(|place| {
         INDENT + message.chars().count() + place.chars().count() + 3
@@ -88,6 +109,7 @@ pub(crate) fn lines_of(fault: &Finding, paint: Paint) -> String {
     let message = wrap(&message, width).join(&format!("\n{:INDENT$}", ""));
     let mut text = format!("{severity} {}  {message}", fault.code);
     let mut details = details(&fault.facts);
+    details.splice(..0, detail.map(|it| ("detail", words::escaped_except_backslashes(&it))));
     match place {
         Some(place) if fits_on_line => text.push_str(&format!("   {}", paint.faint(place))),
         Some(place) => details.insert(0, ("place", place)),
@@ -95,7 +117,6 @@ pub(crate) fn lines_of(fault: &Finding, paint: Paint) -> String {
     }
     text.push('\n');
     for (label, value) in details {
-        const LABEL: usize = 10;
         let value = wrap(&value, width.map(|width| width.saturating_sub(LABEL).max(20)));
         let value = value.join(&format!("\n{:1$}", "", INDENT + LABEL));
         text.push_str(&format!("{:INDENT$}{label:<LABEL$}{value}\n", ""));
@@ -231,7 +252,10 @@ mod tests {
         assert!(text.contains("R119  … and 1,190 more\n"), "{text}");
         let brief = brief(&findings, Paint::PLAIN);
         assert!(brief.contains("R119  … and 1,190 more\n"), "{brief}");
-        assert!(brief.ends_with("1 info about the source: R126\n"), "{brief}");
+        assert!(
+            brief.ends_with("1 info about the source:\ninfo    R126  begins at 7\n"),
+            "{brief}"
+        );
         assert_eq!(counts(&findings).as_deref(), Some("1,200 errors, 1 info"));
         assert_eq!(explain_commands(&findings), ["raftlog explain R119", "raftlog explain R126"]);
     }

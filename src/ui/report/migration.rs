@@ -1,7 +1,7 @@
 //! Shows the plan and the result of `migrate` as text.
 
 use crate::migrate::{GroupPlan, Migration, Plan};
-use crate::model::{Findings, IndexRange};
+use crate::model::{Findings, IndexRange, Rule};
 use crate::ui::report::table::detail;
 use crate::ui::report::{Paint, findings, words};
 
@@ -30,8 +30,9 @@ pub fn plan_text(plan: &Plan, found: &Findings, paint: Paint) -> String {
     for note in &plan.notes {
         line("note", &words::escaped_except_backslashes(note));
     }
-    if !plan.accepted.is_empty() {
-        line("accepts", &plan.accepted.join(", "));
+    for code in &plan.accepted {
+        let title = Rule::parse(code).map(|rule| format!(": {}", rule.title()));
+        line("accepts", &format!("{code}{}", title.unwrap_or_default()));
     }
     text + &losses_text(plan, paint) + &findings::brief(found, paint)
 }
@@ -44,9 +45,10 @@ pub fn losses_text(plan: &Plan, paint: Paint) -> String {
     let mut text = format!("{}\n", paint.strong("loses"));
     for loss in &plan.losses {
         let (name, count) = (loss.name.as_str(), words::grouped(loss.count));
+        let meaning = words::escaped_except_backslashes(&loss.meaning);
         let accepted =
             if loss.accepted { "accepted".to_owned() } else { paint.warning("not accepted") };
-        text.push_str(&format!("  {name:<18}  {count:>9}  {accepted}: {}\n", loss.meaning));
+        text.push_str(&format!("  {name:<18}  {count:>9}  {accepted}: {meaning}\n"));
     }
     text
 }

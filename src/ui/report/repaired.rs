@@ -10,6 +10,7 @@ use crate::store::Format;
 use crate::ui::remedy::last_sentence;
 use crate::ui::report::table::detail;
 use crate::ui::report::{Paint, findings, words};
+use crate::ui::sentences;
 
 #[doc(hidden)]
 pub use crate::compat::repaired::*;
@@ -123,7 +124,9 @@ pub(crate) fn text_with_advice(
             true => next_step(repair, advice),
             false => do_not_start(advice),
         };
-        line("next", &words::escaped_except_backslashes(&next));
+        for (at, sentence) in sentences::split(&next, &advice.subject).into_iter().enumerate() {
+            line(if at == 0 { "next" } else { "" }, &words::escaped_except_backslashes(sentence));
+        }
         if matches!(advice.remedy, Remedy::StartAfterLeader { .. }) {
             line("", "until it has them, `verify` may report them as missing");
         }
@@ -225,8 +228,8 @@ fn next_step(repair: &Repair, advice: &Advice) -> String {
             format!("no server can use this log, and this node is the only voter. {advice}")
         }
         Remedy::Rejoin(_) if repair.format == Format::Redb.as_str() => format!(
-            "no server can use this log: it lacks entries that it counts as its own, so `verify` finds R101, R105 \
-             or R107 in it. {advice}. Use the new log only to read entries from it"
+            "no server can use this log: it lacks entries that it counts as its own, so `verify` reports \
+             missing entries (R101, R105 or R107) in it. {advice}. Use the new log only to read entries from it"
         ),
         Remedy::Rejoin(_) if is_any_of([Format::FastLog, Format::Dqlite]) => format!(
             "no server can use this log without a snapshot of the missing entries, because a leader \

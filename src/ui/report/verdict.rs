@@ -7,6 +7,7 @@ use serde::Serialize;
 
 use crate::backup::{self, Foreign};
 use crate::model::Findings;
+use crate::ui::finding_parts;
 use crate::ui::report::table::detail;
 use crate::ui::report::{ErrorNote, Paint, findings, words};
 use crate::verify;
@@ -200,7 +201,12 @@ impl StoreVerdict {
                 unfolded.width = None;
                 const MORE: &str = " (-v shows all)";
                 let (mut shown, mut is_cut) = (0, false);
-                for info in found.iter().map(|it| findings::lines_of(it, unfolded)) {
+                // Advice is never cut to keep a report short.
+                let (advised, plain): (Vec<_>, Vec<_>) =
+                    found.iter().partition(|it| !finding_parts::steps(it).is_empty());
+                shown += advised.len() as u64;
+                text += &findings::text(&advised.into_iter().cloned().collect(), paint);
+                for info in plain.into_iter().map(|it| findings::lines_of(it, unfolded)) {
                     let first = info.split_inclusive('\n').next().unwrap_or_default();
                     if paint.folded(&format!("{head}{MORE}{text}{first}")).lines().count()
                         > lines_max

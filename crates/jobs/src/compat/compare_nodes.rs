@@ -67,7 +67,7 @@ pub fn compare_given(
             let opened = source.as_ref().map(|(source, found)| Origin::Store(source.with(found)));
             Entrant { path, opened: opened.map_err(|why| *why), same_as, is_clone }
         });
-    Ok(compare_nodes(&entrants.collect::<Vec<_>>(), group, facts_only, observer)?.outcome)
+    Ok(compare_nodes(&entrants.collect::<Vec<_>>(), group, Some(facts_only), observer)?.outcome)
 }
 
 /// A [`Subject`], with what its description is a view of.

@@ -113,12 +113,14 @@ impl Questions for Tikv {
 
 pub(crate) fn new_replica() -> Remedy {
     let text = "TiKV may fail to start with a region that lacks entries. Its other replicas have them: \
-                let PD create a new replica elsewhere, and remove this one with `tikv-ctl tombstone`";
+                let PD create a new replica elsewhere. The next step gives up this store's copy of the \
+                region for good. Once the new replica is there, remove this one with `tikv-ctl tombstone`";
     Procedure::sentence("new-replica", Loss::OwnCopy, text).released_as(Remedy::NewReplica)
 }
 
 pub(crate) fn remove_store() -> Remedy {
-    let text = "Only if the log is lost for good, remove this store from the cluster, one store at a \
+    let text = "Removing a store gives up all its replicas. \
+                Only if the log is lost for good, remove this store from the cluster, one store at a \
                 time: PD then makes new replicas";
     Procedure::sentence("remove-store", Loss::OwnCopy, text).released_as(Remedy::RemoveStore)
 }

@@ -31,11 +31,13 @@ pub(crate) fn refill(dir: &Path, metadata: Option<(Term, u64)>) -> Remedy {
             " && printf '{bytes}' > {dir}/metadata1 && chown --reference={dir} {dir}/metadata1"
         )));
     }
-    let text = "If the other nodes have a leader, move the segments and snapshots away, keep term, \
-                vote and the YAML files, and start the node: it gets everything again. If they have none, \
-                `raftlog repair` saves what can be proven";
-    let procedure = Procedure::new("refill", Loss::OwnCopy).ending(format!(". {text}"));
-    procedure.step(text, command).local().released_as(released)
+    let away = "The next command takes all entries from this node, which keeps term, vote and the YAML files. \
+                If the other nodes have a leader, move the segments and snapshots away";
+    let then = "After moving the segments and snapshots away, start the node: it gets everything again from \
+                the leader. If the others have no leader, leave the files: `raftlog repair` saves what can be proven";
+    let ending = ". If the other nodes have a leader, move the segments and snapshots away";
+    let procedure = Procedure::new("refill", Loss::OwnCopy).ending(format!("{ending}. {then}"));
+    procedure.step(away, command).step(then, []).local().released_as(released)
 }
 
 /// Writes `info.yaml` or `cluster.yaml` anew.

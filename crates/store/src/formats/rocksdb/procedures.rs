@@ -23,7 +23,7 @@ pub(crate) fn delete_text_logs(dir: &Path) -> Remedy {
     let command = format!("rm -f {0}/LOG {0}/LOG.old.*", quoted_path(dir));
     Procedure::new("delete-text-logs", Loss::Nothing)
         .ending(format!(": {say}: {command}"))
-        .step(say, [Word::Shell(command)])
+        .step(&format!("The next command destroys only RocksDB's diagnostic messages. To free the space, {say}"), [Word::Shell(command)])
         .released_as(Remedy::DeleteTextLogs(dir.to_owned()))
 }
 

@@ -80,8 +80,11 @@ pub(super) fn missing_log_fault(fs: &Arc<dyn Fs>, log: &Path) -> Finding {
             let finding =
                 finding.minding_or(state_file.is_none().then_some(Precaution::NotYet), ";");
             // A state file is the only snapshot, so no older one can be preferred to it.
-            let risk = state_file.map_or(format!(". {TERM_BEGINS_ANEW}"), |_| String::new());
-            finding.and(&alone(survivor)).and(&risk).with_remedy(Remedy::Start(newest.index))
+            let server = "it while clients can reach it";
+            let risk = Precaution::StayStopped { server, harm: TERM_BEGINS_ANEW };
+            let finding =
+                finding.and(&alone(survivor)).minding(state_file.is_none().then_some(risk));
+            finding.with_remedy(Remedy::Start(newest.index))
         }
         (_, survivor) => finding
             .minding(Precaution::StayStopped { server: "the server", harm: FORGETS_VOTE })

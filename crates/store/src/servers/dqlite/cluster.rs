@@ -159,8 +159,8 @@ fn stale_peer(path: &str, stale: &str, is_member: bool, index: LogIndex) -> Find
                  that only {path} has would be lost, and the old members would be back"
             ),
             format!(
-                "Start no node yet: replace the segments and snapshots of {stale} with those of {path}, and \
-                 remove its metadata files"
+                "Start no node yet. The next steps destroy the log and the vote of {stale}. Replace the segments \
+                 and snapshots of {stale} with those of {path}. Then remove its metadata files"
             ),
         ),
         false => (

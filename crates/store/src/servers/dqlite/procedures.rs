@@ -66,7 +66,8 @@ pub(super) fn moving_all(kept: &Kept<'_>) -> [String; 2] {
     };
     let copies: Vec<String> =
         kept.others.iter().zip(kept.members.iter().skip(1)).map(copy).collect();
-    let mut second = "give every other node these segments, snapshots, metadata files and cluster.yaml in the place of \
+    let mut second = "this step deletes the log, the snapshots and the vote of the other nodes. \
+                      Give every other node these segments, snapshots, metadata files and cluster.yaml in the place of \
                       its own, and its new address in info.yaml. Then start them all"
         .to_owned();
     second.extend((!copies.is_empty()).then(|| format!(": {}", copies.join(" && "))));

@@ -38,9 +38,9 @@ static FACTS: Facts = Facts {
     harmless: &["the signatures of its certificates", "its addresses in docker-state.json"],
     encrypts_entries: true,
     recovers: Recovers::OwnWay(
-        "Docker Swarm has its own way: back up the managers, and on the one with the newest log run \
-             `docker swarm init --force-new-cluster --advertise-addr ADDRESS`, which drops the entries above its commit \
-             index. The others then leave and join again",
+        "Docker Swarm has its own way. First back up the managers. The next command removes all other managers, \
+         and drops the entries above the commit index. On the manager with the newest log, run \
+         `docker swarm init --force-new-cluster --advertise-addr ADDRESS`, after which the others leave and join again",
     ),
     ..Facts::NONE
 };
@@ -114,10 +114,17 @@ fn missing_log(log: &Path) -> Finding {
 }
 
 pub(crate) fn rejoin() -> Remedy {
-    let text = "If the other managers have a leader, run `docker node demote NODE` and `docker node rm NODE` on one \
-                of them, and here `docker swarm leave --force` and `docker swarm join`. An only manager needs a \
-                backup of its directory, and then `docker swarm init --force-new-cluster`";
-    Procedure::sentence("rejoin-swarm", Loss::OwnCopyOrLaterWrites, text)
+    let text = [
+        "If the other managers have a leader, run `docker node demote NODE` on one of them",
+        "Then run `docker node rm NODE` there",
+        "The next step deletes this node's copy of the swarm with its keys, and stops its tasks",
+        "Only if the other managers have a leader, run `docker swarm leave --force` here",
+        "Then join again with `docker swarm join`",
+        "An only manager needs a backup of its directory instead, which loses every change since that backup",
+        "On the restored manager, run `docker swarm init --force-new-cluster`",
+    ]
+    .join(". ");
+    Procedure::sentence("rejoin-swarm", Loss::OwnCopyOrLaterWrites, &text)
         .released_as(Remedy::RejoinSwarm)
 }
 
