@@ -61,8 +61,8 @@ pub fn run(session: &Session, arguments: &Summary) -> Result<Exit> {
         }
         // The comparison must know of a node that is too damaged to open.
         Err(failure) if failure.kind == Kind::Damaged => {
-            let why = failure.message;
-            (summary::Summary::of_unopened(host, home, now, why.clone()), Some(why))
+            let summary = summary::Summary::of_unopened(host, home, now, failure.as_one_text());
+            (summary, Some(failure.message))
         }
         Err(failure) => return Err(failure),
     };

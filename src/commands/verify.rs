@@ -25,7 +25,7 @@ use crate::ui::report::table::detail;
 use crate::ui::report::{Exit, Length, Source, SourceFile, Sources, StoreVerdict, words};
 use crate::ui::session::{Answer, Session, exit_for_severity};
 use crate::ui::step::Step;
-use crate::ui::{remedy, rescue};
+use crate::ui::{finding_parts, remedy, rescue};
 use crate::verify::{Problem, Report, Request, Start};
 use crate::vfs::Clock;
 
@@ -186,9 +186,13 @@ fn report(
             if !answer.text.is_empty() {
                 answer.text.push('\n');
             }
-            let text = judged.verdict.text_with(&lines, &judged.findings, length, session.out);
-            answer.text.push_str(&text);
             next.extend(next_steps(&session.context(path), &judged));
+            let next = finding_parts::after_precautions(&judged.findings, next);
+            // Of several stores, only the worst gets its steps at the end.
+            let is_at_end = arguments.paths.len() == 1 && !session.flags.messages.quiet;
+            let plan = if is_at_end { next.as_slice() } else { &[] };
+            let listed = finding_parts::without_planned(&judged.findings, plan);
+            answer.text.push_str(&judged.verdict.text_with(&lines, &listed, length, session.out));
             steps.extend((!next.is_empty()).then(|| (judged.findings.worst(), next)));
         } else {
             answer.text.push_str(&lines);
@@ -232,19 +236,20 @@ fn report(
     answer.result = Some(verdicts);
 }
 
-/// The steps of the remedy that gets the server started, unless a finding has told them already.
+/// The steps of the remedy that gets the server started.
 fn next_steps(context: &Context, judged: &Judged) -> Vec<Step> {
     let advice = judged.start.as_ref().and_then(|start| start.advice.as_ref());
     let is_new = |advice: &&Advice| match &advice.remedy {
         Remedy::Repair(_) | Remedy::Copy(_) | Remedy::RewriteTimes(..) => false,
         Remedy::MoveAway(..) | Remedy::WriteNodeId(..) | Remedy::RestoreFile(..) => true,
         Remedy::Procedure(procedure) if procedure.is_local => true,
-        _ => judged.failure.is_none() && judged.verdict.error.is_none() && !advice.is_untold(),
+        _ => judged.verdict.error.is_none() || advice.is_untold(),
     };
-    let steps =
-        advice.filter(is_new).map(|advice| remedy::told(advice, &context.redb_flags()).steps);
+    let steps = advice
+        .filter(is_new)
+        .map(|advice| finding_parts::remedy_in_full(advice, &context.redb_flags()));
     let then = judged.start.iter().flat_map(|start| &start.then);
-    let then = then.flat_map(|advice| remedy::told(advice, &context.redb_flags()).steps);
+    let then = then.flat_map(|advice| finding_parts::remedy_in_full(advice, &context.redb_flags()));
     let first = next_step(context, judged).map(Step::run);
     first.into_iter().chain(steps.into_iter().flatten()).chain(then).collect()
 }

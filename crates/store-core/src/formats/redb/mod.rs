@@ -51,9 +51,9 @@ pub use map_style::differ_in_style_only;
 pub(crate) use origin::note_for_other_format;
 pub use origin::origin;
 pub(crate) use read::FileLayout;
-#[doc(hidden)]
-pub use read::possible_logs;
 pub use read::{RedbStore, holds_log, uses_one_file_per_group};
+#[doc(hidden)]
+pub use read::{possible_logs, tables_of_file};
 pub use salvage::{RedbDirectorySalvage, RedbSalvage};
 pub(crate) use stable::StateRecord;
 #[doc(hidden)]

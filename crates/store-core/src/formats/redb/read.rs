@@ -335,6 +335,17 @@ pub fn tables_without_log(
     }
 }
 
+/// The names of all tables of the redb file at `path`. Empty if the file cannot be read.
+#[doc(hidden)]
+pub fn tables_of_file(fs: &dyn Fs, path: &Path) -> Vec<String> {
+    let mut names = Vec::new();
+    let _never_open = RedbStore::of_file(fs, path, None, |_, tables| {
+        names.extend(tables.iter().map(|table| table.name.clone()));
+        Err(StoreError::Stopped)
+    });
+    names
+}
+
 /// The tables of the redb file at `path` whose keys count up, the likeliest log first. Empty if the
 /// file cannot be read.
 pub fn possible_logs(fs: &dyn Fs, path: &Path) -> Vec<String> {
