@@ -109,7 +109,7 @@ pub fn open_and_compare(
         .collect();
     let (fs, group) = (seeing.fs.as_ref(), arguments.group.chosen());
     let compared =
-        Comparison::of_nodes(fs, &subjects, group.as_ref(), remedy::wording, &mut session.watch());
+        Comparison::with_wording(fs, &subjects, group.as_ref(), None, &mut session.watch());
     let mut comparison = compared.map_err(|error| {
         let path = paths.first().map_or(Path::new(""), PathBuf::as_path);
         errors::for_compare(error, &session.context(path))
@@ -117,7 +117,10 @@ pub fn open_and_compare(
     // No step can change a file in an archive.
     for backup in nodes.iter().filter(|node| node.home.is_some()) {
         comparison.outcome.findings.update(|finding| {
-            drop(finding.advice.take_if(|it| it.subject.starts_with(&backup.name)))
+            if finding.advice.as_ref().is_some_and(|it| it.subject.starts_with(&backup.name)) {
+                finding.tell(remedy::wording);
+                finding.advice = None;
+            }
         });
     }
     Ok((comparison, nodes))
@@ -161,9 +164,9 @@ fn next_steps(
     let failures = nodes.iter().filter_map(|node| node.read.as_ref().err());
     let failures =
         failures.filter(|failure| failure.kind != Kind::NotFound || failure.advice.is_some());
-    let hints =
-        failures.filter(|failure| failure.kind != Kind::Io).flat_map(|failure| &failure.hints);
-    next.steps(hints.filter(|hint| hint.say.is_none()).cloned());
+    for failure in failures.filter(|failure| failure.kind != Kind::Io) {
+        next.steps(failure.steps_among_others());
+    }
     let unopened = nodes.iter().filter(|node| node.read.is_ok() && node.server().is_none());
     next.steps(unopened.map(|node| node.at_home("verify", &flags)));
     next

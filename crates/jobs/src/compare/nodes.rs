@@ -316,7 +316,7 @@ pub enum ConflictKind {
 pub(crate) fn compare_nodes(
     nodes: &[Entrant<'_>],
     group: Option<&GroupId>,
-    wording: Wording,
+    wording: Option<Wording>,
     observer: &mut dyn Observer,
 ) -> Result<Comparison, Error> {
     let mut contents: Vec<Option<NodeState>> = Vec::new();
@@ -326,8 +326,8 @@ pub(crate) fn compare_nodes(
         let read = node.opened.map(|origin| origin.read(observer));
         let (content, reason) = match read {
             Ok(Ok(content)) => {
-                let (damage, broken) =
-                    (content.damage.worded(wording), content.broken.worded(wording));
+                let [damage, broken] = [content.damage, content.broken]
+                    .map(|found| wording.into_iter().fold(found, |found, it| found.worded(it)));
                 (Some(NodeState { damage, broken, ..content }), None)
             }
             Ok(Err(StoreError::Stopped)) => return Err(Error::Cancelled),

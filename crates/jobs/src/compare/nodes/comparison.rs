@@ -72,6 +72,18 @@ impl Comparison {
         wording: Wording,
         observer: &mut dyn Observer,
     ) -> Result<Comparison, Error> {
+        Comparison::with_wording(fs, nodes, group, Some(wording), observer)
+    }
+
+    /// As [`Comparison::of_nodes`]. Without a `wording`, precautions and remedies stay out of messages.
+    #[doc(hidden)]
+    pub fn with_wording(
+        fs: &dyn Fs,
+        nodes: &[(&str, Result<Compared<'_>, &str>)],
+        group: Option<&GroupId>,
+        wording: Option<Wording>,
+        observer: &mut dyn Observer,
+    ) -> Result<Comparison, Error> {
         let origins: Vec<_> =
             nodes.iter().map(|(_, node)| node.and_then(Compared::origin).ok()).collect();
         let inputs = nodes.iter().zip(twins(fs, &origins)).map(|((path, subject), twin)| Entrant {

@@ -45,5 +45,6 @@ pub(super) fn from_backup_and_log(
     let rewind =
         format!("raftlog rewind {}{wal_dir} --before {cut}{base} --out ", quoted_path(node));
     let command = [Word::Shell(rewind), Word::Unused(node.to_owned(), ".rebuilt")];
-    Procedure::new(RESTORE_FILE, loses).ending(format!(". {text}")).step(&text, command).local()
+    let say = format!("{text}. Rebuild the member in a new directory");
+    Procedure::new(RESTORE_FILE, loses).ending(format!(". {text}")).step(&say, command).local()
 }

@@ -29,7 +29,8 @@ pub(crate) fn add_member_again() -> Remedy {
 /// Makes a new cluster from the key-value store that has applied the most.
 pub(crate) fn new_member(is_only_member: bool) -> Remedy {
     let in_cluster = format!(
-        "If the other members have a leader, {ADD_MEMBER}. If not, `etcdutl snapshot restore` \
+        "If the other members have a leader, {ADD_MEMBER}. A new cluster instead loses every entry \
+         that its store has not applied. If they have no leader, `etcdutl snapshot restore` \
          with --skip-hash-check{BUMP} builds a new cluster from the store that applied the most entries"
     );
     let procedure = match is_only_member {
@@ -41,7 +42,8 @@ pub(crate) fn new_member(is_only_member: bool) -> Remedy {
 
 /// For an only member whose log and key-value store are both of no use.
 fn restore_backup() -> Remedy {
-    let text = "Its key-value store is damaged too, and this is the only member: restore a backup";
+    let text = "Its key-value store is damaged too, and this is the only member. A backup lacks every \
+                later write. Keep this directory, and restore a backup";
     Procedure::sentence("restore-backup", Loss::LaterWrites, text).because(STORE_IS_AHEAD).into()
 }
 
@@ -175,13 +177,14 @@ pub(super) fn clear(alarm: Alarm) -> Remedy {
     let (loses, first) = match alarm {
         Alarm::NoSpace(_) => (
             Loss::Nothing,
-            "Start etcd with a higher --quota-backend-bytes, or make room with `etcdctl compact \
-             REVISION` and `etcdctl defrag`",
+            "Start etcd with a higher --quota-backend-bytes, or make room. A compaction destroys the \
+             history of all keys before REVISION. To make room, run `etcdctl compact REVISION`. Then run \
+             `etcdctl defrag`",
         ),
         Alarm::Corrupt(_) => (
             Loss::OwnCopyOrLaterWrites,
             "Find the member that differs with `raftlog compare` or `etcdctl endpoint hashkv \
-             --cluster`, remove it, and add it again with an empty directory",
+             --cluster`. The next step discards the data of that member. Remove it, and add it again with an empty directory",
         ),
     };
     let procedure = Procedure::sentence("clear-alarm", loses, first);
