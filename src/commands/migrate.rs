@@ -2,6 +2,7 @@
 
 mod grouped;
 mod other_tables;
+mod table_names;
 mod unread;
 
 use std::ffi::OsString;
@@ -223,13 +224,14 @@ pub fn copy(
     let targets = RealTargets { fs: &session.fs, clock: &session.clock };
     let file = other_tables::chosen(session, arguments)?;
     let migrated = request.run_on(opened.into(), target, file, &targets, &mut session.watch());
-    let outcome = migrated.map_err(|error| {
+    let mut outcome = migrated.map_err(|error| {
         let context = match other_tables::path_of_error(&error, arguments) {
             Some(file) => session.context(file),
             None => session.context(path).of(&opened.description),
         };
         let (mut failure, outcome) = errors::for_migrate(error, &context);
-        if let Some(outcome) = outcome {
+        if let Some(mut outcome) = outcome {
+            table_names::add_lost(&mut outcome.migration.plan, opened);
             if failure.kind == Kind::Loss {
                 let plan = &outcome.migration.plan;
                 failure.hints.splice(..0, other_tables::hints(&context, (opened, arguments), plan));
@@ -241,6 +243,9 @@ pub fn copy(
     })?;
     let groups = outcome.migration.plan.groups.iter().map(|plan| plan.group.clone());
     let groups: Vec<GroupId> = groups.collect();
+    let plan = &mut outcome.migration.plan;
+    table_names::add_lost(plan, opened);
+    table_names::add_written(plan, session.fs.as_ref(), (arguments.to, &options.sink), target_path);
     report(session, arguments, outcome, None, answer);
     if arguments.target_args.dry_run {
         answer.next.push(session.context(path).without_dry_run());
