@@ -1,5 +1,5 @@
 # [[title]], with one node on each host
-# Made by: [[command]]
+# Made by: [[command]][[risks]]
 #
 # Save this as [[name]].yml. The same command with --render inventory prints hosts.yml.
 #

@@ -4,6 +4,7 @@
 mod wal;
 
 use crate::store::Format;
+use crate::store::raft_fastlog::{PRECAUTIONS, RISKS};
 use crate::store::releases::{Release, Releases, Trouble};
 use crate::store::servers::services::{ANY_REDB_PROGRAM, DKRON, Program};
 
@@ -160,6 +161,7 @@ impl Procedure {
             ("oldest", self.oldest_release()),
             ("title", self.title.to_owned()),
             ("purpose", self.purpose.to_owned()),
+            ("risks", self.risks().iter().flat_map(|risk| ["\n# ", *risk]).collect()),
             ("before", notes.join("\n")),
             ("notes", commands.join("\n")),
             ("needs", to.required_setting.to_owned()),
@@ -184,6 +186,14 @@ impl Procedure {
             ("old_name", format!("{}.{}", from.path, from.ending)),
         ]);
         placeholders
+    }
+
+    /// What speaks against the new log, and what to do about it.
+    fn risks(&self) -> Vec<&'static str> {
+        match self.to.format {
+            Format::RaftFastlog => [RISKS, PRECAUTIONS].concat(),
+            _ => Vec::new(),
+        }
     }
 
     /// The first release that opens the new log; empty if all do.
@@ -223,6 +233,7 @@ impl Procedure {
                 self.program.service
             ));
         }
+        notes.extend(self.risks().into_iter().map(str::to_owned));
         notes.extend(self.preparations.lines().map(str::to_owned));
         // The script prints the notes as plain text, without Markdown backticks.
         notes.into_iter().map(|note| note.replace('`', "")).collect()

@@ -59,6 +59,8 @@ impl Driver for RaftFastlogDriver {
             "the server keeps the whole log in memory; if the file is larger than 64 MiB, the \
              server rewrites it, and needs enough free space for a second file of that size"
                 .to_owned(),
+            super::RISKS.join(" "),
+            super::PRECAUTIONS.join(" "),
         ]
     }
 

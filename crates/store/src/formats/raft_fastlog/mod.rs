@@ -27,6 +27,23 @@ pub use read::RaftFastlogStore;
 pub use salvage::RaftFastlogSalvage;
 pub use write::RaftFastlogSink;
 
+/// What the simulator finds with the writes and the loader of tidwall/raft-fastlog 0.1.0, the worst
+/// first. A runbook puts these sentences and the next in single quotes.
+#[doc(hidden)]
+pub const RISKS: &[&str] = &[
+    "At every level, even 1, a power cut can leave a raft-fastlog file that does not load again.",
+    "From 64 MiB on, raft-fastlog rewrites its file without a sync, so a power cut can also lose \
+     synced entries and votes.",
+];
+
+/// What an operator can do about [`RISKS`].
+#[doc(hidden)]
+pub const PRECAUTIONS: &[&str] = &[
+    "Prefer BoltDB if it is fast enough. Otherwise use --raft-duration 1, run three voters that \
+     cannot lose power together, and keep backups.",
+    "After a power cut, verify the log before the server starts.",
+];
+
 /// Byte order of the integers under stable keys, such as the current term.
 const ORDER: ByteOrder = ByteOrder::Little;
 
