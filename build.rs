@@ -1,4 +1,5 @@
 //! Lets the linker keep one copy of identical functions, if it can. That makes the binary smaller.
+//! Also tells the program whether it is optimised.
 
 #![expect(clippy::disallowed_methods, reason = "a build script has no `Fs`")]
 
@@ -11,6 +12,8 @@ const FOLD: &str = "-Wl,--icf=all";
 
 fn main() -> std::io::Result<()> {
     writeln!(stdout(), "cargo::rerun-if-changed=build.rs")?;
+    let level = var("OPT_LEVEL").unwrap_or_default();
+    writeln!(stdout(), "cargo::rustc-env=RAFTLOG_OPT_LEVEL={level}")?;
     if var("PROFILE").is_ok_and(|profile| profile == "release") && links() == Some(true) {
         writeln!(stdout(), "cargo::rustc-link-arg-bins={FOLD}")?;
     }

@@ -24,6 +24,8 @@ use crate::model::Durability;
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::*;
+use crate::ui::optimisation;
+use crate::ui::report::output::tell;
 use crate::ui::report::{Exit, measured, words};
 use crate::ui::session::{Answer, Session};
 use crate::vfs::os::{OsClock, OsFs, memory_bytes, peak_memory_bytes, processor};
@@ -110,6 +112,9 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(5);
 pub fn run(session: &Session, arguments: &Bench) -> Result<Exit> {
     if let Some(cell) = &arguments.cell {
         return measure_here(session, &arguments.dir, cell);
+    }
+    if let Some(warning) = optimisation::warning().filter(|_| !session.flags.messages.quiet) {
+        tell(&session.err.folded(&format!("{} {warning}\n", session.err.warning("warning:"))));
     }
     session.run("bench", |answer| match arguments.jobs {
         _ if arguments.ageing => measure_ageing(session, arguments, answer),
