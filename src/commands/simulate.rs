@@ -6,6 +6,7 @@
 
 mod jobs;
 mod process;
+mod setting;
 
 use std::cell::{Cell, RefCell};
 use std::io::ErrorKind;
@@ -28,23 +29,27 @@ use crate::ui::flags::*;
 use crate::ui::opening::source_of;
 use crate::ui::quote::quoted_path;
 use crate::ui::report::output::{Output, tell};
-use crate::ui::report::{Exit, Source, document, simulation};
+use crate::ui::report::simulation::{Answer, Setting};
+use crate::ui::report::{Exit, Source, document, simulation, words};
 use crate::ui::session::{Session, write_out};
 use crate::vfs::sim::{Profile, Seed, Torn};
 
 pub use jobs::job_or_none;
 
+/// The crash points of each mode in a short run: about one in eight.
+const SHORT_RUN_POINTS: usize = 64;
+
 #[derive(Debug, Args)]
 pub struct Simulate {
-    /// A store whose groups, sizes and terms the workload imitates; it is only read
+    /// A store whose entry sizes and busiest second the answer is for; it is only read
     pub path: Option<PathBuf>,
-    /// The log to test: FastLog, or tidwall/raft-fastlog for comparison
+    /// The log to test: FastLog, or the raft-fastlog of Dkron Pro
     #[arg(long, value_name = "ENGINE", default_value = "fastlog", hide_short_help = true)]
     #[arg(value_parser = one_of(&Engine::ALL, Engine::as_str))]
     pub engine: Engine,
     /// Durability levels to test: -1 (low), 0 (mid), 1 (high) [default: all]
     #[arg(long, value_name = "LEVEL", value_delimiter = ',', allow_negative_numbers = true)]
-    #[arg(allow_hyphen_values = true, value_parser = durability())]
+    #[arg(allow_hyphen_values = true, value_parser = durability(), visible_alias = "raft-duration")]
     pub durability: Vec<Durability>,
     /// Strategies to test [default: both]
     #[arg(long, value_name = "STRATEGY", value_delimiter = ',', help_heading = ADVANCED)]
@@ -68,18 +73,19 @@ pub struct Simulate {
     pub torn: Torn,
     /// Speed of the simulated disk: nvme, ssd, hdd, WRITE_US,SYNC_US or measured
     ///
-    /// WRITE_US,SYNC_US are the write and sync latencies in microseconds. `measured` times the disk
-    /// that holds --dir, or the current directory if there is no --dir.
+    /// WRITE_US,SYNC_US are the write and sync latencies in microseconds. `measured` runs every
+    /// level on the disk that holds --dir, or the current directory if there is no --dir.
     #[arg(long, value_name = "DISK", default_value = "nvme", value_parser = disk)]
     pub disk: Disk,
     /// Number of workload steps
     #[arg(long, value_name = "N", default_value_t = 200)]
     #[arg(value_parser = value_parser!(u16).range(2..=10_000), help_heading = ADVANCED)]
     pub steps: u16,
-    /// How many crash points to test in each run, spread evenly: a number, or all
-    #[arg(long, value_name = "N", default_value = "all", value_parser = points)]
+    /// How many crash points to test in each run, spread evenly: a number, or all [default: all, but
+    /// 64 for the table alone]
+    #[arg(long, value_name = "N", value_parser = points)]
     #[arg(help_heading = ADVANCED)]
-    pub points: Points,
+    pub points: Option<Points>,
     /// Test N disk states at each crash point
     ///
     /// If a crash point has at most 8 times N possible states, all of them are tested.
@@ -138,7 +144,7 @@ pub struct Simulate {
     /// With --replay: write what the crash left into a new directory, as real files
     #[arg(long, value_name = "DIR", requires = "replay", help_heading = ADVANCED)]
     pub keep: Option<PathBuf>,
-    /// Print every mode, fault and job before the summary
+    /// Test every crash point, mode, device fault and job, and print each before the table
     #[arg(long)]
     pub details: bool,
     /// Also exit with 1 on dangerous losses that the level allows, such as a lost vote
@@ -156,15 +162,37 @@ pub fn run(session: &Session, arguments: &Simulate) -> Result<Exit> {
     session.flags.output.refuse_stream("simulate")?;
     let is_json = session.flags.output.is_json();
     let mut output = Output::stdout();
+    let mut setting = Setting {
+        each_mode: arguments.flush.is_some(),
+        is_short_run: !shows_cases(session, arguments) && !asks_for_a_test(arguments),
+        ..Setting::default()
+    };
+    if setting.is_short_run {
+        shorten(&mut options, &setting);
+    }
+    let mut answer = None;
     let done = refuse_fastlog_flags(arguments).and_then(|()| {
         options.disk = disk_model(session, arguments)?;
         if let (Some(count), Some(dir)) = (arguments.process, &arguments.dir) {
             return Ok((process::run(session, &options, count, dir)?, None));
         }
-        let source = imitate_store(session, arguments, &mut options)?;
+        let source = imitate_store(session, arguments, &mut options, &mut setting)?;
+        if session.context(Path::new("")).has_flag("--raft-duration")
+            && options.engine == Engine::Fastlog
+        {
+            let note =
+                "a server's --raft-duration is for raft-fastlog, but the table is for fastlog";
+            setting.server_note.get_or_insert_with(|| note.to_owned());
+            setting.raft_fastlog_command = setting::raft_fastlog_command(arguments, &options);
+        }
         let done = match &arguments.replay {
             Some(case) => replay(session, arguments, &options, case)?,
-            None => simulate(session, arguments, &options, &mut output)?,
+            None => {
+                let (outcome, text) =
+                    simulate(session, arguments, &options, &mut setting, &mut output)?;
+                answer = Some(Answer::of(&outcome, &setting));
+                (outcome, text)
+            }
         };
         Ok((done, source))
     });
@@ -189,17 +217,49 @@ pub fn run(session: &Session, arguments: &Simulate) -> Result<Exit> {
     };
     let has_reader = output.flush().is_continue();
     let _reported_by_finish = output.write(&match is_json {
-        true => document(&simulation::envelope(&outcome, source, exit, session.elapsed_ms())),
+        true => document(&simulation::envelope_with(
+            &outcome,
+            answer,
+            source,
+            exit,
+            session.elapsed_ms(),
+        )),
         false => text,
     });
     let written = output.finish();
     // A loss that the mode allows is in the table, which names no code.
     let first = outcome.findings.first().filter(|_| exit != Exit::Ok || arguments.details);
-    if let Some(finding) = first.filter(|_| has_reader && !session.flags.messages.quiet) {
-        tell(&format!("next: raftlog explain {}\n", finding.code));
+    let explain = first.map(|finding| format!("raftlog explain {}", finding.code));
+    let next: Vec<String> = setting.raft_fastlog_command.into_iter().chain(explain).collect();
+    if !next.is_empty() && has_reader && !session.flags.messages.quiet {
+        tell(&format!("next: {}\n", next.join("\n      ")));
     }
     session.print_duration();
     Ok(session.exit_after(written, exit))
+}
+
+/// Whether the output has more than the table: every mode, fault, job and failed case.
+fn shows_cases(session: &Session, arguments: &Simulate) -> bool {
+    arguments.details || arguments.report.is_some() || session.flags.output.is_json()
+}
+
+/// Whether a flag shows that the engine is to be tested, rather than a level chosen.
+fn asks_for_a_test(given: &Simulate) -> bool {
+    let usual = Options::default();
+    let sets_depth = given.points.is_some() || given.images != usual.images;
+    let sets_workload = given.seed != usual.seed || usize::from(given.steps) != usual.shape.steps;
+    let sets_crashes = !given.profile.is_empty() || given.torn != usual.torn || given.no_psow;
+    let adds_runs = given.cluster.is_some() || given.jobs.iter().any(Option::is_some);
+    let has_no_table = given.replay.is_some() || given.process.is_some();
+    sets_depth || sets_workload || sets_crashes || adds_runs || has_no_table || given.strict
+}
+
+/// Leaves out what the table does not show. Its rows do not depend on the crashes that are tried.
+fn shorten(options: &mut Options, setting: &Setting) {
+    options.modes.retain(|mode| setting.each_mode || mode.flushing == Flushing::Immediate);
+    options.points = Some(SHORT_RUN_POINTS);
+    options.faults = false;
+    options.jobs.clear();
 }
 
 /// Rejects FastLog-only flags if the engine under test is raft-fastlog.
@@ -238,7 +298,7 @@ fn options_of(arguments: &Simulate) -> Options {
             payload_max_bytes: arguments.payload_max.and_then(|most| usize::try_from(most).ok()),
             ..simulate::Shape::usual(usize::from(arguments.steps))
         },
-        points: arguments.points,
+        points: arguments.points.flatten(),
         images: arguments.images,
         faults: !arguments.no_faults,
         jobs: jobs::jobs_to_test(&arguments.jobs),
@@ -253,7 +313,7 @@ fn options_of(arguments: &Simulate) -> Options {
 }
 
 fn disk_model(session: &Session, arguments: &Simulate) -> Result<DiskModel> {
-    let dir = arguments.dir.as_deref().unwrap_or(Path::new("."));
+    let dir = setting::disk_dir(arguments);
     match arguments.disk {
         Some(disk) => Ok(disk),
         None => simulate::measure_disk(session.fs.as_vfs(), &session.clock, dir)
@@ -267,6 +327,7 @@ fn imitate_store(
     session: &Session,
     arguments: &Simulate,
     options: &mut Options,
+    setting: &mut Setting,
 ) -> Result<Option<Source>> {
     if let Some(shape) = &arguments.shape {
         options.shape = shape.clone().applied_to(options.shape.clone());
@@ -290,6 +351,11 @@ fn imitate_store(
         ..shape
     };
     options.source = Some(format!("{}{}", quoted_path(path), session.flags.redb.as_flags()));
+    setting.log = Some((words::path(path), simulate::sample_of(log).map_err(failed)?));
+    setting.server_note = setting::server_note(&opened, options.engine);
+    if setting::can_use_raft_fastlog(&opened) {
+        setting.raft_fastlog_command = setting::raft_fastlog_command(arguments, options);
+    }
     let source = source_of(&opened.description);
     session.print_evidence(&source);
     Ok(Some(source))
@@ -301,11 +367,16 @@ fn simulate(
     session: &Session,
     arguments: &Simulate,
     options: &Options,
+    setting: &mut Setting,
     output: &mut Output,
 ) -> Result<(Outcome, String)> {
     let replace_partial = true;
     let report = arguments.report.as_deref();
     let report = report.map(|path| session.target(path, replace_partial)).transpose()?;
+    if arguments.disk.is_none() {
+        let dir = setting::disk_dir(arguments);
+        setting.measured = Some(setting::measure(session, options, setting, dir)?);
+    }
     let mut rows = simulation::Rows::new(options);
     let groups = options.shape.groups.len() as u64;
     let prints_modes = !session.flags.output.is_json() && arguments.details;
@@ -317,7 +388,11 @@ fn simulate(
     let watch = RefCell::new(session.watch());
     let closed = Cell::new(false);
     let mut observer = StopWhenClosed { watch: &watch, closed: &closed };
-    let outcome = simulate::simulate(options, &session.clock, &mut observer, &mut |mode| {
+    let run = match shows_cases(session, arguments) {
+        true => simulate::simulate,
+        false => simulate::simulate_without_cases,
+    };
+    let outcome = run(options, &session.clock, &mut observer, &mut |mode| {
         if prints_modes && !closed.get() {
             let row = rows.row(mode, groups);
             let written = watch.borrow().print_above_bar(|| match output.write(&row) {
@@ -328,13 +403,13 @@ fn simulate(
         }
     });
     drop(watch);
-    let each_mode = !arguments.strategy.is_empty() || arguments.flush.is_some();
+    let answer = Answer::of(&outcome, setting);
     if let Some(target) = report {
         let command = session.context(target.path()).command_line();
-        session.write_file(target, &simulation::page(&outcome, each_mode, &command))?;
+        session.write_file(target, &simulation::page_with(&outcome, &answer, &command))?;
     }
     let details = prints_modes.then(|| simulation::footer(&outcome, session.out) + "\n");
-    let answer = simulation::answer(&outcome, each_mode, session.out);
+    let answer = answer.text(&outcome.result, session.out);
     Ok((outcome, details.unwrap_or_default() + &answer))
 }
 

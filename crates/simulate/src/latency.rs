@@ -65,6 +65,19 @@ impl DiskModel {
     }
 }
 
+impl DiskShape {
+    /// How much such a disk typically writes in a second. The simulated disk has no such limit, but
+    /// an estimate for large entries needs one.
+    pub fn bytes_per_s(&self) -> u64 {
+        match self.model.parse() {
+            Ok(DiskModel::Nvme) => 1_000_000_000,
+            Ok(DiskModel::Ssd) => 400_000_000,
+            Ok(DiskModel::Hdd) => 150_000_000,
+            _ => BLOCK.len() as u64 * 1_000_000 / self.write_us.max(1),
+        }
+    }
+}
+
 /// Uses the syntax of `--disk`, such as `nvme`. A measured disk is printed as its write and sync
 /// latencies in microseconds, separated by a comma (`3,212`), so that another machine can simulate
 /// the same disk.

@@ -28,6 +28,7 @@ pub mod oracle;
 mod outcome;
 pub mod process;
 mod raft_fastlog;
+mod real_speed;
 mod recording;
 mod replay;
 mod run;
@@ -56,9 +57,10 @@ pub use outcome::{
     AckTimes, Bound, DiskShape, FaultResult, Finding, Flush, ModeResult, Outcome, Promise,
     Quantiles, Simulated, Summary, Windows, WorkloadShape,
 };
+pub use real_speed::SpeedTest;
 pub use replay::{Error, FirstBad, Found, Replayed, replay};
-pub use run::simulate;
-pub use shape::{Shape, ShapeText, StepList, busiest_second, shape_of};
+pub use run::{simulate, simulate_without_cases};
+pub use shape::{LogSample, Shape, ShapeText, StepList, busiest_second, sample_of, shape_of};
 pub use throughput::CALLERS;
 
 #[doc(hidden)]

@@ -267,7 +267,7 @@ fn set_record(key: &[u8], value: &[u8]) -> Vec<u8> {
 }
 
 /// One record with all entries. The workload has only commands, whose type is 0.
-fn entries_record(entries: &[Entry]) -> Vec<u8> {
+pub fn entries_record(entries: &[Entry]) -> Vec<u8> {
     let mut record = vec![b'['];
     record.extend_from_slice(&(entries.len() as u64).to_le_bytes());
     for entry in entries {

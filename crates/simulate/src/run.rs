@@ -18,7 +18,7 @@ use crate::options::{Options, Stop};
 use crate::outcome::{ModeResult, Outcome, Simulated};
 use crate::recording::{RunConfig, record_run};
 use crate::shrink::shrink_and_describe;
-use crate::tally::{findings_of, result_of, workload_of};
+use crate::tally::{Tally, findings_of, result_of, workload_of};
 use crate::workload::Step;
 use raftlog_model::event::{Event, Observer, Phase};
 use raftlog_vfs::Clock;
@@ -52,6 +52,30 @@ pub fn simulate(
     watch: &mut dyn Observer,
     row: &mut dyn FnMut(&ModeResult),
 ) -> Outcome {
+    simulate_with(options, clock, watch, row, shrink_and_describe)
+}
+
+/// Like [`simulate`], for a caller that shows no cases: they are neither shrunk nor described.
+/// With raft-fastlog, that is most of the work.
+pub fn simulate_without_cases(
+    options: &Options,
+    clock: &dyn Clock,
+    watch: &mut dyn Observer,
+    row: &mut dyn FnMut(&ModeResult),
+) -> Outcome {
+    simulate_with(options, clock, watch, row, |_, _, _| {})
+}
+
+/// What is done with the failed cases of a mode before they become findings.
+type PrepareCases = fn(&Options, RunConfig, &mut Tally);
+
+fn simulate_with(
+    options: &Options,
+    clock: &dyn Clock,
+    watch: &mut dyn Observer,
+    row: &mut dyn FnMut(&ModeResult),
+    prepare_cases: PrepareCases,
+) -> Outcome {
     let began = clock.monotonic();
     // Give the threads their own `Stop`. Setting the caller's flag when `watch` cancels would also
     // stop any later simulation with the same options.
@@ -60,6 +84,7 @@ pub fn simulate(
     let work = Work {
         options,
         callers_stop,
+        prepare_cases,
         parts: parts_of(options),
         steps: options.plan(),
         next: AtomicUsize::new(0),
@@ -110,6 +135,7 @@ struct Work<'a> {
     options: &'a Options,
     /// The flag that the caller passed in. It is read whenever progress is reported.
     callers_stop: &'a Stop,
+    prepare_cases: PrepareCases,
     parts: Vec<Part>,
     steps: Vec<Step>,
     /// Number of the next part.
@@ -225,7 +251,7 @@ impl Work<'_> {
             ..Budget::default()
         };
         let mut tally = explore(options, &record, budget, watch);
-        shrink_and_describe(options, config, &mut tally);
+        (self.prepare_cases)(options, config, &mut tally);
         let result = Simulated {
             workload: workload_of(&record.history, &options.shape),
             modes: vec![result_of(config, &record, &tally, options)],

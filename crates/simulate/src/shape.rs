@@ -7,6 +7,8 @@ use std::ops::{Range, RangeInclusive};
 use std::str::FromStr;
 
 use data_encoding::HEXLOWER;
+use schemars::JsonSchema;
+use serde::Serialize;
 
 use crate::oracle::{TERM_KEY, VOTE_KEYS};
 use crate::tally::Histogram;
@@ -285,6 +287,40 @@ pub fn busiest_second(store: &dyn LogSource) -> Result<Option<u64>, StoreError> 
         }
     }
     Ok(seconds.into_values().max())
+}
+
+/// The part of a store from which the workload and the busiest second are taken.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[non_exhaustive]
+pub struct LogSample {
+    /// How many groups were read.
+    pub groups: u64,
+    /// How many of their newest entries were read.
+    pub entries: u64,
+    /// Whether these are all that the store has.
+    pub is_whole: bool,
+    /// The mean size of their payloads; null if there are no entries.
+    pub mean_payload_bytes: Option<u64>,
+}
+
+/// What [`shape_of`] and [`busiest_second`] read of `store`.
+///
+/// # Errors
+/// When the store cannot be read.
+pub fn sample_of(store: &dyn LogSource) -> Result<LogSample, StoreError> {
+    let groups = store.groups()?;
+    let (mut entries, mut bytes) = (0, 0u64);
+    let mut is_whole = groups.len() <= GROUPS_MAX;
+    for id in groups.iter().take(GROUPS_MAX) {
+        let Some(bounds) = store.state(id)?.bounds else { continue };
+        is_whole &= newest_indexes(bounds) == bounds;
+        for piece in store.heads(id, newest_indexes(bounds))? {
+            bytes = bytes.saturating_add(piece?.head.payload_len_bytes);
+            entries += 1;
+        }
+    }
+    let groups = groups.len().min(GROUPS_MAX) as u64;
+    Ok(LogSample { groups, entries, is_whole, mean_payload_bytes: bytes.checked_div(entries) })
 }
 
 fn newest_indexes(bounds: IndexRange) -> IndexRange {

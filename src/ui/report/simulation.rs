@@ -5,8 +5,13 @@
 //! may lose. A point is a moment at which the power is cut. An image is a disk state that a power
 //! cut can leave behind. A case is one simulated crash, which can be replayed.
 
+mod advice;
 mod answer;
+mod levels;
 mod page;
+
+use schemars::JsonSchema;
+use serde::Serialize;
 
 use crate::model::Severity;
 use crate::simulate::{
@@ -15,8 +20,11 @@ use crate::simulate::{
 use crate::ui::report::table::{Grid, StreamingTable};
 use crate::ui::report::{Envelope, ErrorNote, Exit, Paint, Source, words};
 
+pub(crate) use answer::Answer;
 pub use answer::text as answer;
+pub(crate) use levels::{Measured, Setting};
 pub use page::page;
+pub(crate) use page::page_with;
 
 /// Width of the chart: the number of text columns between the marks of the slowest and the fastest
 /// mode.
@@ -34,6 +42,29 @@ pub fn envelope(
     let summary = outcome.result.summary(&outcome.findings, elapsed_ms);
     let empty = Envelope::empty("simulate", summary, outcome.findings.clone(), exit);
     Envelope { source, result: Some(&outcome.result), ..empty }
+}
+
+/// The figures of a simulation, and what follows from them.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "Simulated")]
+pub(crate) struct Answered<'a> {
+    #[serde(flatten)]
+    figures: &'a Simulated,
+    /// Which level suits the log on the disk; null with `--replay` and `--process`.
+    answer: Option<Answer>,
+}
+
+/// As [`envelope`], with the answer.
+pub(crate) fn envelope_with(
+    outcome: &Outcome,
+    answer: Option<Answer>,
+    source: Option<Source>,
+    exit: Exit,
+    elapsed_ms: u64,
+) -> Envelope<Answered<'_>, Summary, Finding> {
+    let Envelope { summary, findings, .. } = envelope(outcome, None, exit, elapsed_ms);
+    let result = Some(Answered { figures: &outcome.result, answer });
+    Envelope { source, result, ..Envelope::empty("simulate", summary, findings, exit) }
 }
 
 /// The JSON output of a simulation that failed.
@@ -191,7 +222,7 @@ pub fn footer(outcome: &Outcome, paint: Paint) -> String {
             // A lost vote counts as a hazard only if its mode did not promise to keep it. So if
             // more votes were lost than there are hazards, a promise was broken.
             hazards if votes > hazards => "a PROMISED vote was lost".to_owned(),
-            0 => "no vote lost".to_owned(),
+            0 => "no vote lost in these disk states".to_owned(),
             hazards => {
                 format!(
                     "votes lost at level -1 in {}",
@@ -276,7 +307,7 @@ fn clusters(result: &Simulated, paint: Paint) -> String {
         ">cuts",
         ">with loss",
         "committed lost p50/p99/max",
-        ">may vote twice",
+        ">lost a vote",
     ]);
     for (mode, cluster) in &modes {
         grid.row([
@@ -308,15 +339,21 @@ fn levels_text(result: &Simulated) -> String {
             mode.durability == level && (!has_disk_first || mode.strategy == "disk-first")
         };
         let modes = result.modes.iter().filter(is_used);
-        let clusters: Vec<_> = modes.filter_map(|mode| mode.cluster.as_ref()).collect();
+        let clusters: Vec<_> = modes.clone().filter_map(|mode| mode.cluster.as_ref()).collect();
         let lost = clusters.iter().map(|cluster| cluster.committed_lost_max).max()?;
-        let votes: u64 = clusters.iter().map(|cluster| cluster.double_votes).sum();
+        // What these cuts did not show may still happen.
+        let is_safe = !is_raft_fastlog(result)
+            && modes.clone().all(|mode| mode.promise.power.entries == Some(0));
         let lost = match lost {
-            0 => "no committed entry".to_owned(),
-            lost => format!("up to {}", words::count(lost, "committed entry", "committed entries")),
+            0 if is_safe => "loses no committed entry".to_owned(),
+            0 => "may lose committed entries (none in these cuts)".to_owned(),
+            _ => {
+                format!("may lose committed entries (up to {} in these cuts)", words::grouped(lost))
+            }
         };
-        let twice = if votes > 0 { ", and a node may vote twice" } else { "" };
-        Some(format!("level {level} loses {lost}{twice}"))
+        let may_vote_twice = modes.clone().any(|mode| levels::may_vote_twice(mode, result));
+        let twice = if may_vote_twice { ", and a node may vote twice" } else { "" };
+        Some(format!("level {level} {lost}{twice}"))
     };
     let levels: Vec<String> = [1, 0, -1].into_iter().filter_map(level).collect();
     let cut = format!("when all nodes lose power together, {}", levels.join("; "));
@@ -329,18 +366,14 @@ fn levels_text(result: &Simulated) -> String {
              raftlog simulate --engine raft-fastlog --cluster"
         );
     }
-    let refusal = match result.modes.iter().any(|mode| mode.refused > 0) {
-        true => "; a node cannot start if its log fails to load",
-        false => "",
-    };
-    format!("for Dkron's --raft-duration: {cut}{refusal}")
+    format!("for Dkron's --raft-duration: {cut}; a node cannot start if its log fails to load")
 }
 
 /// Renders the result of a run that kills processes instead of simulating power cuts.
 pub fn processes(outcome: &Outcome, paint: Paint) -> String {
     let Some(process) = &outcome.result.process else { return String::new() };
     let kept = match process.violations {
-        0 => "every promise for killed processes was kept",
+        0 => "no kill lost more than its mode allows",
         _ => "a promise for killed processes was BROKEN",
     };
     format!(
@@ -355,16 +388,8 @@ pub fn processes(outcome: &Outcome, paint: Paint) -> String {
     )
 }
 
-/// Each operation takes a simulated microsecond, so above this speed the syncs no longer matter.
-const CEILING_PER_S: u64 = 500_000;
-
-/// The speed of a mode, unless it says more about the simulator than about the disk.
-fn limited_speed(mode: &ModeResult) -> Option<u64> {
-    Some(mode.entries_per_s).filter(|speed| mode.durability == 1 && *speed < CEILING_PER_S)
-}
-
 fn speed_words(mode: &ModeResult, unit: &str) -> String {
-    limited_speed(mode).map_or("not limited by syncs".to_owned(), |it| words::grouped(it) + unit)
+    words::grouped(mode.entries_per_s) + unit
 }
 
 /// Describes the load under which `entries_per_s` was measured.
@@ -387,7 +412,7 @@ fn chart(result: &Simulated, paint: Paint) -> String {
     if result.modes.is_empty() {
         return String::new();
     }
-    let speed = |mode: &ModeResult| limited_speed(mode).unwrap_or(CEILING_PER_S).max(1) as f64;
+    let speed = |mode: &ModeResult| mode.entries_per_s.max(1) as f64;
     let slowest = result.modes.iter().map(speed).fold(f64::MAX, f64::min);
     let fastest = result.modes.iter().map(speed).fold(1.0, f64::max);
     let scale = (fastest / slowest).ln().max(f64::MIN_POSITIVE);

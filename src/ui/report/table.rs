@@ -1,7 +1,7 @@
 //! Lays out tables, as aligned columns for a terminal or as HTML.
 //!
 //! A heading that begins with `>` marks a right-aligned column of numbers. Cells must not contain
-//! control characters.
+//! control characters. A heading of a [`Grid`] may have several lines.
 
 use comfy_table::{CellAlignment, Table, presets};
 use unicode_width::UnicodeWidthStr;
@@ -143,20 +143,21 @@ impl Grid {
         if paint.width.is_some_and(|width| indent.len() + widest > width) {
             return self.list(paint, indent);
         }
-        let line = |(at, line): (usize, String)| match at {
-            0 => format!("{indent}{}\n", paint.faint(line)),
-            _ => format!("{indent}{line}\n"),
+        let heading_lines = self.headings.iter().map(|it| it.lines().count()).fold(1, usize::max);
+        let line = |(at, line): (usize, String)| match at < heading_lines {
+            true => format!("{indent}{}\n", paint.faint(line)),
+            false => format!("{indent}{line}\n"),
         };
         lines.into_iter().enumerate().map(line).collect()
     }
 
     /// The table as a list: each cell on its own line, after its heading.
     fn list(&self, paint: Paint, indent: &str) -> String {
-        let title = |heading: &&'static str| parse_heading(heading).title;
-        let titles: Vec<&str> = self.headings.iter().map(title).collect();
+        let title = |heading: &&'static str| parse_heading(heading).title.replace('\n', " ");
+        let titles: Vec<String> = self.headings.iter().map(title).collect();
         let widest = titles.iter().map(|title| title.len()).max().unwrap_or(0);
         let row = |row: &Vec<String>| -> String {
-            let cell = |(title, cell): (&&str, &String)| {
+            let cell = |(title, cell): (&String, &String)| {
                 format!("{indent}{}  {cell}\n", paint.faint(format!("{title:<widest$}")))
             };
             titles.iter().zip(row).map(cell).collect()

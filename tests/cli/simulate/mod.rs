@@ -5,6 +5,7 @@
 //! crash, written `SEED:POINT:IMAGE`. The point is the moment of the power cut, and the image is
 //! one of the disk states that the cut can leave behind.
 
+mod answer;
 mod arguments;
 mod output;
 mod promises;

@@ -16,12 +16,12 @@ fn each_level_has_a_row_and_one_sentence_recommends_a_level() {
     support::archives::unpack("dkron-single", store.path());
     let log = store.path().join("dkron-single/raft/raft.db");
     // The busiest second of this store had 47 entries. Level 0 can lose the entries of slightly
-    // more than one second, so its row below shows 48 entries.
+    // more than one second, which are 48 entries.
     let (code, stdout, stderr) = run(&format!("{small} {}", log.display()));
     assert_eq!(code, 0, "{stdout}{stderr}");
     let lines: Vec<&str> = stdout.lines().collect();
-    assert_eq!(lines.len(), 7, "{stdout}");
-    assert!(lines[0].contains("every promise kept"), "{stdout}");
+    assert_eq!(lines.len(), 21, "{stdout}");
+    assert!(lines[0].contains("no level lost more than the table says"), "{stdout}");
     let cells = |line: &str| {
         line.split("  ")
             .map(str::trim)
@@ -29,21 +29,28 @@ fn each_level_has_a_row_and_one_sentence_recommends_a_level() {
             .map(str::to_owned)
             .collect::<Vec<_>>()
     };
-    assert_eq!(cells(lines[2])[..4], ["1", "nothing", "nothing", "no"], "{stdout}");
-    assert_eq!(cells(lines[3])[..4], ["0", "the last 1.0 s, up to 48 entries", "nothing", "no"]);
-    assert_eq!(cells(lines[4])[..4], ["-1", "everything since the last sync", "nothing", "yes"]);
-    assert!(lines[6].starts_with("Use level 1, disk-first"), "{stdout}");
-    // With --strategy there is a row for each mode. What mem-first can lose is bounded by the
-    // default queue length.
+    let rows = [
+        ["1", "disk-first", "nothing", "nothing", "no"],
+        ["0", "disk-first", "last 1,001 ms", "nothing", "no"],
+        ["-1", "disk-first", "all unsynced", "nothing", "yes"],
+        ["1", "mem-first", "1,024 entries", "1,024 entries", "no"],
+    ];
+    for (line, row) in lines[10..].iter().zip(rows) {
+        assert_eq!(cells(line)[..5], row, "{stdout}");
+    }
+    assert!(lines[8..16].iter().all(|line| line.len() <= 80), "{stdout}");
+    assert!(lines[17].contains("had 47 entries") && lines[17].contains("about 48"), "{stdout}");
+    assert!(lines[18].starts_with("Use level 1, disk-first"), "{stdout}");
+    // What mem-first can lose is bounded by the default queue length.
     let (_, stdout, _) = run(&format!("{small} --durability 1 --strategy mem-first,disk-first"));
-    assert!(stdout.contains("up to 1,024 entries"), "{stdout}");
+    assert!(stdout.contains("1,024 entries"), "{stdout}");
     let warning = "even a kill can lose a vote";
     assert!(!stdout.contains(warning), "{stdout}");
     let (_, stdout, _) = run(&format!("{small} --durability -1 --strategy mem-first"));
     assert!(stdout.contains(warning), "{stdout}");
     let (code, stdout, _) = run("simulate --engine raft-fastlog --points 6 --images 4");
-    assert!(code == 1 && stdout.contains("promises BROKEN: S01 "), "{stdout}");
-    assert!(stdout.contains("the log may not load again"), "{stdout}");
+    assert!(code == 1 && stdout.contains("the log did not load again (S01)"), "{stdout}");
+    assert!(stdout.contains("the whole log"), "{stdout}");
 }
 
 /// A hazard is a loss that is dangerous even though the mode allows it.
@@ -118,7 +125,8 @@ fn a_report_is_a_self_contained_page_and_never_overwrites_a_file() {
     let page = std::fs::read_to_string(&path).expect("a page");
     assert!(page.starts_with("<!doctype html>") && page.ends_with("</html>\n"));
     assert!(
-        page.contains("Use level 1, disk-first") && page.contains("every promise kept"),
+        page.contains("Use level 1, disk-first")
+            && page.contains("no level lost more than the table says"),
         "{page}"
     );
     assert_eq!(page.matches("<rect").count(), 24, "two charts of twelve modes");

@@ -1,148 +1,240 @@
-//! The short output of `simulate`: what a power cut may lose at each durability level, and how fast
-//! the level is. A mode is a level combined with a strategy and a flush policy.
+//! The short output of `simulate`: which level suits this log on this disk.
 
-use crate::fastlog::policy::QUEUE_ENTRIES;
+use std::collections::BTreeSet;
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
 use crate::model::Severity;
-use crate::simulate::oracle::AckStage;
-use crate::simulate::{Bound, ModeResult, Outcome, Simulated};
-use crate::ui::report::simulation::{
-    clusters, flush_words, is_raft_fastlog, mode_name, speed_words, stopped_note,
-};
-use crate::ui::report::table::Grid;
+use crate::simulate::{Bound, CALLERS, Check, Finding, LogSample, Outcome, Simulated};
+use crate::store::raft_fastlog::RISKS;
+use crate::ui::optimisation;
+use crate::ui::report::simulation::levels::{Level, Setting, levels};
+use crate::ui::report::simulation::{advice, clusters, is_raft_fastlog, stopped_note};
+use crate::ui::report::table::{Grid, labelled};
 use crate::ui::report::{Paint, words};
 
-/// The modes to show. Normally this is the first (and usual) mode of each level. If the user chose
-/// strategies or flush policies, `each_mode` is set and all modes are shown.
-fn shown_modes(result: &Simulated, each_mode: bool) -> Vec<&ModeResult> {
-    let is_first = |at: usize, mode: &ModeResult| {
-        !result.modes.iter().take(at).any(|earlier| earlier.durability == mode.durability)
-    };
-    let modes = result.modes.iter().enumerate();
-    modes.filter(|(at, mode)| each_mode || is_first(*at, mode)).map(|(_, mode)| mode).collect()
+/// Which level suits the log on the disk.
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct Answer {
+    /// What was tried, and whether the table held.
+    pub(super) verdict: String,
+    /// What happened, for each check that failed.
+    pub(super) broken: Vec<String>,
+    /// What was read of the store; null if none was given.
+    log: Option<LogSample>,
+    /// The directory in which the speeds were measured; null if they are estimates from a model.
+    measured_in: Option<String>,
+    /// What the rows rest on.
+    pub(super) notes: Vec<Note>,
+    /// The rows of the table.
+    levels: Vec<Level>,
+    /// Which level to choose.
+    pub(super) advice: Vec<String>,
+    /// The command that simulates the engine which the server can use; null if there is no other.
+    pub(super) next: Option<String>,
+    #[serde(skip)]
+    speed_heading: &'static str,
 }
 
-/// Whether raft-fastlog may refuse its own log after a power cut. Always `false` for FastLog: if
-/// FastLog refuses its own log, it has broken a promise, and a finding reports that instead.
-fn may_not_load(mode: &ModeResult, result: &Simulated) -> bool {
-    mode.refused > 0 && is_raft_fastlog(result)
+/// Something that the rows rest on.
+#[derive(Serialize, JsonSchema)]
+pub(super) struct Note {
+    /// `log`, `disk`, `tried`, `server`, `risk` or `warning`.
+    pub about: &'static str,
+    /// The note, for people.
+    pub text: String,
 }
 
-pub fn table(result: &Simulated, each_mode: bool) -> Grid {
-    // Levels are numbers and are right-aligned. Mode names are left-aligned.
-    let level = if each_mode { "level" } else { ">level" };
-    let headings = [
-        level,
-        "a power cut may lose",
-        "a kill may lose",
-        "may vote twice",
-        ">entries/s, simulated disk",
-    ];
-    let mut grid = Grid::new(&headings).compact();
-    for mode in shown_modes(result, each_mode) {
-        let loss = |bound| loss_words(bound, mode, result.workload.busiest_second);
-        grid.row([
-            if each_mode { mode_name(mode, result) } else { mode.durability.to_string() },
-            match may_not_load(mode, result) {
-                true => "everything: the log may not load again".to_owned(),
-                false => loss(&mode.promise.power),
-            },
-            loss(&mode.promise.kill),
-            if mode.lost_votes_or_terms > 0 { "yes" } else { "no" }.to_owned(),
-            speed_words(mode, ""),
-        ]);
+impl Answer {
+    pub(crate) fn of(outcome: &Outcome, setting: &Setting) -> Answer {
+        let result = &outcome.result;
+        let is_kept = result.summary(&outcome.findings, result.elapsed_ms).promise_kept;
+        let levels = levels(result, setting);
+        let (disk, speed_heading) = disk_names(result, setting);
+        let mut advice = advice_for(result, &levels, &disk, is_kept);
+        if setting.server_note.is_some() {
+            advice.push(format!("All this holds only for a program that uses {}.", result.engine));
+        }
+        Answer {
+            verdict: verdict(result, is_kept),
+            broken: broken_promises(&outcome.findings),
+            log: setting.log.as_ref().map(|(_, log)| log.clone()),
+            measured_in: setting.measured.as_ref().map(|measured| measured.dir.clone()),
+            notes: notes(result, setting, &disk),
+            advice,
+            levels,
+            next: setting.raft_fastlog_command.clone(),
+            speed_heading,
+        }
     }
-    grid
+
+    /// A table for each flush policy, with a title if there are batches. A column for the policy
+    /// would not fit 80 columns.
+    pub(super) fn tables(&self) -> Vec<(Option<String>, Grid)> {
+        let has_batches = self.levels.iter().any(|level| level.flush != "immediate");
+        let titled = |levels: &[Level]| {
+            let first = levels.first().filter(|_| has_batches);
+            (first.map(|level| format!("flush {}", level.flush)), self.table(levels))
+        };
+        self.levels.chunk_by(|one, other| one.flush == other.flush).map(titled).collect()
+    }
+
+    fn table(&self, levels: &[Level]) -> Grid {
+        let mut headings = vec![
+            ">level",
+            "strategy",
+            "a power cut\nmay lose",
+            "a kill\nmay lose",
+            "may vote\ntwice",
+            self.speed_heading,
+        ];
+        let has_peak = levels.iter().any(|level| level.times_busiest_second.is_some());
+        headings.extend(has_peak.then_some(">times\nyour peak"));
+        let mut grid = Grid::new(&headings).compact();
+        for level in levels {
+            let mut cells = vec![
+                level.durability.to_string(),
+                level.strategy.to_owned(),
+                if level.may_not_load { "the whole log".to_owned() } else { loss(&level.power) },
+                loss(&level.kill),
+                if level.may_vote_twice { "yes" } else { "no" }.to_owned(),
+                words::grouped(level.entries_per_s),
+            ];
+            cells.extend(level.times_busiest_second.map(advice::times));
+            grid.row(cells);
+        }
+        grid
+    }
+
+    pub(crate) fn text(&self, result: &Simulated, paint: Paint) -> String {
+        let label_width = result.engine.len();
+        let mut text = labelled(paint, result.engine, label_width, &self.verdict);
+        text.extend(self.broken.iter().map(|line| labelled(paint, "", label_width, line)));
+        text.extend(self.notes.iter().map(|it| labelled(paint, it.about, label_width, &it.text)));
+        for (title, table) in self.tables() {
+            text.push('\n');
+            text.extend(title.map(|title| paint.strong(title) + "\n"));
+            text.push_str(&table.render(paint, ""));
+        }
+        text.push('\n');
+        let lines = self.advice.iter().flat_map(|advice| words::wrap(advice, paint.width));
+        text.extend(lines.map(|line| line + "\n"));
+        text + &clusters(result, paint) + &stopped_note(result, paint)
+    }
 }
 
-/// Describes what `bound` allows a crash to lose.
-///
-/// With immediate flushing, a nonzero entry count in `bound` comes from the length of the write
-/// queue. The simulation uses a shorter queue than a real log does, so the default queue length is
-/// shown instead.
-fn loss_words(bound: &Bound, mode: &ModeResult, busiest_second: Option<u64>) -> String {
-    let entries = |count| words::count(count, "entry", "entries");
+/// The short output as text: verdict, table and advice. With `each_mode`, every flush policy is
+/// shown, and not only the first.
+pub fn text(outcome: &Outcome, each_mode: bool, paint: Paint) -> String {
+    Answer::of(outcome, &Setting { each_mode, ..Setting::default() }).text(&outcome.result, paint)
+}
+
+fn loss(bound: &Bound) -> String {
     match (bound.entries, bound.ms) {
         (Some(0), _) => "nothing".to_owned(),
-        (Some(_), _) if flush_words(mode) == "immediate" => {
-            format!("up to {}", entries(u64::from(QUEUE_ENTRIES)))
-        }
-        (Some(count), _) => format!("up to {}", entries(count)),
-        (None, Some(ms)) => {
-            let entries_max = busiest_second.map(|count| (count * ms).div_ceil(1000));
-            let entries_max = entries_max.map(|count| format!(", up to {}", entries(count)));
-            format!("the last {}{}", words::duration(ms), entries_max.unwrap_or_default())
-        }
-        (None, None) => "everything since the last sync".to_owned(),
+        (Some(count), _) => words::count(count, "entry", "entries"),
+        (None, Some(ms)) => format!("last {} ms", words::grouped(ms)),
+        (None, None) => "all unsynced".to_owned(),
     }
 }
 
-/// Recommends a level.
-pub fn advice(outcome: &Outcome, each_mode: bool) -> &'static str {
-    let result = &outcome.result;
-    if !broken_promises(outcome).is_empty() {
-        return "Do not rely on any of these rows: a promise was broken.";
-    }
-    let modes = shown_modes(result, each_mode);
-    if modes.is_empty() {
-        return "No level was simulated, so there is no advice.";
-    }
-    if modes.iter().any(|mode| may_not_load(mode, result)) {
-        return "At any level a power cut may leave a log that does not load. The node must then join \
-                again with an empty directory.";
-    }
-    let loses_nothing = |mode: &&ModeResult| mode.promise.power.entries == Some(0);
-    match (modes.iter().any(loses_nothing), modes.iter().all(loses_nothing)) {
-        (_, true) => "Acknowledged entries survive every power cut.",
-        (true, false) => {
-            "Use level 1, disk-first: in every other mode a power cut can lose committed entries."
-        }
-        (false, false) => {
-            "A power cut can lose committed entries. Level 1, disk-first, keeps them."
-        }
+fn verdict(result: &Simulated, is_kept: bool) -> String {
+    let tried = words::count(result.images_recovered, "crash", "crashes");
+    match is_kept {
+        true => format!("{tried} tried: no level lost more than the table says"),
+        false => format!("{tried} tried, and after some of them:"),
     }
 }
 
-/// Warns that a vote can be lost without a power cut, which the table does not show.
-pub fn vote_warning(result: &Simulated, each_mode: bool) -> Option<&'static str> {
-    let loses_vote = |mode: &&ModeResult| mode.promise.vote == AckStage::Accepted.as_str();
-    let modes = shown_modes(result, each_mode);
-    modes
-        .iter()
-        .any(loses_vote)
-        .then_some("At level -1 with mem-first, even a kill can lose a vote.")
+fn broken_promises(findings: &[Finding]) -> Vec<String> {
+    // Other warnings are failed checks under `--no-psow`.
+    let is_hazard = |it: &Finding| it.code == Check::S08 && it.severity != Severity::Error;
+    let broken: BTreeSet<Check> =
+        findings.iter().filter(|it| !is_hazard(it)).map(|it| it.code).collect();
+    broken.into_iter().map(|check| format!("{} ({check})", advice::failure(check))).collect()
 }
 
-fn broken_promises(outcome: &Outcome) -> Vec<&str> {
-    let errors = outcome.findings.iter().filter(|finding| finding.severity == Severity::Error);
-    let mut broken: Vec<&str> = errors.map(|finding| finding.code.as_str()).collect();
-    broken.sort_unstable();
-    broken.dedup();
-    broken
+/// The disk's name in a sentence, and the heading of the speeds.
+fn disk_names(result: &Simulated, setting: &Setting) -> (String, &'static str) {
+    if let Some(measured) = &setting.measured {
+        return (format!("the disk of {}", measured.dir), ">entries/s\nmeasured");
+    }
+    let (name, heading) = match result.disk.model {
+        "nvme" => ("an NVMe drive", ">entries/s\non NVMe"),
+        "ssd" => ("an SSD", ">entries/s\non SSD"),
+        "hdd" => ("an HDD", ">entries/s\non HDD"),
+        _ => ("the given disk", ">entries/s\nestimated"),
+    };
+    (name.to_owned(), heading)
 }
 
-/// What was tried, and whether the promises held.
-pub fn verdict(outcome: &Outcome) -> String {
-    let tried = words::grouped(outcome.result.images_recovered);
-    let broken = broken_promises(outcome);
-    match broken.is_empty() {
-        true => format!("{tried} crashes tried, every promise kept"),
-        false => format!("{tried} crashes tried, promises BROKEN: {}", broken.join(" ")),
+fn notes(result: &Simulated, setting: &Setting, disk: &str) -> Vec<Note> {
+    let short_run = "a sample of the power cuts; --details runs the full test";
+    let risk = setting.raft_fastlog_command.as_ref().and(RISKS.first());
+    let warning = setting.measured.as_ref().and(optimisation::warning());
+    let notes = [
+        ("tried", setting.is_short_run.then(|| short_run.to_owned())),
+        ("log", Some(log_note(result, setting))),
+        ("disk", Some(disk_note(result, setting, disk))),
+        ("warning", warning.map(str::to_owned)),
+        ("server", setting.server_note.clone()),
+        ("risk", risk.map(|&risk| risk.to_owned())),
+    ];
+    notes.into_iter().filter_map(|(about, text)| Some(Note { about, text: text? })).collect()
+}
+
+fn log_note(result: &Simulated, setting: &Setting) -> String {
+    let size = words::size(setting.payload_bytes());
+    let Some((path, log)) = &setting.log else {
+        return format!("none was given, so the speeds are for entries of {size}");
+    };
+    if log.entries == 0 {
+        return format!("{path} has no entries, so the speeds are for entries of {size}");
+    }
+    let entries = words::count(log.entries, "entry", "entries");
+    let groups = words::count(log.groups, "group", "groups");
+    let which = if log.is_whole { "its" } else { "only the newest" };
+    let peak = match result.workload.busiest_second {
+        Some(peak) => format!(", and their peak of {} in a second", words::grouped(peak)),
+        None => "; it has no append times, so its busiest second is unknown".to_owned(),
+    };
+    format!("{path}: took the sizes of {which} {entries} in {groups} ({size} on average){peak}")
+}
+
+fn disk_note(result: &Simulated, setting: &Setting, disk: &str) -> String {
+    let sync = words::grouped(result.disk.sync_us);
+    let callers = if is_raft_fastlog(result) { 1 } else { CALLERS };
+    let callers = words::count(callers, "caller", "callers");
+    match setting.measured {
+        Some(_) => format!(
+            "{disk}, where a sync takes {sync} us; speeds are measured with {callers}, and --dir \
+             chooses another disk"
+        ),
+        None => format!(
+            "a model of {disk}, where a sync takes {sync} us; speeds are estimates for {callers}, \
+             and --disk measured times your own disk"
+        ),
     }
 }
 
-/// The short output as text: verdict, table and advice.
-pub fn text(outcome: &Outcome, each_mode: bool, paint: Paint) -> String {
-    let result = &outcome.result;
-    format!(
-        "{}   {}\n{}\n{}\n{}{}{}",
-        paint.strong(result.engine),
-        verdict(outcome),
-        table(result, each_mode).render(paint, ""),
-        advice(outcome, each_mode),
-        vote_warning(result, each_mode).map(|warning| format!("{warning}\n")).unwrap_or_default(),
-        clusters(result, paint),
-        stopped_note(result, paint),
-    )
+fn advice_for(result: &Simulated, levels: &[Level], disk: &str, is_kept: bool) -> Vec<String> {
+    if levels.is_empty() {
+        return vec!["No level was simulated, so there is no advice.".to_owned()];
+    }
+    let busiest = result.workload.busiest_second;
+    let mut all = Vec::from_iter(busiest.and_then(|peak| advice::about_load(levels, peak, disk)));
+    if is_raft_fastlog(result) {
+        all.extend(advice::for_raft_fastlog());
+    } else if is_kept {
+        all.push(advice::for_fastlog(levels));
+    } else {
+        all.push("Do not rely on these rows: --details shows the crashes that failed.".to_owned());
+    }
+    if levels.iter().any(|level| level.kill_may_lose_vote) {
+        all.push("At level -1 with mem-first, even a kill can lose a vote.".to_owned());
+    }
+    all
 }
 
 #[cfg(test)]
@@ -152,7 +244,7 @@ mod tests {
     #[test]
     fn a_run_that_stopped_before_the_first_mode_promises_nothing() {
         let outcome = Outcome { result: Simulated::default(), findings: Vec::new() };
-        let each_mode = false;
-        assert!(advice(&outcome, each_mode).starts_with("No level was simulated"));
+        let answer = Answer::of(&outcome, &Setting::default());
+        assert!(answer.advice[0].starts_with("No level was simulated"));
     }
 }

@@ -4,26 +4,22 @@ use crate::model::Severity;
 use crate::simulate::{Finding, ModeResult, Outcome, Simulated};
 use crate::ui::report::html::{self, Bar, bars, escaped};
 use crate::ui::report::simulation::{
-    answer, callers_text, fault_table, flush_words, job_table, levels_text, loss_cells, mode_name,
-    modes_by_loss, promise_cell,
+    Answer, Setting, callers_text, fault_table, flush_words, job_table, levels_text, loss_cells,
+    mode_name, modes_by_loss, promise_cell,
 };
 use crate::ui::report::table::Grid;
 use crate::ui::report::words;
 
 /// Renders the page. `command` is the command line that reproduces it. With `each_mode`, the first
-/// table has a row for every mode instead of one for each durability level.
+/// table is shown for every flush policy, and not only for the first.
 pub fn page(outcome: &Outcome, each_mode: bool, command: &str) -> String {
+    page_with(outcome, &Answer::of(outcome, &Setting { each_mode, ..Setting::default() }), command)
+}
+
+/// As [`page`], for an answer that knows the log and the disk.
+pub(crate) fn page_with(outcome: &Outcome, answer: &Answer, command: &str) -> String {
     let result = &outcome.result;
-    let stopped = if result.complete { "" } else { ", stopped before the end" };
-    let mut body = format!(
-        "<h1>What a power cut may lose from a {} log</h1>\n{}<p><strong>{}</strong></p>\n\
-         <p>{}{stopped}.</p>\n",
-        result.engine,
-        answer::table(result, each_mode).html(),
-        answer::advice(outcome, each_mode),
-        answer::verdict(outcome),
-    );
-    body.extend(answer::vote_warning(result, each_mode).map(|text| format!("<p>{text}</p>\n")));
+    let mut body = opening(result, answer);
     let mut section = |title: &str, content: String| {
         if !content.is_empty() {
             body.push_str(&format!("<h2>{title}</h2>\n{content}"));
@@ -42,7 +38,8 @@ pub fn page(outcome: &Outcome, each_mode: bool, command: &str) -> String {
     let disk = &result.disk;
     let assumed = result.assumptions.iter().map(|text| escaped(text)).chain([
         format!(
-            "simulated disk {}: a write takes {} us, a sync {} us; speeds are for {}",
+            "simulated disk {}: a write takes {} us, a sync {} us; its speeds are estimates for small \
+             entries and {}",
             disk.model,
             disk.write_us,
             disk.sync_us,
@@ -55,6 +52,24 @@ pub fn page(outcome: &Outcome, each_mode: bool, command: &str) -> String {
     section("Assumptions", list(assumed));
     section("Made by", format!("<pre>{}</pre>\n", escaped(command)));
     html::page(&format!("raftlog simulate, seed {}", result.seed), &body)
+}
+
+/// The same as the short text.
+fn opening(result: &Simulated, answer: &Answer) -> String {
+    let mut body = format!("<h1>What a power cut may lose from a {} log</h1>\n", result.engine);
+    let notes = answer.notes.iter().map(|note| format!("{}: {}", note.about, note.text));
+    body.push_str(&list(notes.map(|note| escaped(&note.replace('\n', "; ")))));
+    for (title, table) in answer.tables() {
+        body.extend(title.map(|title| format!("<p>{title}</p>\n")));
+        body.push_str(&table.html());
+    }
+    body.extend(
+        answer.advice.iter().map(|it| format!("<p><strong>{}</strong></p>\n", escaped(it))),
+    );
+    body.extend(answer.next.iter().map(|command| format!("<pre>{}</pre>\n", escaped(command))));
+    let stopped = if result.complete { "" } else { "Stopped before the end. " };
+    body.push_str(&format!("<p>{stopped}{}</p>\n", answer.verdict));
+    body + &list(answer.broken.iter().cloned())
 }
 
 fn list(items: impl Iterator<Item = String>) -> String {

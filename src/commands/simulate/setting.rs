@@ -1,0 +1,96 @@
+//! What `simulate` learns about the operator's own server and disk.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use super::Simulate;
+use crate::fastlog;
+use crate::model::GroupId;
+use crate::simulate::{DiskModel, Engine, Options, SpeedTest};
+use crate::store::servers::{Owner, owner_of_commands};
+use crate::store::{Format, OpenStore};
+use crate::ui::errors;
+use crate::ui::failure::{Failure, Kind, Result};
+use crate::ui::quote::quoted_path;
+use crate::ui::report::simulation::{Measured, Setting};
+use crate::ui::report::words;
+use crate::ui::session::Session;
+use crate::vfs::os::OsClock;
+
+/// The server that wrote the log. Commands alone count only in a format that this server opens.
+fn server_of(opened: &OpenStore) -> Option<Owner> {
+    let by_commands = || {
+        let server = owner_of_commands(opened.store.as_ref(), &GroupId::Unnamed);
+        server.filter(|server| server.store(opened.description.format).is_some())
+    };
+    opened.description.server().filter(|server| server.is_known).or_else(by_commands)
+}
+
+/// Says which engines the log's server can use, if `engine` is not among them.
+pub fn server_note(opened: &OpenStore, engine: Engine) -> Option<String> {
+    let simulated = match engine {
+        Engine::Fastlog => Format::FastLog,
+        Engine::RaftFastlog => Format::RaftFastlog,
+    };
+    let own = opened.description.format;
+    let server =
+        server_of(opened).filter(|it| own != simulated && it.store(simulated).is_none())?;
+    let mut lines = vec![format!(
+        "{} cannot use {simulated}, so the table does not apply to this {own} log",
+        server.name
+    )];
+    lines.extend(server.stores.iter().map(|it| format!("{} is opened {}", it.format, it.opened)));
+    Some(lines.join("\n"))
+}
+
+pub fn can_use_raft_fastlog(opened: &OpenStore) -> bool {
+    opened.description.format == Format::RaftFastlog
+        || server_of(opened).is_some_and(|server| server.store(Format::RaftFastlog).is_some())
+}
+
+/// The command that simulates raft-fastlog with the same log and disk, unless this one does.
+pub fn raft_fastlog_command(arguments: &Simulate, options: &Options) -> Option<String> {
+    let mut words = vec!["raftlog simulate".to_owned()];
+    words.extend(arguments.path.as_ref().and(options.source.clone()));
+    words.push("--engine raft-fastlog".to_owned());
+    match arguments.disk {
+        Some(disk) if disk == DiskModel::default() => {}
+        Some(disk) => words.push(format!("--disk {disk}")),
+        None => words.push(format!("--disk measured --dir {}", quoted_path(disk_dir(arguments)))),
+    }
+    (options.engine != Engine::RaftFastlog).then(|| words.join(" "))
+}
+
+/// Where `--disk measured` writes. The store's own directory is no default: it is only read.
+pub fn disk_dir(arguments: &Simulate) -> &Path {
+    arguments.dir.as_deref().unwrap_or(Path::new("."))
+}
+
+/// Runs each mode of the table on the disk that holds `dir`.
+pub fn measure(
+    session: &Session,
+    options: &Options,
+    setting: &Setting,
+    dir: &Path,
+) -> Result<Measured> {
+    let fs = Arc::clone(&session.fs);
+    let test = SpeedTest::new(fs, Arc::new(OsClock), setting.payload_bytes());
+    let first = options.modes.first().map(|mode| mode.flushing);
+    let mut entries_per_s = Vec::new();
+    for mode in options.modes.iter().filter(|it| setting.each_mode || Some(it.flushing) == first) {
+        if let Some(exit) = session.interruption.exit() {
+            return Err(Failure::cancelled(Some(exit)));
+        }
+        let speed = test.entries_per_s(options.engine, mode, dir).map_err(|error| match error {
+            fastlog::Error::Io(cause) | fastlog::Error::Poisoned { cause, .. } => {
+                errors::for_io(&cause, &session.context(dir))
+            }
+            other => Failure::new(Kind::Io, format!("cannot measure in {}", words::path(dir)))
+                .cause(other)
+                .hint("choose another directory with --dir"),
+        })?;
+        entries_per_s.push((*mode, speed));
+    }
+    let dir = session.fs.canonicalize(dir).unwrap_or_else(|_| dir.to_owned());
+    Ok(Measured { dir: words::path(&dir), entries_per_s })
+}

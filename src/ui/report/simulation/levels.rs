@@ -1,0 +1,142 @@
+//! What each level guarantees and how fast it is, for one log on one disk. Text, JSON and HTML all
+//! show these rows.
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::fastlog::policy::QUEUE_ENTRIES;
+use crate::simulate::oracle::AckStage;
+use crate::simulate::{Bound, DiskShape, LogSample, Mode, ModeResult, Simulated};
+use crate::ui::report::simulation::{flush_words, is_raft_fastlog};
+
+/// The size of an entry if no log gives one: a small command.
+const USUAL_PAYLOAD_BYTES: u64 = 100;
+
+/// What the command knows besides the outcome of the simulation.
+#[derive(Default)]
+pub(crate) struct Setting {
+    /// Whether every flush policy gets rows, and not only the first.
+    pub each_mode: bool,
+    /// Whether only some power cuts were tried, and nothing else.
+    pub is_short_run: bool,
+    /// The path of the store, and what was read of it.
+    pub log: Option<(String, LogSample)>,
+    pub measured: Option<Measured>,
+    /// Which engines the store's server can use, if the simulated one is not among them.
+    pub server_note: Option<String>,
+    /// The command that simulates raft-fastlog, if the operator may have meant that engine.
+    pub raft_fastlog_command: Option<String>,
+}
+
+impl Setting {
+    /// The size of the entries for which speeds are given.
+    pub fn payload_bytes(&self) -> u64 {
+        let mean = self.log.as_ref().and_then(|(_, log)| log.mean_payload_bytes);
+        mean.unwrap_or(USUAL_PAYLOAD_BYTES)
+    }
+}
+
+/// Speeds on a real disk.
+pub(crate) struct Measured {
+    pub dir: String,
+    pub entries_per_s: Vec<(Mode, u64)>,
+}
+
+impl Measured {
+    fn of(&self, result: &ModeResult) -> Option<u64> {
+        let is_same = |mode: &Mode| {
+            (mode.durability.as_i8(), mode.order.as_str(), mode.flushing.to_string())
+                == (result.durability, result.strategy, flush_words(result))
+        };
+        self.entries_per_s.iter().find(|(mode, _)| is_same(mode)).map(|(_, speed)| *speed)
+    }
+}
+
+/// A row of the table. Its losses are the worst that can happen, whichever crashes were tried.
+#[derive(Serialize, JsonSchema)]
+pub(super) struct Level {
+    /// -1, 0 or 1.
+    pub durability: i8,
+    /// `disk-first` or `mem-first`.
+    pub strategy: &'static str,
+    /// The flush policy, as `--flush` takes it.
+    pub flush: String,
+    /// What a power cut may lose, with the default queue.
+    pub power: Bound,
+    /// What a killed process may lose, with the default queue.
+    pub kill: Bound,
+    /// Whether a power cut may leave a log that does not load.
+    pub may_not_load: bool,
+    /// Whether a power cut may make the node forget its vote.
+    pub may_vote_twice: bool,
+    /// Whether a killed process is enough for that.
+    pub kill_may_lose_vote: bool,
+    /// How many entries of the log's mean size the mode takes in a second.
+    pub entries_per_s: u64,
+    /// `entries_per_s` divided by the log's busiest second; null if that is not known.
+    pub times_busiest_second: Option<f64>,
+}
+
+impl Level {
+    /// Whether it syncs every entry before it acknowledges it.
+    pub fn is_safest(&self) -> bool {
+        self.durability == 1 && self.strategy == "disk-first"
+    }
+
+    fn of(mode: &ModeResult, result: &Simulated, setting: &Setting) -> Level {
+        let bound = |bound: &Bound| match (bound.entries, mode.flush.threshold) {
+            // Without batches, the queue limits the loss. The simulation's is shorter than a real one.
+            (Some(1..), None) => Bound { entries: Some(u64::from(QUEUE_ENTRIES)), ms: None },
+            _ => bound.clone(),
+        };
+        let power = bound(&mode.promise.power);
+        let measured = setting.measured.as_ref().and_then(|measured| measured.of(mode));
+        let entries_per_s =
+            measured.unwrap_or_else(|| estimate(mode, &power, &result.disk, setting));
+        let may_not_load = is_raft_fastlog(result);
+        let busiest = result.workload.busiest_second;
+        Level {
+            durability: mode.durability,
+            strategy: mode.strategy,
+            flush: flush_words(mode),
+            power: match may_not_load {
+                true => Bound { entries: None, ms: None },
+                false => power,
+            },
+            kill: bound(&mode.promise.kill),
+            may_not_load,
+            may_vote_twice: may_vote_twice(mode, result),
+            kill_may_lose_vote: mode.promise.vote == AckStage::Accepted.as_str(),
+            entries_per_s,
+            times_busiest_second: busiest.map(|peak| entries_per_s as f64 / peak.max(1) as f64),
+        }
+    }
+}
+
+/// The simulated speed is that of a short burst of small entries. A lasting load also meets the
+/// disk's bandwidth, and a sync covers no more entries than a power cut may lose.
+fn estimate(mode: &ModeResult, power: &Bound, disk: &DiskShape, setting: &Setting) -> u64 {
+    let by_bandwidth = disk.bytes_per_s() / setting.payload_bytes().max(1);
+    let by_syncs = match power.entries {
+        Some(unsynced @ 1..) => unsynced.saturating_mul(1_000_000) / disk.sync_us.max(1),
+        _ => u64::MAX,
+    };
+    mode.entries_per_s.min(by_bandwidth).min(by_syncs)
+}
+
+/// raft-fastlog can lose even a synced vote, when it rewrites its file.
+pub(super) fn may_vote_twice(mode: &ModeResult, result: &Simulated) -> bool {
+    let syncs_votes = mode.promise.vote == AckStage::Durable.as_str();
+    !syncs_votes || is_raft_fastlog(result) || mode.lost_votes_or_terms > 0
+}
+
+/// The rows, grouped by flush policy and then by strategy. A mode promises the same under every
+/// profile, so it gets one row.
+pub(super) fn levels(result: &Simulated, setting: &Setting) -> Vec<Level> {
+    let Some(first) = result.modes.first() else { return Vec::new() };
+    let modes = result.modes.iter().filter(|mode| mode.profile == first.profile);
+    let mut modes: Vec<_> =
+        modes.filter(|mode| setting.each_mode || mode.flush == first.flush).collect();
+    modes.sort_by_key(|mode| (mode.flush.threshold, mode.flush.interval_ms, mode.strategy));
+    modes.into_iter().map(|mode| Level::of(mode, result, setting)).collect()
+}

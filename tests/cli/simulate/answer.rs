@@ -1,0 +1,125 @@
+//! Tests that `simulate` says which level suits a log on a disk.
+
+use serde_json::{Value, json};
+
+use super::{json, run};
+use crate::support::{archives, raftlog_in, text};
+
+/// So few crashes that they show no loss.
+const TINY: &str = "--steps 2 --states 1 --points 1 --no-faults --jobs none";
+
+fn answer(flags: &str) -> Value {
+    let (_, out, err) = run(&format!("simulate {TINY} {flags} --json"));
+    serde_json::from_str::<Value>(&out).expect(&err)["result"]["answer"].take()
+}
+
+fn column(answer: &Value, name: &str) -> Vec<Value> {
+    answer["levels"].as_array().expect("rows").iter().map(|row| row[name].clone()).collect()
+}
+
+fn note<'a>(answer: &'a Value, about: &str) -> Option<&'a str> {
+    answer["notes"].as_array()?.iter().find(|note| note["about"] == about)?["text"].as_str()
+}
+
+fn unpacked(name: &str) -> (tempfile::TempDir, String) {
+    let temp = tempfile::tempdir().expect("a directory");
+    archives::unpack(name, temp.path());
+    let node = text(&temp.path().join(name)).to_owned();
+    (temp, node)
+}
+
+#[test]
+fn the_rows_do_not_depend_on_the_crashes_that_were_tried() {
+    let fastlog = answer("");
+    assert_eq!(column(&fastlog, "durability"), [1, 0, -1, 1, 0, -1]);
+    assert_eq!(column(&fastlog, "may_vote_twice"), [false, false, true, false, false, true]);
+    let row = &fastlog["levels"][3];
+    assert_eq!((&row["strategy"], &row["power"]["entries"]), (&json!("mem-first"), &json!(1024)));
+    let other = answer("--engine raft-fastlog --profile kill");
+    assert_eq!(column(&other, "may_vote_twice"), [true; 3]);
+    assert_eq!(column(&other, "may_not_load"), [true; 3]);
+    let (_, out, _) = run(&format!("simulate {TINY} --durability -1 --cluster"));
+    assert!(out.contains("may lose committed") && out.contains("a node may vote twice"), "{out}");
+}
+
+#[test]
+fn the_busiest_second_is_held_against_every_level() {
+    let (temp, node) = unpacked("dkron-single");
+    let page = temp.path().join("page.html");
+    let on_hdd = answer(&format!("{node} --disk hdd --report {}", text(&page)));
+    for row in on_hdd["levels"].as_array().expect("rows") {
+        let figure = |name: &str| row[name].as_f64().expect("a figure");
+        assert!((figure("entries_per_s") / figure("times_busiest_second") - 47.0).abs() < 0.01);
+    }
+    assert_eq!(on_hdd["levels"][3]["entries_per_s"], 1024 * 1_000_000 / 8_300, "a queue a sync");
+    assert_eq!(on_hdd["log"]["is_whole"], true);
+    let page = std::fs::read_to_string(page).expect("a page");
+    assert!(page.contains("on an HDD, 20 times that") && page.contains("Dkron cannot"), "{page}");
+    let slow = answer(&format!("{node} --disk 20,400000"))["advice"][1].to_string();
+    assert!(slow.contains("too slow") && slow.contains("Level 0, disk-first, keeps up"), "{slow}");
+}
+
+#[test]
+fn a_log_without_append_times_says_so() {
+    let (_temp, node) = unpacked("node-file");
+    let answer = answer(&node);
+    assert!(column(&answer, "times_busiest_second").iter().all(Value::is_null));
+    assert!(note(&answer, "log").is_some_and(|it| it.contains("no append times")), "{answer}");
+}
+
+#[test]
+fn a_dkron_operator_is_led_to_the_engine_that_dkron_can_use() {
+    let (_temp, node) = unpacked("dkron-single");
+    for flags in [node.as_str(), "--raft-duration -1", "--raft-duration=-1,0"] {
+        let first = answer(flags);
+        assert!(note(&first, "server").and(note(&first, "risk")).is_some(), "{first}");
+        let next = first["next"].as_str().and_then(|it| it.strip_prefix("raftlog simulate "));
+        let second = answer(next.expect("a command"));
+        assert_eq!(column(&second, "may_not_load"), [true; 3]);
+        assert_eq!((note(&second, "server"), &second["next"]), (None, &Value::Null));
+    }
+}
+
+#[test]
+fn every_way_to_raft_fastlog_names_its_risk() {
+    let (temp, _) = unpacked("dkron-single");
+    let migrate = "migrate dkron-single new --to raft-fastlog --allow-loss appended-at";
+    for command in [
+        format!("simulate {TINY} --engine raft-fastlog").as_str(),
+        &format!("{migrate} --dry-run"),
+        migrate,
+        "runbook dkron-fastlog",
+        "runbook dkron-fastlog --render md",
+        "runbook dkron-fastlog --render ansible",
+    ] {
+        let (_, out, err) = raftlog_in(temp.path(), &command.split(' ').collect::<Vec<_>>());
+        let is_said = out.contains("does not load again") && out.contains("--raft-duration 1");
+        assert!(is_said, "{command}: {out}{err}");
+    }
+}
+
+#[test]
+fn a_measured_disk_gives_every_level_a_real_figure() {
+    let temp = tempfile::tempdir().expect("a directory");
+    let dir = temp.path().canonicalize().expect("a path");
+    for engine in ["fastlog", "raft-fastlog"] {
+        let flags = format!("--disk measured --dir {} --strategy disk-first", text(&dir));
+        let flags = format!("simulate {TINY} {flags} --engine {engine} --profile kill");
+        let result = json(&flags, 0)["result"].take();
+        let answer = &result["answer"];
+        assert_eq!(answer["measured_in"], text(&dir));
+        let speeds = column(answer, "entries_per_s");
+        assert!(speeds.len() == 3 && speeds.iter().all(|it| it.as_u64() > Some(0)), "{answer}");
+        let modelled = result["modes"].as_array().expect("modes");
+        assert!(speeds.iter().any(|it| modelled.iter().all(|mode| mode["entries_per_s"] != *it)));
+        assert_eq!(note(answer, "warning").is_some(), matches!(env!("RAFTLOG_OPT_LEVEL"), "0"));
+        assert_eq!(std::fs::read_dir(&dir).expect("listed").count(), 0);
+    }
+}
+
+#[test]
+fn the_table_alone_takes_a_short_run_and_says_so() {
+    let (code, out, _) = run("simulate --durability 1 --strategy disk-first");
+    let crashes = out.split_whitespace().nth(1).and_then(|count| count.parse::<u64>().ok());
+    assert!(code == 0 && matches!(crashes, Some(64..1000)) && out.contains("--details"), "{out}");
+}
