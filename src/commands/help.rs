@@ -3,7 +3,6 @@
 use std::ffi::OsString;
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};
-use clap::error::{ContextKind, ContextValue};
 use clap::{CommandFactory, ValueEnum};
 
 use crate::commands::Arguments;
@@ -129,26 +128,4 @@ pub(super) fn rewrite_help_command(arguments: &[OsString]) -> Vec<OsString> {
         }
         _ => arguments.to_vec(),
     }
-}
-
-/// Replaces the suggestion of `clap`, which goes by spelling, for a word that other tools use.
-pub(super) fn with_known_tip(mut error: clap::Error) -> clap::Error {
-    const TIPS: [(&[&str], &str); 7] = [
-        (&["dump", "entries", "cat", "list", "ls", "--dump"], "raftlog inspect --entries PATH"),
-        (&["--hardstate", "--hard-state", "hardstate", "state"], "raftlog inspect --state PATH"),
-        (&["info", "show", "status", "stat", "stats"], "raftlog inspect PATH"),
-        (&["check", "fsck", "validate"], "raftlog verify PATH"),
-        (&["convert"], "raftlog migrate SOURCE TARGET --to FORMAT"),
-        (&["fix"], "raftlog repair PATH --out NEW"),
-        (&["version"], "raftlog --version"),
-    ];
-    let typed = error.get(ContextKind::InvalidSubcommand).or(error.get(ContextKind::InvalidArg));
-    let typed = typed.map(ToString::to_string).unwrap_or_default();
-    if let Some((_, command)) = TIPS.iter().find(|(words, _)| words.contains(&typed.as_str())) {
-        error.remove(ContextKind::SuggestedSubcommand);
-        error.remove(ContextKind::SuggestedArg);
-        let tip = format!("you may want: {command}").into();
-        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip]));
-    }
-    error
 }

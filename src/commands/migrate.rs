@@ -73,7 +73,7 @@ pub struct Migrate {
     pub other_tables_from: Option<PathBuf>,
     /// Durability that a fastlog target opens with: -1 (low), 0 (mid), 1 (high)
     #[arg(long, value_name = "LEVEL", allow_negative_numbers = true)]
-    #[arg(value_parser = durability())]
+    #[arg(value_parser = durability(), visible_alias = "raft-duration")]
     pub durability: Option<Durability>,
     /// Schema of a redb target [default: the schema of the source, else raft-boltdb]
     ///
@@ -119,7 +119,7 @@ fn named_key(text: &str) -> std::result::Result<NamedKey, String> {
 
 pub fn run(session: &Session, arguments: &Migrate) -> Result<Exit> {
     session.run("migrate", |answer| {
-        check_flags(arguments)?;
+        check_flags(session, arguments)?;
         let (true, Some(source), Some(target)) =
             (arguments.group_of.is_empty(), &arguments.source, &arguments.target)
         else {
@@ -186,9 +186,12 @@ fn request(session: &Session, arguments: &Migrate) -> Request {
 }
 
 /// Rejects flags that do not apply to the target format.
-fn check_flags(arguments: &Migrate) -> Result<()> {
+fn check_flags(session: &Session, arguments: &Migrate) -> Result<()> {
+    let context = session.context(Path::new(""));
+    let level_flag =
+        if context.has_flag("--raft-duration") { "--raft-duration" } else { "--durability" };
     let flags = [
-        ("--durability", arguments.durability.is_some(), Format::FastLog),
+        (level_flag, arguments.durability.is_some(), Format::FastLog),
         ("--other-tables-to", arguments.other_tables_to.is_some(), Format::FastLog),
         ("--other-tables-from", arguments.other_tables_from.is_some(), Format::Redb),
         ("--redb-format", arguments.redb_format.is_some(), Format::Redb),
@@ -200,7 +203,14 @@ fn check_flags(arguments: &Migrate) -> Result<()> {
         flags.into_iter().find(|(_, is_given, format)| *is_given && arguments.to != *format);
     let Some((flag, _, format)) = wrong else { return Ok(()) };
     let message = format!("{flag} is only for targets of format {format}");
-    Err(Failure::new(Kind::Usage, message).hint(format!("leave it out, or use --to {format}")))
+    let hint = match (arguments.to, arguments.durability) {
+        (Format::RaftFastlog, Some(level)) => format!(
+            "a raft-fastlog file holds no level: start the server with --raft-duration {level}, \
+             and leave it out here"
+        ),
+        _ => format!("leave it out, or use --to {format}"),
+    };
+    Err(Failure::new(Kind::Usage, message).hint(hint).command(context.without(flag)))
 }
 
 /// Copies the opened log, and reports the result or the plan.

@@ -11,6 +11,7 @@ mod diff;
 mod explain;
 mod export;
 mod formats;
+mod guess;
 mod help;
 mod inspect;
 mod man;
@@ -75,7 +76,7 @@ enum Command {
     Restore(restore::Restore),
     /// Compare two stores of any formats, entry by entry
     Diff(diff::Diff),
-    /// Show what a power cut may destroy at each durability level
+    /// Choose a durability level: what each may lose, and how fast it is
     Simulate(simulate::Simulate),
     /// Print a small file about a node, for compare on another machine
     Summary(summary::Summary),
@@ -153,9 +154,9 @@ fn run_with(arguments: Vec<OsString>) -> Exit {
         .try_get_matches_from(program.chain(help::rewrite_help_command(&arguments)))
         .and_then(|matches| Arguments::from_arg_matches(&matches));
     let color = color_before_parsing(&arguments);
-    let mut session = Session::new(arguments, color);
+    let mut session = Session::new(arguments.clone(), color);
     let ended = match parsed {
-        Err(error) => print_help_or_usage_error(&session, &help::with_known_tip(error)),
+        Err(error) => print_help_or_usage_error(&session, error, &arguments),
         Ok(parsed) => match Interruption::install() {
             Ok(interruption) => {
                 session.interruption = interruption;
@@ -168,13 +169,22 @@ fn run_with(arguments: Vec<OsString>) -> Exit {
 }
 
 /// Prints the help or the version if it was requested, and otherwise the usage error.
-fn print_help_or_usage_error(session: &Session, error: &clap::Error) -> Result<Exit> {
+fn print_help_or_usage_error(
+    session: &Session,
+    mut error: clap::Error,
+    arguments: &[OsString],
+) -> Result<Exit> {
+    let hints = if error.use_stderr() { guess::hints(&mut error, arguments) } else { Vec::new() };
     let paint = if error.use_stderr() { session.err } else { session.out };
     let text = error.render();
     let text = if paint.is_colored() { text.ansi().to_string() } else { text.to_string() };
     let text = paint.folded(&text);
     if error.use_stderr() {
         tell(&text);
+        // A folded command could not be copied.
+        for hint in hints {
+            tell(&format!("hint: {hint}\n"));
+        }
         return Ok(Exit::Usage);
     }
     session.print_text(&text)
