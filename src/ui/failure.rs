@@ -313,6 +313,11 @@ impl Context {
         words
     }
 
+    /// Whether `flag` was given under this name, with or without `=`.
+    pub fn has_flag(&self, flag: &str) -> bool {
+        self.arguments_without(Some(flag)) != self.arguments
+    }
+
     pub fn has(&self, word: &str) -> bool {
         self.arguments.iter().any(|argument| argument == word)
     }

@@ -9,6 +9,7 @@ pub(crate) mod interruption;
 pub(crate) mod layout_file;
 pub(crate) mod nodes;
 pub(crate) mod opening;
+pub mod optimisation;
 pub(crate) mod pipe;
 pub(crate) mod quote;
 pub(crate) mod reach;

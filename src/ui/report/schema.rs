@@ -52,7 +52,7 @@ pub fn of(command: &str) -> Option<Schema> {
         "rewind" => schema_for!(AdvisedEnvelope<crate::rewind::Rewound>),
         "formats" => schema_for!(AdvisedEnvelope<Formats>),
         "simulate" => schema_for!(
-            Envelope<simulate::Simulated, simulate::Summary, simulate::Finding>
+            Envelope<super::simulation::Answered<'static>, simulate::Summary, simulate::Finding>
         ),
         "bench" => schema_for!(AdvisedEnvelope<bench::ageing::Measurements>),
         _ => return None,
