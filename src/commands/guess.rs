@@ -89,9 +89,6 @@ pub(super) fn hints(error: &mut clap::Error, arguments: &[OsString]) -> Vec<Stri
     };
     // This is the tip to pass the flag as a path, after `--`.
     error.remove(ContextKind::Suggested);
-    if error.get(ContextKind::SuggestedArg).is_some() {
-        return Vec::new();
-    }
     let usual =
         command.get_arguments().filter(|it| !it.is_hide_short_help_set() && !it.is_hide_set());
     let flags: Vec<&str> = usual.filter_map(Arg::get_long).collect();
