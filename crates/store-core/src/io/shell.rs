@@ -8,7 +8,7 @@ use raftlog_model::remedy::FileChange;
 use raftlog_vfs::Fs;
 use raftlog_vfs::os::OsFs;
 
-/// Quotes `word` for bash, zsh and ksh, if necessary.
+/// Quotes `word` for any POSIX shell and for zsh, if necessary.
 pub fn quoted(word: &OsStr) -> String {
     let bytes = word.as_bytes();
     let is_plain = |byte: &u8| byte.is_ascii_alphanumeric() || b"_-./:,=+@%".contains(byte);
@@ -26,19 +26,22 @@ pub fn quoted(word: &OsStr) -> String {
     }
 }
 
-/// Quotes `bytes` as `$'...'`. Bytes other than printable ASCII become escapes such as `\x1b`.
+/// Lets `printf` make the bytes from octal escapes, because dash has no `$'...'`.
 fn quoted_with_escapes(bytes: &[u8]) -> String {
-    let mut text = String::from("$'");
-    for byte in bytes {
-        match byte {
-            b'\'' => text.push_str("\\'"),
-            b'\\' => text.push_str("\\\\"),
-            0x20..=0x7e => text.push(char::from(*byte)),
-            byte => text.push_str(&format!("\\x{byte:02x}")),
+    /// A shell drops the line breaks at the end of a command's output. So this sets a variable to one
+    /// and a dot, inside an expansion that gives nothing, and then cuts off the dot.
+    const FINAL_BREAK: &str = r#""${PWD#"${PWD#"${raftlog_nl=$(printf '\n.')}"}"}${raftlog_nl%.}""#;
+    let breaks = bytes.iter().rev().take_while(|byte| **byte == b'\n').count();
+    let mut text = String::from("\"$(printf '");
+    for (at, byte) in bytes.iter().take(bytes.len() - breaks).enumerate() {
+        let is_plain = byte.is_ascii_alphanumeric() || b" _-./:,=+@".contains(byte);
+        let looks_like_flag = at == 0 && *byte == b'-';
+        match is_plain && !looks_like_flag {
+            true => text.push(char::from(*byte)),
+            false => text.push_str(&format!("\\{byte:03o}")),
         }
     }
-    text.push('\'');
-    text
+    text + "')\"" + &FINAL_BREAK.repeat(breaks)
 }
 
 /// Quotes a path for a shell. A path that begins with `-` is prefixed with `./`, so that no command
