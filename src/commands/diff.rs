@@ -5,15 +5,17 @@ use std::path::PathBuf;
 use clap::Args;
 
 use crate::compare::{self, Difference, Options};
+use crate::inspect::EntryQuery;
 use crate::model::{GroupId, Selection};
 use crate::node::advise;
-use crate::ui::errors;
 use crate::ui::failure::Result;
 use crate::ui::flags::*;
 use crate::ui::opening::source_at;
 use crate::ui::quote::{group_flag, quoted_path};
-use crate::ui::report::{Exit, Sources, difference};
+use crate::ui::report::output::tell;
+use crate::ui::report::{Exit, Sources, difference, words};
 use crate::ui::session::{Answer, Session};
+use crate::ui::{errors, extent, range};
 
 #[derive(Debug, Args)]
 pub struct Diff {
@@ -23,8 +25,8 @@ pub struct Diff {
     pub b: PathBuf,
     #[command(flatten)]
     pub group: GroupArgs,
-    /// Only these indexes: 100..200, ..200, 100.., 42, ~50 (the last 50)
-    #[arg(long, value_name = "RANGE")]
+    /// Only these indexes: 100..200, 100-200, ..200, 100.., 42, '~50' (the last 50)
+    #[arg(long, value_name = "RANGE", value_parser = range::range)]
     pub index: Option<Selection>,
     /// Ignore these fields: term, kind, payload, extensions, appended-at, snapshot, state,
     /// state:KEY
@@ -47,7 +49,12 @@ fn diff(session: &Session, arguments: &Diff, answer: &mut Answer<Difference>) ->
     let stores =
         open(&arguments.a, &mut source_a).and_then(|a| Ok((a, open(&arguments.b, &mut source_b)?)));
     answer.sources = Sources::Many(vec![source_a, source_b]);
-    let (a, b) = stores?;
+    let (mut a, mut b) = stores?;
+    // A copy in another format has no entries before the snapshot, and is no different for that.
+    if arguments.index.is_some() && a.store.format() == b.store.format() {
+        a.store.reach_back();
+        b.store.reach_back();
+    }
     let options = Options {
         group: arguments.group.chosen(),
         index: arguments.index.unwrap_or(Selection::ALL),
@@ -60,6 +67,15 @@ fn diff(session: &Session, arguments: &Diff, answer: &mut Answer<Difference>) ->
     advise((&a).into(), &mut outcome.findings_a);
     advise((&b).into(), &mut outcome.findings_b);
     let difference = outcome.difference;
+    let has_no_match =
+        difference.groups.iter().all(|it| [it.common, it.only_a, it.only_b] == [0; 3]);
+    if arguments.index.is_some() && has_no_match && !session.flags.messages.quiet {
+        let has = [(&arguments.a, &a), (&arguments.b, &b)].map(|(path, opened)| {
+            let extent = extent::of_log(opened.store.as_ref(), &EntryQuery::default());
+            format!("{} has {extent}", words::path(path))
+        });
+        tell(&format!("note: no entry matches; {}\n", has.join("; ")));
+    }
     answer.findings = outcome.findings_a;
     answer.findings.merge(outcome.findings_b);
     let [name_a, name_b] = [&arguments.a, &arguments.b].map(|path| path.to_string_lossy());

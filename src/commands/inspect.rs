@@ -1,10 +1,11 @@
 //! `inspect`: shows a log as an overview, or prints its entries or records one by one.
 
 mod layout;
+mod notes;
 
 use std::cell::RefCell;
 use std::ops::ControlFlow;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use jiff::Timestamp;
@@ -13,7 +14,7 @@ use clap::{ArgGroup, Args};
 
 use crate::commands::compact;
 use crate::inspect::{
-    self, EntryItem, EntryQuery, Filter, FollowCallbacks, Overview, PayloadMode, RecordOptions,
+    self, Contents, EntryItem, EntryQuery, Filter, FollowCallbacks, PayloadMode, RecordOptions,
     Streamed, UtcTime, require_append_times,
 };
 use crate::model::{EntryKind, LogIndex, Place, Selection};
@@ -25,7 +26,9 @@ use crate::ui::flags::{OutputFormat, *};
 use crate::ui::layout_file;
 use crate::ui::opening::{source_at, source_of};
 use crate::ui::quote::{group_flag, quoted_path};
+use crate::ui::range;
 use crate::ui::remedy;
+use crate::ui::report::contents::Inspected;
 use crate::ui::report::findings::{counts, explain_commands};
 use crate::ui::report::output::{Output, tell};
 use crate::ui::report::overview::{self, View};
@@ -33,21 +36,20 @@ use crate::ui::report::stream::{Form, Items, Stream, shown_time};
 use crate::ui::report::{Exit, Source, Sources, Summary, progress, words};
 use crate::ui::session::{Answer, Session, exit_for_severity};
 use crate::ui::when::When;
-use crate::vfs::Clock;
 use crate::vfs::os::reader_has_left;
+use crate::vfs::{Clock, LockState};
 
-/// The flags of `inspect` that show something other than entries. Filters such as `--grep` require
-/// `--entries`. But these flags conflict with `--entries`, so `clap` drops that requirement
-/// when one of them is given. Each filter must therefore conflict with them explicitly.
+/// The flags of `inspect` that show something other than entries.
 const OTHER_VIEWS: [&str; 4] = ["records", "state", "stats", "layout"];
 
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("selector").args(["entries", "state", "records", "stats", "layout"]))]
-#[command(group = ArgGroup::new("stream").args(["entries", "records"]).multiple(true))]
 pub struct Inspect {
     /// A store, a data directory or a backup
     pub path: PathBuf,
     /// List the entries, one per line; as text, with each request and its key
+    ///
+    /// Every flag that selects entries implies this one.
     #[arg(long)]
     pub entries: bool,
     /// Show term, vote, commit index and all other state keys
@@ -56,7 +58,9 @@ pub struct Inspect {
     /// List the records as stored in the files, including damaged and replaced ones
     #[arg(long, hide_short_help = true)]
     pub records: bool,
-    /// Show what fills the log: entries by request, size and term
+    /// Show what fills the log: entries by request, key, size and term
+    ///
+    /// For etcd, also what fills its store or a saved snapshot, and what a defragmentation would free.
     #[arg(long)]
     pub stats: bool,
     /// Print the layout file of a redb log: where it has its terms and its vote
@@ -64,55 +68,67 @@ pub struct Inspect {
     pub layout: bool,
     #[command(flatten)]
     pub group: GroupArgs,
-    /// Only these indexes: 100..200, 42, ~50 (the last 50)
+    /// Only these indexes: 100..200, 100-200, 42
     ///
-    /// Ranges are inclusive, and either end may be omitted: ..200, 100..
-    #[arg(long, value_name = "RANGE", requires = "entries", conflicts_with_all = OTHER_VIEWS)]
+    /// Ranges are inclusive, and either end may be omitted, as in ..200. '~50' is the 50 highest.
+    #[arg(long, value_name = "RANGE", value_parser = range::range, conflicts_with_all = OTHER_VIEWS)]
     pub index: Option<Selection>,
+    /// The same as --index INDEX..
+    #[arg(long, value_name = "INDEX", value_parser = range::number, hide = true)]
+    #[arg(alias = "start-index", conflicts_with = "index", conflicts_with_all = OTHER_VIEWS)]
+    pub from: Option<u64>,
+    /// The same as --index ..INDEX
+    #[arg(long, value_name = "INDEX", value_parser = range::number, hide = true)]
+    #[arg(conflicts_with = "index", conflicts_with_all = OTHER_VIEWS)]
+    pub to: Option<u64>,
+    /// Only the last N entries that match, of each group
+    #[arg(short = 'n', long, visible_alias = "tail", value_name = "N")]
+    #[arg(value_parser = range::number, conflicts_with_all = OTHER_VIEWS)]
+    pub last: Option<u64>,
     /// Only these terms, in the same range syntax as --index
-    #[arg(long, value_name = "RANGE", requires = "entries", conflicts_with_all = OTHER_VIEWS)]
+    #[arg(long, value_name = "RANGE", value_parser = range::range, conflicts_with_all = OTHER_VIEWS)]
     #[arg(hide_short_help = true)]
     pub term: Option<Selection>,
     /// Only entries of these kinds
     #[arg(long, value_name = "KIND", value_delimiter = ',', hide_short_help = true)]
-    #[arg(requires = "entries", conflicts_with_all = OTHER_VIEWS)]
+    #[arg(conflicts_with_all = OTHER_VIEWS)]
     #[arg(value_parser = one_of(&EntryKind::ALL, EntryKind::as_str))]
     pub kind: Vec<EntryKind>,
     /// Only entries that contain this text
     ///
     /// The match is literal and case-sensitive. Entries are shown in full, in readable form.
-    #[arg(long, value_name = "TEXT", requires = "entries", conflicts_with_all = OTHER_VIEWS)]
+    #[arg(long, value_name = "TEXT", conflicts_with_all = OTHER_VIEWS)]
     pub grep: Option<String>,
     /// Only entries that write or delete this key, job or variable
     ///
     /// The full name must match.
-    #[arg(long, value_name = "KEY", requires = "entries", conflicts_with_all = OTHER_VIEWS)]
+    #[arg(long, value_name = "KEY", conflicts_with_all = OTHER_VIEWS)]
     pub key: Option<String>,
-    /// Only entries since this time: 2h, yesterday, 14:00
+    /// Only entries since this time: 2h, yesterday, 14:00; see also --until
     ///
     /// Say how long ago, as in 90m, 2h or "3 days", or give a time: yesterday, 14:00, "2026-12-20
     /// 14:00", or with a zone 2026-12-20T14:00:00+01:00. A time without a zone is in UTC, as are
     /// all times that raftlog shows.
-    #[arg(long, value_name = "TIME", requires = "entries", conflicts_with_all = OTHER_VIEWS)]
+    #[arg(long, value_name = "TIME", conflicts_with_all = OTHER_VIEWS)]
     #[arg(value_parser = When::of, allow_hyphen_values = true)]
     pub since: Option<When>,
     /// Only entries until this time, written as for --since
     ///
     /// A date without a time includes the whole day.
-    #[arg(long, value_name = "TIME", requires = "entries", conflicts_with_all = OTHER_VIEWS)]
-    #[arg(value_parser = When::of, allow_hyphen_values = true)]
+    #[arg(long, value_name = "TIME", conflicts_with_all = OTHER_VIEWS)]
+    #[arg(value_parser = When::of, allow_hyphen_values = true, hide_short_help = true)]
     pub until: Option<When>,
     /// Print at most this many lines
-    #[arg(long, value_name = "N", requires = "stream", conflicts_with_all = ["state", "stats", "layout"])]
+    #[arg(long, value_name = "N", visible_alias = "first", alias = "head", conflicts_with_all = ["state", "stats", "layout"])]
     #[arg(hide_short_help = true)]
     pub limit: Option<u64>,
     /// Keep printing new entries while the server writes them
     ///
     /// This works with fastlog, raft-wal and etcd-wal. An entry appears once it is fully written.
-    #[arg(long, requires = "entries", conflicts_with_all = OTHER_VIEWS)]
+    #[arg(short, long, conflicts_with_all = OTHER_VIEWS)]
     pub follow: bool,
     /// How to show payloads [default: none, or readable when you search]
-    #[arg(long, value_name = "MODE", requires = "entries", conflicts_with_all = OTHER_VIEWS)]
+    #[arg(long, value_name = "MODE", conflicts_with_all = OTHER_VIEWS)]
     #[arg(value_parser = payload_mode(), hide_short_help = true)]
     pub payload: Option<PayloadMode>,
     #[command(flatten)]
@@ -123,11 +139,27 @@ pub struct Inspect {
     pub store: StoreArgs,
 }
 
+impl Inspect {
+    /// Whether entries are picked out. All that the files hold then count, also before a snapshot.
+    fn selects_entries(&self) -> bool {
+        self.index.or(self.term).is_some()
+            || self.from.or(self.to).or(self.last).is_some()
+            || !self.kind.is_empty()
+            || self.grep.as_ref().or(self.key.as_ref()).is_some()
+            || self.since.as_ref().or(self.until.as_ref()).is_some()
+    }
+
+    fn prints_stream(&self) -> bool {
+        let shapes_stream = self.follow || self.limit.is_some() || self.payload.is_some();
+        self.entries || self.records || shapes_stream || self.selects_entries()
+    }
+}
+
 pub fn run(session: &Session, arguments: &Inspect) -> Result<Exit> {
     if arguments.layout {
         return layout::run(session, arguments);
     }
-    if !arguments.entries && !arguments.records {
+    if !arguments.prints_stream() {
         return session.run("inspect", |answer| show_overview(session, arguments, answer));
     }
     let output = session.flags.output;
@@ -154,15 +186,23 @@ fn open_options(session: &Session, arguments: &Inspect) -> OpenOptions {
 fn show_overview(
     session: &Session,
     arguments: &Inspect,
-    answer: &mut Answer<Overview>,
+    answer: &mut Answer<Inspected>,
 ) -> Result<()> {
     let path = &arguments.path;
     let options = open_options(session, arguments);
     answer.sources = Sources::One(source_at(path));
-    let reached = session.reach(path, &options)?;
-    let opened = match reached.backup {
-        Some(_) => reached.open(path, &mut source_at(path), &options)?,
-        None => reached.session.open_source(path, &options, &mut answer.sources)?,
+    let found = session.reach(path, &options).and_then(|reached| {
+        let opened = match reached.backup {
+            Some(_) => reached.open(path, &mut source_at(path), &options)?,
+            None => reached.session.open_source(path, &options, &mut answer.sources)?,
+        };
+        Ok((reached, opened))
+    });
+    let (reached, mut opened) = match found {
+        Err(failure) if arguments.stats && failure.kind == Kind::Unsupported => {
+            return show_saved_snapshot(session, path, answer)?.ok_or(failure);
+        }
+        found => found?,
     };
     let mut source = Source { path: source_at(path).path, ..source_of(&opened.description) };
     let view = match (arguments.state, arguments.stats) {
@@ -174,10 +214,15 @@ fn show_overview(
         session.print_evidence(&source);
     }
     let group = arguments.group.chosen();
-    let with_stats = view == View::Stats;
-    let inspected =
-        inspect::overview_of((&opened).into(), group.as_ref(), with_stats, &mut session.watch());
-    let outcome = inspected.map_err(|error| {
+    let inspected = if arguments.stats {
+        let beside = (!options.alone).then_some(reached.session.fs.as_ref());
+        inspect::statistics_of(&mut opened, beside, group.as_ref(), &mut session.watch())
+    } else {
+        let with_stats = false;
+        inspect::overview_of((&opened).into(), group.as_ref(), with_stats, &mut session.watch())
+            .map(|outcome| (outcome, Contents::default()))
+    };
+    let (outcome, contents) = inspected.map_err(|error| {
         errors::for_inspect(error, &session.context(path).of(&opened.description))
     })?;
     let layout = source.layout.as_mut().filter(|layout| layout.node.is_none());
@@ -188,7 +233,12 @@ fn show_overview(
     }
     let (overview, findings) = (outcome.overview, outcome.findings);
     let is_verbose = session.flags.messages.verbose;
-    answer.text = overview::text(view, &source, &overview, &findings, session.out, is_verbose);
+    answer.text = match view {
+        View::Stats => {
+            overview::statistics_text(&source, &overview, &contents, &findings, session.out)
+        }
+        _ => overview::text(view, &source, &overview, &findings, session.out, is_verbose),
+    };
     let is_strict = false;
     answer.exit = exit_for_severity(findings.worst(), is_strict);
     let context = session.context(path);
@@ -202,9 +252,38 @@ fn show_overview(
     answer.next.extend(layout_file::suggestion(opened.store.as_ref(), &context));
     answer.next.extend(explain_commands(&findings));
     answer.sources = Sources::One(source);
-    answer.result = Some(overview);
+    answer.result = Some(Inspected { overview, contents });
     answer.findings = findings;
     Ok(())
+}
+
+/// Prints the statistics of a snapshot that a server has saved. `None` if raftlog has none for this file.
+fn show_saved_snapshot(
+    session: &Session,
+    path: &Path,
+    answer: &mut Answer<Inspected>,
+) -> Result<Option<()>> {
+    let context = session.context(path);
+    // The store of a running server would change under the reader, and look damaged.
+    if let Ok(LockState::Held(_)) = session.fs.probe_lock(path) {
+        let message = format!("{}: a running server uses this file", words::path(path));
+        return Err(
+            Failure::new(Kind::Locked, message).hint("name its data directory, and add --live")
+        );
+    }
+    let found = inspect::statistics_of_saved(session.fs.as_ref(), path, &mut session.watch());
+    let found = found.map_err(|error| errors::for_inspect(error, &context))?;
+    let Some((inspect::Outcome { overview, findings, .. }, contents)) = found else {
+        return Ok(None);
+    };
+    answer.text =
+        overview::statistics_text(&source_at(path), &overview, &contents, &findings, session.out);
+    let is_strict = false;
+    answer.exit = exit_for_severity(findings.worst(), is_strict);
+    answer.next.push(context.on_path("verify"));
+    answer.result = Some(Inspected { overview, contents });
+    answer.findings = findings;
+    Ok(Some(()))
 }
 
 /// The options that select and format entries. The caller fills in `server`, the program that
@@ -231,6 +310,9 @@ fn entry_options(session: &Session, arguments: &Inspect) -> Result<EntryQuery> {
         let message = "--since is later than --until, so no entry can match";
         return Err(Failure::new(Kind::Usage, message));
     }
+    if arguments.from.zip(arguments.to).is_some_and(|(from, to)| from > to) {
+        return Err(Failure::new(Kind::Usage, "--from is above --to, so no entry can match"));
+    }
     let filter = Filter { text: arguments.grep.clone(), key: arguments.key.clone(), since, until };
     // A search shows payloads by default, because the user will want to read the matches.
     let default_payload = match filter == Filter::default() {
@@ -239,7 +321,8 @@ fn entry_options(session: &Session, arguments: &Inspect) -> Result<EntryQuery> {
     };
     let mut query = EntryQuery::default();
     query.group = arguments.group.chosen();
-    query.index = arguments.index.unwrap_or(Selection::ALL);
+    query.index = arguments.index.unwrap_or(Selection::Between(arguments.from, arguments.to));
+    query.last = arguments.last;
     query.term = arguments.term.unwrap_or(Selection::ALL);
     query.kinds.clone_from(&arguments.kind);
     query.filter = filter;
@@ -268,28 +351,27 @@ fn stream(
         Err(failure) => return Err(failure),
     };
     options.server = opened.description.server();
-    let is_selection =
-        [options.index, options.term] != [Selection::ALL; 2] || !options.kinds.is_empty();
-    if (is_selection || options.filter.selects_by_contents()) && !arguments.follow {
+    if arguments.selects_entries() {
         opened.store.reach_back();
     }
-    let (beginning, no_match) =
-        (beginning_note(&opened, &options), no_match_note(&opened, &options, is_selection));
     let description = opened.description.clone();
     let mut stream = Stream::new(Output::stdout(), form, items, has_group_names, session.out);
     stream.highlight(&options.filter);
-    if (form, items, arguments.payload) == (Form::Text, Items::Entries(PayloadMode::None), None)
+    let is_plain_table =
+        (form, items, arguments.payload) == (Form::Text, Items::Entries(PayloadMode::None), None);
+    let is_csv_of_entries = form == Form::Csv && !arguments.records;
+    if (is_plain_table || is_csv_of_entries)
         && let Some(requests) = inspect::Headlines::find(opened.store.as_ref(), &options)
     {
         stream.show_requests(requests);
-        options.payload = PayloadMode::Base64;
+        options.with_bytes = true;
     } else if (form, items) == (Form::Text, Items::Entries(PayloadMode::Readable))
         && let Some(requests) = inspect::Headlines::find(opened.store.as_ref(), &options)
         && requests.has_transactions()
     {
         stream.show_requests(requests);
     }
-    let mut deletion = String::new();
+    let mut about_log = String::new();
     let streamed = match stream.begin(&source) {
         Ok(ControlFlow::Break(())) => {
             let written = stream.end(0, Summary::default(), None, Exit::Ok);
@@ -299,7 +381,7 @@ fn stream(
             true => follow(session, arguments, &options, opened, &mut stream),
             false => print_items(session, arguments, &options, &opened, &mut stream).map(
                 |(streamed, last)| {
-                    deletion = deletion_note(&opened, &options, last);
+                    about_log = log_notes(arguments, &options, &mut opened, &streamed, last);
                     streamed
                 },
             ),
@@ -309,9 +391,7 @@ fn stream(
         Err(error) => Err(Failure::new(Kind::Io, "cannot start a thread").cause(error)),
     };
     let (worst, notes, mut failure) = match streamed {
-        Ok(streamed) => {
-            (streamed.worst(), search_notes(&no_match, &streamed) + &beginning + &deletion, None)
-        }
+        Ok(streamed) => (streamed.worst(), about_log + &notes::search_notes(&streamed), None),
         Err(failure) => (None, String::new(), Some(failure)),
     };
     if failure.is_none()
@@ -341,6 +421,26 @@ fn stream(
     }
     session.print_duration();
     Ok(exit)
+}
+
+/// What the log has besides the entries that were printed, of which `last` was the last.
+fn log_notes(
+    arguments: &Inspect,
+    query: &EntryQuery,
+    opened: &mut OpenStore,
+    streamed: &Streamed,
+    last: Option<LogIndex>,
+) -> String {
+    let wants_none = [query.limit, query.last].contains(&Some(0));
+    if arguments.records || wants_none {
+        return String::new();
+    }
+    if !arguments.selects_entries() {
+        return notes::earlier_note(opened).unwrap_or_default();
+    }
+    let no_match =
+        if streamed.items == 0 { notes::no_match_note(opened, query) } else { String::new() };
+    no_match + &notes::beginning_note(opened, query) + &notes::deletion_note(opened, query, last)
 }
 
 /// Opens the log and describes it in `source`. Fails if the log lacks the `wanted` group, or if the
@@ -379,69 +479,6 @@ fn open(
     };
     refused.map_err(|error| errors::for_inspect(error, &context))?;
     Ok((opened, has_group_names))
-}
-
-/// The notes printed after a search: that nothing matched, or that some entries were not
-/// searchable.
-fn search_notes(no_match: &str, streamed: &Streamed) -> String {
-    let mut text = if streamed.items == 0 { no_match.to_owned() } else { String::new() };
-    if streamed.timeless > 0 {
-        let entries = words::count(streamed.timeless, "entry", "entries");
-        text.push_str(&format!("note: left out {entries} without a time\n"));
-    }
-    if streamed.keyless > 0 {
-        let commands = words::count(streamed.keyless, "command", "commands");
-        text.push_str(&format!(
-            "note: left out {commands}, because raftlog does not know which keys they write. \
-             Search them with --grep, or give the data directory, which identifies the program\n"
-        ));
-    }
-    text
-}
-
-/// What to say if `query` finds nothing. `is_selection` is set if it names indexes, terms or kinds.
-fn no_match_note(opened: &OpenStore, query: &EntryQuery, is_selection: bool) -> String {
-    if !is_selection && query.filter == Filter::default() {
-        return String::new();
-    }
-    let state = opened.store.state(&query.group.clone().unwrap_or_default()).unwrap_or_default();
-    let bounds = state
-        .bounds
-        .filter(|_| is_selection)
-        .map(|it| format!("; the log has {}", words::range(&it)));
-    let why =
-        query.filter.key.as_ref().and(query.server).and_then(|server| server.decoder?.hidden_keys);
-    let why = why.map_or(String::new(), |why| format!("note: {why}\n"));
-    format!("note: no entry matches{}\n{why}", bounds.unwrap_or_default())
-}
-
-/// The note after a search for a key whose `last` entry is a part of a larger deletion.
-fn deletion_note(opened: &OpenStore, query: &EntryQuery, last: Option<LogIndex>) -> String {
-    let deletion = query
-        .filter
-        .key
-        .as_ref()
-        .and(last)
-        .and_then(|last| inspect::deletion_around(opened.into(), last));
-    deletion.map_or(String::new(), |it| {
-        let (what, begins) = (words::escaped(&it.what), it.begins);
-        format!("note: the deletion of {what} begins at entry {begins}: to undo it, rewind with --before {begins}\n")
-    })
-}
-
-/// The note after a search of a log that does not begin with the first entry.
-fn beginning_note(opened: &OpenStore, query: &EntryQuery) -> String {
-    let state = opened.store.state(&query.group.clone().unwrap_or_default()).unwrap_or_default();
-    let has_snapshot = opened.snapshots.as_ref().is_some_and(|all| !all.list().is_empty())
-        || state.covered_id().is_some();
-    let asks_for_earlier = matches!(query.index, Selection::Between(Some(first), _) if state.bounds.is_some_and(|it| first < it.first().0));
-    let begins = match state.bounds.map(|bounds| bounds.first()) {
-        _ if !query.filter.selects_by_contents() && !asks_for_earlier => return String::new(),
-        Some(first) if first.0 > 1 => format!("begins at entry {first}"),
-        None if has_snapshot => "is empty".to_owned(),
-        _ => return String::new(),
-    };
-    format!("note: the log {begins}; older writes are only in a snapshot\n")
 }
 
 /// Also returns the last entry that was printed.
@@ -504,7 +541,12 @@ fn follow(
                 Some(_) => ControlFlow::Break(()),
                 None => ControlFlow::Continue(()),
             };
-            Ok(OpenStore::open(&session.fs, &session.clock, &path, &options, &mut stop)?.store)
+            let mut opened =
+                OpenStore::open(&session.fs, &session.clock, &path, &options, &mut stop)?;
+            if arguments.selects_entries() {
+                opened.store.reach_back();
+            }
+            Ok(opened.store)
         }
     };
     let note = |text: String| {

@@ -163,7 +163,7 @@ fn cut(session: &Session, arguments: &Rewind) -> Result<Cut> {
 fn failure(session: &Session, arguments: &Rewind, error: Error) -> Box<Failure> {
     let (context, node) = (session.context(&arguments.node), words::path(&arguments.node));
     let message = format!("{node}: {error}");
-    let list = || Step::run(context.on_path("inspect") + " --entries --index ~20");
+    let list = || Step::run(context.on_path("inspect") + " --last 20");
     let with_base =
         |what: &str| Step::say(format!("give {what}: {}", context.rerun_with("--base BACKUP")));
     let hint = match error {
@@ -210,7 +210,7 @@ fn failure(session: &Session, arguments: &Rewind, error: Error) -> Box<Failure> 
         }
         Error::Refused(Refusal::TimeAfterLog { .. } | Refusal::TimeBeforeLog { .. }) => Step::both(
             "a time without a zone is in UTC: add yours, as in 14:04+01:00. The last entries show their times",
-            context.on_path("inspect") + " --entries --index '~20'",
+            context.on_path("inspect") + " --last 20",
         ),
         Error::Refused(Refusal::UnknownMember(_)) => {
             Step::say("say which member the node is: --member ID")

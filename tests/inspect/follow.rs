@@ -160,8 +160,11 @@ fn a_range_also_shows_entries_that_are_appended_later() {
     let mut last_three = Following::start(&path, &["--index", "~3", "--limit", "5"]);
     let bounded = Following::start(&path, &["--index", "29..32", "--limit", "4"]);
     assert_eq!(last_three.indexes_through(30), [28, 29, 30]);
+    let mut tail = Following::start(&path, &["--tail", "2", "--term", "1", "--limit", "3"]);
+    assert_eq!(tail.indexes_through(30), [29, 30]);
     (31..=40).for_each(|index| append(&log, &GroupId::Unnamed, (index, 1)));
     assert_eq!(last_three.remaining_indexes(), [31, 32]);
+    assert_eq!(tail.remaining_indexes(), [31]);
     assert_eq!(bounded.remaining_indexes(), [29, 30, 31, 32]);
 }
 
@@ -553,5 +556,5 @@ fn a_boltdb_log_cannot_be_followed() {
     assert_eq!((code, out.as_str()), (15, ""), "{err}");
     assert!(err.contains("cannot be followed"), "{err}");
     let (code, _, _) = result_of(&raftlog(["inspect", "--follow", text]));
-    assert_eq!(code, 2, "--follow needs --entries");
+    assert_eq!(code, 15, "--follow implies --entries");
 }

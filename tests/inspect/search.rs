@@ -70,7 +70,7 @@ fn every_output_format_shows_the_same_entries() {
     assert!(commands.contains(&&Value::from("DeleteJob")), "{commands:?}");
     let (_, csv, _) = inspect(&dir, &["--key", "doomed-1", "--output", "csv"]);
     let mut reader = csv::Reader::from_reader(csv.as_bytes());
-    assert_eq!(reader.headers().expect("a header").iter().next_back(), Some("data"));
+    assert_eq!(reader.headers().expect("a header").iter().nth(7), Some("data"));
     assert_eq!(reader.records().filter_map(Result::ok).count(), jobs.len());
     let (_, shown, _) = inspect(&dir, &["--key", "doomed-1"]);
     assert_eq!(shown.lines().count(), jobs.len() + 1, "{shown}");
@@ -79,7 +79,8 @@ fn every_output_format_shows_the_same_entries() {
     assert_eq!(without.lines().count(), 2, "{without}");
     assert!(!without.contains("doomed"), "{without}");
     let (none, err) = find_entries(&dir, &["--grep", "nobody wrote this"]);
-    assert_eq!((none.len(), err.as_str()), (0, "note: no entry matches\n"));
+    let last = find_entries(&dir, &[]).0.len();
+    assert_eq!((none.len(), err), (0, format!("note: no entry matches; the log has 1 … {last}\n")));
 }
 
 #[test]

@@ -3,8 +3,10 @@
 
 pub mod archive;
 pub mod cluster;
+pub(crate) mod contents;
 pub mod difference;
 mod envelope;
+pub(crate) mod escapes;
 mod exit;
 pub mod explain;
 pub mod findings;

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use crate::inspect::{GroupView, Overview, SizeBucket, Stats, TimesView, UtcTime};
+use crate::inspect::{Contents, GroupView, Overview, SizeBucket, Stats, TimesView, UtcTime};
 use crate::model::{Findings, Server, VoteView};
 use crate::store::raft_engine::is_peer;
 use crate::ui::report::stream::shown_time;
 use crate::ui::report::table::{Grid, bar, labelled};
-use crate::ui::report::{Paint, Source, findings, words};
+use crate::ui::report::{Paint, Source, contents, findings, words};
 
 /// Width of the longest bar in the histogram.
 const BAR_COLUMNS: usize = 32;
@@ -44,12 +44,29 @@ pub fn text(
     paint: Paint,
     shows_evidence: bool,
 ) -> String {
-    let mut text = match (view, &overview.stats) {
+    let text = match (view, &overview.stats) {
         (View::Overview, _) => summary(source, overview, found, paint, shows_evidence),
         (View::State, _) => overview.groups.iter().map(|group| state_text(group, paint)).collect(),
         (View::Stats, Some(stats)) => statistics(source, stats, paint),
         (View::Stats, None) => String::new(),
     };
+    with_findings(text, found, paint)
+}
+
+/// As [`text`] for [`View::Stats`], with the statistics by key.
+pub(crate) fn statistics_text(
+    source: &Source,
+    overview: &Overview,
+    by_key: &Contents,
+    found: &Findings,
+    paint: Paint,
+) -> String {
+    let of_log = overview.stats.as_ref().map(|stats| statistics(source, stats, paint));
+    let by_key = Some(contents::text(by_key, paint)).filter(|text| !text.is_empty());
+    with_findings(of_log.into_iter().chain(by_key).collect::<Vec<_>>().join("\n"), found, paint)
+}
+
+fn with_findings(mut text: String, found: &Findings, paint: Paint) -> String {
     let found = findings::text(found, paint);
     if !found.is_empty() {
         text.push('\n');

@@ -11,9 +11,9 @@ use crate::ui::report::{
 use crate::{backup, bench, compare, inspect, migrate, simulate};
 
 /// Commands that print JSON.
-pub(crate) const ALL_NAMES: [&str; 15] = [
+pub(crate) const ALL_NAMES: [&str; 16] = [
     "inspect", "verify", "migrate", "compact", "backup", "restore", "diff", "compare", "recover",
-    "simulate", "repair", "formats", "bench", "summary", "rewind",
+    "simulate", "repair", "formats", "bench", "summary", "rewind", "export",
 ];
 
 /// Those of the first releases. The length is part of its type.
@@ -27,13 +27,24 @@ pub const NAMES: [&str; 14] = [
 #[serde(untagged)]
 #[allow(dead_code, reason = "only its schema is used")]
 enum Inspect {
-    Overview(Box<AdvisedEnvelope<inspect::Overview>>),
+    Overview(Box<AdvisedEnvelope<super::contents::Inspected>>),
     Source(SourceLine),
     Entry(Box<inspect::EntryLine>),
     Record(Box<inspect::RecordLine>),
     Snapshot(Box<inspect::SnapshotLine>),
     Finding(Box<Advised<ShownLine>>),
     Summary(SummaryLine),
+}
+
+/// A job, in the form that the API of its server takes.
+#[derive(JsonSchema)]
+#[allow(dead_code, reason = "only its schema is used")]
+struct ExportedJob {
+    /// The name of the job.
+    name: String,
+    /// Its other fields, which the server defines.
+    #[serde(flatten)]
+    fields: serde_json::Map<String, serde_json::Value>,
 }
 
 /// The schema of what `command` prints, or `None` if it prints no JSON.
@@ -50,6 +61,7 @@ pub fn of(command: &str) -> Option<Schema> {
         "summary" => schema_for!(compare::summary::SummaryFile),
         "repair" => schema_for!(AdvisedEnvelope<super::repaired::Outcome>),
         "rewind" => schema_for!(AdvisedEnvelope<crate::rewind::Rewound>),
+        "export" => schema_for!(Vec<ExportedJob>),
         "formats" => schema_for!(AdvisedEnvelope<Formats>),
         "simulate" => schema_for!(
             Envelope<super::simulation::Answered<'static>, simulate::Summary, simulate::Finding>

@@ -15,6 +15,7 @@ use crate::inspect::{
 use crate::model::{EntryKind, Finding, Findings, Place};
 use crate::store::Store;
 use crate::ui::report::Advised;
+use crate::ui::report::escapes::push_escaped;
 use crate::ui::report::output::{Output, Pipe, Stopped, tell};
 use crate::ui::report::table::StreamingTable;
 use crate::ui::report::{
@@ -53,7 +54,16 @@ pub struct Stream {
 enum Writer {
     Text(Text),
     Jsonl,
-    Csv { names: Vec<&'static str>, writer: Box<csv::Writer<Pipe>> },
+    Csv { names: Vec<&'static str>, writer: Box<csv::Writer<Pipe>>, requests: Option<Headlines> },
+}
+
+/// A row of CSV.
+#[derive(Serialize)]
+struct EntryWithRequest {
+    #[serde(flatten)]
+    entry: EntryLine,
+    request: String,
+    key: String,
 }
 
 /// How items are printed as text.
@@ -91,7 +101,7 @@ impl Stream {
             Form::Jsonl => Writer::Jsonl,
             Form::Csv => {
                 let writer = Box::new(csv::Writer::from_writer(output.pipe()));
-                Writer::Csv { names: csv_names(items), writer }
+                Writer::Csv { names: csv_names(items), writer, requests: None }
             }
         };
         Stream { output, writer, shown_count: 0, found: Findings::default() }
@@ -107,10 +117,11 @@ impl Stream {
         }
     }
 
-    /// Ends each line of the text form with the entry's request. The entries must come with their bytes,
-    /// as in [`PayloadMode::Base64`].
+    /// Shows each entry's request, in text and CSV. The entries must come with their bytes, or decoded.
     pub(crate) fn show_requests(&mut self, requests: Headlines) {
-        if let Writer::Text(text) = &mut self.writer {
+        if let Writer::Csv { requests: of_csv, .. } = &mut self.writer {
+            *of_csv = Some(requests);
+        } else if let Writer::Text(text) = &mut self.writer {
             if text.paint.width.is_some_and(|width| width < WIDE_COLUMNS) {
                 text.of_entry = &NARROW_COLUMNS;
             }
@@ -139,7 +150,7 @@ impl Stream {
                 let first = SourceLine { source: source.clone() };
                 self.output.fill(|buffer| line(&first, buffer))
             }
-            Writer::Csv { names, writer } => csv_row(writer, names),
+            Writer::Csv { names, writer, .. } => csv_row(writer, names),
         };
         Ok(if flow.is_break() { flow } else { self.output.flush() })
     }
@@ -158,7 +169,19 @@ impl Stream {
         match item {
             EntryItem::Finding(fault) => self.finding(&(*fault).clone().into(), ""),
             EntryItem::Entry(entry) => {
-                self.item(*entry, |entry, text| entry_cells(entry, text, store))
+                let Writer::Csv { names, writer, requests: Some(requests) } = &mut self.writer
+                else {
+                    return self.item(*entry, |entry, text| entry_cells(entry, text, store));
+                };
+                self.shown_count += 1;
+                let headline = requests.of_line(entry, store).unwrap_or_default();
+                let mut entry = (*entry).clone();
+                if !names.contains(&"data_hex") {
+                    // Spares encoding bytes that no column shows.
+                    (entry.payload.data_hex, entry.payload.extensions_hex) = (None, None);
+                }
+                let (request, key) = (headline.request, headline.keys.join(", "));
+                csv_row(writer, csv_fields(&EntryWithRequest { entry, request, key }, names))
             }
         }
     }
@@ -204,7 +227,7 @@ impl Stream {
                 })
             }
             Writer::Jsonl => self.output.fill(|buffer| line(item, buffer)),
-            Writer::Csv { names, writer } => csv_row(writer, csv_fields(item, names)),
+            Writer::Csv { names, writer, .. } => csv_row(writer, csv_fields(item, names)),
         }
     }
 
@@ -496,7 +519,8 @@ fn csv_names(items: Items) -> Vec<&'static str> {
         Items::Entries(PayloadMode::Utf8 | PayloadMode::Auto) => "data,data_b64",
         Items::Entries(PayloadMode::Readable) => "data",
     };
-    header.split(',').chain(payload.split_terminator(',')).collect()
+    let request = if items == Items::Records { "" } else { "request,key" };
+    [header, payload, request].into_iter().flat_map(|names| names.split_terminator(',')).collect()
 }
 
 /// Returns the named fields of `item` as text. Names are also looked up in its `place` field.
@@ -517,13 +541,8 @@ fn csv_fields(item: &impl Serialize, names: &[&str]) -> Vec<String> {
 fn as_plain_text(text: &str) -> String {
     let is_formula = text.trim_start().starts_with(['=', '+', '-', '@']) || text.starts_with('\t');
     let mut cell = String::from(if is_formula { "'" } else { "" });
-    for letter in text.chars() {
-        match letter.is_control() && !matches!(letter, '\n' | '\t') {
-            // This form keeps a cell with JSON valid.
-            true => cell.push_str(&format!("\\u{:04x}", u32::from(letter))),
-            false => cell.push(letter),
-        }
-    }
+    // These escapes keep a cell with JSON valid.
+    text.chars().for_each(|letter| push_escaped(&mut cell, letter));
     cell
 }
 

@@ -88,7 +88,7 @@ pub fn escaped(text: &str) -> String {
 }
 
 /// Whether `c` is invisible, or changes the order in which other characters are shown.
-fn is_invisible(c: char) -> bool {
+pub(super) fn is_invisible(c: char) -> bool {
     matches!(
         c,
         '\u{ad}'

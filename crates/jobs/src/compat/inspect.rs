@@ -72,6 +72,7 @@ impl From<&EntryOptions> for EntryQuery {
             limit,
             payload,
             server: product.map(Owner::from),
+            ..EntryQuery::default()
         }
     }
 }

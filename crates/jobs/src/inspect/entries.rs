@@ -4,9 +4,10 @@ use std::ops::ControlFlow;
 
 use crate::decode::{Joiner, RawSearch};
 use crate::event::{EntryCount, Meter, Observer, Phase};
+use crate::inspect::tail::tail_of;
 use crate::inspect::{
-    Data, EntryItem, EntryLine, EntryQuery, Error, PayloadMode, PayloadView, Streamed, UtcTime,
-    chosen_groups, fault_or_error, without_unusual_index_faults,
+    Data, EntryItem, EntryLine, EntryQuery, Error, Hex, PayloadMode, PayloadView, Streamed,
+    UtcTime, chosen_groups, fault_or_error, without_unusual_index_faults,
 };
 use crate::model::{Dialect, Entry, Fault, GroupId, IndexRange, LogIndex, Selection, Term};
 use crate::store::ahead::read_ahead;
@@ -41,7 +42,7 @@ pub fn show_entries(
     stream.store = Some(store);
     let mut ranges = Vec::new();
     for group in chosen_groups(store, options.group.as_ref())? {
-        if let Some(range) = shown_range(store, &group, options, &mut stream)? {
+        if let Some(range) = shown_range(store, &group, options, &mut stream, observer)? {
             ranges.push((group, range));
         }
     }
@@ -54,6 +55,7 @@ pub fn show_entries(
         if flow.is_break() {
             break;
         }
+        stream.to_skip = range.skipped;
         stream.decoding = decoding_of(store, &group, options);
         let (search, decoding) =
             (options.filter.text.as_deref().map(RawSearch::new), stream.decoding);
@@ -140,6 +142,8 @@ struct ShownRange {
     terms: (Term, Term),
     /// Upper bound on the number of entries in `indexes`, for the progress display.
     entries: u64,
+    /// So many matches come before the first that is shown.
+    skipped: u64,
 }
 
 /// Determines which entries of a group are shown. `None` if there are none.
@@ -148,6 +152,7 @@ fn shown_range(
     group: &GroupId,
     options: &EntryQuery,
     stream: &mut Stream<'_>,
+    observer: &mut dyn Observer,
 ) -> Result<Option<ShownRange>, Error> {
     let bounds = match store.state(group) {
         Ok(state) => state.bounds,
@@ -160,8 +165,13 @@ fn shown_range(
     let Some((indexes, terms)) = selected_range(store, group, options, bounds)? else {
         return Ok(None);
     };
-    let present = bounds.and_then(|bounds| bounds.intersection(indexes));
-    Ok(Some(ShownRange { indexes, terms, entries: present.map_or(0, IndexRange::count) }))
+    let present = |indexes| bounds.and_then(|bounds| bounds.intersection(indexes));
+    let (indexes, skipped) = match tail_of(store, group, options, present(indexes), observer)? {
+        Some(tail) => (IndexRange::new(tail.from, indexes.last()).unwrap_or(indexes), tail.skipped),
+        None => (indexes, 0),
+    };
+    let entries = present(indexes).map_or(0, IndexRange::count);
+    Ok(Some(ShownRange { indexes, terms, entries, skipped }))
 }
 
 /// The indexes to show, and the first and last term to show.
@@ -215,6 +225,8 @@ pub(super) struct Stream<'v> {
     pub(super) streamed: Streamed,
     /// How the entries of the current group are decoded.
     pub(super) decoding: Decoding,
+    /// So many more matches are left out, because only the last ones are wanted.
+    pub(super) to_skip: u64,
     /// Payload length of the current entry, if the store withholds the payload because it is
     /// encrypted or damaged.
     withheld_bytes: Option<u64>,
@@ -261,6 +273,7 @@ impl<'v> Stream<'v> {
             visit,
             streamed: Streamed::default(),
             decoding: (None, Dialect::Any),
+            to_skip: 0,
             withheld_bytes: None,
             search: options.filter.text.as_deref().map(RawSearch::new),
             trail: None,
@@ -339,6 +352,10 @@ impl<'v> Stream<'v> {
             self.streamed.timeless += 1;
             return ControlFlow::Continue(());
         }
+        if self.to_skip > 0 {
+            self.to_skip -= 1;
+            return ControlFlow::Continue(());
+        }
         // Only the overview reports R127, an unusual index.
         for fault in without_unusual_index_faults(faults) {
             self.finding(fault)?;
@@ -351,6 +368,10 @@ impl<'v> Stream<'v> {
             (mode, _) => PayloadView::decoded(&entry, mode, self.decoding),
         };
         let mut line = EntryLine { place, payload, ..entry_line(group, &entry) };
+        if self.options.with_bytes {
+            line.payload.data_hex = Some(entry.payload.map(Hex));
+            line.payload.extensions_hex = Some(entry.extra.extensions.map(Hex));
+        }
         if let Some(size_bytes) = self.withheld_bytes {
             (line.size_bytes, line.payload) = (size_bytes, PayloadView::default());
         }

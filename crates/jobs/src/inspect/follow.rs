@@ -15,6 +15,7 @@ use std::time::Duration;
 use crate::event::{Meter, Observer, Phase};
 use crate::inspect::entries::{Decoding, Stream, decoding_of, selected_range};
 use crate::inspect::follow::shown::ShownEntries;
+use crate::inspect::tail::tail_of;
 use crate::inspect::{EntryItem, EntryQuery, Error, Streamed, chosen_groups, fault_or_error};
 use crate::model::{Code, Dialect, Fault, GroupId, IndexRange, LogIndex, Place, Selection, Term};
 use crate::store::follow::{Follow, PollOutcome, not_followable, skipped};
@@ -259,7 +260,16 @@ impl Following<'_> {
             let bounds = store.state(&group)?.bounds;
             let mut position = match self.groups.remove(&group) {
                 Some(position) => position,
-                None => position_of_existing_group(store, &group, self.options, bounds)?,
+                None => {
+                    let mut position =
+                        position_of_existing_group(store, &group, self.options, bounds)?;
+                    let selected = IndexRange::new(position.next, position.last);
+                    let present = selected.and_then(|it| bounds?.intersection(it));
+                    if let Some(tail) = tail_of(store, &group, self.options, present, observer)? {
+                        (position.next, self.stream.to_skip) = (tail.from, tail.skipped);
+                    }
+                    position
+                }
             };
             position.decoding = decoding_of(store, &group, self.options);
             let position = self.groups.entry(group.clone()).or_insert(position);
@@ -288,6 +298,7 @@ impl Following<'_> {
                     return Ok(ControlFlow::Break(()));
                 }
             }
+            self.stream.to_skip = 0;
         }
         Ok(ControlFlow::Continue(()))
     }

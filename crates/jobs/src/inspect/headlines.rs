@@ -1,9 +1,11 @@
 //! Names the request in each command of a log, and its keys.
 
+use std::collections::BTreeMap;
+
 use crate::decode::{Joiner, Values, payload_as_json};
 use crate::inspect::entries::{JOINED_BYTES_MAX, decoding_of, entry_at};
-use crate::inspect::{Base64, Data, EntryLine, EntryQuery, PayloadMode};
-use crate::model::{Dialect, Entry, EntryKind};
+use crate::inspect::{Data, EntryLine, EntryQuery, Hex, PayloadMode};
+use crate::model::{Dialect, Entry, EntryKind, GroupId};
 use crate::store::Store;
 use crate::store::servers::decoders::{Decoder, Headline};
 
@@ -34,21 +36,43 @@ impl Headlines {
         self.program.is_some_and(|program| program.has_transactions)
     }
 
-    /// For a line whose payload is decoded, or in base64. Only with its `store` are chunks joined.
+    /// For a line that has its bytes, or a decoded payload. Only with its `store` are chunks joined.
     pub fn of_line(&mut self, line: &EntryLine, store: Option<&dyn Store>) -> Option<Headline> {
         let payload = Some(&line.payload).filter(|_| line.kind == EntryKind::Command)?;
-        if let Some(Data::Decoded(command)) = &payload.data {
+        if let (None, Some(Data::Decoded(command))) = (&payload.data_hex, &payload.data) {
             return self.program?.headline_of_decoded(command);
         }
-        let Base64(bytes) = payload.data_b64.as_ref()?.as_ref()?;
-        let Some(Base64(extensions)) =
-            payload.extensions_b64.clone().flatten().filter(|it| !it.0.is_empty())
+        let Hex(bytes) = payload.data_hex.as_ref()?.as_ref()?;
+        let Some(Hex(extensions)) =
+            payload.extensions_hex.clone().flatten().filter(|it| !it.0.is_empty())
         else {
             return self.of(bytes);
         };
         let mut entry = Entry::command(line.index, line.term, bytes);
         entry.extra.extensions = Some(extensions);
         self.joiner.headline(&entry, self.program?, &|index| entry_at(store?, &line.group, index))
+    }
+
+    /// The keys of a command, each with its share of the bytes. A request in chunks counts at its last.
+    pub(super) fn bytes_by_key(
+        &mut self,
+        store: &dyn Store,
+        group: &GroupId,
+        entry: &Entry,
+    ) -> Option<BTreeMap<String, u64>> {
+        let payload = entry.payload_bytes();
+        let Some(program) = self.program else {
+            return Some([(self.of(payload)?.keys.pop()?, payload.len() as u64)].into());
+        };
+        match program.chunk(entry) {
+            None => Some(program.bytes_by_key(payload)),
+            Some(chunk) if chunk.position + 1 < chunk.count => None,
+            Some(_) => {
+                let (_, joined) =
+                    self.joiner.join(entry, program, &|index| entry_at(store, group, index))?;
+                Some(program.bytes_by_key(joined.payload.as_ref()?))
+            }
+        }
     }
 
     /// What a command does, in a few words and without a secret.

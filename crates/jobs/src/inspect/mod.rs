@@ -6,10 +6,15 @@ mod filter;
 mod follow;
 mod headlines;
 mod item;
+mod keys;
 mod overview;
 mod records;
 mod requests;
 mod snapshots;
+mod statistics;
+mod tail;
+mod tally;
+mod usage;
 mod view;
 
 use crate::event::Stopped;
@@ -39,8 +44,11 @@ pub use view::{
 #[doc(hidden)]
 pub use {
     deletions::deletion_around,
+    keys::{KeyStats, Written},
     records::records,
     snapshots::{SnapshotLine, search_snapshots},
+    statistics::{Contents, statistics_of, statistics_of_saved},
+    usage::{Defragmentation, Revisions, StoreUsage, Stored},
 };
 
 #[doc(hidden)]
@@ -62,6 +70,11 @@ pub struct EntryQuery {
     pub filter: Filter,
     /// At most this many entries.
     pub limit: Option<u64>,
+    /// Only the last so many matches of each group. A followed log also shows all later ones.
+    pub last: Option<u64>,
+    /// Whether each line also has its bytes as in [`PayloadMode::Hex`], for [`Headlines::of_line`].
+    #[doc(hidden)]
+    pub with_bytes: bool,
     /// How payloads are shown.
     pub payload: PayloadMode,
     /// The program that owns the log, if it is known. It selects the decoder for commands.
@@ -77,6 +90,8 @@ impl Default for EntryQuery {
             kinds: Vec::new(),
             filter: Filter::default(),
             limit: None,
+            last: None,
+            with_bytes: false,
             payload: PayloadMode::None,
             server: None,
         }

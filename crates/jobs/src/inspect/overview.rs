@@ -2,16 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use crate::event::Observer;
+use crate::event::{Meter, Observer, Phase};
 use crate::histogram::Histogram;
 use crate::inspect::view::kind_counts;
 use crate::inspect::{
     Error, GroupView, Outcome, Overview, RequestStats, SizeBucket, SizeStats, SpaceView, Stats,
-    TermStats, TimesView, chosen_groups, requests,
+    TermStats, TimesView, chosen_groups, fault_or_error, requests,
 };
-use crate::model::{EntryHead, EntryKind, GroupId};
+use crate::model::{EntryHead, EntryKind, GroupId, IndexRange};
 use crate::node::{HeadVisitor, Log, NodeState, advise};
-use crate::store::{Input, Level};
+use crate::store::{Input, Level, Store};
 
 /// Maximum number of rows in the per-term statistics.
 const TERM_ROWS_MAX: usize = 10_000;
@@ -26,6 +26,22 @@ pub fn overview_of(
     with_stats: bool,
     observer: &mut dyn Observer,
 ) -> Result<Outcome, Error> {
+    let (mut outcome, counts) = counted_overview(source, group, with_stats, observer)?;
+    if with_stats {
+        let (groups, server) = (chosen_groups(source.store, group)?, source.description.server());
+        let requests = requests::count(source.store, &groups, server, &mut |_, _| {}, observer)?;
+        outcome.overview.stats = Some(counts.stats(outcome.overview.space, requests));
+    }
+    Ok(outcome)
+}
+
+/// The overview without statistics, and the counts from which they are made.
+pub(super) fn counted_overview(
+    source: Input<'_>,
+    group: Option<&GroupId>,
+    with_counts: bool,
+    observer: &mut dyn Observer,
+) -> Result<(Outcome, Counts), Error> {
     let store = source.store;
     if group.is_some() {
         // Fails if the group does not exist.
@@ -33,15 +49,8 @@ pub fn overview_of(
     }
     let mut counts = Counts::default();
     let mut count = |group: &GroupId, head: &EntryHead| counts.add_entry(group, head);
-    let visit: Option<&mut HeadVisitor<'_>> = if with_stats { Some(&mut count) } else { None };
+    let visit: Option<&mut HeadVisitor<'_>> = if with_counts { Some(&mut count) } else { None };
     let node = NodeState::read(source, Level::Quick, group, visit, observer)?;
-    let requests = match with_stats {
-        true => {
-            let product = source.description.server();
-            Some(requests::count(store, &chosen_groups(store, group)?, product, observer)?)
-        }
-        false => None,
-    };
     let space = SpaceView::from(store.space()?);
     let mut findings = node.damage;
     // `node.broken` holds all findings that are not in `node.damage`. Those of severity `Info` are
@@ -59,14 +68,14 @@ pub fn overview_of(
         groups: node.logs.into_iter().map(view).collect(),
         space,
         other_contents: store.other_contents().into_iter().collect(),
-        stats: requests.map(|requests| counts.stats(space, requests)),
+        stats: None,
     };
-    Ok(Outcome { overview, findings, identity: node.identity })
+    Ok((Outcome { overview, findings, identity: node.identity }, counts))
 }
 
 /// Counters for the statistics.
 #[derive(Default)]
-struct Counts {
+pub(super) struct Counts {
     sizes: Histogram,
     /// Entry counts by payload size, where each size is rounded up to a power of two. These counts
     /// cannot be derived from `sizes`, because that histogram puts a power of two into the same
@@ -77,6 +86,27 @@ struct Counts {
 }
 
 impl Counts {
+    /// Counts the entries that can be read.
+    pub fn of(
+        store: &dyn Store,
+        groups: &[GroupId],
+        observer: &mut dyn Observer,
+    ) -> Result<Counts, Error> {
+        let mut counts = Counts::default();
+        let mut meter = Meter::start(Phase::Reading, None, None, observer)?;
+        for group in groups {
+            for located in store.heads(group, IndexRange::ALL)? {
+                match located {
+                    Ok(located) => counts.add_entry(group, &located.head),
+                    Err(error) => drop(fault_or_error(error)?),
+                }
+                meter.entry(0, observer)?;
+            }
+        }
+        meter.finish(observer)?;
+        Ok(counts)
+    }
+
     fn add_size(&mut self, bytes: u64) {
         self.sizes.add(bytes);
         *self.by_size.entry(bytes.checked_next_power_of_two().unwrap_or(u64::MAX)).or_default() +=
@@ -106,7 +136,7 @@ impl Counts {
         }
     }
 
-    fn stats(
+    pub fn stats(
         self,
         space: SpaceView,
         (by_request, times): (Vec<RequestStats>, Option<TimesView>),

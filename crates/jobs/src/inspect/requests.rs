@@ -19,11 +19,13 @@ const STEPS_MAX: usize = 32;
 /// are counted as "other". No known program has that many types.
 const TYPES_MAX: usize = 1_000;
 
-/// Counts the entries of `groups` by type. The type with the most bytes comes first.
+/// Counts the entries of `groups` by type. The type with the most bytes comes first. `visit` sees
+/// each entry.
 pub(super) fn count(
     store: &dyn Store,
     groups: &[GroupId],
     product: Option<Owner>,
+    visit: &mut dyn FnMut(&GroupId, &Entry),
     observer: &mut dyn Observer,
 ) -> Result<(Vec<RequestStats>, Option<TimesView>), Error> {
     let mut types: HashMap<Cow<'static, str>, TypeCounts> = HashMap::new();
@@ -47,6 +49,7 @@ pub(super) fn count(
             let withheld = store.withheld_bytes(entry.index);
             let bytes = withheld.unwrap_or(entry.payload_bytes().len() as u64);
             meter.entry(bytes, observer)?;
+            visit(group, &entry);
             let (name, number) = type_of(&entry, program);
             let known_from = number.and_then(|number| product?.first_release_knowing(number));
             let has_row = types.len() < TYPES_MAX || types.contains_key(&name);

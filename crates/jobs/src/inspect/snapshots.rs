@@ -43,9 +43,9 @@ pub fn search_snapshots(
     visit: &mut dyn FnMut(&SnapshotLine) -> ControlFlow<()>,
     observer: &mut dyn Observer,
 ) -> Result<bool, Error> {
-    let EntryQuery { filter, index, term, kinds, limit, .. } = query;
+    let EntryQuery { filter, index, term, kinds, limit, last, .. } = query;
     let asks_for_entries =
-        [*index, *term] != [Selection::ALL; 2] || !kinds.is_empty() || limit.is_some();
+        [*index, *term] != [Selection::ALL; 2] || !kinds.is_empty() || limit.or(*last).is_some();
     let machine = source.description.server().and_then(|server| server.state_machine);
     let is_search = filter.selects_by_contents() && !filter.selects_by_time() && !asks_for_entries;
     let Some((snapshots, machine)) = source.snapshots.zip(machine).filter(|_| is_search) else {

@@ -6,6 +6,7 @@ use std::fmt;
 
 use serde_json::Value;
 
+use crate::servers::decoders::readable;
 use crate::servers::decoders::written_keys::{
     CONSUL, DKRON, KeyPaths, NOMAD, is_read, key_below_mount,
 };
@@ -13,6 +14,8 @@ use crate::servers::decoders::written_keys::{
 /// Whoever knows one of these ids can use it.
 const SECRET_PATHS: [&str; 2] = ["Session.ID", "Query.ID"];
 const KEYS_SHOWN: usize = 3;
+/// Stands between the ends of a range of keys.
+pub(super) const RANGE_MARK: &str = " … ";
 
 /// A request and the keys that it writes or deletes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -137,15 +140,21 @@ pub(super) fn of_etcd(request: &Value) -> Headline {
     Headline { request: request.to_owned(), keys, deleted }
 }
 
+/// A decoded key as text. The decoder gives one that is not UTF-8 in base64.
+pub(super) fn etcd_text(key: &Value) -> Option<String> {
+    let bytes = || data_encoding::BASE64.decode(key["b64"].as_str()?.as_bytes()).ok();
+    key.as_str().map(str::to_owned).or_else(|| Some(readable::text(&bytes()?)))
+}
+
 /// The log does not say which branch of a transaction was taken, so both count.
 fn collect_etcd_keys(request: &Value, keys: &mut Vec<String>, deleted: &mut Vec<String>) {
     let inside = ["success", "failure"].into_iter().filter_map(|branch| request[branch].as_array());
     inside.flatten().for_each(|it| collect_etcd_keys(it, keys, deleted));
-    match (request["request"].as_str(), request["key"].as_str()) {
-        (Some("put"), Some(key)) => keys.push(key.to_owned()),
+    match (request["request"].as_str(), etcd_text(&request["key"])) {
+        (Some("put"), Some(key)) => keys.push(key),
         (Some("delete_range"), Some(key)) => {
-            let end = request["range_end"].as_str().filter(|end| !end.is_empty());
-            let range = end.map_or(key.to_owned(), |end| format!("{key} … {end}"));
+            let end = etcd_text(&request["range_end"]).filter(|end| !end.is_empty());
+            let range = end.map_or(key.clone(), |end| format!("{key}{RANGE_MARK}{end}"));
             keys.push(range.clone());
             deleted.push(range);
         }

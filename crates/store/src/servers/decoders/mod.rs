@@ -13,6 +13,7 @@ pub mod msgpack;
 mod names;
 pub mod readable;
 mod sessions;
+mod shares;
 mod written_keys;
 
 use std::borrow::Cow;

@@ -1,0 +1,85 @@
+//! The statistics of all that a data directory holds.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::event::Observer;
+use crate::inspect::keys::{KeyCounter, KeyStats};
+use crate::inspect::overview::{Counts, counted_overview};
+use crate::inspect::usage::{StoreUsage, usage_of};
+use crate::inspect::{Error, Outcome, Overview, SpaceView, chosen_groups, requests};
+use crate::model::{Entry, Findings, GroupId};
+use crate::store::etcd_wal::KeyValueFile;
+use crate::store::{Input, OpenStore};
+use crate::vfs::Fs;
+
+/// The statistics by key.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
+#[non_exhaustive]
+pub struct Contents {
+    /// Only with `--stats`, if the requests have keys.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub keys: Option<KeyStats>,
+    /// Only with `--stats`, for etcd.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub store: Option<StoreUsage>,
+}
+
+/// The overview of the log that the server would use, and statistics that include the entries before
+/// its snapshot. `opened` shows those from then on. With `beside`, the key-value store is read too.
+///
+/// # Errors
+/// If the store cannot be read. Damage is a finding.
+pub fn statistics_of(
+    opened: &mut OpenStore,
+    beside: Option<&dyn Fs>,
+    group: Option<&GroupId>,
+    observer: &mut dyn Observer,
+) -> Result<(Outcome, Contents), Error> {
+    // Raft's rules do not hold before a snapshot, so they are checked first.
+    let with_counts = true;
+    let (mut outcome, mut counts) =
+        counted_overview((&*opened).into(), group, with_counts, observer)?;
+    let groups = chosen_groups(opened.store.as_ref(), group)?;
+    if opened.store.reach_back().is_some() {
+        counts = Counts::of(opened.store.as_ref(), &groups, observer)?;
+    }
+    let source = Input::from(&*opened);
+    let mut keys = KeyCounter::new(source);
+    let visit = &mut |group: &GroupId, entry: &Entry| keys.add(group, entry);
+    let server = source.description.server();
+    let requests = requests::count(source.store, &groups, server, visit, observer)?;
+    outcome.overview.stats = Some(counts.stats(outcome.overview.space, requests));
+    let mut contents = Contents { keys: keys.stats(), store: None };
+    if let Some(fs) = beside
+        && let Some(path) = KeyValueFile::beside(fs, &source.description.store)
+    {
+        contents.store = usage_of(fs, &path, &mut outcome.findings, observer)?;
+    }
+    Ok((outcome, contents))
+}
+
+/// As [`statistics_of`], for a saved snapshot, which has no log. `None` for any other file.
+///
+/// # Errors
+/// If the file cannot be read. Damage is a finding.
+pub fn statistics_of_saved(
+    fs: &dyn Fs,
+    path: &Path,
+    observer: &mut dyn Observer,
+) -> Result<Option<(Outcome, Contents)>, Error> {
+    let mut findings = Findings::default();
+    let Some(usage) = usage_of(fs, path, &mut findings, observer)? else { return Ok(None) };
+    let (file_bytes, live_bytes) = (usage.file_bytes, usage.total.live_bytes);
+    let overview = Overview {
+        groups: Vec::new(),
+        space: SpaceView { file_bytes, live_bytes, free_bytes: None },
+        other_contents: BTreeMap::new(),
+        stats: None,
+    };
+    let contents = Contents { keys: None, store: Some(usage) };
+    Ok(Some((Outcome { overview, findings, identity: None }, contents)))
+}

@@ -1,0 +1,126 @@
+//! The part of `inspect --stats` that goes by key: what the log writes, and what fills the store.
+
+use std::cmp::Reverse;
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::inspect::{Contents, KeyStats, Overview, StoreUsage, Stored, Written};
+use crate::ui::report::table::{Grid, labelled};
+use crate::ui::report::{Paint, words};
+
+/// A table has so many rows with the most bytes. JSON has more.
+const LARGEST_SHOWN: usize = 10;
+/// It also has so many with the most writes, because a hot key may be small.
+const BUSIEST_SHOWN: usize = 3;
+/// As in the other lines of the statistics.
+const LABEL_COLUMNS: usize = 9;
+
+/// The `result` field of the overview, of `--state` and of `--stats`.
+#[derive(Serialize, JsonSchema)]
+pub struct Inspected {
+    #[serde(flatten)]
+    pub overview: Overview,
+    #[serde(flatten)]
+    pub contents: Contents,
+}
+
+struct Row<'r> {
+    name: &'r str,
+    writes: u64,
+    is_exact: bool,
+    figures: Vec<String>,
+}
+
+pub fn text(contents: &Contents, paint: Paint) -> String {
+    let keys = contents.keys.iter().flat_map(|keys| of_log(keys, paint));
+    let store = contents.store.iter().flat_map(|store| of_store(store, paint));
+    keys.chain(store).filter(|part| !part.is_empty()).collect::<Vec<_>>().join("\n")
+}
+
+fn of_log(keys: &KeyStats, paint: Paint) -> [String; 2] {
+    fn row(it: &Written) -> Row<'_> {
+        let figures = vec![words::grouped(it.writes), words::size(it.bytes)];
+        Row { name: &it.name, writes: it.writes, is_exact: it.exact, figures }
+    }
+    let headings = |name| [">writes", ">payload", name];
+    let prefixes = without_repeats(keys.by_prefix.iter().map(row).collect());
+    [
+        table(&headings("prefix in the log"), prefixes, paint),
+        table(&headings("key in the log"), keys.by_key.iter().map(row).collect(), paint),
+    ]
+}
+
+fn of_store(store: &StoreUsage, paint: Paint) -> [String; 3] {
+    fn row(stored: &Stored) -> Row<'_> {
+        let it = stored.revisions;
+        let figures = vec![
+            words::grouped(it.live_keys),
+            words::size(it.live_bytes),
+            words::grouped(it.old_revisions),
+            words::size(it.old_bytes),
+        ];
+        let writes = it.live_keys + it.old_revisions;
+        Row { name: &stored.name, writes, is_exact: stored.exact, figures }
+    }
+    let headings = |name| [">keys", ">live", ">old revisions", ">old", name];
+    let prefixes = without_repeats(store.by_prefix.iter().map(row).collect());
+    [
+        sizes(store, paint),
+        table(&headings("prefix in the store"), prefixes, paint),
+        table(&headings("key in the store"), store.by_key.iter().map(row).collect(), paint),
+    ]
+}
+
+fn sizes(store: &StoreUsage, paint: Paint) -> String {
+    let (size, total) = (words::size, store.total);
+    let defrag = match store.defrag {
+        Some(it) => format!(
+            "would free about {} and leave {}, in a file of up to {}\n\
+             after a compaction it would free about {} and leave {}\n\
+             a compaction destroys the old revisions, and with them deleted values",
+            size(it.frees_bytes),
+            size(it.size_bytes),
+            size(it.file_bytes),
+            size(it.frees_after_compaction_bytes),
+            size(it.size_after_compaction_bytes)
+        ),
+        None => "unknown: a part of the store cannot be read, and is not counted here".to_owned(),
+    };
+    let (counted, file) = (size(store.size_bytes), size(store.file_bytes));
+    let keys = words::count(total.live_keys, "key", "keys");
+    let old = words::count(total.old_revisions, "old revision", "old revisions");
+    let lines = [
+        ("store", format!("{counted} count against the quota, in a file of {file}")),
+        ("live", format!("{} in {keys}", size(total.live_bytes))),
+        ("history", format!("{} in {old}", size(total.old_bytes))),
+        ("defrag", defrag),
+    ];
+    lines.iter().map(|(label, value)| labelled(paint, label, LABEL_COLUMNS, value)).collect()
+}
+
+/// Leaves out each prefix whose writes all belong to a longer one.
+fn without_repeats(mut rows: Vec<Row<'_>>) -> Vec<Row<'_>> {
+    let all: Vec<(&str, u64)> = rows.iter().map(|row| (row.name, row.writes)).collect();
+    rows.retain(|row| {
+        let is_below = |name: &str| name != row.name && name.starts_with(row.name);
+        !all.iter().any(|(name, writes)| *writes == row.writes && is_below(name))
+    });
+    rows
+}
+
+fn table(headings: &[&'static str], rows: Vec<Row<'_>>, paint: Paint) -> String {
+    let mut writes: Vec<u64> = rows.iter().map(|row| row.writes).collect();
+    writes.sort_unstable_by_key(|it| Reverse(*it));
+    let usual_writes = writes.get(BUSIEST_SHOWN).copied().unwrap_or_default();
+    let mut grid = Grid::new(headings).compact();
+    for (at, row) in rows.into_iter().enumerate() {
+        if at < LARGEST_SHOWN || row.writes > usual_writes {
+            let bound = if row.is_exact { "" } else { "≥ " };
+            let figures = row.figures.iter().map(|figure| format!("{bound}{figure}"));
+            let name = words::escaped_except_backslashes(row.name);
+            grid.row(figures.chain([name]).collect::<Vec<_>>());
+        }
+    }
+    if grid.is_empty() { String::new() } else { grid.render(paint, "") }
+}
