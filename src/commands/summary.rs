@@ -11,6 +11,7 @@ use crate::ui::flags::{LiveArgs, StoreArgs};
 use crate::ui::opening::source_at;
 use crate::ui::remedy;
 use crate::ui::report::Exit;
+use crate::ui::report::escapes::escaped_json;
 use crate::ui::report::findings::counts;
 use crate::ui::report::output::tell;
 use crate::ui::session::{Session, write_out};
@@ -67,7 +68,7 @@ pub fn run(session: &Session, arguments: &Summary) -> Result<Exit> {
         Err(failure) => return Err(failure),
     };
     summary.is_live = session.live.live;
-    let written = write_out(&summary.to_json());
+    let written = write_out(&escaped_json(summary.to_json()));
     let Some(trouble) = trouble else { return Ok(session.exit_after(written, Exit::Ok)) };
     let verify = session.context(path).on_path("verify");
     let trouble = crate::ui::report::words::escaped_except_backslashes(&trouble);

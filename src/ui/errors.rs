@@ -358,7 +358,7 @@ pub fn for_inspect(error: inspect::Error, context: &Context) -> Box<Failure> {
         inspect::Error::Store(error) => for_store(error, context),
         inspect::Error::NoSuchGroup { present, .. } => for_missing_group(message, present, context),
         inspect::Error::NoTimes { .. } => Failure::new(Kind::Unsupported, message).hint(
-            "choose entries by index instead of --since and --until: --index ~100 for the last 100",
+            "choose entries by index instead of --since and --until: --last 100 for the last 100",
         ),
         inspect::Error::Cancelled => Failure::cancelled(context.signal_exit),
     }

@@ -2,6 +2,7 @@
 
 pub(crate) mod destination;
 pub(crate) mod errors;
+pub(crate) mod extent;
 pub(crate) mod failure;
 pub(crate) mod finding_parts;
 pub(crate) mod flags;
@@ -12,6 +13,7 @@ pub(crate) mod opening;
 pub mod optimisation;
 pub(crate) mod pipe;
 pub(crate) mod quote;
+pub(crate) mod range;
 pub(crate) mod reach;
 pub(crate) mod remedy;
 pub(crate) mod replacement;

@@ -411,7 +411,12 @@ impl OutputArgs {
         if !matches!(self.format, Some(OutputFormat::Jsonl | OutputFormat::Csv)) {
             return Ok(());
         }
-        let message = format!("{command} prints one object: --output is text or json");
+        let shapes = match command {
+            "verify" => "text, json or prometheus",
+            "export" | "summary" => "json",
+            _ => "text or json",
+        };
+        let message = format!("{command} prints one result: --output is {shapes}");
         let hint = "jsonl and csv are for inspect --entries and --records";
         Err(Failure::new(Kind::Usage, message).hint("--output json").hint(hint))
     }

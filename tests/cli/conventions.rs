@@ -35,8 +35,11 @@ fn usage_errors_exit_with_2_and_print_nothing_on_stdout() {
         ("inspect", "required arguments"),
         ("inspect {} --frobnicate", "unexpected argument"),
         ("inspect {} --entries --state", "cannot be used with"),
-        ("inspect {} --index 1..2", "required arguments"),
-        ("inspect {} --limit 3", "required arguments"),
+        ("inspect {} --index 1..2 --from 1", "cannot be used with"),
+        ("inspect {} --stats --last 3", "cannot be used with"),
+        ("inspect {} --last 2h", "--since"),
+        ("inspect {} --from 14:00", "--since"),
+        ("inspect {} --from 9 --to 3", "no entry can match"),
         ("inspect {} --records --payload hex", "cannot be used with"),
         ("inspect {} --state --index 1..2", "cannot be used with"),
         ("inspect {} --stats --term 1", "cannot be used with"),
@@ -57,6 +60,7 @@ fn usage_errors_exit_with_2_and_print_nothing_on_stdout() {
         ("inspect {} --lock-timeout 5x", "write a number and a unit"),
         ("verify", "required arguments"),
         ("verify {} --format csv", "hint: --output json"),
+        ("verify {} --format jsonl", "prometheus"),
         ("verify {} --level medium", "invalid value"),
         ("migrate {} /nowhere/x", "required arguments"),
         ("migrate {} /nowhere/x --to etcd", "invalid value"),
@@ -419,14 +423,14 @@ fn control_characters_from_a_log_are_escaped() {
 #[test]
 fn csv_has_a_header_and_the_same_number_of_fields_in_every_row() {
     for (flags, header) in [
-        ("--entries", "group,index,term,kind,size_bytes,appended_at,extensions_bytes"),
+        ("--entries", "group,index,term,kind,size_bytes,appended_at,extensions_bytes,request,key"),
         (
             "--entries --payload digest",
-            "group,index,term,kind,size_bytes,appended_at,extensions_bytes,sha256",
+            "group,index,term,kind,size_bytes,appended_at,extensions_bytes,sha256,request,key",
         ),
         (
             "--entries --payload auto",
-            "group,index,term,kind,size_bytes,appended_at,extensions_bytes,data,data_b64",
+            "group,index,term,kind,size_bytes,appended_at,extensions_bytes,data,data_b64,request,key",
         ),
         (
             "--records",

@@ -336,11 +336,13 @@ pub fn line<T: Serialize>(value: &T, buffer: &mut Vec<u8>) {
         buffer.truncate(before);
         return;
     }
+    super::escapes::escape_json_from(buffer, before);
     buffer.push(b'\n');
 }
 
 /// A value as indented JSON, newline included.
 pub fn document<T: Serialize>(value: &T) -> String {
     // This cannot fail, for the same reasons as in `line`.
-    serde_json::to_string_pretty(value).map_or_else(|_| String::new(), |text| text + "\n")
+    let text = serde_json::to_string_pretty(value).map(super::escapes::escaped_json);
+    text.map_or_else(|_| String::new(), |text| text + "\n")
 }

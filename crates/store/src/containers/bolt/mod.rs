@@ -12,6 +12,7 @@
 
 mod bucket;
 mod check;
+mod forecast;
 mod format;
 mod freelist;
 mod links;
@@ -22,6 +23,7 @@ mod write;
 
 pub use bucket::{Bucket, buckets, buckets_including};
 pub use check::{Survey, survey};
+pub(crate) use forecast::Forecast;
 pub use format::{ELEMENT_BYTES, HEADER_BYTES, LEAF, PageId};
 pub use freelist::read_freelist;
 pub(crate) use links::BoltLinks;

@@ -24,6 +24,7 @@ mod scan;
 mod segments;
 mod start;
 mod tail;
+mod usage;
 mod values;
 #[doc(hidden)]
 pub mod write;
@@ -48,6 +49,8 @@ pub use saved::{EtcdctlBackup, read_etcdctl_backup};
 pub use saved::{SavedStore, check_etcdctl_backup};
 pub use segments::segment_paths;
 pub(crate) use start::snap_dir;
+#[doc(hidden)]
+pub use usage::{KeyValueFile, Measured, StoredRevision};
 pub(crate) use values::{Alarm, alarms};
 
 #[doc(hidden)]

@@ -20,7 +20,11 @@ pub(crate) fn write_current(manifest: &Path) -> Remedy {
 /// Deletes the text logs in `dir`, which no server reads.
 pub(crate) fn delete_text_logs(dir: &Path) -> Remedy {
     let say = "stop the server, and delete it";
-    let command = format!("rm -f {0}/LOG {0}/LOG.old.*", quoted_path(dir));
+    // zsh refuses a command with a pattern that matches no file.
+    let command = format!(
+        "rm -f {0}/LOG && find {0}/ -maxdepth 1 -name 'LOG.old.*' -delete",
+        quoted_path(dir)
+    );
     Procedure::new("delete-text-logs", Loss::Nothing)
         .ending(format!(": {say}: {command}"))
         .step(&format!("The next command destroys only RocksDB's diagnostic messages. To free the space, {say}"), [Word::Shell(command)])

@@ -75,7 +75,7 @@ static FACTS: Facts = Facts {
         form: SavedForm::Database,
         restore: |file, dir| {
             format!(
-                "etcdutl snapshot restore {file} --data-dir {dir}    (etcd 3.4 and older: etcdctl)"
+                "etcdutl snapshot restore {file} --data-dir {dir}    # etcd 3.4 and older: etcdctl"
             )
         },
     }),
