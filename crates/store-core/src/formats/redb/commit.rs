@@ -13,6 +13,7 @@ use crate::formats::redb::format::{
     GOD_BYTE_AT, HEADER_BYTES, Header, MAGIC, PAGE_BYTES, PAGE_SIZE_AT, REGION_PAGES_MAX,
     SLOT_BYTES, SLOTS_AT, Slot,
 };
+use crate::formats::redb::length::size_fault;
 use crate::formats::redb::page_reader::Pages;
 use crate::formats::redb::schema::TableRoles;
 use crate::formats::redb::survey::{ReadPage, survey};
@@ -122,37 +123,6 @@ pub fn header_faults(header: &Header, pages: &Pages) -> Vec<Fault> {
             .push(Fault::new(Code::DAMAGED_DATABASE, kind).at(pages.place(GOD_BYTE_AT as u64, 1)));
     }
     faults
-}
-
-/// The fault for a wrong file size. redb refuses a truncated file, and a file whose extra bytes are
-/// not whole pages.
-fn size_fault(header: &Header, pages: &Pages) -> Option<Fault> {
-    let (found, recorded) = (pages.size_bytes(), header.geometry.recorded_bytes());
-    let is_whole = found.is_multiple_of(PAGE_BYTES);
-    let fault = |kind, offset, len| {
-        Some(Fault::new(Code::DAMAGED_DATABASE, kind).at(pages.place(offset, len)))
-    };
-    let field = |expected| {
-        let found = format!("{found} bytes");
-        FaultKind::Field { what: "file size", expected, found }
-    };
-    if header.recovery_required() {
-        // The recorded size is unreliable in a file that was not closed, but there must be page 0,
-        // a region header and a data page.
-        let least = PAGE_BYTES * (u64::from(header.geometry.region_header_pages) + 2);
-        let expected = format!("whole pages, at least {least} bytes");
-        return if is_whole && found >= least { None } else { fault(field(expected), 0, found) };
-    }
-    if found == recorded {
-        return None;
-    }
-    if found < recorded {
-        let kind = FaultKind::Short { what: "file", needed_bytes: recorded, found_bytes: found };
-        return fault(kind, found, recorded - found);
-    }
-    let kind = field(format!("{recorded} bytes, as its header records"));
-    let fault = fault(kind, recorded, found - recorded)?;
-    Some(if is_whole { fault.as_severity(Severity::Warning) } else { fault })
 }
 
 /// Chooses the commit that redb would use. Returns a `Fault` if neither slot is sound.

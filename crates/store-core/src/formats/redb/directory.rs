@@ -14,6 +14,7 @@ use crate::api::{
 use crate::formats::redb::described::RecordedLayout;
 use crate::formats::redb::read::{FileLayout, RedbStore, holds_log, tables_without_log};
 use crate::formats::redb::schemas;
+use raftlog_model::remedy::Remedy;
 use raftlog_model::{Code, Fault, GroupId, IndexRange, LogState, Place, Severity};
 use raftlog_vfs::{FileKind, Fs, Held};
 
@@ -432,6 +433,10 @@ impl Store for RedbDirectory {
         all.faults.extend(self.files.iter().filter(|file| file.size_bytes == 0).map(empty_file));
         all.faults.extend(self.unrelated_files.faults.iter().cloned());
         Ok(all)
+    }
+
+    fn remedy(&self, fault: &Fault) -> Option<Remedy> {
+        self.members.values().filter_map(Contents::store).find_map(|store| store.remedy(fault))
     }
 
     fn space(&self) -> Result<Space, StoreError> {

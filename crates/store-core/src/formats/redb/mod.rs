@@ -20,6 +20,7 @@ mod entries;
 mod format;
 mod heads;
 pub(crate) mod layout;
+mod length;
 mod links;
 mod lock;
 mod map_style;

@@ -32,8 +32,9 @@ use crate::formats::redb::schema::{AssignedTables, TableRoles};
 use crate::formats::redb::schemas::{self, Schema};
 use crate::formats::redb::survey::{ReadPage, survey};
 use crate::formats::redb::tables::{Table, read_tables};
-use crate::formats::redb::{scan, stable};
+use crate::formats::redb::{length, scan, stable};
 use crate::io::handover::hand_over;
+use raftlog_model::remedy::Remedy;
 use raftlog_model::{
     Code, Fault, FaultKind, GroupId, IndexRange, KnownFaults, LogIndex, LogState, Severity,
 };
@@ -607,6 +608,10 @@ impl Store for RedbStore {
             checked.counts.push(("rows", found.rows));
         }
         Ok(checked)
+    }
+
+    fn remedy(&self, fault: &Fault) -> Option<Remedy> {
+        length::remedy(&self.header, &self.pages, fault)
     }
 
     fn space(&self) -> Result<Space, StoreError> {
