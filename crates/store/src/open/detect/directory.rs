@@ -38,7 +38,11 @@ pub(super) fn detect_directory(
     options: &OpenOptions,
 ) -> Result<Recognised, OpenError> {
     let fs = shared.as_ref();
-    if let Some(store) = directory_store(fs, path)? {
+    let hides_log = |store: &Candidate| {
+        !reads(store.format)
+            && DirectoryContents::below(fs, path).is_ok_and(|it| it.has_readable_log())
+    };
+    if let Some(store) = directory_store(fs, path)?.filter(|store| !hides_log(store)) {
         if let Some(requested) = options.format.filter(|format| *format != store.format) {
             return Err(another_format(path, &store, requested));
         }

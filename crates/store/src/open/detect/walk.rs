@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use crate::api::{Format, StoreError, StoreFile, io_error};
 use crate::formats::driver_of;
 use crate::formats::{fastlog, raft_engine};
+use crate::open::reads;
 use crate::servers;
 use crate::servers::content::is_leftover;
 use crate::servers::content::{Content, content};
@@ -91,6 +92,8 @@ pub(super) struct DirectoryContents {
     unfollowed_links: Vec<PathBuf>,
     /// Number of files and directories that were checked.
     names_checked: usize,
+    /// Whether the directories of databases that raftlog only recognises are searched too.
+    enters_unread: bool,
 }
 
 impl DirectoryContents {
@@ -99,7 +102,26 @@ impl DirectoryContents {
     /// # Errors
     /// When `dir` itself cannot be listed.
     pub(super) fn below(fs: &dyn Fs, dir: &Path) -> Result<DirectoryContents, StoreError> {
-        let mut found = DirectoryContents::default();
+        let found = DirectoryContents::searched(fs, dir, false)?;
+        if found.candidates.is_empty() || found.has_readable_log() {
+            return Ok(found);
+        }
+        // A program may keep its log among the files of its database. These can be many, so they
+        // come last.
+        let inside = DirectoryContents::searched(fs, dir, true)?;
+        Ok(if inside.has_readable_log() { inside } else { found })
+    }
+
+    pub(super) fn has_readable_log(&self) -> bool {
+        self.candidates.iter().any(|one| reads(one.format))
+    }
+
+    fn searched(
+        fs: &dyn Fs,
+        dir: &Path,
+        enters_unread: bool,
+    ) -> Result<DirectoryContents, StoreError> {
+        let mut found = DirectoryContents { enters_unread, ..DirectoryContents::default() };
         found.search(fs, dir)?;
         found.follow_links(fs);
         found.candidates.sort_by(|a, b| a.path.cmp(&b.path));
@@ -153,8 +175,11 @@ impl DirectoryContents {
             return Ok(());
         }
         if let Some(candidate) = directory_store(fs, dir)? {
+            let is_entered = self.enters_unread && !reads(candidate.format);
             self.candidates.push(candidate);
-            return Ok(());
+            if !is_entered {
+                return Ok(());
+            }
         }
         self.expected_log_paths.extend(expected_log_path(dir, &names));
         let has_own_log = |server: &servers::Owner| {
@@ -327,7 +352,13 @@ pub(super) fn file_candidate(path: &Path, size_bytes: u64, content: &Content) ->
 /// When `dir` cannot be listed, or one of its files cannot be read.
 pub(super) fn directory_store(fs: &dyn Fs, dir: &Path) -> Result<Option<Candidate>, StoreError> {
     let names = fs.list(dir).map_err(io_error("list", dir))?;
+    let mut unread: Option<Candidate> = None;
     for format in Format::ALL {
+        // The files of Pebble would pass for those of a damaged RocksDB.
+        let is_pebble = unread.as_ref().is_some_and(|it| it.format == Format::Pebble);
+        if is_pebble && format == Format::RocksDb {
+            continue;
+        }
         let Some(evidence) =
             driver_of(format).recognise_directory(fs, dir, &names, servers::has_usual_name)?
         else {
@@ -336,14 +367,18 @@ pub(super) fn directory_store(fs: &dyn Fs, dir: &Path) -> Result<Option<Candidat
         let mut files = Vec::new();
         let mut below = driver_of(format).files_below(dir);
         below.retain(|path| fs.symlink_metadata(path).is_ok());
-        for path in names.into_iter().chain(below) {
+        for path in names.iter().cloned().chain(below) {
             let metadata = fs.symlink_metadata(&path).map_err(io_error("access", &path))?;
             if metadata.kind == FileKind::File {
                 files.push(StoreFile { path, size_bytes: metadata.size_bytes });
             }
         }
         let path = dir.to_owned();
-        return Ok(Some(Candidate { path, format, evidence, files, unreadable: None }));
+        let candidate = Candidate { path, format, evidence, files, unreadable: None };
+        if reads(format) {
+            return Ok(Some(candidate));
+        }
+        unread.get_or_insert(candidate);
     }
-    Ok(None)
+    Ok(unread)
 }
