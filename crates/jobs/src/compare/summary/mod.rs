@@ -49,8 +49,8 @@ pub(crate) struct Summarized {
     pub traits: Traits,
     pub likeness: Likeness,
     pub(super) outlines: BTreeMap<GroupId, Outline>,
-    /// The damage that reading the entries met.
-    pub met: Findings,
+    /// The damage that was found while the entries were read.
+    pub entry_findings: Findings,
     /// Whether that has hidden entries.
     pub has_unreadable: bool,
 }
@@ -158,8 +158,8 @@ impl Summary {
         let mut description = Recognised::of(&at_home(&given.store), given.format);
         description.data_dir = given.data_dir.as_deref().map(at_home);
         let (traits, likeness) = (Traits::of(side.store), Likeness::of(fs, given));
-        let (mut met, has_unreadable) = (side.findings, side.unreadable);
-        met.update(|finding| *finding = finding.clone().without_remedy());
+        let (mut entry_findings, has_unreadable) = (side.findings, side.unreadable);
+        entry_findings.update(|finding| *finding = finding.clone().without_remedy());
         let read = Summarized {
             view: Default::default(),
             node,
@@ -167,7 +167,7 @@ impl Summary {
             traits,
             likeness,
             outlines,
-            met,
+            entry_findings,
             has_unreadable,
         };
         Ok(Summary { host, path, made_unix_s, is_live: false, read: Ok(Box::new(read)) })

@@ -1,0 +1,67 @@
+//! Finds a summary in text that has passed through a login, a terminal, an editor or `jq`.
+
+use serde::Deserialize;
+
+use crate::compare::summary::file::NoSummary;
+
+/// The key that only a summary has. raftlog writes it first.
+const MARK: &str = "\"raftlog_summary\"";
+/// The only key with a large value. If it was moved before [`MARK`], that may lie beyond the head.
+const LARGE_KEY: &str = "\"node\"";
+/// One of these is near the beginning of that value, in any order of its keys.
+const INNER_KEYS: [&str; 5] =
+    ["\"holds_terms\"", "\"logs\"", "\"damage\"", "\"broken\"", "\"met\""];
+/// How far into a file a summary must show itself. A login may print a banner.
+const HEAD_BYTES: usize = 32 << 10;
+/// So many braces of a banner are tried. Each try may read the whole file.
+const BRACES_MAX: usize = 32;
+
+/// Whether `head`, the beginning of a file, is that of a summary.
+pub(super) fn begins(head: &[u8]) -> bool {
+    let text = text_of(head.get(..HEAD_BYTES).unwrap_or(head));
+    let is_reordered = head.len() >= HEAD_BYTES && INNER_KEYS.iter().any(|key| text.contains(key));
+    let key = text.find(MARK).or(text.find(LARGE_KEY).filter(|_| is_reordered));
+    // A log may have a summary among its payloads.
+    key.and_then(|at| text.get(..at)).is_some_and(|it| it.contains('{') && !it.contains('\0'))
+}
+
+/// PowerShell redirects into UTF-16.
+pub(super) fn text_of(bytes: &[u8]) -> String {
+    let units = |unit: fn([u8; 2]) -> u16| {
+        String::from_utf16_lossy(&bytes.as_chunks().0.iter().copied().map(unit).collect::<Vec<_>>())
+    };
+    match bytes {
+        [0xff, 0xfe, ..] => units(u16::from_le_bytes),
+        [0xfe, 0xff, ..] => units(u16::from_be_bytes),
+        _ => String::from_utf8_lossy(bytes).into_owned(),
+    }
+}
+
+/// The version of the summary in `text`, and the text from its opening brace on.
+pub(super) fn locate(text: &str) -> Result<(u64, &str), NoSummary> {
+    #[derive(Deserialize)]
+    struct Version {
+        raftlog_summary: u64,
+    }
+    let from = |start: usize| {
+        let json = text.get(start..).unwrap_or_default();
+        let version = Version::deserialize(&mut serde_json::Deserializer::from_str(json));
+        version.map(|version| (version.raftlog_summary, json))
+    };
+    let before = text.split(MARK).next().unwrap_or_default();
+    let braces = || before.match_indices('{').map(|(at, _)| at);
+    // The last brace before the mark is the right one, unless the keys were reordered.
+    from(braces().next_back().unwrap_or_default()).or_else(|error| {
+        let reordered = braces().take(BRACES_MAX).find_map(|at| from(at).ok());
+        reordered.ok_or_else(|| match error.is_data() {
+            true => NoSummary::Damaged("it is no whole JSON object with a version".to_owned()),
+            false => NoSummary::Damaged(error.to_string()),
+        })
+    })
+}
+
+/// Whether `text` has more than one summary. A mark inside a string is escaped.
+pub(super) fn has_several(text: &str) -> bool {
+    let is_key = |at: usize| text.get(..at).is_some_and(|before| !before.ends_with('\\'));
+    text.match_indices(MARK).filter(|(at, _)| is_key(*at)).count() > 1
+}
