@@ -474,7 +474,7 @@ fn compare_logs(
             }
             Origin::Summary(_, read) => {
                 unreadable |= read.has_unreadable;
-                findings.merge(read.met.clone());
+                findings.merge(read.entry_findings.clone());
             }
         }
     }
