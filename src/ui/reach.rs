@@ -77,7 +77,7 @@ impl Session {
                 break;
             }
             let is_tar = block.get(257..262) == Some(b"ustar");
-            if len == 0 && !is_tar && Packing::of(&block).is_none() {
+            if len == 0 && !is_tar && !backup::is_zip(&block) && Packing::of(&block).is_none() {
                 let message = format!(
                     "{}: a pipe must hold an archive, and this one does not",
                     words::path(path)

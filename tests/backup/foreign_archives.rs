@@ -338,7 +338,7 @@ fn snapshots_saved_by_etcdctl_are_verified_by_their_hash() {
         ("good", 0, "sound"),
         ("byte", 1, "R109"),
         ("half", 1, "truncated"),
-        ("copied", 15, "without the SHA-256"),
+        ("copied", 3, "--skip-hash-check"),
     ] {
         let input = fs::File::open(dir.path().join(name)).unwrap();
         let output = Command::new(RAFTLOG).args(["verify", "-"]).stdin(input).output().unwrap();

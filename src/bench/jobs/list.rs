@@ -93,7 +93,7 @@ const JOBS: &[Job] = &[
         limit: Limit::TarAndCompress,
         ..writes("backup fastlog", "log.fastlog", "backup LOG OUT").within(1.0)
     },
-    writes("restore fastlog", "log.fastlog", "restore ARCHIVE OUT"),
+    writes("restore fastlog", "log.fastlog", "restore ARCHIVE.gz OUT"),
     reads("verify redb (msgpack)", "log.msgpack.redb", VERIFY).at_pace(2e6),
     writes("migrate redb (msgpack) to fastlog", "log.msgpack.redb", TO_FASTLOG),
     reads("verify redb (postcard)", "log.postcard.redb", VERIFY).at_pace(2e6),
@@ -207,7 +207,7 @@ impl Job {
         let argument = |word: &str| -> OsString {
             match word {
                 "LOG" => dir.join(self.log).into(),
-                "ARCHIVE" | "ARCHIVE.zst" => self.archive(dir).unwrap_or_default().into(),
+                "ARCHIVE.gz" | "ARCHIVE.zst" => self.archive(dir).unwrap_or_default().into(),
                 "OUT" | "OUT.zst" => self.output(dir).unwrap_or_default().into(),
                 word => word.into(),
             }

@@ -26,6 +26,8 @@ pub(super) const GZIP_HEADER: [u8; 10] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 255];
 pub(crate) enum Method {
     Gzip(u8),
     Zstd(u8),
+    /// No compression.
+    Plain,
 }
 
 /// The input and output buffers for one block.
@@ -163,10 +165,11 @@ fn work(queue: &Mutex<Receiver<Job>>, method: Method) {
             Ok(queue) => queue.recv(),
             Err(_) => return,
         };
-        let Ok(Job { buffers: Buffers { input, output }, reply }) = job else { return };
+        let Ok(Job { buffers: Buffers { mut input, output }, reply }) = job else { return };
         let compressed = match method {
             Method::Gzip(level) => gzip_member(&input, output, Compression::new(level.into())),
             Method::Zstd(level) => zstd_frame(&input, output, level),
+            Method::Plain => Ok(mem::replace(&mut input, output)),
         };
         let compressed = compressed.map(|output| Buffers { input, output });
         // Fails only if the writer was dropped, and then the block is not needed.

@@ -1,4 +1,4 @@
-//! Writes and reads compressed tar archives.
+//! Writes and reads compressed tar archives, and reads zip archives.
 //!
 //! The writer keeps archives as simple as possible and records no owners. Each MiB of input is
 //! compressed separately, as a zstd frame or a complete gzip stream without a timestamp. (The gzip format calls
@@ -34,6 +34,7 @@ mod inflate;
 mod pack;
 mod stream;
 mod unpack;
+mod zipped;
 
 use crate::model::{Fault, IoError};
 
@@ -43,6 +44,7 @@ pub use header::{Extent, MTIME_S_MAX, Member, MemberKind, check_name, fits_spars
 pub use pack::Packer;
 pub use stream::{FileReader, FileSink, HashingWriter};
 pub use unpack::{Content, End, Piece, Unpacker, member_place};
+pub(crate) use zipped::{ReadBytes, Zip, ZipRefusal};
 
 #[doc(hidden)]
 pub use crate::compat::archive::*;

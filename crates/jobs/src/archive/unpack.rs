@@ -162,6 +162,11 @@ impl Unpacker {
         Err(self.position.truncation_fault().into())
     }
 
+    /// Reads the next bytes of a compressed file that is no tar archive. Returns 0 at its end.
+    pub(crate) fn read_plain(&mut self, buffer: &mut [u8]) -> Result<usize, Error> {
+        self.position.read(&mut self.inflater, buffer)
+    }
+
     /// Reads the next block; `None` at the end of the archive. A file that ends inside the first
     /// block is not an archive.
     fn next_block(&mut self, is_first: bool) -> Result<Option<[u8; TAR_BLOCK_BYTES]>, Error> {

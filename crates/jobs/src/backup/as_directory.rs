@@ -22,7 +22,7 @@ use crate::vfs::{Fs, OpenMode, Vfs};
 pub const UNPACKED_BYTES_MAX: u64 = 512 << 20;
 /// Maximum number of files and directories. Log detection, which searches a directory for a Raft
 /// log, gives up after the same number.
-const NAMES_MAX: usize = 20_000;
+pub(super) const NAMES_MAX: usize = 20_000;
 /// Maximum number of components in a path. Lookup time grows with the depth.
 const DEPTH_MAX: usize = 32;
 /// Maximum length of a path component on Linux file systems.
@@ -180,7 +180,7 @@ impl Tree<'_, '_> {
 
 /// Whether the path `name` is so deep or so long that log detection would not reach it, even if the
 /// archive were unpacked on a real disk.
-fn is_too_deep_or_long(name: &str) -> bool {
+pub(super) fn is_too_deep_or_long(name: &str) -> bool {
     name.len() > PATH_BYTES_MAX
         || name.split('/').count() > DEPTH_MAX
         || name.split('/').any(|part| part.len() > COMPONENT_BYTES_MAX)

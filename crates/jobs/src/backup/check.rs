@@ -7,8 +7,8 @@ use std::sync::Arc;
 use crate::archive::{FileReader, Unpacker};
 use crate::backup::manifest::MANIFEST_NAME;
 use crate::backup::progress::Progress;
-use crate::backup::read::{Halt, Input, read_through};
-use crate::backup::{Checked, Error, Foreign, io_error};
+use crate::backup::read::{Halt, Input, ReadResult, read_through};
+use crate::backup::{Checked, Error, Foreign, Innermost, io_error};
 use crate::event::{Meter, Observer, Phase};
 use crate::model::{Finding, IoError, Rule};
 use crate::store::etcd_wal::{check_etcdctl_backup, read_etcdctl_backup};
@@ -27,7 +27,30 @@ pub fn verify(
     level: Level,
     observer: &mut dyn Observer,
 ) -> Result<Checked, Error> {
-    let mut checked = verify_input(file_input(fs.as_ref(), path)?, level, observer)?;
+    let checked = verify_input(file_input(fs.as_ref(), path)?, level, observer)?;
+    with_pages_checked(checked, (fs, path), level, observer)
+}
+
+impl Innermost {
+    /// What [`verify`] says about this file.
+    pub(crate) fn verify(
+        self,
+        level: Level,
+        observer: &mut dyn Observer,
+    ) -> Result<Checked, Error> {
+        let Innermost { fs, path, read, .. } = self;
+        let size_bytes = fs.metadata(&path).map_err(io_error("access", &path))?.size_bytes;
+        with_pages_checked(checked_of(read, Some(size_bytes)), (&fs, &path), level, observer)
+    }
+}
+
+/// The SHA-256 of a database does not show damage that it had when it was saved.
+fn with_pages_checked(
+    mut checked: Checked,
+    (fs, path): (&Arc<dyn Fs>, &Path),
+    level: Level,
+    observer: &mut dyn Observer,
+) -> Result<Checked, Error> {
     let is_intact_database =
         matches!(checked.foreign, Some(Foreign::Etcd(_))) && checked.findings.errors() == 0;
     if is_intact_database && level.reads_whole(checked.archive_bytes) {
@@ -65,8 +88,11 @@ fn verify_input(
 ) -> Result<Checked, Error> {
     let archive_bytes = input.archive_bytes;
     let progress = Progress::new(observer, Phase::Verifying);
-    let read = read_through(input, level, progress)?;
-    Ok(Checked {
+    Ok(checked_of(read_through(input, level, progress)?, archive_bytes))
+}
+
+fn checked_of(read: ReadResult, archive_bytes: Option<u64>) -> Checked {
+    Checked {
         findings: read.findings,
         foreign: read.foreign,
         manifest: read.manifest,
@@ -74,21 +100,26 @@ fn verify_input(
         sha256: read.end.map(|end| end.sha256.to_string()),
         files: read.files,
         checked_bytes: read.bytes,
-    })
+    }
 }
 
 /// Whether the first member of the archive at `path` is a raftlog manifest. This can be false for a
 /// backup that another program has repacked, because the manifest may then come later.
 pub fn begins_as_backup(fs: &dyn Fs, path: &Path) -> bool {
     let Ok(input) = file_input(fs, path) else { return false };
-    let Ok(unpacker) = Unpacker::new(input.source, path) else { return false };
-    let mut is_manifest = false;
+    first_name(input.source, path).is_some_and(|name| name == MANIFEST_NAME)
+}
+
+/// The name of the first member, if `source` begins like a tar archive.
+pub(super) fn first_name(source: Box<dyn Read + Send>, path: &Path) -> Option<String> {
+    let unpacker = Unpacker::new(source, path).ok()?;
+    let mut name = None;
     let _stopped: Result<_, Halt> = unpacker.read(&mut |member, _| {
-        is_manifest = member.name == MANIFEST_NAME;
+        name = Some(member.name.clone());
         // An error is the only way to stop after the first member.
         Err(Halt::Error(Error::Cancelled))
     });
-    is_manifest
+    name
 }
 
 /// Opens the archive at `path`. It may also be a database written by `etcdctl snapshot save`.

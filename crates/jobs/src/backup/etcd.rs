@@ -2,6 +2,7 @@
 //! key-value store, followed by the SHA-256 of all its pages.
 
 use std::io::{self, Read};
+use std::path::Path;
 
 use sha2::{Digest as _, Sha256};
 
@@ -14,6 +15,11 @@ use crate::model::{Code, Fault, FaultKind, IoError, Place, Severity};
 const SHA_BYTES: usize = 32;
 /// The size of a BoltDB file is a multiple of this.
 const SECTOR_BYTES: u64 = 512;
+
+/// Whether the database at `path` is part of a data directory, and so no snapshot.
+pub(super) fn is_store_of_member(path: &Path) -> bool {
+    path.ends_with("member/snap/db")
+}
 
 /// Reads a BoltDB file to its end and verifies the hash.
 ///

@@ -5,13 +5,13 @@ use std::collections::HashSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::archive::check_name;
 use crate::backup::codec::compare_names;
-use crate::backup::manifest::{DATA_NAME, NAMES_MAX};
+use crate::backup::manifest::NAMES_MAX;
+use crate::backup::names::{MemberName, member_name};
 use crate::backup::state::belongs_to_server;
 use crate::backup::{Error, io_error};
 use crate::model::IoError;
-use crate::vfs::{FileKind, Fs, Metadata};
+use crate::vfs::{FileKind, Fs, Metadata, parent_of};
 
 /// A file or directory of the source.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,6 +19,8 @@ pub(super) struct ListedFile {
     pub path: PathBuf,
     /// The member name in the archive.
     pub name: String,
+    /// Whether the archive cannot hold its own name.
+    pub is_renamed: bool,
     pub metadata: Metadata,
 }
 
@@ -42,12 +44,12 @@ impl FileList {
         let metadata = fs.symlink_metadata(root).map_err(io_error("access", root))?;
         let mut list = FileList::default();
         if metadata.kind == FileKind::File {
-            let name = root.file_name().and_then(|name| name.to_str());
-            let name = format!("{DATA_NAME}/{}", name.ok_or_else(|| not_utf8(root))?);
-            list.add(root.to_owned(), name, metadata)?;
+            let name =
+                member_name(fs, parent_of(root), root.file_name().unwrap_or_default().as_ref());
+            list.add(root.to_owned(), name, metadata);
             return Ok(list);
         }
-        list.add(root.to_owned(), DATA_NAME.to_owned(), metadata)?;
+        list.add(root.to_owned(), name_below(fs, root, root), metadata);
         // `walk` enters neither links nor mounted file systems, so each of them is walked
         // separately.
         // `identity.0` is the number of the device that a file is on.
@@ -68,13 +70,18 @@ impl FileList {
                 if metadata.kind == FileKind::Dir && (is_link || is_mounted) {
                     unwalked.push((path.clone(), metadata.identity.0));
                 }
-                let name = name_below(root, &path)?;
-                list.add(path, name, metadata)?;
+                let name = name_below(fs, root, &path);
+                list.add(path, name, metadata);
             }
         }
         list.others.sort_by(|a, b| a.0.cmp(&b.0));
         list.sort(root)?;
         Ok(list)
+    }
+
+    /// The files and directories that are packed under a substitute for their name.
+    pub fn renamed(&self) -> impl Iterator<Item = &ListedFile> {
+        self.directories.iter().chain(&self.files).filter(|file| file.is_renamed)
     }
 
     /// Total size of all files.
@@ -108,29 +115,31 @@ impl FileList {
             let archive = paths.last().copied().unwrap_or(file);
             for path in paths {
                 let below = path.strip_prefix(archive).unwrap_or(path);
-                let name = name_below(root, &log.join("archive").join(below))?;
-                if self.directories.iter().all(|known| known.name != name) {
+                let member = name_below(fs, root, &log.join("archive").join(below));
+                if self.directories.iter().all(|known| known.name != member.name) {
                     let metadata = fs.metadata(path).map_err(io_error("access", path))?;
-                    self.add(path.to_owned(), name, metadata)?;
+                    self.add(path.to_owned(), member, metadata);
                 }
             }
         }
         self.sort(root)
     }
 
-    fn add(&mut self, path: PathBuf, name: String, metadata: Metadata) -> Result<(), Error> {
+    fn add(&mut self, path: PathBuf, member: MemberName, metadata: Metadata) {
         let list = match metadata.kind {
             FileKind::File => &mut self.files,
             FileKind::Dir => &mut self.directories,
             FileKind::Link | FileKind::Other => {
                 self.others.push((path, metadata.kind));
-                return Ok(());
+                return;
             }
         };
-        check_name(&name)
-            .map_err(|fault| Error::Name { path: path.clone(), reason: fault.to_string() })?;
-        list.push(ListedFile { path, name, metadata });
-        Ok(())
+        list.push(ListedFile {
+            path,
+            name: member.name,
+            is_renamed: member.is_substitute,
+            metadata,
+        });
     }
 
     /// Sorts directories and files by name, and fails if there are too many.
@@ -218,16 +227,6 @@ fn describe(metadata: &Metadata) -> String {
     )
 }
 
-fn not_utf8(path: &Path) -> Error {
-    Error::Name { path: path.to_owned(), reason: "the name is not valid UTF-8".to_owned() }
-}
-
-fn name_below(root: &Path, path: &Path) -> Result<String, Error> {
-    let below = path.strip_prefix(root).map_err(|_| not_utf8(path))?;
-    let mut name = DATA_NAME.to_owned();
-    for part in below.components() {
-        name.push('/');
-        name.push_str(part.as_os_str().to_str().ok_or_else(|| not_utf8(path))?);
-    }
-    Ok(name)
+fn name_below(fs: &dyn Fs, root: &Path, path: &Path) -> MemberName {
+    member_name(fs, root, path.strip_prefix(root).unwrap_or(path))
 }

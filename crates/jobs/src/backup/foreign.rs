@@ -11,7 +11,7 @@ use crate::backup::read::{HOLES_DIGESTED_MAX, MemberSummary};
 use crate::model::{Code, Fault, FaultKind, Findings, LogIndex, Severity, Term};
 use crate::store::detect::Packing;
 use crate::store::etcd_wal::EtcdctlBackup as EtcdDatabase;
-use crate::store::servers::{Owner, SavedForm, names};
+use crate::store::servers::{Owner, SavedForm, all, names};
 use crate::store::snapshots::read_meta;
 
 /// Members of a snapshot archive: the metadata, the state machine's data, and the SHA-256 of both.
@@ -28,6 +28,16 @@ const SEALED_ID: &str = "bolt-snapshot";
 const BOLT_MAGIC: [u8; 4] = [0xed, 0xda, 0x0c, 0xed];
 /// Number of leading bytes needed to recognise a BoltDB file.
 pub(super) const BOLT_HEAD_BYTES: u64 = 20;
+
+/// Where the second meta page of a BoltDB file usually begins.
+pub(super) const BOLT_PAGE_BYTES: usize = 4096;
+/// Number of leading bytes that [`may_hold_snapshot`] needs.
+pub(super) const HEAD_BYTES: usize = 2 * BOLT_PAGE_BYTES;
+
+const ZIP_MAGIC: &[u8] = b"PK\x03\x04";
+/// The header of the first file in a zip archive, without its name.
+const ZIP_HEADER_BYTES: usize = 30;
+const ZIP: &str = "a zip archive";
 
 /// Maximum number of cluster members listed when describing an etcd snapshot.
 const CLUSTER_MEMBERS_MAX: usize = 9;
@@ -70,6 +80,28 @@ pub(super) fn describes_members(name: &str) -> bool {
 /// Whether a file begins like a BoltDB file.
 pub(super) fn is_bolt(head: &[u8]) -> bool {
     head.get(16..20) == Some(&BOLT_MAGIC)
+}
+
+/// Whether a file begins like a zip archive.
+pub fn is_zip(head: &[u8]) -> bool {
+    head.starts_with(ZIP_MAGIC) && head.len() >= ZIP_HEADER_BYTES
+}
+
+/// Whether a file begins like a snapshot that a server saves, or like a container.
+pub(super) fn may_hold_snapshot(head: &[u8]) -> bool {
+    let is_database = is_bolt(head) || head.get(BOLT_PAGE_BYTES..).is_some_and(is_bolt);
+    let is_compressed = Packing::of(head).is_some_and(|packing| !packing.is_encrypted());
+    let is_tar = head.get(257..262) == Some(b"ustar");
+    is_database || is_compressed || is_tar || is_zip(head)
+}
+
+/// Whether a member lies where a server keeps its log. A single name, such as `log`, is too common
+/// to tell.
+pub(super) fn is_in_place_of_log(member: &str) -> bool {
+    let is_at = |place: &str| {
+        place.contains('/') && Path::new(member).ancestors().take(2).any(|it| it.ends_with(place))
+    };
+    all().any(|server| server.homes.iter().any(|home| is_at(home.path)))
 }
 
 /// Whether a member holds a snapshot's state machine data.
@@ -128,6 +160,12 @@ impl Foreign {
         }
     }
 
+    /// Whether the file is a zip archive.
+    #[doc(hidden)]
+    pub fn is_zip(&self) -> bool {
+        *self == Foreign::Other { what: ZIP, is_compressed: false }
+    }
+
     /// How the file is encrypted, if it is.
     pub fn encryption(&self) -> Option<Packing> {
         let Foreign::Other { what, is_compressed: false } = self else { return None };
@@ -136,11 +174,8 @@ impl Foreign {
 
     /// Describes a file that is not a tar archive, by its first bytes.
     pub(super) fn by_first_bytes(head: &[u8], is_compressed: bool) -> Foreign {
-        let known: [(&[u8], &str); 3] = [
-            (b"PK\x03\x04", "a zip archive"),
-            (b"7z\xbc\xaf\x27\x1c", "a 7z archive"),
-            (b"redb", "a redb file"),
-        ];
+        let known: [(&[u8], &str); 3] =
+            [(ZIP_MAGIC, ZIP), (b"7z\xbc\xaf\x27\x1c", "a 7z archive"), (b"redb", "a redb file")];
         let found = known.into_iter().find(|(magic, _)| head.starts_with(magic));
         let found = found.map(|(_, what)| what).or(Packing::of(head).map(Packing::words));
         let what = match found {

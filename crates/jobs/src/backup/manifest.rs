@@ -108,12 +108,15 @@ pub struct LayoutNote {
     pub node: Option<String>,
 }
 
-/// A link or special file that was not packed.
+/// The [`NotPacked::kind`] of a name that an archive cannot hold.
+pub(super) const RENAMED: &str = "renamed";
+
+/// A path of the source that the archive lacks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct NotPacked {
     /// The path below the source, escaped if it is not UTF-8.
     pub path: String,
-    /// `link`, or `other` for a socket, pipe or device.
+    /// `link`; `other` for a socket, pipe or device; `renamed` if it is packed under another name.
     pub kind: String,
 }
 

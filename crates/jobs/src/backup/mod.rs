@@ -1,6 +1,6 @@
 //! Backs up a store or a whole data directory, restores it, and verifies archives.
 //!
-//! [`backup`] writes a `.tar.gz` or `.tar.zst`. Its first member, `MANIFEST.json`, lists every file with its
+//! [`backup`] writes a `.tar.gz`, `.tar.zst` or `.tar`. Its first member, `MANIFEST.json`, lists every file with its
 //! digests; see [`manifest`]. [`restore()`] verifies the whole archive before it writes the first
 //! byte. [`verify`] verifies an archive without unpacking it. All three work on streams and need a
 //! few MiB of memory, plus a small record per file.
@@ -28,20 +28,24 @@ mod codec;
 mod content;
 mod digests;
 mod etcd;
+mod extract;
 mod file_list;
 mod foreign;
 #[doc(hidden)]
 pub mod manifest;
 mod mounted;
+mod names;
 mod pack;
 mod progress;
 mod read;
 mod restore;
 mod selection;
 mod source;
+mod spool;
 mod state;
 mod unpacked_backup;
 mod verdict;
+mod wrapped;
 
 use std::io::{self, Read, Write};
 use std::ops::ControlFlow;
@@ -60,11 +64,12 @@ pub use as_directory::{UNPACKED_BYTES_MAX, unpacked, unpacked_observed};
 #[doc(hidden)]
 pub use check::{begins_as_backup, verify, verify_stream};
 #[doc(hidden)]
-pub use foreign::Foreign;
+pub use foreign::{Foreign, is_zip};
 #[doc(hidden)]
 pub use manifest::{
     GroupNote, HardStateNote, Manifest, Origin, Verdict, VerdictFinding, VerdictPlace, VoteNote,
 };
+pub(crate) use mounted::mount_innermost;
 #[doc(hidden)]
 pub use mounted::{Mounted, mount};
 pub use pack::Request;
@@ -72,9 +77,11 @@ pub use restore::restore;
 #[doc(hidden)]
 pub use selection::Exclusion;
 pub use selection::Selection;
+pub(crate) use spool::{Spooled, spool};
 #[doc(hidden)]
 pub use unpacked_backup::check_unpacked;
 pub(crate) use verdict::verdict_on;
+pub(crate) use wrapped::Innermost;
 
 #[doc(hidden)]
 pub use crate::compat::backup::*;
@@ -105,7 +112,8 @@ impl Default for Compression {
 /// Where an archive goes.
 pub enum Destination<'w> {
     /// A file that does not exist yet. It is written under a temporary name, read back, compared
-    /// and renamed. It is compressed with zstd if its name ends with `.zst`, and otherwise with gzip.
+    /// and renamed. A name that ends with `.zst` selects zstd, one with `.tar` no compression, and
+    /// any other gzip.
     File(PathBuf),
     /// A stream (`-`). It cannot be read back, so its receiver should compare the digest. A closed
     /// pipe is an error, because the receiver did not get the whole backup.

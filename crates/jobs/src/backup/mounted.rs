@@ -7,10 +7,10 @@ use crate::archive::{BLOCK_BYTES, Piece};
 use crate::backup::check::file_input;
 use crate::backup::manifest::{DATA_NAME, Origin};
 use crate::backup::progress::Progress;
-use crate::backup::read::{becomes_hole, read_through, visit_files};
-use crate::backup::{Error, Foreign, io_error, unpacked_observed};
+use crate::backup::read::{becomes_hole, visit_files};
+use crate::backup::{Error, Foreign, Innermost, io_error, unpacked_observed};
 use crate::event::{Observer, Phase};
-use crate::store::Level;
+use crate::store::{Level, StoreError};
 use crate::vfs::view::{Shown, View, made_up};
 use crate::vfs::{FileKind, Fs, VfsFile};
 
@@ -38,20 +38,37 @@ pub fn mount(
     scratch: &Path,
     observer: &mut dyn Observer,
 ) -> Result<Mounted, Error> {
+    let innermost = Innermost::of(fs, path, (Level::Full, scratch), observer)?;
+    // The usual error would lead to a server's command, which does not take the container.
+    if let Some(snapshot) = innermost.snapshot().filter(|_| innermost.path != path) {
+        let what = format!("it holds no log, but {}", snapshot.words());
+        let way_out = "verify it as it is, or unpack it for its server to restore".to_owned();
+        return Err(StoreError::Unsupported { path: path.to_owned(), what, way_out }.into());
+    }
+    mount_innermost(innermost, scratch, observer)
+}
+
+fn of_directory(fs: Arc<dyn Fs>, path: &Path) -> Mounted {
+    // The name of the directory may say which node it is.
+    let top = fs.list(path).ok().and_then(|names| <[PathBuf; 1]>::try_from(names).ok());
+    Mounted { path: top.map_or(path.to_owned(), |[top]| top), fs, origin: None, made_unix_s: None }
+}
+
+/// As [`mount`], for an archive that was read at [`Level::Full`].
+pub(crate) fn mount_innermost(
+    Innermost { fs, path, is_unpacked_node, read }: Innermost,
+    scratch: &Path,
+    observer: &mut dyn Observer,
+) -> Result<Mounted, Error> {
+    if is_unpacked_node {
+        return Ok(of_directory(fs, &path));
+    }
+    let (fs, path) = (&fs, path.as_path());
     let input = || file_input(fs.as_ref(), path);
-    let read = read_through(input()?, Level::Full, Progress::new(observer, Phase::Verifying))?;
     let manifest = match (read.manifest, read.foreign) {
         (Some(manifest), _) if read.findings.errors() == 0 => manifest,
         (_, Some(Foreign::Tree { .. })) if read.findings.errors() == 0 => {
-            let fs = unpacked_observed(fs, path, observer)?;
-            // The name of the directory may say which node it is.
-            let top = fs.list(path).ok().and_then(|names| <[PathBuf; 1]>::try_from(names).ok());
-            return Ok(Mounted {
-                path: top.map_or(path.to_owned(), |[top]| top),
-                fs,
-                origin: None,
-                made_unix_s: None,
-            });
+            return Ok(of_directory(unpacked_observed(fs, path, observer)?, path));
         }
         (_, Some(foreign)) => return Err(Error::Foreign { path: path.to_owned(), foreign }),
         _ => return Err(Error::Damaged { path: path.to_owned(), findings: read.findings }),

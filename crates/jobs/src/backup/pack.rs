@@ -16,10 +16,10 @@ use crate::archive::{
 use crate::backup::codec::{Line, MemberOrder};
 use crate::backup::content::Part;
 use crate::backup::digests::{Extents, digest_beside, read_file};
-use crate::backup::file_list::ListedFile;
+use crate::backup::file_list::{FileList, ListedFile};
 use crate::backup::manifest::{
     Additions, DirectoryLine, END_NAME, FileLine, LayoutNote, MANIFEST_BYTES_MAX, MANIFEST_NAME,
-    MANIFEST_VERSION, Manifest, NotPacked, Origin, PLAIN_VERSION, Tool,
+    MANIFEST_VERSION, Manifest, NotPacked, Origin, PLAIN_VERSION, RENAMED, Tool,
 };
 use crate::backup::progress::Progress;
 use crate::backup::read::{Input, read_through};
@@ -141,12 +141,11 @@ fn pack(
 ) -> Result<Packed, Error> {
     let dest = target.as_ref().map(Target::path);
     let ending = dest.and_then(Path::extension).unwrap_or_default().to_ascii_lowercase();
-    let method = if ["zst", "tzst", "zstd"].iter().any(|known| ending == *known) {
-        Method::Zstd
-    } else {
-        Method::Gzip
+    let method = match ending.to_str() {
+        Some("zst" | "tzst" | "zstd") => Method::Zstd(options.compression.level()),
+        Some("tar") => Method::Plain,
+        _ => Method::Gzip(options.compression.level()),
     };
-    let method = method(options.compression.level());
     let mut job = Job { fs: fs.as_ref(), source, method, observer };
     let (mut manifest, extents) = job.read_files(path, options.created_unix_s, examiner)?;
     let absolute = std::path::absolute(path).map_err(io_error("resolve", path))?;
@@ -338,7 +337,7 @@ impl Job<'_> {
             }),
             groups: self.source.groups()?,
             verdict,
-            not_packed: list.others.iter().map(|other| not_packed(root, other)).collect(),
+            not_packed: not_packed(root, list),
             directories: list.directories.iter().map(directory_line).collect(),
             files,
         };
@@ -470,7 +469,7 @@ impl Job<'_> {
         let progress = Progress::new(self.observer, Phase::ReadingBack);
         let mut read = read_through(input, Level::Full, progress)?;
         if read.manifest.as_ref().is_some_and(|found| !found.not_packed.is_empty()) {
-            // The links that were left out are no difference.
+            // Links that were left out and files that were renamed are no difference.
             let mut others = Findings::default();
             others.extend(
                 read.findings.iter().filter(|it| it.code != Code::STRAY_FILES.into()).cloned(),
@@ -522,10 +521,19 @@ fn matches_digest(line: &FileLine, digest: Digest) -> bool {
         && digest.sha256.is_none_or(|sha| line.sha256 == sha.to_string())
 }
 
-fn not_packed(root: &Path, (path, kind): &(PathBuf, FileKind)) -> NotPacked {
-    let path = path.strip_prefix(root).unwrap_or(path);
-    let kind = if *kind == FileKind::Link { "link" } else { "other" };
-    NotPacked { path: path.display().to_string(), kind: kind.to_owned() }
+fn not_packed(root: &Path, list: &FileList) -> Vec<NotPacked> {
+    let line = |path: &Path, kind: &str| {
+        let below = path.strip_prefix(root).ok().filter(|_| path != root);
+        let below = below.or(path.file_name().map(Path::new)).unwrap_or(path);
+        let escaped = || below.as_os_str().as_encoded_bytes().escape_ascii().to_string();
+        NotPacked {
+            path: below.to_str().map_or_else(escaped, str::to_owned),
+            kind: kind.to_owned(),
+        }
+    };
+    let word = |kind| if kind == FileKind::Link { "link" } else { "other" };
+    let others = list.others.iter().map(|(path, kind)| line(path, word(*kind)));
+    others.chain(list.renamed().map(|file| line(&file.path, RENAMED))).collect()
 }
 
 fn rfc3339(unix_s: u64) -> String {

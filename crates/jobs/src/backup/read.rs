@@ -16,11 +16,12 @@ use crate::archive::{
 use crate::backup::codec::{self, Refusal};
 use crate::backup::content::SPARSE_HOLE_BYTES_MIN;
 use crate::backup::foreign::{
-    BOLT_HEAD_BYTES, Foreign, describes_members, is_bolt, is_snapshot_state_file,
+    BOLT_HEAD_BYTES, Foreign, HEAD_BYTES, describes_members, is_bolt, is_in_place_of_log,
+    is_snapshot_state_file, may_hold_snapshot,
 };
 use crate::backup::manifest::{
     Additions, DATA_NAME, END_NAME, FileLine, MANIFEST_BYTES_MAX, MANIFEST_NAME, MANIFEST_VERSION,
-    Manifest, NAMES_MAX, Origin,
+    Manifest, NAMES_MAX, Origin, RENAMED,
 };
 use crate::backup::progress::Progress;
 use crate::backup::{Error, etcd, findings_of};
@@ -30,7 +31,7 @@ use crate::store::Level;
 use crate::store::etcd_wal::EtcdctlBackup as EtcdDatabase;
 
 /// The highest compression ratio that zstd can achieve. That of gzip is lower.
-const INFLATION_MAX: u64 = 32_768;
+pub(super) const INFLATION_MAX: u64 = 32_768;
 
 /// Maximum total size of the holes (the unstored ranges of sparse files) that are hashed as zeros.
 /// The limit is needed because a tiny archive can claim holes of any size.
@@ -77,6 +78,8 @@ pub(super) struct ReadResult {
     pub zero_bytes: u64,
     /// Total size of the holes in all files.
     pub holes_bytes: u64,
+    /// Whether a file in it may be a snapshot, and its names are not those of a data directory.
+    pub may_wrap: bool,
 }
 
 /// An archive to read.
@@ -107,6 +110,8 @@ pub(super) struct MemberSummary {
     pub text: Option<Vec<u8>>,
     /// Whether another member has the same name.
     is_duplicate: bool,
+    /// Whether it begins like a snapshot or a container.
+    may_hold_snapshot: bool,
 }
 
 /// Reads the archive in `input` to its end, or until damage makes the rest unreadable.
@@ -358,6 +363,7 @@ impl ArchiveReader<'_, '_> {
         let mut digests = ContentDigester::new(digester, whole, stored);
         let mut crc64 =
             (manifest.is_none() && is_snapshot_state_file(&member.name)).then(Crc64::new);
+        let mut head: Vec<u8> = Vec::new();
         loop {
             let count = match content.next(&mut self.buffer)? {
                 Piece::End => break,
@@ -379,6 +385,7 @@ impl ArchiveReader<'_, '_> {
             };
             let bytes = self.buffer.get(..count).unwrap_or_default();
             digests.update(bytes);
+            head.extend_from_slice(bytes.get(..HEAD_BYTES - head.len()).unwrap_or(bytes));
             if becomes_hole(bytes) {
                 self.zero_bytes = self.zero_bytes.saturating_add(count as u64);
             }
@@ -392,6 +399,7 @@ impl ArchiveReader<'_, '_> {
             self.progress.advance(count as u64)?;
         }
         (summary.content_digest, summary.stored_digest) = digests.finish();
+        summary.may_hold_snapshot = may_hold_snapshot(&head);
         summary.crc64 = crc64.map(|crc64| crc64.value());
         Ok(())
     }
@@ -448,6 +456,8 @@ impl ArchiveReader<'_, '_> {
                 None => {
                     let (foreign, findings) = Foreign::of(path, &members);
                     (result.foreign, result.findings) = (Some(foreign), findings);
+                    result.may_wrap = members.values().any(|member| member.may_hold_snapshot)
+                        && !members.keys().any(|name| is_in_place_of_log(name));
                     let files = members.values().filter(|member| member.kind == MemberKind::File);
                     for file in files {
                         result.files += 1;
@@ -473,6 +483,7 @@ impl ArchiveReader<'_, '_> {
                 }
                 result.compare(path, &valid, &members, fault);
                 result.findings.extend(links_fault(path, &valid.manifest));
+                result.findings.extend(renamed_fault(path, &valid.manifest));
                 (result.manifest, result.origin) = (Some(valid.manifest), valid.origin);
             }
         }
@@ -495,6 +506,7 @@ impl MemberSummary {
             crc64: None,
             text: None,
             is_duplicate: false,
+            may_hold_snapshot: false,
         }
     }
 
@@ -558,6 +570,19 @@ fn links_fault(path: &Path, manifest: &Manifest) -> Option<Fault> {
         }
     };
     Some(Fault::new(Code::STRAY_FILES, FaultKind::Note { found }).at(member_place(path, first, 0)))
+}
+
+/// The warning for files that are not restored under their own names.
+fn renamed_fault(path: &Path, manifest: &Manifest) -> Option<Fault> {
+    let mut renamed = manifest.not_packed.iter().filter(|one| one.kind == RENAMED);
+    let first = &renamed.next()?.path;
+    let which = match renamed.count() {
+        0 => format!("{first:?} is"),
+        more => format!("{first:?} and {more} more are each"),
+    };
+    let found =
+        format!("{which} in the archive under another name, which ends with ~ and a digest");
+    Some(Fault::new(Code::STRAY_FILES, FaultKind::Note { found }).at(member_place(path, "", 0)))
 }
 
 fn add_zeros(crc64: &mut Crc64, mut len_bytes: u64) {

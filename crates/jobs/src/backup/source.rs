@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::backup::file_list::FileList;
+use crate::backup::file_list::{FileList, ListedFile};
 use crate::backup::manifest::{GroupNote, Verdict};
 use crate::backup::state::left_out_fault;
 use crate::backup::{Error, Examiner, io_error};
@@ -138,6 +138,7 @@ pub(super) fn lock(
     for (path, kind) in &list.others {
         findings.push(not_packed(path, *kind));
     }
+    findings.extend(list.renamed().map(renamed));
     let opened = stores.first().and_then(|store| store.as_ref().ok()).filter(|_| !options.alone);
     let mut left_out = opened.and_then(|opened| left_out_fault(fs.as_ref(), &root, opened));
     if let Some(finding) = &mut left_out {
@@ -374,6 +375,12 @@ fn refuse_running_server(fs: &dyn Fs, list: &FileList) -> Result<(), Error> {
         }
     }
     Ok(())
+}
+
+fn renamed(file: &ListedFile) -> Finding {
+    let found = format!("an archive cannot hold this name, so it is packed as {}", file.name);
+    let place = Place { file: file.path.as_path().into(), offset_bytes: 0, len_bytes: 0 };
+    Finding::note(Rule::STRAY_FILES, found).at(place)
 }
 
 /// The finding about a link or special file that is not packed.

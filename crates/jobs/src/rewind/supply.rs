@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::backup::{self, Foreign};
+use crate::backup::{self, Foreign, Innermost};
 use crate::event::Observer;
 use crate::model::{
     Entry, EntryKind, Finding, GroupId, HeadRun, LogIndex, LogState, Server, SnapshotNote, Term,
@@ -126,18 +126,17 @@ impl Supply {
             states,
         };
         match recognise(fs, &path, &request.open) {
-            Ok(Found::Archive(_)) => match backup::mount(fs, &path, &request.scratch, observer) {
-                Ok(mounted) => {
-                    (supply.fs, path, supply.is_backup) = (mounted.fs, mounted.path, true)
+            Ok(Found::Archive(_)) => {
+                let unread = |error| Error::Archive(path.clone(), Box::new(error));
+                let scratch = request.scratch.as_path();
+                let file =
+                    Innermost::of(fs, &path, (Level::Full, scratch), observer).map_err(unread)?;
+                if file.snapshot().is_some() {
+                    return supply.with_saved_file(file, observer);
                 }
-                Err(backup::Error::Foreign {
-                    foreign: Foreign::Snapshot { .. } | Foreign::Etcd(_),
-                    ..
-                }) => {
-                    return supply.with_saved_file(observer);
-                }
-                Err(error) => return Err(Error::Archive(path, Box::new(error))),
-            },
+                let mounted = backup::mount_innermost(file, scratch, observer).map_err(unread)?;
+                (supply.fs, path, supply.is_backup) = (mounted.fs, mounted.path, true);
+            }
             Ok(_) => {}
             Err(error) => {
                 let copy = Snapshots::of_state_file(fs, &path)?.ok_or_else(|| unopened(error))?;
@@ -152,10 +151,15 @@ impl Supply {
         supply.with_log(opened.map_err(unopened)?, observer)
     }
 
-    fn with_saved_file(mut self, observer: &mut dyn Observer) -> Result<Supply, Error> {
-        let path = self.name.clone();
+    fn with_saved_file(
+        mut self,
+        file: Innermost,
+        observer: &mut dyn Observer,
+    ) -> Result<Supply, Error> {
+        let path = file.path.clone();
+        self.fs = Arc::clone(&file.fs);
         let unread = |error| Error::Archive(path.clone(), Box::new(error));
-        let checked = backup::verify(&self.fs, &path, Level::Full, observer).map_err(unread)?;
+        let checked = file.verify(Level::Full, observer).map_err(unread)?;
         if checked.findings.errors() > 0 {
             return Err(unread(backup::Error::Damaged {
                 path: path.clone(),

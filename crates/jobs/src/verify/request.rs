@@ -4,7 +4,7 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::backup::{self, Checked, Foreign};
+use crate::backup::{self, Checked, Foreign, Innermost, Spooled};
 use crate::event::{Event, Observer};
 use crate::model::GroupId;
 use crate::node::{Log, lock_note, watching};
@@ -34,17 +34,27 @@ pub struct Request {
     pub live: Option<live::Options>,
     /// Whether to measure [`Report::sizes`] too.
     pub with_sizes: bool,
+    /// The directory into which a compressed or zipped snapshot is unpacked, as a file without a name.
+    pub scratch: PathBuf,
 }
 
 impl Default for Request {
     fn default() -> Request {
         let (group, before_start, open, live, with_sizes) = Default::default();
-        Request { level: Level::Full, group, before_start, open, live, with_sizes }
+        Request {
+            level: Level::Full,
+            group,
+            before_start,
+            open,
+            live,
+            with_sizes,
+            scratch: std::env::temp_dir(),
+        }
     }
 }
 
 impl Request {
-    /// Checks the store, data directory or archive at `path`. Nothing is written, and no lock is held
+    /// Checks the store, data directory or archive at `path`. Nothing is changed, and no lock is held
     /// afterwards.
     pub fn run(
         &self,
@@ -92,10 +102,26 @@ impl Request {
         report
     }
 
-    fn archive(
+    /// As [`Request::run_on_stream`], but what one pass cannot check is first copied into
+    /// [`Request::scratch`], and then checked as a file is.
+    pub fn run_on_pipe(
         &self,
-        check: impl FnOnce() -> Result<Checked, backup::Error>,
-    ) -> Result<Checked, Problem> {
+        fs: &Arc<dyn Fs>,
+        clock: &dyn Clock,
+        stream: Box<dyn Read + Send>,
+        observer: &mut dyn Observer,
+    ) -> Report {
+        let path = Path::new("-");
+        let report = Report { found: Some(Found::Archive(Vec::new())), ..Report::default() };
+        match self.archive(|| backup::spool(fs, stream, (path, &self.scratch), observer)) {
+            Ok(Spooled::Stream(stream)) => self.run_on_stream(stream, observer),
+            Ok(Spooled::File(fs)) => Check { request: self, fs: &fs, clock, path, observer }
+                .report(report, Check::archive),
+            Err(problem) => Report { problem: Some(problem), ..report },
+        }
+    }
+
+    fn archive<T>(&self, check: impl FnOnce() -> Result<T, backup::Error>) -> Result<T, Problem> {
         match self.group {
             Some(_) => Err(Problem::GroupOfArchive),
             None => Ok(check()?),
@@ -200,12 +226,26 @@ impl Check<'_> {
 
     fn archive(&mut self, report: &mut Report) -> Result<(), Problem> {
         let Check { request, fs, clock, path, .. } = *self;
-        let archive = request.archive(|| backup::verify(fs, path, request.level, self.observer))?;
+        let how = (request.level, request.scratch.as_path());
+        let innermost = request.archive(|| Innermost::of(fs, path, how, self.observer))?;
+        let inner_path = innermost.path.clone();
+        let mut node = innermost.is_unpacked_node.then(|| Arc::clone(&innermost.fs));
+        let mut archive = innermost.verify(request.level, self.observer)?;
+        archive.archive_bytes = fs.metadata(path).map_or(archive.archive_bytes, |it| it.size_bytes);
+        if inner_path != path {
+            archive.sha256 = None;
+            if let Some(Found::Archive(evidence)) = &mut report.found {
+                evidence.push(format!("read as {}", inner_path.display()));
+            }
+        }
         let (findings, is_directory) = (archive.all_findings(), is_directory(&archive));
         report.archive = Some(archive);
-        if is_directory {
-            let fs =
-                &backup::unpacked_observed(fs, path, self.observer).map_err(Problem::Unpacking)?;
+        if is_directory && node.is_none() {
+            let unpacked = backup::unpacked_observed(fs, path, self.observer);
+            node = Some(unpacked.map_err(Problem::Unpacking)?);
+        }
+        if let Some(fs) = &node {
+            let path = inner_path.as_path();
             let begun = Report { archive: report.archive.take(), ..Report::default() };
             let inside = Check { request, fs, clock, path, observer: self.observer }
                 .report(begun, Check::only_store);

@@ -54,9 +54,11 @@ pub(crate) fn plain_content(head: &[u8]) -> Content {
     if head.iter().all(|byte| *byte == 0) {
         return Content::Unknown(format!("zeros (the first {} bytes)", head.len()));
     }
-    let packed: [(&[u8], &str); 2] = [(b"PK\x03\x04", "zip"), (b"7z\xbc\xaf\x27\x1c", "7z")];
-    if let Some((_, program)) = packed.into_iter().find(|(magic, _)| head.starts_with(magic)) {
-        return Content::Other(format!("{program} data: unpack it first"));
+    if head.starts_with(b"PK\x03\x04") {
+        return Content::Archive("a zip archive".to_owned());
+    }
+    if head.starts_with(b"7z\xbc\xaf\x27\x1c") {
+        return Content::Other("7z data: unpack it first".to_owned());
     }
     if is_text(head) {
         return Content::Other("text".to_owned());
