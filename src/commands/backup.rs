@@ -12,12 +12,12 @@ use crate::backup::{
 use crate::model::Findings;
 use crate::store::open::recognise;
 use crate::store::{Found, OpenOptions, Recognised, StoreError};
-use crate::ui::destination::refuse_false_promise;
+use crate::ui::destination::{dated_name_in, refuse_false_promise};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{TargetArgs, *};
 use crate::ui::opening::{is_stream, source_at, source_of};
-use crate::ui::quote::quoted_path;
+use crate::ui::quote::{new_path, quoted_path};
 use crate::ui::remedy;
 use crate::ui::report::output::{Watched, tell};
 use crate::ui::report::{Exit, Sources, archive};
@@ -26,11 +26,21 @@ use crate::vfs::os::host_name;
 use crate::vfs::{Clock, parent_of};
 
 #[derive(Debug, Args)]
+#[command(override_usage = "raftlog backup [OPTIONS] <PATH> <DEST>")]
 pub struct Backup {
     /// Store or data directory
-    pub path: PathBuf,
-    /// New archive to write (NAME.tar.gz or NAME.tar.zst), or - for standard output
-    pub dest: PathBuf,
+    #[arg(required_unless_present = "data_dir")]
+    path: Option<PathBuf>,
+    /// New archive (NAME.tar.gz, .tar.zst or .tar), a directory for it, or - for standard output
+    ///
+    /// In a directory, the archive is named after its source and the time in UTC.
+    dest: Option<PathBuf>,
+    /// The same as PATH
+    #[arg(long, hide = true, value_name = "PATH")]
+    data_dir: Option<PathBuf>,
+    /// The same as DEST
+    #[arg(long, hide = true, value_name = "DEST")]
+    out: Option<PathBuf>,
     /// Compression, from 0 (fast) to 9 (small)
     #[arg(long, value_name = "0..9", default_value_t = 6)]
     #[arg(value_parser = value_parser!(u8).range(0..=9))]
@@ -54,7 +64,36 @@ pub struct Backup {
     pub store: StoreArgs,
 }
 
-pub fn run(session: &Session, arguments: &Backup) -> Result<Exit> {
+impl Backup {
+    /// The source and the target. Servers call the first `--data-dir`, and `repair` the second `--out`.
+    pub fn paths(&self) -> Result<(&PathBuf, &PathBuf)> {
+        let given = [&self.data_dir, &self.path, &self.dest, &self.out];
+        let given: Vec<&PathBuf> = given.into_iter().flatten().collect();
+        let message = match given[..] {
+            [path, dest] => return Ok((path, dest)),
+            [_] => "backup needs a name for the archive, or a directory for it",
+            _ => "backup takes one source and one archive",
+        };
+        let path = given.first().map_or("PATH".to_owned(), |path| quoted_path(path));
+        let archive = new_path(Path::new("backup"), ".tar.gz");
+        let live = if self.live.live { " --live" } else { "" };
+        Err(Failure::new(Kind::Usage, message)
+            .command(format!("raftlog backup {path} {archive}{live}")))
+    }
+}
+
+/// The arguments, with the name of the archive settled.
+struct Resolved<'r> {
+    path: PathBuf,
+    dest: PathBuf,
+    flags: &'r Backup,
+}
+
+pub fn run(session: &Session, flags: &Backup) -> Result<Exit> {
+    let (path, dest) = flags.paths()?;
+    let dated = dated_name_in(session.fs.as_ref(), path, dest, session.clock.wall());
+    let dest = dated.unwrap_or_else(|| dest.clone());
+    let arguments = &Resolved { path: path.clone(), dest, flags };
     if is_stream(&arguments.dest) && session.flags.output.is_json() {
         let message = "the archive goes to standard output, so JSON cannot go there too";
         let hint = "leave out --json; the SHA-256 is printed on standard error";
@@ -63,7 +102,7 @@ pub fn run(session: &Session, arguments: &Backup) -> Result<Exit> {
     session.run("backup", |answer| {
         answer.sources = Sources::One(source_at(&arguments.path));
         refuse_false_promise(session.fs.as_ref(), &arguments.path, &arguments.dest)?;
-        let (result, description, findings) = match arguments.target_args.dry_run {
+        let (result, description, findings) = match arguments.flags.target_args.dry_run {
             true => plan_backup(session, arguments, answer)?,
             false => make_backup(session, arguments, answer)?,
         };
@@ -83,7 +122,7 @@ pub fn run(session: &Session, arguments: &Backup) -> Result<Exit> {
     })
 }
 
-fn backup_options(session: &Session, arguments: &Backup) -> Result<BackupOptions> {
+fn backup_options(session: &Session, arguments: &Resolved<'_>) -> Result<BackupOptions> {
     let created_unix_s = match std::env::var("SOURCE_DATE_EPOCH") {
         Err(_) => session.clock.wall().as_secs(),
         Ok(text) => text.parse().map_err(|_| {
@@ -93,22 +132,22 @@ fn backup_options(session: &Session, arguments: &Backup) -> Result<BackupOptions
         })?,
     };
     Ok(BackupOptions {
-        open: OpenOptions { alone: arguments.alone, ..session.open_options() },
-        compression: Compression::new(arguments.compression).unwrap_or_default(),
+        open: OpenOptions { alone: arguments.flags.alone, ..session.open_options() },
+        compression: Compression::new(arguments.flags.compression).unwrap_or_default(),
         created_unix_s,
-        replace_partial: arguments.target_args.yes,
+        replace_partial: arguments.flags.target_args.yes,
     })
 }
 
-fn request(session: &Session, arguments: &Backup) -> Result<Request> {
+fn request(session: &Session, arguments: &Resolved<'_>) -> Result<Request> {
     let mut request = Request::new(backup_options(session, arguments)?);
     (request.selection, request.wording) = (selection(session, arguments), remedy::wording);
     Ok(request)
 }
 
-fn selection(session: &Session, arguments: &Backup) -> Selection {
+fn selection(session: &Session, arguments: &Resolved<'_>) -> Selection {
     let mut selection = Selection::default();
-    selection.exclude.clone_from(&arguments.exclude);
+    selection.exclude.clone_from(&arguments.flags.exclude);
     // A container may be able to write only beside the archive.
     let scratch = session.scratch_dir();
     let is_usable = session.fs.check_writable(&scratch).is_ok() || is_stream(&arguments.dest);
@@ -121,7 +160,7 @@ fn selection(session: &Session, arguments: &Backup) -> Selection {
     selection
 }
 
-fn failure_of_selected(session: &Session, stop: Stop, arguments: &Backup) -> Box<Failure> {
+fn failure_of_selected(session: &Session, stop: Stop, arguments: &Resolved<'_>) -> Box<Failure> {
     let context = &session.context(&arguments.path);
     match stop {
         Stop::Source(error) => errors::for_store(error, context),
@@ -137,7 +176,7 @@ type Packed = (BackupResult, Recognised, Findings);
 
 fn make_backup(
     session: &Session,
-    arguments: &Backup,
+    arguments: &Resolved<'_>,
     answer: &mut Answer<BackupResult>,
 ) -> Result<Packed> {
     let (path, dest) = (&arguments.path, &arguments.dest);
@@ -165,7 +204,7 @@ fn make_backup(
             request.run(&session.fs, &session.clock, path, destination, &mut session.watch())
         })
     };
-    let mut done = pack(arguments.target_args.yes);
+    let mut done = pack(arguments.flags.target_args.yes);
     if let Err(Stop::Backup(backup::Error::Store(error))) = &done
         && session.may_replace(error, dest)
     {
@@ -183,7 +222,7 @@ fn make_backup(
 
 fn plan_backup(
     session: &Session,
-    arguments: &Backup,
+    arguments: &Resolved<'_>,
     answer: &mut Answer<BackupResult>,
 ) -> Result<Packed> {
     let (path, dest) = (&arguments.path, &arguments.dest);

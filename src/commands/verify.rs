@@ -11,7 +11,7 @@ use crate::backup::{self, Foreign};
 use crate::commands::compact;
 use crate::model::remedy::{Advice, Remedy};
 use crate::model::{Findings, GroupId, Rule};
-use crate::store::{Found, Level, OpenOptions, StoreError};
+use crate::store::{Found, Level, StoreError};
 use crate::ui::errors;
 use crate::ui::failure::{Context, Failure, Kind, Result};
 use crate::ui::flags::*;
@@ -89,7 +89,9 @@ pub fn run(session: &Session, arguments: &Verify) -> Result<Exit> {
             let began = session.elapsed_ms();
             let judged = match check(session, arguments, path) {
                 Ok(Report { is_unused: true, .. }) => continue,
-                Ok(Report { problem: Some(problem @ Problem::UnfinishedRestore(_)), .. }) => {
+                Ok(Report { problem: Some(problem @ Problem::UnfinishedRestore(_)), .. })
+                    if arguments.paths.len() == 1 =>
+                {
                     return Err(failure_of(problem, None, &session.context(path)));
                 }
                 Ok(report) => Judged::of(session, arguments, path, report, None),
@@ -114,6 +116,8 @@ fn check(session: &Session, arguments: &Verify, path: &Path) -> Result<Report> {
     request.group = arguments.group.chosen();
     request.before_start = arguments.before_start;
     request.live = session.live_options();
+    request.scratch = session.scratch_dir();
+    request.open = session.reading_options(arguments.reading);
     request.with_sizes = session.flags.output.is_prometheus();
     if is_stream(path) && stdin().is_terminal() && request.group.is_none() {
         let failure = Failure::new(Kind::Refused, "an archive cannot be read from a terminal");
@@ -125,10 +129,10 @@ fn check(session: &Session, arguments: &Verify, path: &Path) -> Result<Report> {
             Some(_) => Box::new(std::io::empty()),
             None => session.open_pipe(path)?,
         };
-        return Ok(request.run_on_stream(stream, &mut session.watch()));
+        return Ok(request.run_on_pipe(&session.fs, &session.clock, stream, &mut session.watch()));
     }
     let attempt = |lock_timeout| {
-        request.open = OpenOptions { lock_timeout, ..session.reading_options(arguments.reading) };
+        request.open.lock_timeout = lock_timeout;
         let report = request.run(&session.fs, &session.clock, path, &mut session.watch());
         match &report.problem {
             Some(Problem::Store(error)) if error.is_locked() => Err(Box::new(report)),
@@ -186,6 +190,7 @@ fn report(
             if !answer.text.is_empty() {
                 answer.text.push('\n');
             }
+            answer.has_results = true;
             next.extend(next_steps(&session.context(path), &judged));
             let next = finding_parts::after_precautions(&judged.findings, next);
             // Of several stores, only the worst gets its steps at the end.
@@ -238,7 +243,10 @@ fn report(
 
 /// The steps of the remedy that gets the server started.
 fn next_steps(context: &Context, judged: &Judged) -> Vec<Step> {
-    let advice = judged.start.as_ref().and_then(|start| start.advice.as_ref());
+    let advice = match &judged.start {
+        Some(start) => start.advice.as_ref(),
+        None => local_advice(judged),
+    };
     let is_new = |advice: &&Advice| match &advice.remedy {
         Remedy::Repair(_) | Remedy::Copy(_) | Remedy::RewriteTimes(..) => false,
         Remedy::MoveAway(..) | Remedy::WriteNodeId(..) | Remedy::RestoreFile(..) => true,
@@ -252,6 +260,14 @@ fn next_steps(context: &Context, judged: &Judged) -> Vec<Step> {
     let then = then.flat_map(|advice| finding_parts::remedy_in_full(advice, &context.redb_flags()));
     let first = next_step(context, judged).map(Step::run);
     first.into_iter().chain(steps.into_iter().flatten()).chain(then).collect()
+}
+
+/// For a store without a server: the first error that a procedure on its own files mends.
+fn local_advice(judged: &Judged) -> Option<&Advice> {
+    let is_local = |it: &&Advice| matches!(&it.remedy, Remedy::Procedure(it) if it.is_local);
+    let errors = judged.findings.iter().filter(|it| it.is_error());
+    let advice = errors.filter_map(|it| it.advice.as_ref()).find(is_local);
+    advice.filter(|_| judged.verdict.format.as_deref() != Some("archive"))
 }
 
 /// The command to suggest next. The command either salvages the log, fixes the most severe finding,
@@ -271,6 +287,9 @@ fn next_step(context: &Context, judged: &Judged) -> Option<String> {
         .filter(|_| verdict.format.as_deref() != Some("archive"));
     if salvage.is_some() || !is_store || judged.exit == Exit::Ok {
         return salvage;
+    }
+    if judged.start.is_none() && local_advice(judged).is_some() {
+        return None;
     }
     let worst = findings.iter().max_by_key(|fault| fault.severity)?;
     // A copy is no help while the log has errors that it would keep.
@@ -340,8 +359,12 @@ impl Judged {
         let (now, level) = (session.clock.wall().as_secs(), arguments.level.as_str().to_owned());
         let foreign = archive.as_ref().and_then(|archive| archive.foreign.as_ref());
         let is_in_store = matches!(problem, Some(Problem::Store(_)));
-        let failure =
-            unread.or(problem.map(|problem| failure_of(problem, foreign, &session.context(path))));
+        let failure = unread.or(problem.map(|problem| match problem {
+            Problem::Archive(backup::Error::Io(error)) if error.path == session.scratch_dir() => {
+                errors::for_scratch(error.to_string(), &session.context(path)).cause(error.source)
+            }
+            problem => failure_of(problem, foreign, &session.context(path)),
+        }));
         // The archive of a directory, if the store in it was looked at.
         let entered = foreign.filter(|_| !matches!(found, Some(Found::Archive(_))));
         let mut source = source_found(path, found.as_ref());

@@ -1,13 +1,14 @@
 //! Refuses names for a target that promise what raftlog does not do: encryption, another
-//! compression, or another machine.
+//! compression, or another machine. Also names a backup whose target is a directory.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::quote::quoted_path;
 use crate::ui::report::words;
 use crate::vfs::os::Pipe;
-use crate::vfs::{Fs, parent_of};
+use crate::vfs::{FileKind, Fs, parent_of};
 
 /// Endings, and the command that turns raftlog's output into such a file.
 const FILTERS: [(&[&str], &str); 12] = [
@@ -27,6 +28,30 @@ const FILTERS: [(&[&str], &str); 12] = [
 const ENCRYPTED: [&str; 6] = ["age", "gpg", "pgp", "asc", "enc", "aes"];
 /// Archives that are not tar.
 const OTHER_ARCHIVES: [&str; 3] = ["zip", "7z", "rar"];
+
+/// A free name for the backup of `source` at the time `now`, if `dest` is a directory.
+pub fn dated_name_in(fs: &dyn Fs, source: &Path, dest: &Path, now: Duration) -> Option<PathBuf> {
+    /// Leaves room for the rest in the 255 bytes of a name.
+    const CHARS_MAX: usize = 50;
+    let is_directory = dest.as_os_str().as_encoded_bytes().ends_with(b"/")
+        || fs.metadata(dest).is_ok_and(|it| it.kind == FileKind::Dir);
+    if !is_directory || dest.as_os_str() == "-" {
+        return None;
+    }
+    // `.` has no name of its own.
+    let resolved = fs.canonicalize(source).unwrap_or_default();
+    let name = source.file_name().or(resolved.file_name()).unwrap_or("backup".as_ref());
+    let plain = |c: char| if c.is_alphanumeric() || ".-".contains(c) { c } else { '_' };
+    let name = name.to_string_lossy();
+    let name: String = name.trim_start_matches('.').chars().map(plain).take(CHARS_MAX).collect();
+    let time = jiff::Timestamp::from_second(now.as_secs().try_into().ok()?).ok()?;
+    let time = time.to_string().replace(['-', ':'], "");
+    let numbered = |number| match number {
+        1 => dest.join(format!("{name}-{time}.tar.gz")),
+        _ => dest.join(format!("{name}-{time}_{number}.tar.gz")),
+    };
+    (1..u32::MAX).map(numbered).find(|path| fs.symlink_metadata(path).is_err())
+}
 
 pub fn refuse_false_promise(fs: &dyn Fs, source: &Path, dest: &Path) -> Result<()> {
     let (name, quoted) = (dest.to_string_lossy(), quoted_path(dest));
@@ -56,7 +81,8 @@ pub fn refuse_false_promise(fs: &dyn Fs, source: &Path, dest: &Path) -> Result<(
         return refused(why, format!("- | {upload}"));
     }
     let ending = dest.extension().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
-    let why = format!("raftlog does not write .{ending}, only tar with gzip or zstd, unencrypted");
+    let why =
+        format!("raftlog does not write .{ending}, only .tar, .tar.gz and .tar.zst, unencrypted");
     match FILTERS.iter().find(|(endings, _)| endings.contains(&&*ending)) {
         Some((_, filter)) => refused(&why, format!("- | {filter} > {quoted}")),
         None if OTHER_ARCHIVES.contains(&&*ending) => refused(&why, "NEW.tar.gz".to_owned()),

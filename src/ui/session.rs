@@ -59,6 +59,8 @@ pub struct Answer<R> {
     pub text: String,
     /// Whether the text is a plan. A plan is printed to standard output whatever the exit code is.
     pub is_plan: bool,
+    /// Whether the text has the results of some arguments. They go there too, even if another failed.
+    pub has_results: bool,
     /// Commands worth running next.
     pub next: Next,
     /// What the node needs after this command, for the JSON.
@@ -77,6 +79,7 @@ impl<R> Answer<R> {
             exit: Exit::Ok,
             text: String::new(),
             is_plan: false,
+            has_results: false,
             next: Next::default(),
             advice: None,
             chown: None,
@@ -242,7 +245,7 @@ impl Session {
             is_quiet && exit == Exit::Ok && !answer.is_plan && SILENT.contains(&command);
         // If a command failed without a plan to show, no text goes to standard output. The failure
         // is explained on standard error. JSON is written in any case.
-        let has_answer = !exit.is_failure() || answer.is_plan;
+        let has_answer = !exit.is_failure() || answer.is_plan || answer.has_results;
         let is_json = self.flags.output.is_json();
         let written = match is_json {
             true => write_out(&self.envelope(command, &answer)),

@@ -512,8 +512,8 @@ fn backup_of_a_locked_log_explains_how_to_back_up_a_running_server() {
 #[test]
 fn verify_reports_all_paths_and_exits_with_the_most_severe_code() {
     let (code, stdout, stderr) = run("verify {} /nowhere/at/all");
-    assert_eq!((code, stdout.as_str()), (10, ""));
-    assert!(stderr.contains("   redb   sound\n") && stderr.contains("error: /nowhere/at/all"));
+    assert_eq!(code, 10);
+    assert!(stdout.contains("   redb   sound\n") && stderr.contains("error: /nowhere/at/all"));
 
     let damaged = redb("redb-damaged", "dmg-leaf-value");
     let damaged = damaged.display();
