@@ -606,6 +606,10 @@ pub fn foreign_hints(path: &Path, foreign: &Foreign) -> Vec<Step> {
                 packing.unpacker()
             ))]
         }
+        Foreign::Other { .. } if foreign.is_zip() => {
+            let new = new_path(Path::new("unpacked"), "");
+            vec![Step::run(format!("unzip {quoted} -d {new}"))]
+        }
         Foreign::Other { .. } if is_stream => {
             vec![Step::say("save it to a file, then: raftlog verify FILE")]
         }
