@@ -1,1 +1,150 @@
-//! .
+//! Backups as people make and keep them, and files that a copy has changed.
+
+mod containers;
+mod redb_lengths;
+
+use std::ffi::OsStr;
+use std::fs;
+use std::os::unix::ffi::OsStrExt;
+use std::process::Command;
+
+use serde_json::Value;
+
+use super::Case;
+use crate::support::{names_in, problem_codes, raftlog_in, result_of};
+
+/// Runs a script in which `raftlog` is the real binary, and returns its standard output.
+#[track_caller]
+fn shell(case: &Case, code: i32, script: &str) -> String {
+    let script = format!("raftlog() {{ \"$0\" \"$@\"; }}; {script}");
+    let mut bash = Command::new("bash");
+    bash.args(["-ec", &script, env!("CARGO_BIN_EXE_raftlog")]).current_dir(&case.dir);
+    let (found, out, err) = result_of(&bash.output().unwrap());
+    assert_eq!(found, code, "{script}: {out}{err}");
+    out
+}
+
+/// A small node in the directory `n1`.
+fn node() -> Case {
+    let case = Case::of("badger-beside");
+    shell(&case, 0, "mkdir n1; mv data/raft.db n1");
+    case
+}
+
+#[test]
+fn a_log_wins_over_a_database_that_is_only_recognised() {
+    let case = Case::of("badger-beside");
+    for change in [
+        "true",
+        r"rm data/MANIFEST; printf '[Version]\n  pebble_version=0.1' > data/OPTIONS-000003",
+        r"rm data/OPTIONS*; printf '0123456789abcdef\xde\xc0\xef\xbe' > data/data.mdb",
+        "mkdir data/below; mv data/raft.db data/below",
+    ] {
+        shell(&case, 0, change);
+        for command in ["verify data", "inspect ."] {
+            let report = case.json(command);
+            assert_eq!(report["exit_code"], 0, "{change}: {report}");
+            assert_eq!(report["source"]["format"], "boltdb");
+        }
+    }
+    case.remove("data/below");
+    case.says("verify data", 15, &["LMDB"]);
+}
+
+#[test]
+fn no_file_name_stops_a_backup_or_costs_its_bytes() {
+    let case = node();
+    let (long, deep) = ("n".repeat(255), format!("{}/", "d".repeat(90)).repeat(6) + "f");
+    let names: [&[u8]; 7] =
+        [b"out\r", b"out\n", b"caf\xe9/in", b"a\\b", b"a/b", long.as_bytes(), deep.as_bytes()];
+    for (number, name) in names.into_iter().enumerate() {
+        let path = case.dir.join("n1").join(OsStr::from_bytes(name));
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, format!("{number}\n")).unwrap();
+    }
+    for command in ["backup n1 b.tgz", "verify b.tgz", "restore b.tgz back"] {
+        let report = case.json(command);
+        assert_eq!(report["exit_code"], 3, "{report}");
+        assert!(problem_codes(&report).iter().all(|code| *code == "R117"), "{report}");
+    }
+    let contents = "cmp {n1,back}/raft.db; find back -type f ! -name raft.db -exec cat {} + | sort";
+    assert_eq!(shell(&case, 0, contents), "0\n1\n2\n3\n4\n5\n6\n");
+    // The odd name comes back beside its substitute.
+    fs::write(case.dir.join("back/out\r"), "7").unwrap();
+    assert_eq!(case.json("backup back again.tgz")["result"]["files"], 9);
+    shell(&case, 3, r"cp n1/raft.db $'\xff.db'; raftlog backup $'\xff.db' one.tgz");
+    shell(&case, 0, "tar -xf one.tgz; cmp data/_.db~* n1/raft.db");
+}
+
+#[test]
+fn a_name_that_ends_in_tar_gets_a_plain_tar() {
+    let case = node();
+    shell(&case, 0, "raftlog backup n1 b.tar; raftlog restore b.tar back; diff -r n1 back");
+    assert!(fs::read(case.dir.join("b.tar")).unwrap().starts_with(b"MANIFEST.json"));
+}
+
+#[test]
+fn a_directory_as_the_target_gets_a_dated_name() {
+    let case = node();
+    shell(&case, 0, "mkdir all; raftlog backup n1 all/; cd n1; raftlog backup . ../all");
+    let names = names_in(&case.dir.join("all"));
+    assert_eq!(names.len(), 2);
+    assert!(names.iter().all(|it| it.starts_with("n1-20") && it.ends_with(".tar.gz")), "{names:?}");
+    shell(&case, 0, "raftlog verify all/*");
+    case.says("backup n1 n1", 12, &[]);
+}
+
+#[test]
+fn backup_takes_the_flags_of_other_commands() {
+    let case = node();
+    for typed in ["n1 --out x", "--out x n1", "--data-dir n1 x", "--out=x --data-dir=n1"] {
+        assert_eq!(case.json(&format!("backup {typed}"))["result"]["archive"], "x");
+        case.remove("x");
+    }
+    for typed in ["--data-dir n1", "n1", "n1 x --out y"] {
+        case.says(&format!("backup {typed}"), 2, &["raftlog backup n1 backup.tar.gz\n"]);
+    }
+}
+
+#[test]
+fn results_go_to_standard_output_whatever_happens_to_another_path() {
+    let case = node();
+    shell(&case, 0, "mkdir -p half/.raftlog.partial");
+    for (command, code) in [
+        ("verify n1 missing", 10),
+        ("verify -q data n1", 15),
+        ("verify --before-start half n1", 12),
+        ("compare n1 missing", 4),
+    ] {
+        let (found, out, err) = raftlog_in(&case.dir, &Vec::from_iter(command.split(' ')));
+        assert!(found == code && out.contains("n1"), "{command}: {found}\n{out}\n{err}");
+    }
+}
+
+#[test]
+fn a_summary_may_have_its_keys_in_any_order() {
+    let case = node();
+    let written = shell(&case, 0, "raftlog summary n1");
+    let compared = |text: &str| {
+        fs::write(case.dir.join("s"), text).unwrap();
+        case.json("compare s n1")["result"].take()
+    };
+    let expected = compared(&written);
+    assert_eq!(expected["homes"][0]["kind"], "summary");
+    let mut value: Value = serde_json::from_str(&written).unwrap();
+    value.sort_all_objects();
+    let pretty = format!("{value:#}");
+    for text in [
+        value.to_string(),
+        format!("\u{feff}{}", pretty.replace('\n', "\r\n")),
+        format!("Welcome {{\"host\": 1}}\n{pretty}"),
+        // As large as the summary of a node with many groups.
+        pretty.replace("\"logs\":", &format!("\"logs\":{}", " ".repeat(100_000))),
+    ] {
+        assert_eq!(compared(&text), expected);
+    }
+    value["host"] = "another".into();
+    for text in [value.to_string(), pretty.repeat(2)] {
+        assert_eq!(compared(&text)["homes"], Value::Null);
+    }
+}
