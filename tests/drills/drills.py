@@ -77,6 +77,8 @@ def play(shape: Shape, root: Path, port: int, options: argparse.Namespace) -> Co
     """Builds a scene, and runs its drills."""
     scene = Scene(shape, root, port)
     try:
+        if not options.insecure:
+            scene.cluster.secure(root / "tls")
         PASTS[shape.past](scene)
         scene.live_on()
         cases = [it for it in troubles.draw(scene, options.seed) if re.search(options.only, str(it))]
@@ -96,6 +98,7 @@ def main() -> bool:
     parser.add_argument("--only", default="", help="only troubles that match, such as 'cut .*raft.db'")
     parser.add_argument("--each", type=int, default=1000, help="the most drills of each scene")
     parser.add_argument("--skip", type=int, default=0, help="leave out the first drills of each scene")
+    parser.add_argument("--insecure", action="store_true", help="without TLS, access control and gossip keys")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--jobs", type=int, default=4)
     parser.add_argument("--port", type=int, default=22000, help=f"the first port; each scene takes {PORTS}")

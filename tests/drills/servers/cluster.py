@@ -12,6 +12,8 @@ from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from .certificates import Certificates
+
 ENVIRONMENT = {**os.environ, "CHECKPOINT_DISABLE": "1", "GOMAXPROCS": "2", "ETCDCTL_API": "3"}
 # Few entries between snapshots, and few kept behind one.
 THRESHOLD, TRAILING = 40, 20
@@ -52,6 +54,10 @@ class Cluster:
     spared: tuple[str, ...] = ()
     # What a follower prints when its leader has sent it a snapshot.
     has_received = ""
+    # Set by `secure`.
+    tls: Certificates | None = None
+    # What a client shows to a server with access control.
+    token = ""
 
     def __init__(self, root: Path, port: int, size: int, is_trimmed: bool) -> None:
         self.root, self.first_port, self.is_trimmed = root, port, is_trimmed
@@ -77,6 +83,13 @@ class Cluster:
     def voters(self) -> list[int]:
         return [node for node in self.nodes if node not in self.learners]
 
+    @property
+    def scheme(self) -> str:
+        return "https" if self.tls else "http"
+
+    def secure(self, directory: Path) -> None:
+        """Sets a new cluster up as its makers advise for production. Its certificates go into `directory`."""
+
     def others(self, node: int) -> list[int]:
         return [it for it in self.nodes if it != node]
 
@@ -97,7 +110,12 @@ class Cluster:
         return f"127.0.0.1:{self.port(node, which)}"
 
     def connect(self, node: int, seconds: float) -> http.client.HTTPConnection:
-        return http.client.HTTPConnection("127.0.0.1", self.port(node), timeout=seconds)
+        return self.connect_to(self.port(node), seconds)
+
+    def connect_to(self, port: int, seconds: float) -> http.client.HTTPConnection:
+        if self.tls:
+            return http.client.HTTPSConnection("127.0.0.1", port, timeout=seconds, context=self.tls.context)
+        return http.client.HTTPConnection("127.0.0.1", port, timeout=seconds)
 
     def ask_bytes(self, node: int, method: str, path: str, body: object = None, seconds: float = 5) -> tuple[int, bytes]:
         """The status and body of the answer; status 0 if there is none."""
@@ -208,7 +226,14 @@ class Cluster:
 
     def found(self) -> None:
         """Starts a new cluster."""
-        assert self.start_all(self.nodes) and self.takes_writes(1, 90), self.last_words(1)
+        assert self.start_all(self.nodes), self.last_words(1)
+        if self.tls and not self.token:
+            self.restrict_access()
+        assert self.takes_writes(1, 90), self.last_words(1)
+
+    def restrict_access(self) -> None:
+        """Turns on the access control of a new cluster, and sets `token`."""
+        raise NotImplementedError
 
     def snapshot(self) -> None:
         """Lets the servers take a snapshot and trim their logs."""

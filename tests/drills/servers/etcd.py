@@ -4,6 +4,7 @@ import base64
 import http.client
 import json
 import os
+import secrets
 import shlex
 import shutil
 import subprocess
@@ -11,6 +12,7 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 
+from .certificates import Certificates
 from .cluster import ENVIRONMENT, THRESHOLD, Cluster, value_of, wait
 
 
@@ -51,7 +53,7 @@ class Etcd(Cluster):
         return ENVIRONMENT | {"PATH": f"{search_path(self.release)}:{ENVIRONMENT['PATH']}"}
 
     def peer(self, node: int) -> str:
-        return f"http://{self.address(node, 1)}"
+        return f"{self.scheme}://{self.address(node, 1)}"
 
     def identity(self, node: int) -> list[str]:
         return [
@@ -61,7 +63,7 @@ class Etcd(Cluster):
         ]
 
     def command(self, node: int) -> list[str]:
-        client = f"http://{self.address(node)}"
+        client = f"{self.scheme}://{self.address(node)}"
         return [
             *[self.program, *self.identity(node)],
             *["--listen-client-urls", client, "--advertise-client-urls", client],
@@ -70,11 +72,33 @@ class Etcd(Cluster):
             *["--heartbeat-interval", "50", "--election-timeout", "500"],
             # Otherwise members can only be changed after five quiet seconds.
             "--strict-reconfig-check=false",
+            *self.security_flags(),
         ]
+
+    def secure(self, directory: Path) -> None:
+        self.tls = Certificates(directory)
+
+    def security_flags(self) -> list[str]:
+        if not (tls := self.tls):
+            return []
+        flags = [f"cert-file={tls.certificate}", f"key-file={tls.key}", f"trusted-ca-file={tls.authority}", "client-cert-auth"]
+        tokens = f"--auth-token=jwt,priv-key={tls.key},sign-method=ES256,ttl=24h"
+        return [tokens, *(f"--{side}{flag}" for side in ("", "peer-") for flag in flags)]
+
+    def restrict_access(self) -> None:
+        root = {"name": "root", "password": secrets.token_hex()}
+        self.insist(1, "POST", "/v3/auth/user/add", root | {"options": {}})
+        self.insist(1, "POST", "/v3/auth/role/add", {"name": "root"})
+        self.insist(1, "POST", "/v3/auth/user/grant", {"user": "root", "role": "root"})
+        self.insist(1, "POST", "/v3/auth/enable", {})
+        self.token = json.loads(self.insist(1, "POST", "/v3/auth/authenticate", root))["token"]
+
+    def headers(self) -> dict[str, str]:
+        return {"Authorization": self.token} if self.token else {}
 
     def is_up(self, node: int) -> bool:
         """Without a quorum, etcd answers only its peers."""
-        connection = http.client.HTTPConnection("127.0.0.1", self.port(node, 1), timeout=1)
+        connection = self.connect_to(self.port(node, 1), 1)
         try:
             connection.request("GET", self.status)
             return connection.getresponse().status == 200

@@ -1,7 +1,11 @@
 """Consul, Nomad and Vault."""
 
+import base64
 import json
+import os
+from pathlib import Path
 
+from .certificates import Certificates
 from .cluster import THRESHOLD, TRAILING, Cluster, value_of, wait
 
 
@@ -15,6 +19,19 @@ class HashiCorp(Cluster):
     force_leave = ""
     # The key of their gossip, in base64.
     gossip_key = ""
+
+    def secure(self, directory: Path) -> None:
+        self.tls = Certificates(directory)
+        self.gossip_key = base64.b64encode(os.urandom(32)).decode()
+
+    def tls_files(self) -> dict[str, str]:
+        return {"ca_file": self.tls.authority, "cert_file": self.tls.certificate, "key_file": self.tls.key}
+
+    def restrict_access(self) -> None:
+        self.token = json.loads(self.insist(1, "PUT", "/v1/acl/bootstrap"))["SecretID"]
+
+    def headers(self) -> dict[str, str]:
+        return {"Authorization": f"Bearer {self.token}"} if self.token else {}
 
     def expected(self) -> int:
         return min(len(self.nodes), 3)
@@ -74,7 +91,16 @@ class Consul(HashiCorp):
                 "raft_snapshot_interval": "1s",
                 "raft_trailing_logs": TRAILING,
             }
+        if self.tls:
+            settings |= self.tls_files() | dict.fromkeys(["verify_incoming", "verify_outgoing", "verify_server_hostname"], True)
+            settings["ports"] |= {"http": -1, "https": self.port(node), "serf_wan": self.port(node, 3)}
+            settings["acl"] = {"enabled": True, "default_policy": "deny", "enable_token_persistence": True}
         return ["consul", "agent", f"-config-file={self.configuration(node, settings)}"]
+
+    def restrict_access(self) -> None:
+        super().restrict_access()
+        for node in self.nodes:
+            self.insist(node, "PUT", "/v1/agent/token/agent", {"Token": self.token})
 
     def put(self, node: int, key: str) -> bool:
         return self.ask(node, "PUT", f"/v1/kv/{key}", value_of(key))[0] == 200
@@ -124,6 +150,9 @@ class Nomad(HashiCorp):
             },
             "server": server,
         }
+        if self.tls:
+            settings["tls"] = self.tls_files() | dict.fromkeys(["http", "rpc", "verify_server_hostname", "verify_https_client"], True)
+            settings["acl"] = {"enabled": True}
         return ["nomad", "agent", f"-config={self.configuration(node, settings)}"]
 
     def put(self, node: int, key: str) -> bool:
@@ -147,10 +176,11 @@ class Vault(HashiCorp):
 
     def command(self, node: int) -> list[str]:
         others = self.others(node)
+        trust = {"leader_ca_cert_file": self.tls.authority} if self.tls else {}
         storage = {
             "path": str(self.data(node)),
             "performance_multiplier": "1",
-            "retry_join": [{"leader_api_addr": f"http://{self.address(it)}"} for it in others],
+            "retry_join": [{"leader_api_addr": f"{self.scheme}://{self.address(it)}", **trust} for it in others],
             **(self.settings or {}),
         }
         if not others:
@@ -167,11 +197,13 @@ class Vault(HashiCorp):
         listener = {
             "address": self.address(node),
             "cluster_address": self.address(node, 1),
-            "tls_disable": True,
+            "tls_disable": not self.tls,
         }
+        if self.tls:
+            listener |= {"tls_cert_file": self.tls.certificate, "tls_key_file": self.tls.key}
         settings = {
             "disable_mlock": True,
-            "api_addr": f"http://{self.address(node)}",
+            "api_addr": f"{self.scheme}://{self.address(node)}",
             "cluster_addr": f"https://{self.address(node, 1)}",
             "listener": [{"tcp": listener}],
             "storage": {"raft": storage},
