@@ -48,10 +48,12 @@ def keep(directory: Path, name: str, options: argparse.Namespace) -> str:
 
 
 def can_files_tell(drill: Drill) -> bool:
-    """No file says which user a server runs as, or whether a killed dqlite had another open segment."""
+    """No file says which user a server runs as, whether a killed dqlite had another open segment, or which
+    of two BoltDB files has the true value."""
     shape = drill.scene.shape
     is_open_ended = shape.server in ("dqlite", "lxd") and shape.is_killed and drill.starts == "yes"
-    return not (drill.case.has("wrong-owner") or is_open_ended)
+    is_tied = shape.server == "vault" and drill.case.has("changed")
+    return not (drill.case.has("wrong-owner") or is_open_ended or is_tied)
 
 
 def run(drill: Drill, options: argparse.Namespace) -> Counter:

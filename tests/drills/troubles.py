@@ -13,10 +13,13 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from scene import Scene
+from servers.cluster import wait
 from tools import copy
 
 PAGE = 4096
 NOBODY = 65534
+# So many bytes after its key, every store is in the middle of a value.
+INSIDE_VALUE = 50
 KEY = re.compile(rb"key\d{4}x(?!\.)")
 
 
@@ -70,6 +73,7 @@ def can_run_as_nobody(scene: Scene) -> bool:
 
 def of_the_node(scene: Scene) -> list[Trouble]:
     kinds = ["lagging", "no-quorum"] * (not scene.is_alone) + ["full-disk"] * can_mount()
+    kinds += ["expelled"] * bool(scene.cluster.was_removed and not scene.is_alone)
     found = [Trouble(kind) for kind in kinds]
     if (scene.whole / "saved.db").exists():
         found.append(Trouble("overwritten", "member/snap/db"))
@@ -83,6 +87,8 @@ def of_a_file(scene: Scene, name: str, may_change_owner: bool) -> list[Trouble]:
     kinds = ["deleted"] + ["emptied", "cut", "zeroed"] * bool(data) + ["wrong-owner"] * (may_change_owner and bool(data))
     if older.exists() and used(older) != data:
         kinds.append("older")
+    if name == scene.cluster.store and KEY.search(data):
+        kinds.append("changed")
     if KEY.search(data) or "-encrypted/" in name and data:
         kinds.append("garbled")
     return [Trouble(kind, name) for kind in kinds if not (scene.is_alone and leaves_no_trace(scene, kind, file))]
@@ -127,7 +133,8 @@ def draw(scene: Scene, seed: int) -> list[Case]:
 def go_together(scene: Scene, first: Trouble, second: Trouble) -> bool:
     kinds = {first.kind, second.kind}
     # The last node of a cluster is judged by `recover`, which wants it sound. Two older files can make an older node.
-    if kinds & {"no-quorum", "lagging"} or kinds == {"older"} and scene.is_alone:
+    # Only a whole log shows a changed value.
+    if kinds & {"no-quorum", "lagging", "expelled", "changed"} or kinds == {"older"} and scene.is_alone:
         return False
     if first.file and second.file:
         return not (first.file.startswith(second.file) or second.file.startswith(first.file))
@@ -172,6 +179,32 @@ def damage(scene: Scene, trouble: Trouble, chance: random.Random) -> None:
             overwrite(file, at, bytes(min(PAGE, file.stat().st_size - at)))
         case "garbled":
             garble(file, chance)
+        case "changed":
+            change_value(file, chance)
+        case "expelled":
+            expel(scene)
+
+
+def change_value(file: Path, chance: random.Random) -> None:
+    """Flips a bit in each copy of a value that is so new that even a trimmed log has its write."""
+    data = used(file)
+    key = chance.choice(sorted(set(KEY.findall(data)))[-5:])
+    for found in KEY.finditer(data):
+        # In a branch page, another key follows instead of a value.
+        if found[0] == key and data[found.end()] < ord(" ") and any(data[found.end() : found.end() + 5]):
+            at = found.end() + INSIDE_VALUE
+            overwrite(file, at, bytes([data[at] ^ 1]))
+
+
+def expel(scene: Scene) -> None:
+    """Removes node 1 while it follows, so that it learns of that."""
+    cluster = scene.cluster
+    cluster.user = None
+    assert cluster.start_all(cluster.others(1)) and cluster.takes_writes(2, 60)
+    assert cluster.start_all([1]) and cluster.takes_writes(1)
+    cluster.remove(1)
+    assert wait(lambda: cluster.was_removed in cluster.output(1), 60), cluster.last_words(1)
+    cluster.stop()
 
 
 def garble(file: Path, chance: random.Random) -> None:

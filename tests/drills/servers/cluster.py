@@ -54,6 +54,10 @@ class Cluster:
     spared: tuple[str, ...] = ()
     # What a follower prints when its leader has sent it a snapshot.
     has_received = ""
+    # The file, without checksums, in which it keeps the values that it has applied.
+    store = ""
+    # What a node prints when it has noted its own removal, if it does.
+    was_removed = ""
     # Set by `secure`.
     tls: Certificates | None = None
     # What a client shows to a server with access control.

@@ -35,6 +35,7 @@ class Etcd(Cluster):
     release = ""
     # The releases from which a cluster can come to this one.
     older = newer = ""
+    store = "member/snap/db"
     status = "/version"
     pasts_of_one = ("plain", "restored", "recovered", "rebuilt", "with-learner", "removed")
     pasts_of_three = ("plain", "restored", "recovered", "learner", "removed", "received")

@@ -168,6 +168,8 @@ class Vault(HashiCorp):
     snapshot_api = ("POST", "/v1/sys/storage/raft/snapshot")
     # Its values are encrypted, so nothing but Vault can tell whether one is damaged.
     spared = ("garbled",)
+    store = "vault.db"
+    was_removed = "removed"
     secrets: dict | None = None
     settings: dict | None = None
 
