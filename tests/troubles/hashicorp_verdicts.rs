@@ -1,1 +1,245 @@
-//! .
+//! The answer for servers on hashicorp/raft uses all that their files show.
+
+use std::fs;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use serde_json::{Value, json};
+
+use crate::support::problem_codes;
+use crate::troubles::Case;
+
+/// The node `name`, with room beside it for what a remedy moves away.
+fn beside(name: &str) -> Case {
+    let case = Case::of(name);
+    Case { dir: case.dir.parent().unwrap().to_owned(), ..case }
+}
+
+fn write(case: &Case, file: &str, text: &str) {
+    let path = case.dir.join(file);
+    fs::create_dir_all(path.parent().unwrap()).unwrap();
+    fs::write(path, text).unwrap();
+}
+
+/// Runs the commands among `steps`, except for a backup.
+#[track_caller]
+fn follow(case: &Case, steps: &Value) {
+    let commands = steps.as_array().unwrap().iter().filter_map(|it| it["command"].as_str());
+    for command in commands.filter(|it| !it.starts_with("raftlog backup")) {
+        assert!(case.shell(command).status.success(), "{command}");
+    }
+}
+
+/// The only problem of a node, which must be an error with this code.
+#[track_caller]
+fn error(case: &Case, node: &str, code: &str) -> Value {
+    let report = case.json(&format!("verify {node}"));
+    assert_eq!((&report["exit_code"], problem_codes(&report)), (&json!(1), vec![code]), "{report}");
+    report["findings"].as_array().unwrap().iter().find(|it| it["code"] == code).unwrap().clone()
+}
+
+/// Changes the first byte of every copy of `text`.
+fn spoil(case: &Case, file: &str, text: &[u8]) {
+    case.edit(file, |bytes| {
+        for at in 0..crate::support::used_len(bytes) {
+            if bytes[at] == text[0] && bytes[at..].starts_with(text) {
+                bytes[at] ^= 1;
+            }
+        }
+    });
+}
+
+#[test]
+fn a_removed_vault_must_join_again_and_is_not_recovered() {
+    let case = Case::of("vault-removed");
+    error(&case, "n3", "R134");
+    assert_eq!(case.verdict("n3"), "no no rejoin own-copy");
+    for flags in ["", " --member n1", " --address n3=127.0.0.1:1 --write"] {
+        case.says(&format!("recover n3{flags}"), 12, &["removed"]);
+    }
+    assert!(!case.dir.join("n3/raft/peers.json").exists());
+}
+
+#[test]
+fn a_changed_secret_is_found_and_its_entry_is_listed() {
+    let case = Case::of("value-vault");
+    let index = error(&case, ".", "R135")["index"].clone();
+    assert_eq!(case.verdict("."), "unknown unknown restore-or-continue later-writes");
+    assert_eq!(case.start(".")["remedy"]["lost"][0]["first"], index);
+}
+
+#[test]
+fn deletes_chunks_and_a_restore_raise_no_alarm() {
+    let case = Case::of("vault-writes");
+    assert_eq!([case.verdict("good"), case.verdict("restored")], ["yes yes"; 2]);
+    // Vault starts on the restored state, and ignores the older log.
+    fs::copy(case.dir.join("good/raft/raft.db"), case.dir.join("restored/raft/raft.db")).unwrap();
+    assert!(problem_codes(&case.json("verify restored")).iter().all(|code| *code != "R135"));
+}
+
+#[test]
+fn a_changed_chunk_or_key_is_found_in_either_file() {
+    for (file, text, index) in [
+        ("vault.db", &b"xxxxxxxx"[..], 45),
+        ("raft/raft.db", b"xxxxxxxx", 45),
+        ("raft/raft.db", b"gone\"", 41),
+    ] {
+        let case = Case::of("vault-writes");
+        spoil(&case, &format!("good/{file}"), text);
+        assert_eq!(error(&case, "good", "R135")["index"], index);
+    }
+}
+
+#[test]
+fn a_log_with_checksums_proves_that_the_store_has_changed() {
+    let case = Case::of("vault-writes");
+    case.says("migrate good/raft/raft.db wal --to raft-wal", 0, &[]);
+    assert!(case.shell("rm good/raft/raft.db && mv wal good/raft").status.success());
+    spoil(&case, "good/vault.db", b"xxxxxxxx");
+    assert_eq!(case.verdict("good"), "no unknown restore-or-continue later-writes");
+}
+
+#[test]
+fn a_yes_says_when_nothing_proves_the_values() {
+    for (name, node, unproven) in [
+        ("value-nomad", ".", "entries"),
+        ("value-vault-policy", ".", "vault.db"),
+        ("etcd-skip", "n1", "db"),
+    ] {
+        let case = Case::of(name);
+        let start = case.start(node);
+        assert_eq!(json!([start["answer"], start["values_proven"]]), json!(["yes", false]));
+        assert!(start["not_checked"].to_string().contains(unproven), "{start}");
+        case.says(&format!("verify {node}"), 0, &["not every value can be proven"]);
+    }
+    let case = Case::of("keyring-nomad");
+    case.says("migrate server/raft/raft.db wal --to raft-wal", 0, &[]);
+    assert!(case.shell("rm server/raft/raft.db && mv wal server/raft").status.success());
+    assert_eq!(case.start(".")["values_proven"], true);
+}
+
+#[test]
+fn an_unusable_snapshot_beyond_the_log_is_evidence_of_a_loss() {
+    for (name, answer) in [("2-9-1.tmp", "yes"), ("2-900-1.tmp", "unknown"), ("2-900-1", "no")] {
+        let case = Case::of("keyring-consul");
+        write(&case, &format!("raft/snapshots/{name}/state.bin"), "x");
+        if let Some(id) = name.strip_suffix(".tmp") {
+            let index: u64 = id.split('-').nth(1).unwrap().parse().unwrap();
+            let meta = json!({"Version": 1, "ID": id, "Index": index, "Term": 2});
+            write(&case, &format!("raft/snapshots/{name}/meta.json"), &meta.to_string());
+        }
+        assert_eq!(case.start(".")["answer"], answer, "{name}");
+    }
+}
+
+#[test]
+fn what_a_repair_makes_whole_is_not_sent_to_a_backup() {
+    for (node, verdict) in [
+        ("rsync-wal", "no unknown repair nothing"),
+        ("rsync-wal-empty", "no no repair unproven-entries"),
+        ("freelist", "no no repair unproven-entries"),
+        ("segment-deleted", "yes yes start later-writes"),
+    ] {
+        let case = beside(node);
+        assert_eq!(case.verdict(node), verdict, "{node}");
+        follow(&case, &case.json(&format!("repair {node} --out new"))["next"]);
+        case.says(&format!("verify {node}"), 0, &[]);
+        assert_eq!(case.verdict(node), "yes yes", "{node}");
+    }
+}
+
+#[test]
+fn a_copy_with_a_hole_starts_on_its_state_file() {
+    let case = beside("rsync-bolt");
+    let remedy = case.start("rsync-bolt")["remedy"].take();
+    assert_eq!(
+        json!([remedy["name"], remedy["lost"][0]["first"]]),
+        json!(["restore-or-continue", 359])
+    );
+    follow(&case, &remedy["steps"]);
+    assert_eq!(case.start("rsync-bolt")["answer"], "yes");
+}
+
+#[test]
+fn a_list_of_segments_needs_its_freelist_too() {
+    const FREELIST: [u8; 2] = [0x10, 0];
+    let case = Case::of("segment-deleted");
+    case.edit("raft/wal/wal-meta.db", |bytes| {
+        bytes.chunks_mut(4096).filter(|page| page[8..10] == FREELIST).for_each(|page| page.fill(0));
+    });
+    assert_eq!(case.start(".")["starts"], "no");
+}
+
+#[test]
+fn a_file_that_stops_the_server_is_moved_away() {
+    const KEYS: &str = r#"["AAAAAAAAAAAAAAAAAAAAAB=="]"#;
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs();
+    let seen = json!({"last_seen_unix": now}).to_string();
+    for (node, file, good, bad) in [
+        ("keyring-consul", "serf/local.keyring", KEYS, &KEYS[..9]),
+        ("keyring-consul", "serf/remote.keyring", KEYS, "[]"),
+        ("keyring-consul", "server_metadata.json", seen.as_str(), ""),
+        ("keyring-nomad", "server/serf.keyring", KEYS, r#"["AAAA"]"#),
+        ("keyring-nomad", "server/raft/version", "", "7"),
+    ] {
+        let (case, file) = (beside(node), format!("{node}/{file}"));
+        write(&case, &file, good);
+        assert_eq!(case.verdict(node), "yes yes", "{file}");
+        write(&case, &file, bad);
+        assert_eq!(case.verdict(node), "no no move-away nothing", "{file}");
+        follow(&case, &error(&case, node, "R121")["remedy"]["steps"]);
+        assert_eq!(case.verdict(node), "yes yes", "{file}");
+    }
+}
+
+#[test]
+fn after_a_long_pause_the_configuration_of_consul_decides() {
+    let case = Case::of("keyring-consul");
+    write(&case, "acl-tokens.json", "{");
+    assert_eq!(case.verdict("."), "yes yes");
+    write(&case, "server_metadata.json", r#"{"last_seen_unix":1}"#);
+    assert_eq!(case.verdict("."), "unknown unknown");
+}
+
+#[test]
+fn a_root_key_of_nomad_must_load() {
+    const ID: &str = "11111111-1111-1111-1111-111111111111";
+    let (case, file) = (Case::of("keyring-nomad"), format!("server/keystore/{ID}.nks.json"));
+    write(&case, "server/keystore/other.nks.json", "");
+    write(&case, &file, &json!({"Meta": {"KeyID": ID}}).to_string());
+    assert_eq!(case.verdict("."), "yes yes");
+    write(&case, &file, "{");
+    assert_eq!(case.verdict("."), "no no restore-key nothing");
+}
+
+const FULL: &str = "good/wsnapshots/2-103-1798375402776";
+
+#[test]
+fn snapshots_of_rqlite_are_held_against_their_checksums() {
+    let case = Case::of("rqlite-snapshots");
+    case.says("verify good", 0, &[]);
+    for (node, file) in
+        [("snap-page", "data.db"), ("snap-wal-cut", "01.wal"), ("snap-db-gone", "data.db")]
+    {
+        assert!(error(&case, node, "R109").to_string().contains(file));
+        assert_eq!(case.start(node)["answer"], "no");
+    }
+    case.says("backup snap-page saved.tar.gz", 3, &[]);
+    error(&case, "saved.tar.gz", "R109");
+    // With `clean_snapshot` it may start. The error is the reason, and not what raftlog leaves unread.
+    case.zero(&format!("{FULL}/data.db"), 8192, 4096);
+    let start = case.start("good");
+    assert_eq!(json!([start["answer"], start["reason"]]), json!(["unknown", "R109 in data.db"]));
+    write(&case, &format!("{FULL}/data.db.crc32"), r#"{"disabled":true}"#);
+    case.says("verify good", 0, &[]);
+}
+
+#[test]
+fn rqlite_needs_every_file_of_its_snapshots_unless_it_is_merging_them() {
+    for file in ["", "/meta.json", "/data.db.crc32"] {
+        let case = Case::of("rqlite-snapshots");
+        case.remove(&format!("{FULL}{file}"));
+        error(&case, "good", "R109");
+        write(&case, "good/wsnapshots/REAP_PLAN", "{}");
+        assert_ne!(case.json("verify good")["exit_code"], 1);
+    }
+}

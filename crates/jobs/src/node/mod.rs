@@ -21,7 +21,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use crate::event::Observer;
-use crate::model::{EntryHead, Finding, Findings, GroupId, Rule, Server};
+use crate::model::{EntryHead, Finding, Findings, GroupId, Remedy, Rule, Server};
 use crate::store::servers::{Advisor, owner_of_keys};
 use crate::store::{Input, Level, Owner, StateMark, StoreError};
 
@@ -194,7 +194,8 @@ impl NodeState {
             let affects_group = finding.group.as_ref().is_none_or(|of| of == group);
             // A server ignores a damaged snapshot if another one is sound, and an entry below the
             // first index that it uses.
-            let is_needed = matches!(finding.remedy(), Some(crate::model::Remedy::RestoreFile(..)));
+            let is_needed =
+                matches!(finding.remedy(), Some(Remedy::RestoreFile(..) | Remedy::Rejoin(_)));
             let is_ignored = (finding.code == Rule::BROKEN_SNAPSHOT && has_snapshot && !is_needed)
                 || finding.code == Rule::UNFIT_INDEX;
             finding.is_error() && affects_group && !is_ignored

@@ -11,7 +11,7 @@ use crate::model::{
 };
 use crate::node::entries::{EntryVisitor, Onlookers, Pass};
 use crate::node::log::LogReader;
-use crate::node::snapshots::{check_snapshots, foreign_snapshot};
+use crate::node::snapshots::{changed_values, check_snapshots, foreign_snapshot};
 use crate::node::{
     HeadVisitor, Keys, Log, NodeState, StoreCheckStats, advisor, contradictions, identity,
 };
@@ -57,6 +57,9 @@ pub(super) fn read(
         logs.push(reader.log(group, state, &|_| {}, visitor, &mut meter, observer)?);
     }
     meter.finish(observer).map_err(stopped)?;
+    if let (Level::Full, [log]) = (level, logs.as_slice()) {
+        reader.rule_findings.extend(changed_values(source, log, observer)?);
+    }
     Ok(reader.into_node(logs))
 }
 
@@ -357,6 +360,8 @@ impl<'s> Reader<'s> {
         let about_peers = snapshots.and_then(Snapshots::peers_finding);
         let of_snapshots = self.snapshots.findings.into_iter().filter(|it| Some(it) != about_peers);
         node.broken.extend(of_snapshots.chain(contradictions));
+        let removal = node.server.and_then(|server| server.removal);
+        node.broken.extend(node.logs.iter().filter_map(|log| removal?(log)));
         let advisor = advisor(self.source, &node.logs);
         advisor.advise_all(&mut node.damage);
         advisor.advise_all(&mut node.broken);

@@ -26,6 +26,25 @@ pub(crate) fn check_snapshots(
     Meter::over(Phase::Verifying, total, observer, check).map_err(|_| StoreError::Stopped)?
 }
 
+/// The finding for values in the server's state file that differ from their writes in `log`.
+pub(super) fn changed_values(
+    source: Input<'_>,
+    log: &Log,
+    observer: &mut dyn Observer,
+) -> Result<Option<Finding>, StoreError> {
+    let compare = source.description.server().and_then(|server| server.changed_values);
+    let Some((compare, snapshots)) = compare.zip(source.snapshots) else { return Ok(None) };
+    let check =
+        |progress: &mut dyn FnMut(u64) -> _| compare(source.store, log, snapshots, progress);
+    match Meter::over(Phase::Verifying, log.payload_bytes, observer, check)
+        .map_err(|_| StoreError::Stopped)?
+    {
+        // The checks of both files have reported their damage.
+        Err(StoreError::Fault(_)) => Ok(None),
+        other => other,
+    }
+}
+
 /// The finding for a `snapshot` that belongs to another cluster than the unnamed log with this `state`.
 pub(super) fn foreign_snapshot(
     source: Input<'_>,

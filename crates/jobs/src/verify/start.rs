@@ -13,7 +13,6 @@ use crate::model::{Finding, Findings, Rule, Severity};
 use crate::node::{Log, NodeState};
 use crate::store::servers::is_uuid;
 use crate::store::servers::questions::{Case, Checkup, Effect};
-use crate::store::servers::undo::is_keyring;
 use crate::store::{Format, Level, OpenError, Owner, Recognised, Snapshots};
 use crate::verify::access;
 use crate::vfs::{Fs, parent_of};
@@ -24,6 +23,10 @@ const NEVER_CHECKED: [&str; 3] = [
     "its configuration and release: the answer is for those that it last ran with",
     "whether the log is an older copy: only the other nodes can show that",
 ];
+
+const UNPROVEN_ENTRIES: &str = "the contents of the log's entries, which have no checksums";
+const UNCHECKED_AGE: &str =
+    "whether its files are too old for a start: verify the unpacked directory";
 
 /// The answer to a question.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
@@ -43,6 +46,8 @@ pub struct Start {
     pub answer: Answer,
     /// Whether it will start at all.
     pub starts: Answer,
+    /// Whether the answer is yes, and checksums prove every value. Otherwise a changed value may go unnoticed.
+    pub values_proven: bool,
     /// The server; null if nothing shows which program owns the directory.
     pub server: Option<&'static str>,
     /// What shows that it is this server.
@@ -134,6 +139,11 @@ impl Start {
         // A broken file explains a missing id or a short log, and has its own remedy.
         if doubts.iter().all(|doubt| doubt.effect <= Effect::Unknown) {
             doubts.extend(node.logs.iter().filter_map(|log| short_log(server, description, log)));
+            doubts.extend(
+                node.logs
+                    .first()
+                    .and_then(|log| unfinished_snapshot(fs, description, log, findings)),
+            );
             doubts.extend(unknown_id(fs, server, description, node));
         }
         let unprovable = outlook
@@ -149,7 +159,17 @@ impl Start {
             now_unix_s.into_iter().flat_map(|now| on_machine(fs, server, description, now)),
         );
         doubts.extend(is_partial.then(|| unknown("only a part was checked".to_owned())));
-        let start = Start::of(fs, description, server, outlook.unread, doubts);
+        let mut start = Start::of(fs, description, server, outlook.unread, doubts);
+        // A state file makes a lost log harmless, but the operator must still hear what to do.
+        if start.answer == Answer::Yes && server.state_file.is_some() {
+            let mut advice = findings.iter().filter_map(|it| it.advice.as_ref());
+            start.advice = advice.find(|it| matches!(it.remedy, Remedy::Start(_))).cloned();
+        }
+        if now_unix_s.is_none()
+            && server.valid_until.is_some_and(|until| until(fs, description).is_some())
+        {
+            start.not_checked.insert(usize::from(start.is_first_the_reason), UNCHECKED_AGE);
+        }
         Some(if is_empty { Start { caveat: "has no data", ..start } } else { start })
     }
 
@@ -201,6 +221,7 @@ impl Start {
         Start {
             answer: Answer::Unknown,
             starts: Answer::Unknown,
+            values_proven: false,
             server: None,
             evidence: None,
             reason: Some("nothing shows which program owns this log".to_owned()),
@@ -224,16 +245,19 @@ impl Start {
         let unread = if unread.is_some() { unread.as_slice() } else { server.unread };
         let is_there = |name: &str| {
             let path = parent_of(&description.store).with_file_name(name);
-            fs.metadata(&path).is_ok()
-                && !is_keyring(fs, &path)
-                && !fs.list(&path).is_ok_and(|names| names.is_empty())
+            fs.metadata(&path).is_ok() && !fs.list(&path).is_ok_and(|names| names.is_empty())
         };
         let files = server.unread_files.iter().filter(|(name, _)| is_there(name));
         let unread: Vec<&str> =
             unread.iter().copied().chain(files.map(|(_, what)| *what)).collect();
         let not_read = |what| unknown(format!("raftlog has not checked {what}"));
         doubts.retain(|doubt| doubt.effect > Effect::Harmless);
-        doubts.splice(0..0, unread.first().map(not_read));
+        // What was found says more than what was not read, unless any crash leaves it.
+        let found =
+            doubts.iter().rev().filter(|it| it.effect > Effect::Torn).max_by_key(|it| it.effect);
+        let found = found.map(|doubt| doubt.reason.clone());
+        let is_first_the_reason = found.is_none() && !unread.is_empty();
+        doubts.extend(unread.first().map(not_read));
         // `max_by_key` returns the last of equals.
         let worst = doubts.iter().rev().max_by_key(|doubt| doubt.effect);
         let is_certain = doubts.iter().all(|doubt| doubt.effect != Effect::Unknown);
@@ -249,13 +273,16 @@ impl Start {
         let mut plan = plan(&doubts, answer).into_iter();
         let is_below =
             |dir: &PathBuf| dir.starts_with(&description.path) && *dir != description.path;
+        let lacks_checksums = matches!(description.format, Format::BoltDb | Format::RaftFastlog);
+        let entries = lacks_checksums.then_some(UNPROVEN_ENTRIES);
         Start {
             answer,
             starts,
+            values_proven: answer == Answer::Yes && server.has_checked_state && !lacks_checksums,
             server: Some(server.name),
             evidence: evidence.or(Some("the commands in its log")),
-            reason: worst.map(|doubt| doubt.reason.clone()),
-            not_checked: [&unread, server.harmless, &NEVER_CHECKED].concat(),
+            reason: found.or_else(|| worst.map(|doubt| doubt.reason.clone())),
+            not_checked: [&unread, entries.as_slice(), server.harmless, &NEVER_CHECKED].concat(),
             directory: description.data_dir.clone().filter(is_below),
             caveat: match worst.map(|doubt| doubt.effect) {
                 Some(Effect::Limited) => "may refuse requests, or fail later",
@@ -263,8 +290,7 @@ impl Start {
             },
             advice: plan.next(),
             then: plan.collect(),
-            is_first_the_reason: !unread.is_empty()
-                && worst.is_some_and(|it| it.effect == Effect::Unknown),
+            is_first_the_reason,
         }
     }
 }
@@ -334,7 +360,7 @@ fn on_machine(fs: &dyn Fs, server: Owner, node: &Recognised, now_unix_s: u64) ->
         }
     });
     let end = server.valid_until.and_then(|until| until(fs, node)).filter(|end| *end < now_unix_s);
-    let expired = end.map(|_| unknown("its certificate has expired".to_owned()));
+    let expired = end.map(|_| unknown(server.when_expired.to_owned()));
     full.into_iter().chain(expired).collect()
 }
 
@@ -413,6 +439,27 @@ fn short_log(server: Owner, description: &Recognised, log: &Log) -> Option<Doubt
         effect: Effect::Torn,
         reason: "its log ends too early for a node that leads: it may be an older or emptied file"
             .to_owned(),
+        advice: Some(start_as_it_is(description, log)),
+    })
+}
+
+/// The doubt about an only voter that has begun a snapshot of entries which it no longer has.
+fn unfinished_snapshot(
+    fs: &dyn Fs,
+    description: &Recognised,
+    log: &Log,
+    findings: &Findings,
+) -> Option<Doubt> {
+    let notes = findings.iter().filter(|it| it.code == Rule::STRAY_FILES);
+    let case = notes
+        .map(|it| Case::in_log(it, log))
+        .find(|it| it.is_only_voter && it.is_unfinished_snapshot_ahead(fs))?;
+    Some(Doubt {
+        effect: Effect::Torn,
+        reason: format!(
+            "{}: it reaches beyond the log, so the log is an older copy, or a restore was interrupted",
+            reason_of(case.finding)
+        ),
         advice: Some(start_as_it_is(description, log)),
     })
 }

@@ -1,13 +1,18 @@
 //! Chooses the remedy of a finding. Every job asks here, so the same situation has the same remedy
 //! in all of them.
 
+use std::path::Path;
+
+use crate::api::Format;
+use crate::formats::raft_wal::losses::{LostTail, first_in_files};
+use crate::io::shell::quoted_path;
 use crate::servers::questions::{Case, Effect, Need, Plight};
 use crate::servers::snapshots::is_hashicorp_format;
 use crate::servers::{Log, Recognised};
 use raftlog_model::remedy::{
-    Advice, Loss, Lost, Obstacle, Procedure, Rejoin, Remedy, RepairEffect,
+    Advice, Loss, Lost, Obstacle, Procedure, Rejoin, Remedy, RepairEffect, Word,
 };
-use raftlog_model::{Finding, Findings, IndexRange, Rule, Severity};
+use raftlog_model::{Finding, Findings, IndexRange, LogIndex, Rule, Severity};
 
 /// Errors after which a log that cannot be repaired is of no use to its node.
 const NEEDS_NEW_LOG: [Rule; 10] = [
@@ -158,7 +163,8 @@ impl<'a> Advisor<'a> {
     }
 
     fn usual<'f>(&self, finding: &'f Finding) -> Option<(Remedy, Need<'f>)> {
-        if let Some(remedy) = self.for_store(finding) {
+        if let Some(remedy) = self.for_missing_entries(finding).or_else(|| self.for_store(finding))
+        {
             return Some((remedy, Need::Other));
         }
         let server = self.description.server();
@@ -173,9 +179,37 @@ impl<'a> Advisor<'a> {
         let remedy = match (effect, alone.and_then(Log::recency)) {
             // An only voter that still starts may have more than its last backup.
             (Some(Effect::Harmless | Effect::Loses), Some((_, last))) => Remedy::Start(last),
+            _ if let Some(remedy) = alone.and_then(|log| self.on_state_file(finding, log)) => {
+                remedy
+            }
             _ => Remedy::Rejoin(Rejoin::new(None, &self.description.other_logs)),
         };
         Some((remedy, Need::NewLog(case)))
+    }
+
+    /// In a copy of a running only voter, the log may not continue the state file. That file has every
+    /// write from before the copy, and needs no log.
+    fn on_state_file(&self, finding: &Finding, log: &Log) -> Option<Remedy> {
+        let Recognised { store, other_logs, .. } = self.description;
+        let state = self.description.server()?.state_file.and(log.state.snapshot_id())?;
+        let is_gap = matches!(finding.code, Rule::HOLE | Rule::GAP_AFTER_SNAPSHOT);
+        (is_gap && other_logs.is_empty()).then(|| without_log(store, state.index))
+    }
+
+    /// For entries that a log of raft-wal lacks, if its segments or the snapshot have them.
+    fn for_missing_entries(&self, finding: &Finding) -> Option<Remedy> {
+        let Recognised { format, files, .. } = self.description;
+        let log =
+            self.log_of(finding).filter(|_| *format == Format::RaftWal && finding.is_error())?;
+        let (case, snapshot) = (Case::in_log(finding, log), log.state.snapshot_id()?.index);
+        let has_state_file = self.description.server().is_some_and(|it| it.state_file.is_some());
+        if has_state_file && case.is_only_voter && case.lost_tail() == Some(LostTail::Gone) {
+            return Some(Remedy::Start(snapshot));
+        }
+        let needed = snapshot.next()?;
+        let are_in_files = (first_in_files(files)?..log.first?.index).contains(&needed);
+        (finding.code == Rule::GAP_AFTER_SNAPSHOT && are_in_files && !log.is_damaged)
+            .then_some(Remedy::Repair(RepairEffect::Completes))
     }
 
     /// The remedy that works on the store alone.
@@ -215,4 +249,16 @@ impl<'a> Advisor<'a> {
             None
         }
     }
+}
+
+/// Moves the `log` of an only voter away, whose state file reaches the entry `last`.
+fn without_log(log: &Path, last: LogIndex) -> Remedy {
+    let text = format!(
+        "This node is the only voter, and starts without its log. That gives up the entries after {last}. \
+         Unless a backup reaches further, move the log away"
+    );
+    let moving = Word::Shell(format!(" && mv {} ", quoted_path(log)));
+    let command = [Word::shell("mkdir -p "), Word::Aside, moving, Word::Aside, Word::shell("/")];
+    let procedure = Procedure::new("restore-or-continue", Loss::LaterWrites).step(&text, command);
+    procedure.losing(Lost::After(last)).after_backup().local().into()
 }

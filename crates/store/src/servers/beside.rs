@@ -10,6 +10,7 @@ use crate::api::{StoreError, place_of};
 use crate::containers::bolt::{Pages, read_metas, survey};
 use crate::io::files::bytes_at;
 use crate::io::shell::quoted_path;
+use crate::servers::Recognised;
 use raftlog_model::remedy::{Loss, Procedure, Remedy, Word};
 use raftlog_model::{Finding, Rule, Severity};
 use raftlog_vfs::{Fs, OpenMode};
@@ -19,6 +20,23 @@ const SMALL_BYTES_MAX: usize = 1 << 20;
 /// The bytes of a small file; `None` if it is missing.
 pub(super) fn read(fs: &dyn Fs, file: &Path) -> Option<Vec<u8>> {
     bytes_at(fs, file, 0, SMALL_BYTES_MAX).ok()?
+}
+
+/// The path of `name` beside the folder of the log. `None` if the log was named alone: such a file says
+/// nothing about it.
+pub(super) fn own_file(node: &Recognised, name: &str) -> Option<PathBuf> {
+    (node.store != node.path).then(|| raftlog_vfs::parent_of(&node.store).with_file_name(name))
+}
+
+/// The warning for a file that is there and decides the start, but cannot be read.
+pub(super) fn unreadable(fs: &dyn Fs, file: &Path) -> Option<Finding> {
+    (fs.metadata(file).is_ok() && read(fs, file).is_none()).then(|| {
+        let finding = Finding::note(
+            Rule::UNCHECKED,
+            "raftlog cannot read this file, which the server loads when it starts",
+        );
+        finding.at(place_of(file)).as_severity(Severity::Warning)
+    })
 }
 
 /// The error for a file with which its server does not start.
@@ -32,7 +50,7 @@ pub(super) fn do_without(files: &[PathBuf], then: &str) -> Remedy {
     let files = Word::Shell(format!(" && mv {} ", files.join(" ")));
     let command = [Word::shell("mkdir -p "), Word::Aside, files, Word::Aside, Word::shell("/")];
     let procedure = Procedure::new("move-away", Loss::Nothing).ending(format!(". {then}"));
-    procedure.step("move these out of the data directory", command).local().into()
+    procedure.step("move these out of the data directory", command).step(then, []).local().into()
 }
 
 /// Whether a BoltDB file that is not empty has damaged pages.

@@ -1,12 +1,14 @@
 //! A Consul server. It keeps its log in `raft`, beside `serf`.
 
+mod metadata;
 mod undo;
 
 use std::ops::RangeInclusive;
 
 use crate::api::Format;
 use crate::servers::facts::Expected;
-use crate::servers::families::{by_commands, is_unclaimed, on_hashicorp_raft, raft_dir};
+use crate::servers::families::{by_commands, is_unclaimed, on_serf, raft_dir};
+use crate::servers::gossip::refused_keyring;
 use crate::servers::node_id::{node_id, refused_id};
 use crate::servers::questions::{Checkup, Claim, Clue, Outlook};
 use crate::servers::releases::{
@@ -56,21 +58,23 @@ static FACTS: Facts = Facts {
     // A client has no `raft` directory.
     expects: &[Expected { dir: None, has: &[&["node-id"], &["raft"]], log: "raft/raft.db" }],
     raft_state: &["raft/raft.db", "node-id"],
-    checks: &[refused_id],
+    checks: &[refused_id, refused_keyring, metadata::refused_file],
+    valid_until: Some(metadata::valid_until),
+    when_expired: metadata::WHEN_EXPIRED,
     unread: &[],
-    unread_files: &[
-        (
-            "server_metadata.json",
-            "server_metadata.json, by which it refuses to start after a long pause",
-        ),
-        ("serf/local.keyring", "the keys in serf/local.keyring"),
-    ],
-    harmless: &["serf's files, which it writes anew"],
+    has_checked_state: true,
+    harmless: &["serf's lists of members", "whether its keys and tokens are the cluster's"],
     id_file: Some(IdFile { needs_uuid: true, can_be_configured: true }),
     decoder: Some(&decoders::CONSUL),
     request_field: Some(b"\xaaDatacenter"),
     request_types: REQUESTS,
-    written_at_start: &["serf/local.snapshot", "serf/remote.snapshot"],
+    written_at_start: &[
+        "serf/local.snapshot",
+        "serf/remote.snapshot",
+        "serf/local.keyring",
+        "serf/remote.keyring",
+        metadata::FILE,
+    ],
     recovers: Recovers::BySteps,
     undo: Some(&undo::UNDO),
     state_viewer: Some("consul snapshot inspect -kvdetails state.bin"),
@@ -122,6 +126,6 @@ impl Questions for Consul {
     }
 
     fn start(&self, node: &Checkup<'_>) -> Outlook {
-        node.outlook(on_hashicorp_raft)
+        node.outlook(on_serf)
     }
 }

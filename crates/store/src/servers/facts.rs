@@ -1,13 +1,14 @@
 //! The table of what is true of one server, whatever node of it raftlog looks at.
 
-use std::ops::RangeInclusive;
+use std::ops::{ControlFlow, RangeInclusive};
 use std::path::{Path, PathBuf};
 
-use crate::api::Format;
+use crate::api::{Format, Store, StoreError};
 use crate::servers::decoders::Decoder;
 use crate::servers::releases::{LogStore, PeersFile, Refusal, Release, Releases, Trouble};
+use crate::servers::snapshots::Snapshots;
 use crate::servers::state_machine::StateMachine;
-use crate::servers::{Commands, Owner, Recognised, Undo};
+use crate::servers::{Commands, Log, Owner, Recognised, Undo};
 use raftlog_model::{Finding, TimeForm};
 use raftlog_vfs::Fs;
 
@@ -97,6 +98,12 @@ pub struct Facts {
     pub export: Option<(&'static [&'static str], &'static str)>,
     /// The checks of the files beside its log. They run whenever the log is opened.
     pub checks: &'static [Check],
+    /// The finding for a log in which the node has noted that its cluster removed it.
+    pub removal: Option<fn(&Log) -> Option<Finding>>,
+    /// Compares the values in its state file with their writes in the log.
+    pub changed_values: Option<ValueCheck>,
+    /// Whether all its data outside the log has checksums that raftlog verifies.
+    pub has_checked_state: bool,
     /// The names in its data directory without which it cannot use even a complete log.
     pub always_needed: &'static [&'static str],
     /// What its log needs, if a flag can put the log in another place than the first of `raft_state`.
@@ -105,8 +112,10 @@ pub struct Facts {
     pub state_copy: Option<(&'static str, &'static str)>,
     /// With less free space on its disk, it may not start.
     pub needs_free_bytes: u64,
-    /// Until when its certificate is valid, in seconds since 1970.
+    /// Until when its files let it start, in seconds since 1970.
     pub valid_until: Option<Look<Option<u64>>>,
+    /// Why it may not start after that.
+    pub when_expired: &'static str,
     /// What it does with a store in which nothing was ever written.
     pub when_empty: &'static str,
     /// What raftlog does not read although it may decide the start. Empty only if drills show that a
@@ -251,6 +260,14 @@ pub enum Recovers {
 /// What is wrong with a file beside a log. The commands are there if the log could be opened.
 pub type Check = fn(&dyn Fs, &Recognised, Option<Commands<'_>>) -> Option<Finding>;
 
+/// Reads a log and the state beside it. The last argument is told the bytes of payload so far, and can stop it.
+pub type ValueCheck = fn(
+    &dyn Store,
+    &Log,
+    &Snapshots,
+    &mut dyn FnMut(u64) -> ControlFlow<()>,
+) -> Result<Option<Finding>, StoreError>;
+
 /// Reads one fact from the files of a node.
 pub type Look<T> = fn(&dyn Fs, &Recognised) -> T;
 
@@ -295,11 +312,15 @@ impl Facts {
         replaced_log: None,
         export: None,
         checks: &[],
+        removal: None,
+        changed_values: None,
+        has_checked_state: false,
         always_needed: &[],
         state_elsewhere: None,
         state_copy: None,
         needs_free_bytes: 1 << 20,
         valid_until: None,
+        when_expired: "",
         when_empty: "it founds a new cluster, or waits for a leader",
         unread: &["the start itself: it was never tried on the real server"],
         unread_files: &[],

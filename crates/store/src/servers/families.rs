@@ -3,6 +3,8 @@
 use std::path::Path;
 
 use crate::api::Format;
+use crate::containers::bolt::is_no_freelist;
+use crate::formats::raft_wal::losses::LostTail;
 use crate::servers::questions::{Case, Claim, Effect, Need, Plight};
 use crate::servers::{Owner, Site, UNKNOWN_PROGRAM};
 use raftlog_model::Rule;
@@ -19,8 +21,12 @@ pub(super) fn raft_dir(site: Site<'_>) -> Option<&Path> {
 pub(super) fn on_hashicorp_raft(case: Case<'_>) -> Effect {
     match case.code() {
         _ if case.is_log_gone() => Effect::Loses,
-        (Rule::STRAY_FILES | Rule::BROKEN_SNAPSHOT, _)
-            if case.has_snapshot && case.is_only_voter && is_snapshot_ahead(case) =>
+        _ if case.lost_tail() == Some(LostTail::Gone) => Effect::Loses,
+        _ if case.lost_tail() == Some(LostTail::Outdated) => Effect::Refuses,
+        (Rule::DAMAGED_DATABASE, true) if is_no_freelist(&case.finding.facts) => Effect::Refuses,
+        (Rule::STRAY_FILES, _) if case.is_only_voter && case.is_snapshot_ahead() => Effect::Loses,
+        (Rule::BROKEN_SNAPSHOT, _)
+            if case.has_snapshot && case.is_only_voter && case.is_snapshot_ahead() =>
         {
             Effect::Loses
         }
@@ -42,15 +48,23 @@ pub(super) fn on_hashicorp_raft(case: Case<'_>) -> Effect {
     }
 }
 
-/// Whether a snapshot that cannot be read has a name, TERM-INDEX-TIME, that reaches beyond the log.
-fn is_snapshot_ahead(case: Case<'_>) -> bool {
-    let index_in = |dir: &Path| {
-        let parts = dir.file_name()?.to_str()?.split('-').map(|part| part.parse::<u64>().ok());
-        let [_, index, _] = parts.collect::<Option<Vec<_>>>()?[..] else { return None };
-        Some(index)
-    };
-    let index = case.finding.file().and_then(|file| file.ancestors().take(2).find_map(index_in));
-    index.zip(case.last).is_some_and(|(index, last)| index > last.0)
+/// The effect on Consul and Nomad, whose leader adds the servers that it meets in its gossip.
+pub(super) fn on_serf(case: Case<'_>) -> Effect {
+    match case.code() {
+        (Rule::REFUSED_DATA, true) if is_mended_in_place(case) => Effect::Refuses,
+        // A removed node starts, and serves once it is added again.
+        (Rule::DOUBTFUL_MEMBERS, false)
+            if case.finding.file().is_none() && case.finding.remedy().is_none() =>
+        {
+            Effect::Limited
+        }
+        _ => on_hashicorp_raft(case),
+    }
+}
+
+/// Whether it is about a file beside the log, for which the server's check has steps.
+fn is_mended_in_place(case: Case<'_>) -> bool {
+    matches!(case.finding.remedy(), Some(Remedy::Procedure(it)) if it.is_local && case.finding.index.is_none())
 }
 
 /// What hashicorp/raft itself does, whatever the program: it panics at a gap before its log.

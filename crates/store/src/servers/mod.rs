@@ -14,6 +14,7 @@ pub mod decoders;
 #[allow(missing_docs)]
 mod facts;
 mod families;
+mod gossip;
 mod identity;
 mod logs;
 mod node_id;

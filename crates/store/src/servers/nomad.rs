@@ -1,12 +1,14 @@
 //! A Nomad server. It keeps its log in `server/raft`.
 
+mod files;
 mod undo;
 
 use std::ops::RangeInclusive;
 
 use crate::api::Format;
 use crate::servers::facts::Expected;
-use crate::servers::families::{by_commands, is_unclaimed, on_hashicorp_raft, raft_dir};
+use crate::servers::families::{by_commands, is_unclaimed, on_serf, raft_dir};
+use crate::servers::gossip::refused_keyring;
 use crate::servers::node_id::{node_id, refused_id};
 use crate::servers::questions::{Checkup, Claim, Clue, Outlook};
 use crate::servers::releases::{LogStore, PeersFile, Release, Releases};
@@ -56,14 +58,11 @@ static FACTS: Facts = Facts {
         ".db.migrated",
         "the log from before Nomad's own migration to raft-wal, which succeeded; no server opens it",
     )),
-    checks: &[refused_id],
-    written_at_start: &["raft/version", "serf/snapshot"],
+    checks: &[refused_id, refused_keyring, files::refused_key, files::refused_version],
+    written_at_start: &["raft/version", "serf/snapshot", "serf.keyring"],
     unread: &[],
-    unread_files: &[
-        ("keystore", "the keys in keystore"),
-        ("serf.keyring", "the keys in serf.keyring"),
-    ],
-    harmless: &["serf's files, which it writes anew"],
+    has_checked_state: true,
+    harmless: &["serf's list of members", "whether its keys are complete, and the cluster's"],
     id_file: Some(IdFile { needs_uuid: true, can_be_configured: false }),
     decoder: Some(&decoders::NOMAD),
     request_field: Some(b"\xa9AuthToken"),
@@ -128,6 +127,6 @@ impl Questions for Nomad {
     }
 
     fn start(&self, node: &Checkup<'_>) -> Outlook {
-        node.outlook(on_hashicorp_raft)
+        node.outlook(on_serf)
     }
 }

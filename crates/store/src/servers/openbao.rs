@@ -7,7 +7,7 @@ use crate::servers::families::{by_commands, is_unclaimed};
 use crate::servers::questions::{Claim, Clue};
 use crate::servers::releases::{LogStore, PeersFile, Release, Releases, refuses_times};
 use crate::servers::vault::{
-    RESERVED_BYTES, STATE_FILE, VAULT, is_vault_command, lost_state, undo,
+    RESERVED_BYTES, STATE_FILE, UNPROVEN_VALUES, VAULT, is_vault_command, lost_state, undo, values,
 };
 use crate::servers::{Commands, Facts, IdFile, Owner, Questions, Recovers, decoders};
 use crate::servers::{Saved, SavedForm};
@@ -41,6 +41,8 @@ static FACTS: Facts = Facts {
     reserved_bytes: RESERVED_BYTES,
     state_file: Some(STATE_FILE),
     checks: &[lost_state],
+    changed_values: Some(values::changed_values),
+    harmless: &[UNPROVEN_VALUES],
     id_file: Some(IdFile { needs_uuid: false, can_be_configured: true }),
     writes_own_first_entry: true,
     recovers: Recovers::BySteps,

@@ -3,8 +3,10 @@
 use std::path::{Path, PathBuf};
 
 use crate::api::{StateMark, Store};
+use crate::formats::raft_wal::losses::LostTail;
+use crate::servers::beside::read;
 use crate::servers::content::is_leftover;
-use crate::servers::snapshots::Snapshots;
+use crate::servers::snapshots::{META, Snapshots, read_meta};
 use crate::servers::{Commands, Facts, Log, Owner, Recognised, Site};
 use raftlog_model::remedy::{Obstacle, ProcedureStep, Remedy};
 use raftlog_model::{Finding, Findings, IndexRange, LogId, LogIndex, LogState, Rule, Server, Term};
@@ -139,6 +141,8 @@ pub struct Case<'c> {
     pub has_snapshot: bool,
     /// Whether a part of the log is unreadable.
     pub is_log_damaged: bool,
+    /// Whether the log was read, and has no entry.
+    pub is_log_empty: bool,
     /// Whether entries are missing that no snapshot covers.
     pub lacks_entries: bool,
     /// Whether the node is known to be the only voter.
@@ -183,6 +187,7 @@ impl<'c> Case<'c> {
             is_only_voter,
             is_replayed,
             is_covered,
+            is_log_empty: false,
             last: None,
         }
     }
@@ -199,9 +204,36 @@ impl<'c> Case<'c> {
             finding,
             has_snapshot,
             is_log_damaged: log.is_damaged,
+            is_log_empty: log.last.is_none(),
             lacks_entries: !log.gaps().is_empty() || log.is_damaged && !has_snapshot,
             is_only_voter: log.is_only_voter() == Some(true),
         }
+    }
+
+    /// Whether it is about a snapshot whose name, TERM-INDEX-TIME, reaches beyond all that can be read.
+    pub(super) fn is_snapshot_ahead(self) -> bool {
+        let index_in = |dir: &Path| {
+            let name = dir.file_name()?.to_str()?;
+            let parts = name.split('-').map(|part| part.parse::<u64>().ok());
+            let [_, index, _] = parts.collect::<Option<Vec<_>>>()?[..] else { return None };
+            Some(index)
+        };
+        let index =
+            self.finding.file().and_then(|file| file.ancestors().take(2).find_map(index_in));
+        self.is_below("snapshots")
+            && index.zip(self.last).is_some_and(|(index, last)| index > last.0)
+    }
+
+    /// The same for the folder of an unfinished snapshot, by the `meta.json` that is written first.
+    pub fn is_unfinished_snapshot_ahead(self, fs: &dyn Fs) -> bool {
+        let bytes = self.finding.file().and_then(|folder| read(fs, &folder.join(META)));
+        let meta = bytes.and_then(|bytes| read_meta(&bytes).ok());
+        meta.zip(self.last).is_some_and(|(meta, last)| meta.index > last)
+    }
+
+    /// How a log of raft-wal has lost all its entries, if that is the finding.
+    pub(super) fn lost_tail(self) -> Option<LostTail> {
+        LostTail::of(self.finding).filter(|_| self.is_log_empty)
     }
 
     /// Its code, and whether it is an error.

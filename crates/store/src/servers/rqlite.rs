@@ -3,9 +3,10 @@
 use crate::api::Format;
 use crate::servers::facts::Expected;
 use crate::servers::families::on_library;
-use crate::servers::questions::{Checkup, Claim, Clue, Outlook};
+use crate::servers::questions::{Checkup, Claim, Clue, Effect, Outlook};
 use crate::servers::releases::{LogStore, PeersFile};
-use crate::servers::{Facts, Owner, Questions, Recovers};
+use crate::servers::{Facts, Owner, Questions, Recovers, snapshots};
+use raftlog_model::{Remedy, Rule};
 
 static FACTS: Facts = Facts {
     id: "rqlite",
@@ -22,13 +23,13 @@ static FACTS: Facts = Facts {
     expects: &[Expected { dir: None, has: &[SNAPSHOTS], log: "raft.db" }],
     snapshot_folders: SNAPSHOTS,
     peers_folder: Some("raft"),
-    unread: &["its SQLite database, and the databases in its snapshots"],
+    unread: &["its SQLite database, and any snapshots from before rqlite 10"],
     recovers: Recovers::BySteps,
     ..Facts::NONE
 };
 
 /// Its folder of snapshots from 10.0 on, and before.
-const SNAPSHOTS: &[&str] = &["wsnapshots", "rsnapshots"];
+const SNAPSHOTS: &[&str] = &[snapshots::rqlite::FOLDER, "rsnapshots"];
 
 struct Rqlite;
 
@@ -47,6 +48,9 @@ impl Questions for Rqlite {
     }
 
     fn start(&self, node: &Checkup<'_>) -> Outlook {
-        node.outlook(on_library)
+        node.outlook(|case| match (case.finding.code, case.finding.remedy()) {
+            (Rule::BROKEN_SNAPSHOT, Some(Remedy::Rejoin(_))) => Effect::Fails,
+            _ => on_library(case),
+        })
     }
 }

@@ -170,21 +170,6 @@ pub(super) const GOSSIP_APART: &str = "THE CLUSTER CAN LOSE DATA if the copy joi
      member. Give the copy other ports. It has a gossip key of its own, so retry_join cannot join it, unless its \
      configuration ignores key files or allows gossip without a key";
 
-/// Whether `path` is a list of gossip keys that serf accepts.
-pub fn is_keyring(fs: &dyn Fs, path: &Path) -> bool {
-    /// A key takes about 50 bytes, and a cluster has a few.
-    const FILE_BYTES_MAX: usize = 64 << 10;
-    let is_key = |text: &String| {
-        data_encoding::BASE64
-            .decode(text.as_bytes())
-            .is_ok_and(|key| matches!(key.len(), 16 | 24 | 32))
-    };
-    let bytes =
-        crate::io::files::bytes_at(fs, path, 0, FILE_BYTES_MAX).ok().flatten().unwrap_or_default();
-    serde_json::from_slice::<Vec<String>>(&bytes)
-        .is_ok_and(|keys| !keys.is_empty() && keys.iter().all(is_key))
-}
-
 #[cfg(test)]
 mod tests {
     use super::are_related;

@@ -1,6 +1,8 @@
 //! Vault with integrated storage. It keeps its log in `raft`, and its state in `vault.db`.
 
 pub(super) mod undo;
+pub(super) mod values;
+mod writes;
 
 use crate::api::{Format, place_of};
 use crate::servers::facts::StateFile;
@@ -12,7 +14,9 @@ use crate::servers::releases::{
     LogStore, PeersFile, Refusal, Release, Releases, Trouble, refuses_times,
 };
 use crate::servers::snapshots::vault::{STATE, snapshot};
-use crate::servers::{Commands, Facts, IdFile, Owner, Questions, Recognised, Recovers, decoders};
+use crate::servers::{
+    Commands, Facts, IdFile, Log, Owner, Questions, Recognised, Recovers, decoders,
+};
 use crate::servers::{Saved, SavedForm};
 use raftlog_model::bytes::{Field, fields};
 use raftlog_model::remedy::{Precaution, Rejoin, Remedy};
@@ -64,11 +68,13 @@ static FACTS: Facts = Facts {
     ],
     raft_state: &["raft/raft.db", STATE, "node-id"],
     unread: &[],
-    harmless: &["the values in vault.db, which are encrypted and have no checksums"],
+    harmless: &[UNPROVEN_VALUES],
     decoder: Some(&decoders::VAULT),
     reserved_bytes: RESERVED_BYTES,
     state_file: Some(STATE_FILE),
     checks: &[lost_state],
+    removal: Some(removal),
+    changed_values: Some(values::changed_values),
     when_empty: "it is not initialised",
     id_file: Some(IdFile { needs_uuid: false, can_be_configured: true }),
     writes_own_first_entry: true,
@@ -85,6 +91,12 @@ static FACTS: Facts = Facts {
     snapshot_command: Some("vault operator raft snapshot save backup.snap"),
     ..Facts::NONE
 };
+
+pub(super) const UNPROVEN_VALUES: &str =
+    "the values in vault.db that the log cannot confirm, which have no checksums";
+
+/// The stable key that a node sets to 1 when it learns of its removal.
+const REMOVED: &[u8] = b"removed";
 
 const BOTH_OPEN_BOLTDB: &str = "Vault and OpenBao open raft.db, whatever the raft_wal setting says";
 
@@ -129,6 +141,16 @@ impl Questions for Vault {
 
     fn start(&self, node: &Checkup<'_>) -> Outlook {
         node.outlook(|case| match (case.finding.code, case.finding.remedy()) {
+            (Rule::REMOVED_NODE, _) => Effect::Refuses,
+            (Rule::CHANGED_VALUE, _) if values::is_log_proven(node.description.format) => {
+                Effect::Fails
+            }
+            // The lost segment began beyond `vault.db`, so that is an older copy.
+            (Rule::MISSING_FILES, Some(Remedy::Start(last)))
+                if case.finding.index > last.next() =>
+            {
+                Effect::Loses
+            }
             (_, Some(Remedy::Start(_))) => Effect::Harmless,
             (Rule::BROKEN_SNAPSHOT | Rule::STATE_MISMATCH, _) if case.file_name() == STATE => {
                 Effect::Refuses
@@ -140,6 +162,15 @@ impl Questions for Vault {
             _ => on_hashicorp_raft(case),
         })
     }
+}
+
+fn removal(log: &Log) -> Option<Finding> {
+    let is_removed = log.state.stable.get(REMOVED)?.bytes.iter().any(|byte| *byte != 0);
+    let found = "the node has recorded that its cluster removed it, so Vault refuses to unseal it, even with a peers.json";
+    // Even if its log lists only one voter, that is another node.
+    let remedy = Remedy::Rejoin(Rejoin::new(Some(false), &[]));
+    is_removed
+        .then(|| Finding::note(Rule::REMOVED_NODE, found).in_group(&log.group).with_remedy(remedy))
 }
 
 /// The finding for a directory whose log has commands, but whose `vault.db` has applied none.

@@ -13,6 +13,14 @@ const IDS_PER_READ: u64 = 8 * 1024;
 /// Length of a page number in bytes.
 pub const NUMBER_BYTES: u64 = 8;
 
+/// The field that says that a page is a freelist.
+const PAGE_TYPE: &str = "freelist page type";
+
+/// Whether `facts` say that the freelist's page holds something else. bbolt then panics when it opens the file.
+pub(crate) fn is_no_freelist(facts: &FaultKind) -> bool {
+    matches!(facts, FaultKind::Field { what: PAGE_TYPE, .. })
+}
+
 /// A freelist with a sound header and count.
 pub struct Freelist {
     /// Offset and length of the pages that contain the list.
@@ -31,7 +39,7 @@ pub fn read_freelist(pages: &Pages, page: PageId) -> Result<Freelist, StoreError
     let field = |what, expected, found| Err(fault(FaultKind::Field { what, expected, found }));
     if header.flags != FREELIST {
         let (expected, found) = (format!("{FREELIST:#x}"), format!("{:#x}", header.flags));
-        return field("freelist page type", expected, found);
+        return field(PAGE_TYPE, expected, found);
     }
     if header.id != page {
         let (expected, found) = (page.to_string(), header.id.to_string());

@@ -25,6 +25,7 @@ pub use bucket::{Bucket, buckets, buckets_including};
 pub use check::{Survey, survey};
 pub(crate) use forecast::Forecast;
 pub use format::{ELEMENT_BYTES, HEADER_BYTES, LEAF, PageId};
+pub(crate) use freelist::is_no_freelist;
 pub use freelist::read_freelist;
 pub(crate) use links::BoltLinks;
 pub use metas::{

@@ -16,6 +16,7 @@ mod follow;
 mod format;
 mod frames;
 mod list_checks;
+pub(crate) mod losses;
 mod meta;
 mod read;
 mod salvage;

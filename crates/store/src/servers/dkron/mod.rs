@@ -55,6 +55,7 @@ static FACTS: Facts = Facts {
     beside_other: &[(Format::RaftWal, "no server opens it: Dkron has no raft-wal")],
     // Its API returns its jobs in this form, and `/v1/restore` accepts them.
     export: Some((&["schedule", "executor"], "jobs that were saved from Dkron, as JSON")),
+    has_checked_state: true,
     unread: &[],
     harmless: &["whether the schedule and the other settings of each job are valid"],
     decoder: Some(&decoders::DKRON),

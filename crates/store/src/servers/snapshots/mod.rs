@@ -22,6 +22,7 @@ pub mod etcd;
 mod meta;
 mod peers;
 mod procedures;
+pub(super) mod rqlite;
 mod state;
 pub mod state_file;
 pub(super) mod vault;
@@ -94,6 +95,8 @@ enum VerifyMethod {
     Snap(etcd::SnapFile, Severity),
     /// Vault and OpenBao: check the structure of the database at this path. It has no checksums.
     Vault(PathBuf),
+    /// rqlite: compare each file with the checksum file beside it.
+    Rqlite(rqlite::Folder),
 }
 
 impl VerifyMethod {
@@ -106,6 +109,7 @@ impl VerifyMethod {
         match self {
             VerifyMethod::State(description) => description.check(fs, level, progress),
             VerifyMethod::Snap(file, severity) => file.check(*severity, fs, level, progress),
+            VerifyMethod::Rqlite(folder) => folder.check(fs, level, progress),
             VerifyMethod::Vault(path) => vault::check(path, level, fs, progress),
         }
     }
@@ -242,6 +246,7 @@ impl Snapshots {
         if !has_state_files {
             // Only `meta.json` is the library's.
             found.list.iter_mut().for_each(|snapshot| snapshot.verify_method = None);
+            rqlite::adopt(&mut found);
         }
         if found.in_view && found.list.is_empty() && found.faults.is_empty() {
             found.renamed_directory = renamed_directory(found.fs.as_ref(), &found.dir);
@@ -363,6 +368,10 @@ impl Snapshots {
         });
     }
 
+    pub(super) fn fs(&self) -> &dyn Fs {
+        self.fs.as_ref()
+    }
+
     /// The snapshot directory, or the directory that contains `vault.db`.
     pub fn dir(&self) -> &Path {
         &self.dir
@@ -459,7 +468,8 @@ impl Snapshots {
                 suggests_fix |= result.fault.as_ref().is_some_and(|it| it.advice.is_some());
                 fault = result.fault;
             }
-            if fault.is_none() && checked.newest.is_none() {
+            let never_falls_back = matches!(snapshot.verify_method, Some(VerifyMethod::Rqlite(_)));
+            if (fault.is_none() || never_falls_back) && checked.newest.is_none() {
                 checked.newest = Some(snapshot.clone());
             }
             checked.findings.extend(fault);

@@ -13,7 +13,7 @@ use raftlog_model::{FaultKind, Finding, Place, Rule};
 use raftlog_vfs::{Fs, OpenMode};
 
 /// How many bytes are read at once.
-const PIECE_BYTES: usize = 1 << 20;
+pub(super) const PIECE_BYTES: usize = 1 << 20;
 
 /// The paths of `state.bin` and `meta.json`, and the expected size and checksum of the state.
 #[derive(Clone, Debug)]

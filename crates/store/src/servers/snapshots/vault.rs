@@ -70,7 +70,7 @@ pub(super) fn snapshot_in(
 }
 
 /// Opens the state file. Returns a `Fault` if it has no readable commit or is truncated.
-fn open(fs: &dyn Fs, path: &Path) -> Result<(Pages, Metas), StoreError> {
+pub(crate) fn open(fs: &dyn Fs, path: &Path) -> Result<(Pages, Metas), StoreError> {
     let file = fs.open(path, OpenMode::Read).map_err(io_error("open", path))?;
     let size_bytes = file.size().map_err(io_error("access", path))?;
     let name: Arc<Path> = Arc::from(path);
