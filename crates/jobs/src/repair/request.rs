@@ -88,6 +88,7 @@ impl<'d> Request<'d> {
         if is_alone.is_some_and(|is_alone| is_alone(fs.as_ref(), description)) {
             repair.voters = Some(1);
         }
+        repair.covered_by_snapshot |= self.is_all_in_state_file(&repair, in_source.iter());
         repair.other_logs.clone_from(&description.other_logs);
         let mut findings = findings_in_log(salvage, &repair, &in_source);
         findings.extend(beside);
@@ -125,6 +126,24 @@ impl<'d> Request<'d> {
             advice.lost = repair.lost();
         }
         advice
+    }
+
+    /// Whether an only voter has lost just the entries of its log. It acknowledges a write only when its
+    /// state file has it, so that file covers them, unless the `damage` lies beyond it.
+    fn is_all_in_state_file<'f>(
+        &self,
+        repair: &Repair,
+        mut damage: impl Iterator<Item = &'f Finding>,
+    ) -> bool {
+        let has_state_file = self.description.server().is_some_and(|it| it.state_file.is_some());
+        let has_only_vote = repair.entries == 0
+            && repair.holes_total == 0
+            && repair.state == "newest"
+            && !repair.rejoin;
+        if !(has_state_file && has_only_vote && repair.misses_entries()) {
+            return false;
+        }
+        matches!(self.start_on_snapshot(), Some(Remedy::StartOnSnapshot(_, last)) if damage.all(|it| it.index <= last.next()))
     }
 
     /// How the node goes on if nothing of its log can be saved.
