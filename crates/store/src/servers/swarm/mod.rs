@@ -34,6 +34,8 @@ static FACTS: Facts = Facts {
     task_folders: &["worker"],
     needs_free_bytes: SEGMENT_BYTES,
     valid_until: Some(files::valid_until),
+    when_expired: "its certificate has expired",
+    has_checked_state: true,
     unread: &[],
     harmless: &["the signatures of its certificates", "its addresses in docker-state.json"],
     encrypts_entries: true,
