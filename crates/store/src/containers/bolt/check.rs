@@ -68,6 +68,14 @@ pub fn survey(
     if let Some(page) = meta.freelist {
         surveyor.check_freelist(page)?;
     }
+    // The cut is the first fault. Without another error, it has taken only bytes that nothing uses.
+    if value > limit
+        && let Some((cut, others)) = surveyor.found.faults.split_first_mut()
+        && others.iter().all(|fault| fault.severity < Severity::Error)
+        && surveyor.found.unreported_faults == 0
+    {
+        cut.severity = Severity::Warning;
+    }
     surveyor.found.reached_pages = surveyor.reached.len().saturating_add(FIRST_PAGE.0);
     Ok(Some(surveyor.found))
 }
@@ -133,7 +141,7 @@ impl Surveyor<'_> {
     /// Marks a page and its overflow pages as used. Returns `false` if any was already marked.
     fn mark_used(&mut self, page: PageId, extent_bytes: u64, used_bytes: u64) -> bool {
         self.found.used_bytes = self.found.used_bytes.saturating_add(used_bytes);
-        let own_pages = (extent_bytes / self.pages.page_bytes()).max(1);
+        let own_pages = extent_bytes.div_ceil(self.pages.page_bytes()).max(1);
         self.found.overflow_pages += own_pages - 1;
         let Some(twice) = self.reached.add_run(page.0, own_pages) else { return true };
         let kind = FaultKind::Cycle { what: "buckets", page: twice };
@@ -148,6 +156,12 @@ impl Surveyor<'_> {
             let place = self.pages.place(leaf.offset_bytes, leaf.used_bytes());
             let fault = Fault::new(Code::DAMAGED_DATABASE, FaultKind::Note { found }).at(place);
             self.add(fault.as_severity(Severity::Warning));
+        }
+        if let Some(kind) = leaf.unread_damage() {
+            let place = self.pages.place(leaf.offset_bytes, leaf.extent_bytes);
+            self.add(
+                Fault::new(Code::DAMAGED_DATABASE, kind).at(place).as_severity(Severity::Warning),
+            );
         }
         let Some(page) = leaf.page else { return true };
         self.found.leaves += 1;
@@ -193,7 +207,7 @@ impl Surveyor<'_> {
         }
         // `mark_used` added the freelist's overflow pages, but `overflow_pages` counts only those
         // of branches and leaves.
-        self.found.overflow_pages -= list.extent.1 / self.pages.page_bytes() - 1;
+        self.found.overflow_pages -= list.extent.1.div_ceil(self.pages.page_bytes()) - 1;
         self.found.free_pages = Some(list.count);
         let mut free = PageSet::default();
         let (pages, reached) = (self.pages, std::mem::take(&mut self.reached));

@@ -45,7 +45,7 @@ pub fn read_freelist(pages: &Pages, page: PageId) -> Result<Freelist, StoreError
         let (expected, found) = (page.to_string(), header.id.to_string());
         return field("freelist page number", expected, found);
     }
-    let extent = pages.locate(page, header.overflow).map_err(fault)?;
+    let extent = pages.locate_present(page, header.overflow).map_err(fault)?;
     let mut start = extent.0.saturating_add(HEADER_BYTES as u64);
     let mut count = u64::from(header.count);
     if header.count == COUNT_FOLLOWS {
@@ -82,7 +82,10 @@ impl Freelist {
                     expected,
                     found,
                 };
-                let kind = if page < FIRST_PAGE || page >= pages.end() {
+                let kind = if pages.is_cut_off(page) && !reached.contains(page.0) {
+                    // bbolt writes a free page before it reads it.
+                    continue;
+                } else if page < FIRST_PAGE || page >= pages.end() {
                     let expected = format!("{FIRST_PAGE} or more, below {}", pages.end());
                     field(expected, page.to_string())
                 } else if !free.add(page.0) {

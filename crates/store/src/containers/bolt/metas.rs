@@ -81,6 +81,13 @@ pub struct Metas {
 }
 
 impl Metas {
+    /// Where the file has the transaction number of the commit that is read.
+    pub fn transaction_offset(&self) -> u64 {
+        /// A meta ends with that number and its checksum.
+        const IN_META: u64 = META_BYTES as u64 - 16;
+        self.used_slot as u64 * self.used.page_bytes + META_AT + IN_META
+    }
+
     /// The transaction of a sound meta that is newer than the one used, but has no checksum.
     pub fn ignored_transaction(&self) -> Option<u64> {
         let sound = self.slots.iter().filter_map(Slot::meta);
@@ -320,7 +327,8 @@ fn choose(mut slots: [Slot; 2]) -> Metas {
     let mut faults: Vec<Fault> = unused_meta_fault(&meta, unused).into_iter().collect();
     faults.extend(used_meta_faults(&meta, used_slot, used, unused.meta()));
     for (id, slot) in [(0, first), (1, second)] {
-        let severity = if slot == used { Severity::Error } else { Severity::Warning };
+        // bbolt skips this header when it opens a file, and writes it anew with the meta.
+        let severity = Severity::Warning;
         // A damaged meta has its own finding.
         let kind = slot.header_fault(PageId(id)).filter(|_| slot.meta().is_some());
         faults.extend(

@@ -170,10 +170,6 @@ fn check_elements(
     for (n, raw) in
         (0..usize::from(header.count)).filter_map(|n| Some((n, RawElement::of(header, bytes, n)?)))
     {
-        if raw.flags > BUCKET_FLAG {
-            let (expected, found) = ("0 or 1 (a bucket)".to_owned(), raw.flags.to_string());
-            return Err(FaultKind::Field { what: "flag of an element", expected, found });
-        }
         if raw.key_bytes == 0 || raw.key_bytes > KEY_BYTES_MAX {
             let (expected, found) = (format!("1 to {KEY_BYTES_MAX}"), raw.key_bytes.to_string());
             return Err(FaultKind::Field { what: "size of a key", expected, found });
@@ -205,7 +201,7 @@ impl Leaf {
             found_bytes: extent_bytes,
         })?;
         let PageHeader { id, flags, overflow, count } = header;
-        if (id, flags, overflow) != (PageId(0), LEAF, 0) {
+        if (id, flags) != (PageId(0), LEAF) {
             return Err(FaultKind::Field {
                 what: "header of an inline page",
                 expected: format!("id 0, flags {LEAF:#x}, overflow 0"),
@@ -215,6 +211,23 @@ impl Leaf {
         let first_gap = check_elements(&header, &bytes, extent_bytes)?;
         let element_count = usize::from(count);
         Ok(Leaf { bytes, page: None, offset_bytes, extent_bytes, element_count, first_gap })
+    }
+
+    /// Damage to bits that bbolt never reads: all but the lowest in the flags of an element, and the
+    /// overflow count of an inline leaf.
+    pub fn unread_damage(&self) -> Option<FaultKind> {
+        let field = |what, expected: &str, found: u32| FaultKind::Field {
+            what,
+            expected: expected.to_owned(),
+            found: found.to_string(),
+        };
+        let overflow = PageHeader::read(&self.bytes)?.overflow;
+        if self.page.is_none() && overflow > 0 {
+            return Some(field("overflow count of an inline page", "0", overflow));
+        }
+        let mut flags =
+            (0..self.element_count).filter_map(|n| u32_at(&self.bytes, element_offset(n)?));
+        Some(field("flag of an element", "0 or 1 (a bucket)", flags.find(|it| *it > BUCKET_FLAG)?))
     }
 
     /// Number of elements.

@@ -108,6 +108,27 @@ impl Pages {
     /// Offset and length of `page` together with its `overflow` pages. Fails if any of them is
     /// outside the file or was never allocated.
     pub fn locate(&self, page: PageId, overflow: u32) -> Result<(u64, u64), FaultKind> {
+        let (offset, len) = self.allocated(page, overflow)?;
+        self.check_end(offset + len)?;
+        Ok((offset, len))
+    }
+
+    /// As [`Pages::locate`], but only the header must be in the file, and the length ends with the
+    /// file. bbolt never reads the unused end of a page, so it does not miss it.
+    pub fn locate_present(&self, page: PageId, overflow: u32) -> Result<(u64, u64), FaultKind> {
+        let (offset, len) = self.allocated(page, overflow)?;
+        match self.size_bytes().saturating_sub(offset) {
+            present if present >= HEADER_BYTES as u64 => Ok((offset, len.min(present))),
+            _ => self.locate(page, overflow),
+        }
+    }
+
+    /// Whether `page` was allocated, but is not completely inside the file.
+    pub fn is_cut_off(&self, page: PageId) -> bool {
+        (self.end()..self.geometry.end).contains(&page)
+    }
+
+    fn allocated(&self, page: PageId, overflow: u32) -> Result<(u64, u64), FaultKind> {
         let last = page.0.saturating_add(overflow.into());
         if page < FIRST_PAGE || last >= self.geometry.end.0 {
             return Err(FaultKind::Field {
@@ -118,7 +139,6 @@ impl Pages {
         }
         let offset = page.0.saturating_mul(self.page_bytes());
         let end = last.saturating_add(1).saturating_mul(self.page_bytes());
-        self.check_end(end)?;
         Ok((offset, end - offset))
     }
 
@@ -132,22 +152,23 @@ impl Pages {
     ) -> Result<Node, StoreError> {
         let fault = |kind| StoreError::from(self.page_fault(page, kind));
         // The header in the first page records how many overflow pages follow.
-        let first = self.locate(page, 0).map_err(fault)?;
+        let first = self.locate_present(page, 0).map_err(fault)?;
         let mut bytes = self.read_page(first, buffer, needed_bytes, &|_| None)?;
         let header = PageHeader::read(&bytes).ok_or_else(|| fault(no_header()))?;
         check_header(&header, page).map_err(fault)?;
-        let extent = self.locate(page, header.overflow).map_err(fault)?;
+        let extent = self.locate_present(page, header.overflow).map_err(fault)?;
         if header.overflow > 0 {
             let used = |bytes: &[u8]| used_bytes(&header, bytes);
             bytes = self.read_page(extent, buffer, &|| 0, &used)?;
         }
-        check_page(bytes, &header, extent).map_err(fault)
+        let or_cut = |kind| self.locate(page, header.overflow).err().unwrap_or(kind);
+        check_page(bytes, &header, extent).map_err(or_cut).map_err(fault)
     }
 
     /// Reads the header of any page.
     pub fn header(&self, page: PageId) -> Result<PageHeader, StoreError> {
         let fault = |kind| StoreError::from(self.page_fault(page, kind));
-        let (offset, _) = self.locate(page, 0).map_err(fault)?;
+        let (offset, _) = self.locate_present(page, 0).map_err(fault)?;
         let bytes = self.0.read(offset, HEADER_BYTES as u64)?;
         PageHeader::read(&bytes).ok_or_else(|| fault(no_header()))
     }
