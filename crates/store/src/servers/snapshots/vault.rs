@@ -77,7 +77,11 @@ pub(crate) fn open(fs: &dyn Fs, path: &Path) -> Result<(Pages, Metas), StoreErro
     let metas = read_metas(file.as_ref(), &name, size_bytes)?;
     let end_bytes = metas.used.end.0.saturating_mul(metas.used.page_bytes);
     let pages = Pages::new(file, name, size_bytes, &metas.used);
-    if end_bytes > size_bytes {
+    // The cut may have taken only bytes that nothing uses.
+    if end_bytes > size_bytes
+        && survey(&pages, &metas.used, &mut |_, _| {}, &mut |_| ControlFlow::Continue(()))?
+            .is_none_or(|found| found.faults.iter().any(|it| it.severity == Severity::Error))
+    {
         let what = "end of the pages in use";
         let kind = FaultKind::Bounds { what, value: end_bytes, limit: size_bytes };
         return Err(Fault::new(Code::DAMAGED_DATABASE, kind).at(pages.place(0, size_bytes)).into());
