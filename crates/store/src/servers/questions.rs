@@ -319,6 +319,8 @@ pub struct Peer<'p> {
     pub before_fall: Option<LogId>,
     /// What its state database holds, if that was read.
     pub state: Option<StateMark>,
+    /// Whether its own log shows that a value in that database is wrong.
+    pub has_changed_value: bool,
     /// Its store and its snapshots, unless it is a summary.
     pub files: Option<(&'p dyn Store, Option<&'p Snapshots>)>,
 }
@@ -342,14 +344,14 @@ pub struct Objection {
     pub keep_only: Option<Vec<String>>,
     /// Whether it explains why the logs differ, in a way that Raft cannot resolve.
     pub explains_conflict: bool,
-    /// The path of a node that must not lead, although its log would allow it.
-    pub unfit: Option<String>,
+    /// The paths of nodes that must not lead, although their logs would allow it.
+    pub unfit: Vec<String>,
 }
 
 impl Objection {
     /// One that changes nothing about who may lead.
     pub fn of(finding: Finding) -> Objection {
-        Objection { finding, keep_only: None, explains_conflict: false, unfit: None }
+        Objection { finding, keep_only: None, explains_conflict: false, unfit: Vec::new() }
     }
 }
 

@@ -106,7 +106,7 @@ pub(super) fn objections(peers: &Peers<'_>) -> Vec<Objection> {
             let mut finding = Finding::note(Rule::STATES_DIFFER, found);
             let rejoin = Remedy::Rejoin(Rejoin::new(Some(false), &[]));
             finding.advice = Some(Advice::specific(rejoin, Path::new(node.path).into()));
-            Objection { unfit: Some(node.path.to_owned()), ..Objection::of(finding) }
+            Objection { unfit: vec![node.path.to_owned()], ..Objection::of(finding) }
         }));
     }
     if !is_complete {
