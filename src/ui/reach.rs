@@ -28,6 +28,8 @@ pub struct Reached {
     pub backup: Option<Option<Origin>>,
     /// When the backup was made.
     pub made_unix_s: Option<u64>,
+    /// Whether the backup was made with `--live`.
+    pub is_live: bool,
 }
 
 impl Session {
@@ -97,7 +99,13 @@ impl Session {
     fn reach_file(&self, path: &Path, open: &OpenOptions) -> Result<Reached> {
         let session = self.caught(path, open)?;
         if !matches!(recognise(&session.fs, path, open), Ok(Found::Archive(_))) {
-            return Ok(Reached { session, path: path.to_owned(), backup: None, made_unix_s: None });
+            return Ok(Reached {
+                session,
+                path: path.to_owned(),
+                backup: None,
+                made_unix_s: None,
+                is_live: false,
+            });
         }
         let mounted = backup::mount(&self.fs, path, &self.scratch_dir(), &mut self.watch());
         let mounted = mounted.map_err(|error| match error {
@@ -128,6 +136,7 @@ impl Session {
             path: mounted.path,
             backup: Some(mounted.origin),
             made_unix_s: mounted.made_unix_s,
+            is_live: mounted.is_live,
         })
     }
 }

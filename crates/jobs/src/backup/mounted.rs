@@ -25,6 +25,8 @@ pub struct Mounted {
     pub origin: Option<Origin>,
     /// When that was, in seconds since 1970.
     pub made_unix_s: Option<u64>,
+    /// Whether its server may have been running.
+    pub is_live: bool,
 }
 
 /// Verifies the archive at `path`, and unpacks it into a file without a name in `scratch`. A tar
@@ -51,7 +53,7 @@ pub fn mount(
 fn of_directory(fs: Arc<dyn Fs>, path: &Path) -> Mounted {
     // The name of the directory may say which node it is.
     let top = fs.list(path).ok().and_then(|names| <[PathBuf; 1]>::try_from(names).ok());
-    Mounted { path: top.map_or(path.to_owned(), |[top]| top), fs, origin: None, made_unix_s: None }
+    Mounted { path: top.map_or(path.to_owned(), |[top]| top), fs, origin: None, made_unix_s: None, is_live: false }
 }
 
 /// As [`mount`], for an archive that was read at [`Level::Full`].
@@ -130,5 +132,6 @@ pub(crate) fn mount_innermost(
         path,
         origin: read.origin,
         made_unix_s: Some(manifest.created_unix_s),
+        is_live: read.is_live,
     })
 }

@@ -64,6 +64,7 @@ pub(super) struct ReadResult {
     pub manifest: Option<Manifest>,
     /// Where the backup was made, if the manifest says it.
     pub origin: Option<Origin>,
+    pub is_live: bool,
     /// The directory in the archive that holds the manifest. Listed paths are relative to it.
     pub prefix: String,
     /// What the archive is, if it is not a raftlog backup.
@@ -257,6 +258,7 @@ struct FoundManifest {
 struct ValidManifest {
     manifest: Manifest,
     origin: Option<Origin>,
+    live: bool,
     /// The expected content of `END.json`.
     end_bytes: Vec<u8>,
     /// Names of the members that are stored without their holes.
@@ -428,8 +430,14 @@ impl ArchiveReader<'_, '_> {
         let sparse = manifest.files.iter().filter(|line| line.stored_bytes.is_some());
         let sparse_names = sparse.map(|line| format!("{prefix}{}", line.path)).collect();
         let end_bytes = codec::encode_end(bytes, &manifest);
-        let Additions { origin, .. } = serde_json::from_slice(bytes).unwrap_or_default();
-        Ok(end_bytes.map(|end_bytes| ValidManifest { manifest, origin, end_bytes, sparse_names }))
+        let Additions { origin, live, .. } = serde_json::from_slice(bytes).unwrap_or_default();
+        Ok(end_bytes.map(|end_bytes| ValidManifest {
+            manifest,
+            origin,
+            live,
+            end_bytes,
+            sparse_names,
+        }))
     }
 
     /// Compares the members with the manifest. `fault` is the damage that stopped reading, if any.
@@ -485,6 +493,7 @@ impl ArchiveReader<'_, '_> {
                 result.findings.extend(links_fault(path, &valid.manifest));
                 result.findings.extend(renamed_fault(path, &valid.manifest));
                 (result.manifest, result.origin) = (Some(valid.manifest), valid.origin);
+                result.is_live = valid.live;
             }
         }
         progress.finish()?;
