@@ -26,11 +26,12 @@ use crate::containers::bolt::{
     Bucket, Leaf, Metas, PageId, Pages, Root, Visit, Walk, buckets, read_metas, survey,
 };
 use crate::containers::etcd_snap as etcd;
+use crate::formats::etcd_wal::changed::Rows;
 use crate::formats::etcd_wal::log::Log;
 use crate::formats::etcd_wal::values::{Change, Values, revision_of};
 use crate::io::files::metadata;
 use raftlog_model::bytes::{Field, fields};
-use raftlog_model::{Code, EntryKind, Fault, LogIndex, Server, Severity, Suffrage};
+use raftlog_model::{Code, EntryKind, Fault, LogIndex, Place, Server, Severity, Suffrage};
 use raftlog_vfs::{FileKind, Fs, OpenMode};
 
 /// The name of the file in the snapshot directory.
@@ -296,6 +297,38 @@ impl Database {
         Ok(changes)
     }
 
+    /// The row of `revision` that `is_wanted`, and where it lies.
+    pub fn find_row(
+        &self,
+        revision: u64,
+        is_wanted: impl Fn(&Change<'_>) -> bool,
+    ) -> Result<Option<(Vec<u8>, Place)>, StoreError> {
+        let root = self.list.iter().find(|it| it.name == b"key").map(|it| it.root.clone());
+        Walk::new(&self.pages, root).starting_at(&revision.to_be_bytes()).find_leaf(|leaf| {
+            let row = leaf.elements().find(|row| {
+                revision_of(leaf.slice(&row.key)) == Some(revision)
+                    && Change::read(leaf.slice(&row.value)).is_some_and(|it| is_wanted(&it))
+            })?;
+            Some((leaf.slice(&row.value).to_vec(), self.pages.value_place(leaf, &row)))
+        })
+    }
+
+    /// The number under `key` in a small bucket.
+    pub fn number(&self, bucket: &str, key: &str) -> Result<Option<u64>, StoreError> {
+        let value = self.buckets().value(bucket, key)?;
+        Ok(value.and_then(|value| value.first_chunk().copied().map(u64::from_be_bytes)))
+    }
+
+    /// The number of the newest commit, and where the file has it.
+    pub fn transaction_and_offset(&self) -> (u64, u64) {
+        (self.metas.used.transaction, self.metas.transaction_offset())
+    }
+
+    /// The revision of the newest row, or 0. `etcdutl snapshot status` shows the same.
+    pub fn newest_revision(&self) -> Result<u64, StoreError> {
+        Ok(self.newest_row()?.and_then(|(key, _)| revision_of(&key)).unwrap_or_default())
+    }
+
     /// The row of the newest revision.
     pub fn newest_row(&self) -> Result<Option<Row>, StoreError> {
         self.newest_with(|_| true)
@@ -333,13 +366,23 @@ impl Database {
         faults: &mut Vec<Fault>,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<Option<(u64, Option<StateMark>)>, StoreError> {
+        self.check_and_collect(&mut Rows::default(), faults, progress)
+    }
+
+    /// As [`Database::check`], and shows each change of a key to `rows`.
+    pub(super) fn check_and_collect(
+        &self,
+        rows: &mut Rows,
+        faults: &mut Vec<Fault>,
+        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
+    ) -> Result<Option<(u64, Option<StateMark>)>, StoreError> {
         let compaction = |key| {
             let value = self.buckets().value("meta", key)?;
             Ok::<_, StoreError>(value.as_deref().and_then(revision_of).unwrap_or_default())
         };
         let (begun, compacted) =
             (compaction("scheduledCompactRev")?, compaction("finishedCompactRev")?);
-        let mut values = Values::new(&self.pages, compacted);
+        let mut values = Values::new(&self.pages, compacted, rows);
         let see = &mut |bucket: &[u8], leaf: &Leaf| values.see_leaf(bucket, leaf);
         let Some(mut found) = survey(&self.pages, &self.metas.used, see, progress)? else {
             return Ok(None);

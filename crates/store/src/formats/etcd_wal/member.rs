@@ -16,6 +16,7 @@ use crate::formats::etcd_wal::db::{self, Database};
 use crate::formats::etcd_wal::format::{ENTRY, FIELD_1_VARINT, FIELD_2_VARINT};
 use crate::formats::etcd_wal::frames::{Frame, Frames, Stop};
 use crate::formats::etcd_wal::log::Log;
+use crate::formats::etcd_wal::outdated::{log_from_before_restore, snapshots_beyond_log};
 use crate::formats::etcd_wal::procedures::from_backup_and_log;
 use crate::formats::etcd_wal::replay::is_damage;
 use crate::formats::etcd_wal::saved::contradicts;
@@ -24,7 +25,7 @@ use crate::formats::etcd_wal::start::{self, Start};
 use crate::formats::etcd_wal::tail::has_zero_sector;
 use crate::io::files::metadata;
 use raftlog_model::remedy::{Loss, LostFile, Obstacle, Remedy, RepairEffect, WithoutBackup};
-use raftlog_model::{Finding, LogIndex, Place, Rule, Severity};
+use raftlog_model::{Finding, IndexRange, LogIndex, Place, Rule, Severity, Term};
 use raftlog_vfs::{Fs, parent_of};
 
 /// etcd's message if the key-value store is older than the snapshot.
@@ -66,6 +67,8 @@ pub struct MemberFiles {
     pub findings: Vec<Finding>,
     /// What helps if a check finds a damaged page in the key-value store.
     pub for_damaged_store: Remedy,
+    /// The entries in the segments that the store has applied, up to its last one and without a gap.
+    pub applied_entries: Option<IndexRange>,
 }
 
 impl MemberFiles {
@@ -80,21 +83,27 @@ impl MemberFiles {
     ) -> Result<MemberFiles, StoreError> {
         let opened =
             snap.filter(|_| with_database).map(|snap| db::open(fs, snap)).transpose()?.flatten();
+        let old_log = match &opened {
+            Some(Ok(database)) => log_from_before_restore(fs, database, log)?,
+            _ => None,
+        };
         let (database, mut faults) = match opened {
-            Some(Ok(database)) => match database.fault_if_foreign(log)? {
-                Some(fault) => {
-                    let remedy = Remedy::RestoreFile(
-                        LostFile::Store,
-                        database.path(),
-                        WithoutBackup::MoveAway,
-                    );
-                    (None, vec![Finding::from(fault).with_remedy(remedy)])
+            Some(Ok(database)) => {
+                match database.fault_if_foreign(log)?.filter(|_| old_log.is_none()) {
+                    Some(fault) => {
+                        let remedy = Remedy::RestoreFile(
+                            LostFile::Store,
+                            database.path(),
+                            WithoutBackup::MoveAway,
+                        );
+                        (None, vec![Finding::from(fault).with_remedy(remedy)])
+                    }
+                    None => {
+                        let faults = database.faults.iter().cloned().map(Finding::from).collect();
+                        (Some(database), faults)
+                    }
                 }
-                None => {
-                    let faults = database.faults.iter().cloned().map(Finding::from).collect();
-                    (Some(database), faults)
-                }
-            },
+            }
             Some(Err(fault)) => (None, vec![Finding::from(*fault)]),
             None => (None, Vec::new()),
         };
@@ -125,12 +134,19 @@ impl MemberFiles {
         let is_in_member = parent_of(dir).ends_with("member");
         let is_from_server =
             (start.is_from_server || is_in_member) && log.replay.counts.padding_bytes > 0;
-        if with_database && !is_foreign && (is_from_server || database.is_some()) {
+        if old_log.is_some() {
+            // Every other remedy would make the store fit the log, and so undo the restore.
+            faults.extend(old_log);
+        } else if with_database && !is_foreign && (is_from_server || database.is_some()) {
             let refusal = member.refusal(&start)?;
             let is_refused = refusal.as_ref().is_some_and(Finding::is_error);
             faults.extend(refusal);
             if !is_refused {
                 faults.extend(member.harm_from_past(&start)?);
+            }
+            let is_explained = faults.iter().any(Finding::is_error) || !member.is_log_whole();
+            if let Some(snap) = snap.filter(|_| !is_explained) {
+                faults.extend(snapshots_beyond_log(fs, snap, log, member.last_index())?);
             }
         } else if with_database && snap.is_none() && release.is_some() && member.newest_marker() > 0
         {
@@ -148,7 +164,8 @@ impl MemberFiles {
                 true => Remedy::MoveAway(Obstacle::EtcdStore, vec![member.snap.join(db::NAME)]),
                 false => without_store.remedy(&start)?,
             };
-        Ok(MemberFiles { database, start, findings: faults, for_damaged_store })
+        let applied_entries = member.applied_entries()?;
+        Ok(MemberFiles { database, start, findings: faults, for_damaged_store, applied_entries })
     }
 }
 
@@ -230,6 +247,28 @@ struct Member<'m> {
 impl Member<'_> {
     fn last_index(&self) -> u64 {
         self.log.entries.bounds().map_or(0, |bounds| bounds.last().0).max(self.newest_marker())
+    }
+
+    /// Whether the log is undamaged, and reaches as far as the store.
+    fn is_log_whole(&self) -> bool {
+        !self.log.replay.faults.iter().any(is_damage) && self.applied() <= self.last_index()
+    }
+
+    /// See [`MemberFiles::applied_entries`].
+    fn applied_entries(&self) -> Result<Option<IndexRange>, StoreError> {
+        let is_comparable = self.is_log_whole() && !self.has_store_of_unknown_log();
+        let Some(database) = self.database.filter(|_| is_comparable) else { return Ok(None) };
+        // A follower may apply a leader's entries before they have replaced its own in the log.
+        let applied = self.applied();
+        if applied > self.log.commit_index()
+            && let Some(term) = database.number("meta", "term")?
+            && self.log.term_of(applied)? != Some(Term(term))
+        {
+            return Ok(None);
+        }
+        let restored = self.log.replay.past.restored_at.unwrap_or_default();
+        let before = self.complete_after().max(self.log.replaced_up_to()?).max(restored);
+        Ok(indexes(before.saturating_add(1), applied))
     }
 
     /// Whether the store is a saved snapshot on a restored member. It may be the one from which the

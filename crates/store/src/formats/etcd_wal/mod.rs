@@ -6,6 +6,7 @@
 //! log begins, and `member` decides whether etcd would start with this log. The result is the log
 //! that a node would use if it opened the directory now.
 
+mod changed;
 mod db;
 mod driver;
 mod follow;
@@ -13,11 +14,13 @@ pub(crate) mod format;
 mod frames;
 mod log;
 mod member;
+mod outdated;
 mod past;
 mod procedures;
 mod read;
 mod renamed;
 mod replay;
+pub(crate) mod request;
 mod salvage;
 mod saved;
 mod scan;

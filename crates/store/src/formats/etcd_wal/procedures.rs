@@ -1,10 +1,11 @@
-//! The remedy for an only member that has lost its key-value store, but not its log.
+//! The remedies for a member whose key-value store and log do not fit together.
 
 use std::path::Path;
 
+use crate::formats::etcd_wal::db::Database;
 use crate::io::shell::quoted_path;
-use raftlog_model::IndexRange;
-use raftlog_model::remedy::{Loss, Procedure, Word};
+use raftlog_model::remedy::{Loss, Lost, Procedure, Word};
+use raftlog_model::{IndexRange, Place};
 use raftlog_vfs::parent_of;
 
 /// The name of the procedure that joins a backup with the log.
@@ -47,4 +48,82 @@ pub(super) fn from_backup_and_log(
     let command = [Word::Shell(rewind), Word::Unused(node.to_owned(), ".rebuilt")];
     let say = format!("{text}. Rebuild the member in a new directory");
     Procedure::new(RESTORE_FILE, loses).ending(format!(". {text}")).step(&say, command).local()
+}
+
+/// Bytes of a segment that belong at an offset of the key-value store.
+pub(super) struct Patch {
+    pub from: Place,
+    pub to_offset: u64,
+}
+
+/// Puts the true bytes of changed values back. Unlike a new put, that keeps their revisions.
+pub(super) fn copy_from_log(database: &Database, patches: &[Patch]) -> Procedure {
+    let store = quoted_path(&database.path());
+    // Later commits move the values, and the offsets would then hit other data.
+    let (transaction, at) = database.transaction_and_offset();
+    let if_unchanged = format!("test $(od -An -tu8 -j{at} -N8 {store}) = {transaction}");
+    let mut command = vec![
+        Word::Shell(format!("{if_unchanged} && mkdir -p ")),
+        Word::Aside,
+        Word::Shell(format!(" && cp -p {store} ")),
+        Word::Aside,
+        Word::shell("/"),
+    ];
+    command.extend(patches.iter().map(|Patch { from, to_offset }| {
+        Word::Shell(format!(
+            " && dd if={} of={store} bs=1 skip={} seek={to_offset} count={} conv=notrunc,fsync",
+            quoted_path(&from.file),
+            from.offset_bytes,
+            from.len_bytes
+        ))
+    }));
+    let text = "etcd must be stopped. The command saves a copy of the store, and then overwrites the changed bytes \
+                with those in the log. It fails if etcd has moved them since this check";
+    Procedure::new("copy-from-log", Loss::Nothing).step(text, command).local()
+}
+
+/// Replaces the log in `wal` by the one that a restore has written into `member`.
+pub(super) fn use_restored_log(member: &Path, wal: &Path) -> Procedure {
+    let procedure = Procedure::new("use-restored-log", Loss::LaterWrites).local();
+    let again =
+        "restore the snapshot again into a new directory, and use its log as well as its store";
+    let loss = "The writes after the snapshot are then only in the old log";
+    if wal == member.join("wal") {
+        return procedure.step(&format!("{again}. {loss}"), []);
+    }
+    let (new, old) = (quoted_path(&member.join("wal")), quoted_path(wal));
+    let command = [
+        Word::Shell(format!("ls {new}/*.wal && mkdir -p ")),
+        Word::Aside,
+        Word::Shell(format!(" && mv {old}/*.wal ")),
+        Word::Aside,
+        Word::Shell(format!("/ && mv {new}/*.wal {old}/")),
+    ];
+    let swap =
+        format!("move the old log away, and the restored one from {new} into its place. {loss}");
+    procedure.step(&swap, command).step(&format!("if {new} had no log, {again}"), [])
+}
+
+/// For an only member that has `lost` entries, of which only its `snapshots` still tell.
+pub(super) fn restore_or_continue<'p>(
+    lost: IndexRange,
+    snapshots: impl Iterator<Item = &'p Path>,
+) -> Procedure {
+    let files: Vec<String> = snapshots.map(quoted_path).collect();
+    let files = Word::Shell(format!(" && mv {} ", files.join(" ")));
+    let restore =
+        format!("if a backup or a saved snapshot reaches entry {}, restore it", lost.first());
+    let otherwise = format!(
+        "otherwise the writes from entry {} on are lost, because .snap files hold no keys. To go on without them, \
+         move these files away",
+        lost.first()
+    );
+    Procedure::new("restore-or-continue", Loss::LaterWrites)
+        .step(&restore, [])
+        .step(
+            &otherwise,
+            [Word::shell("mkdir -p "), Word::Aside, files, Word::Aside, Word::shell("/")],
+        )
+        .losing(Lost::After(lost.first().previous().unwrap_or_default()))
+        .local()
 }

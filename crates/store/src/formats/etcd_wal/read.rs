@@ -11,6 +11,7 @@ use crate::api::{
     OpeningWatch, Profile, Reach, Record, RecordScan, SUPERSEDED_RECORDS, Space, Store, StoreError,
     StoreFile, fault_with_message, reject_named_group,
 };
+use crate::formats::etcd_wal::changed::{Rows, ValueCheck};
 use crate::formats::etcd_wal::db::{self, Database};
 use crate::formats::etcd_wal::follow::{EtcdWalFollower, Position};
 use crate::formats::etcd_wal::format::{SEGMENT_BYTES, State};
@@ -61,6 +62,8 @@ pub struct EtcdWalStore {
     /// refers to them by position.
     faults: Vec<Fault>,
     for_damaged_store: Remedy,
+    /// See [`MemberFiles::applied_entries`].
+    applied_entries: Option<IndexRange>,
     files: Vec<StoreFile>,
     /// Keeps the server from writing while the log is read.
     _lock: Option<Box<dyn Held>>,
@@ -152,8 +155,13 @@ impl EtcdWalStore {
         let mut log = Log::read(segments, watch)?;
         let snap = start::snap_dir(fs.as_ref(), dir).filter(|_| other_files != OtherFiles::Nothing);
         let reads_all = other_files == OtherFiles::All;
-        let MemberFiles { database, start, findings: of_member, for_damaged_store } =
-            MemberFiles::of(fs.as_ref(), dir, snap.as_deref(), &log, reads_all)?;
+        let MemberFiles {
+            database,
+            start,
+            findings: of_member,
+            for_damaged_store,
+            applied_entries,
+        } = MemberFiles::of(fs.as_ref(), dir, snap.as_deref(), &log, reads_all)?;
         let snapshot_index = start.index();
         let mut faults = std::mem::take(&mut log.replay.faults);
         let is_torn = faults.last().is_some_and(|fault| fault.code == Code::TORN_WRITE);
@@ -200,6 +208,7 @@ impl EtcdWalStore {
             findings: Vec::new(),
             faults: Vec::new(),
             for_damaged_store,
+            applied_entries,
             files,
             _lock: lock,
         };
@@ -542,15 +551,25 @@ impl Store for EtcdWalStore {
         faults.extend(self.unfinished_write_fault()?);
         faults.extend(self.missing_next_segment());
         let (mut checked_bytes, mut state) = (counts.frame_bytes, None);
-        let database = self.database.as_ref();
+        let (database, mut changed) = (self.database.as_ref(), Vec::new());
         if let Some(database) = database.filter(|one| level.reads_whole(one.size_bytes())) {
             let mut reached = |bytes: u64| progress(counts.frame_bytes.saturating_add(bytes));
-            let (read, mark) = database.check(&mut faults, &mut reached)?.unwrap_or_default();
+            let entry_count = self.applied_entries.map_or(0, IndexRange::count);
+            let mut rows = Rows::new(database.newest_revision()?, entry_count);
+            let (read, mark) = database
+                .check_and_collect(&mut rows, &mut faults, &mut reached)?
+                .unwrap_or_default();
+            let is_sound = mark.is_some() && !self.findings.iter().any(Finding::is_error);
+            if let Some(applied) = self.applied_entries.filter(|_| is_sound) {
+                let check = ValueCheck::new(database, &self.log, applied);
+                changed = check.run(rows, &self.for_damaged_store, &mut || reached(read))?;
+            }
             (checked_bytes, state) = (checked_bytes.saturating_add(read), mark);
         }
         let _too_late_to_stop = progress(checked_bytes);
         let later = faults.drain(self.findings.len()..).map(|it| self.with_store_remedy(it.into()));
-        let mut findings: Vec<Finding> = self.findings.iter().cloned().chain(later).collect();
+        let mut findings: Vec<Finding> =
+            self.findings.iter().cloned().chain(later).chain(changed).collect();
         self.without_damaged_store(&mut findings);
         Ok(Examined {
             findings,

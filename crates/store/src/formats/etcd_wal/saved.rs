@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 use crate::api::StoreError;
 use crate::formats::etcd_wal::db::{Database, Revision, open_file};
 use crate::formats::etcd_wal::past::{is_put, may_put};
-use crate::formats::etcd_wal::values::{Change, revision_of};
+use crate::formats::etcd_wal::values::Change;
 use crate::formats::etcd_wal::write::{put_bytes, put_number};
 use raftlog_model::bytes::crc32c_resumed;
 use raftlog_model::{Entry, EntryKind, Fault, LogId, Server, SharedBytes, SnapshotNote, Suffrage};
@@ -17,7 +17,7 @@ use raftlog_vfs::Fs;
 /// What raftlog reads from a backup made by `etcdctl snapshot save`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EtcdctlBackup {
-    /// The newest revision of all keys.
+    /// The newest revision of all keys, deleted ones too.
     pub revision: Option<u64>,
     /// The members; empty if they cannot be read.
     pub members: Vec<Server>,
@@ -35,8 +35,7 @@ pub fn read_etcdctl_backup(fs: &dyn Fs, path: &Path) -> Result<Option<EtcdctlBac
     if !database.is_etcds()? {
         return Ok(None);
     }
-    let revision = database.newest_put()?;
-    let revision = revision.and_then(|(key, _)| key.first_chunk().copied().map(u64::from_be_bytes));
+    let revision = Some(database.newest_revision()?).filter(|revision| *revision > 0);
     let used_bytes = database.used_bytes();
     Ok(Some(EtcdctlBackup { revision, members: database.members, used_bytes }))
 }
@@ -82,8 +81,7 @@ impl SavedStore {
     /// # Errors
     /// When it cannot be read.
     pub fn revision(&self) -> Result<u64, StoreError> {
-        let newest = self.0.newest_row()?.and_then(|(key, _)| revision_of(&key));
-        Ok(newest.unwrap_or_default().max(self.compacted_revision()?))
+        Ok(self.0.newest_revision()?.max(self.compacted_revision()?))
     }
 
     pub(crate) fn compacted_revision(&self) -> Result<u64, StoreError> {

@@ -7,6 +7,7 @@ use xxhash_rust::xxh3::Xxh3;
 
 use crate::api::{StoreError, fault_with_expected};
 use crate::containers::bolt::{Leaf, Pages};
+use crate::formats::etcd_wal::changed::Rows;
 use crate::formats::etcd_wal::db;
 use raftlog_model::bytes::{Field, fields};
 use raftlog_model::{Code, Fault};
@@ -23,13 +24,21 @@ pub struct Values<'p> {
     /// Releases differ in whether they keep the deletions up to this revision.
     compacted: u64,
     digest: Xxh3,
+    rows: &'p mut Rows,
     pub newest_revision: u64,
     pub faults: Vec<Fault>,
 }
 
 impl<'p> Values<'p> {
-    pub fn new(pages: &'p Pages, compacted: u64) -> Values<'p> {
-        Values { pages, compacted, digest: Xxh3::new(), newest_revision: 0, faults: Vec::new() }
+    pub fn new(pages: &'p Pages, compacted: u64, rows: &'p mut Rows) -> Values<'p> {
+        Values {
+            pages,
+            compacted,
+            rows,
+            digest: Xxh3::new(),
+            newest_revision: 0,
+            faults: Vec::new(),
+        }
     }
 
     pub fn digest(&self) -> u64 {
@@ -71,7 +80,9 @@ impl<'p> Values<'p> {
             self.digest.update(key);
             self.digest.update(value);
         }
-        Change::read(value).is_some_and(|change| is_deletion || change.revision == revision)
+        let Some(change) = Change::read(value) else { return false };
+        self.rows.see(revision, &change);
+        is_deletion || change.revision == revision
     }
 }
 

@@ -15,7 +15,7 @@ enum Depth {
 pub(super) fn objections(peers: &Peers<'_>) -> Vec<Objection> {
     let stores: Vec<(&Peer<'_>, StateMark)> =
         peers.nodes.iter().filter_map(|peer| Some((peer, peer.state?))).collect();
-    let (mut depth, mut first, mut odd) = (Depth::Contents, None, Vec::new());
+    let (mut depth, mut first, mut differing) = (Depth::Contents, None, Vec::new());
     for (at, (peer, one)) in stores.iter().enumerate() {
         let mut differences = 0;
         for (_, (other_peer, other)) in stores.iter().enumerate().filter(|(it, _)| *it != at) {
@@ -29,14 +29,18 @@ pub(super) fn objections(peers: &Peers<'_>) -> Vec<Objection> {
                 }
             }
         }
-        odd.extend((differences * 2 > stores.len()).then_some(peer.path));
+        differing.extend((differences > 0).then_some((*peer, differences)));
     }
-    let mut findings = Vec::from_iter(first.map(|first| {
+    if let Some(first) = first {
+        let unfit = suspects(&differing, stores.len());
+        let odd = unfit.first().filter(|_| unfit.len() == 1).map(String::as_str);
         let finding =
             Finding::note(Rule::STATES_DIFFER, format!("the key-value stores of {first}"));
-        finding.with_remedy(replace_odd_member(odd.first().copied().filter(|_| odd.len() == 1)))
-    }));
-    if findings.is_empty() && peers.nodes.len() > 1 {
+        let finding = finding.with_remedy(replace_odd_member(odd));
+        return vec![Objection { unfit, ..Objection::of(finding) }];
+    }
+    let mut findings = Vec::new();
+    if peers.nodes.len() > 1 {
         let unread = peers.nodes.iter().filter(|peer| peer.state.is_none()).map(|peer| peer.path);
         let found = match (unread.collect::<Vec<_>>().as_slice(), depth) {
             ([], Depth::Contents) => None,
@@ -52,6 +56,16 @@ pub(super) fn objections(peers: &Peers<'_>) -> Vec<Objection> {
         findings.extend(found.map(|found| Finding::note(Rule::UNCHECKED, found)));
     }
     findings.into_iter().map(Objection::of).collect()
+}
+
+/// The paths of the members whose data may be wrong. Each of `differing` has the number of stores
+/// from which it differs.
+fn suspects(differing: &[(&Peer<'_>, usize)], store_count: usize) -> Vec<String> {
+    let is_odd =
+        |(peer, count): &(&Peer<'_>, usize)| peer.has_changed_value || count * 2 > store_count;
+    let is_decided = differing.iter().any(is_odd);
+    let suspects = differing.iter().filter(|it| !is_decided || is_odd(it));
+    suspects.map(|(peer, _)| peer.path.to_owned()).collect()
 }
 
 /// The error says how they differ.

@@ -7,7 +7,6 @@ mod history;
 mod kubernetes;
 mod new_member;
 pub(crate) mod procedures;
-mod request;
 mod undo;
 
 use std::ops::RangeInclusive;
@@ -16,7 +15,7 @@ use std::path::Path;
 use crate::api::{Format, place_of};
 use crate::formats::etcd_wal::format::SEGMENT_BYTES;
 use crate::formats::etcd_wal::{
-    Alarm, CLUSTER_ID_KEY, REFUSALS, RESTORE_FILE, alarms, lone_store, snap_dir,
+    Alarm, CLUSTER_ID_KEY, REFUSALS, RESTORE_FILE, alarms, lone_store, request, snap_dir,
 };
 use crate::servers::facts::{Expected, Spot};
 use crate::servers::questions::{
@@ -53,7 +52,9 @@ static FACTS: Facts = Facts {
     state_elsewhere: Some("its key-value store"),
     compared_state: Some("key-value stores"),
     unread: &[],
-    harmless: &["the contents of the values in db, which have no checksums"],
+    harmless: &[
+        "the values in db, which have no checksums, except those that raftlog could trace to one of the last million writes in the log",
+    ],
     has_hex_votes: true,
     decoder: Some(&decoders::ETCD),
     request_types: REQUESTS,
@@ -195,6 +196,9 @@ fn effect(case: Case<'_>) -> Effect {
         (Rule::BROKEN_SNAPSHOT | Rule::STATE_MISMATCH, true) if lacks_file => Effect::Refuses,
         // It sets a damaged file aside, and takes an older one or the whole log.
         (Rule::BROKEN_SNAPSHOT, _) => Effect::Harmless,
+        (Rule::CHANGED_VALUE, true) => Effect::Loses,
+        // It ignores a snapshot that its log does not name.
+        (Rule::STATE_MISMATCH, true) if case.file_name().ends_with(".snap") => Effect::Loses,
         (Rule::DAMAGED_DATABASE, true) if case.file_name() == "db" => Effect::Fails,
         (Rule::HOLE | Rule::COMMIT_BEYOND_LOG | Rule::GAP_AFTER_SNAPSHOT, true) => Effect::Fails,
         (Rule::DAMAGE | Rule::MISSING_FILES | Rule::STATE_MISMATCH, true) => Effect::Fails,

@@ -12,7 +12,7 @@ const PUT: u64 = 2;
 const DELETE: u64 = 3;
 const TRANSACTION: u64 = 4;
 
-pub(super) fn bytes_in(message: &[u8], number: u64) -> Option<&[u8]> {
+pub(crate) fn bytes_in(message: &[u8], number: u64) -> Option<&[u8]> {
     fields(message).map_while(Result::ok).find_map(|field| match field {
         (found, Field::Bytes(bytes)) if found == number => Some(bytes),
         _ => None,
@@ -20,7 +20,7 @@ pub(super) fn bytes_in(message: &[u8], number: u64) -> Option<&[u8]> {
 }
 
 /// 0 if it is absent.
-pub(super) fn number_in(message: &[u8], number: u64) -> u64 {
+pub(crate) fn number_in(message: &[u8], number: u64) -> u64 {
     let found = fields(message).map_while(Result::ok).find_map(|field| match field {
         (found, Field::Number(value)) if found == number => Some(value),
         _ => None,
@@ -30,7 +30,7 @@ pub(super) fn number_in(message: &[u8], number: u64) -> u64 {
 
 /// One key, or those from `first` up to but without `end`.
 #[derive(Clone, Copy)]
-pub(super) struct Keys<'r> {
+pub(crate) struct Keys<'r> {
     pub first: &'r [u8],
     end: &'r [u8],
 }
@@ -62,7 +62,7 @@ impl<'r> Keys<'r> {
 
 /// One part of a request. Both branches of a transaction count, as the log does not say which was taken.
 #[derive(Clone, Copy)]
-pub(super) enum Operation<'r> {
+pub(crate) enum Operation<'r> {
     /// Without a value it keeps the old one. `needs_key` is set if it fails for a key that is missing.
     Put {
         key: &'r [u8],
@@ -89,7 +89,7 @@ impl<'r> Operation<'r> {
     }
 }
 
-pub(super) fn operations(request: &[u8]) -> Vec<Operation<'_>> {
+pub(crate) fn operations(request: &[u8]) -> Vec<Operation<'_>> {
     let mut found = Vec::new();
     for field in fields(request).map_while(Result::ok) {
         match field {
