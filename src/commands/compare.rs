@@ -138,6 +138,7 @@ fn next_steps(
     nodes: &[Given],
 ) -> Next {
     let (mut next, flags) = (Next::default(), session.flags.redb.as_flags());
+    next.steps(order_of_starts(comparison));
     match comparison.serious_conflict() {
         Some(conflict) => {
             next.steps(inspect_steps(conflict, nodes, &flags));
@@ -170,6 +171,12 @@ fn next_steps(
     let unopened = nodes.iter().filter(|node| node.read.is_ok() && node.server().is_none());
     next.steps(unopened.map(|node| node.at_home("verify", &flags)));
     next
+}
+
+/// The steps that save committed entries which a majority lacks.
+pub fn order_of_starts(comparison: &Comparison) -> Vec<Step> {
+    let advice = comparison.lost_commit().and_then(|finding| finding.advice.as_ref());
+    advice.map(|advice| remedy::told(advice, "").steps).unwrap_or_default()
 }
 
 fn why_not_opened(node: &Given) -> String {

@@ -179,6 +179,13 @@ fn plan(
     nodes: &[Given],
 ) -> Result<(Plan, Vec<Address>)> {
     let refused = |why: Refusal| {
+        let steps = compare::order_of_starts(comparison);
+        if matches!(why, Refusal::Doubtful { .. })
+            && arguments.address.is_empty()
+            && !steps.is_empty()
+        {
+            return Failure::new(Kind::Refused, why.to_string()).hints(steps);
+        }
         let is_own = matches!(why, Refusal::Doubtful { .. }) && arguments.address.is_empty();
         let advice = comparison.own_way.clone().filter(|_| is_own);
         Box::new(Failure { advice, ..*refused(session, &why, arguments, nodes) })

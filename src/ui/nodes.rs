@@ -128,6 +128,9 @@ impl Home {
 impl Given {
     pub fn subject(&self) -> Option<Compared<'_>> {
         Some(match self.read.as_ref().ok()? {
+            Stored::Opened(opened) if self.home.as_ref().is_some_and(|home| home.live) => {
+                Compared::Live(opened.as_ref().into())
+            }
             Stored::Opened(opened) => Compared::Store(opened.as_ref().into()),
             Stored::Summary(summary) => Compared::Summary(summary),
         })
@@ -191,7 +194,7 @@ impl Session {
                     }),
                 kind: "backup",
                 made_at: reached.made_unix_s.and_then(in_utc),
-                live: false,
+                live: reached.is_live,
             });
             self.fs = reached.session.fs.clone();
             Ok(Stored::Opened(Box::new(reached.open(name, &mut source, &options)?)))

@@ -1,1 +1,140 @@
-//! .
+//! What `compare` sees of a cluster's losses, in any order of its arguments.
+
+use serde_json::{Value, json};
+
+use super::Case;
+use crate::support::etcd_builder::{WalBuilder, change_members};
+use crate::support::{problem_codes, quick_or_ci};
+
+fn may_lead(case: &Case, nodes: &str) -> Value {
+    case.json(&format!("compare {nodes}"))["result"]["groups"][0]["may_lead"].take()
+}
+
+/// The name of the remedy of R136, and how far a majority has the entries.
+fn loss(case: &Case, nodes: &str) -> Value {
+    let report = case.json(&format!("compare {nodes}"));
+    let lost = report["findings"].as_array().unwrap().iter().find(|it| it["code"] == "R136");
+    json!([lost.map(|it| &it["remedy"]["name"]), report["result"]["majority_through"]])
+}
+
+#[test]
+fn committed_entries_that_a_majority_lacks_are_an_error() {
+    let case = Case::of("etcd-old-copy");
+    let order = ["n1 and n2 must not run without n3", "start only n3 and n1"];
+    case.says("compare n1 n2 n3", 1, &order);
+    case.says("recover n1 n2 n3", 12, &order);
+    assert_eq!(loss(&case, "n1 n2 n3"), json!(["start-in-order", 43]));
+    assert_eq!(may_lead(&case, "n1 n2 n3"), json!(["n3"]));
+    assert_eq!(loss(&case, "n1 n3"), json!([null, 54]));
+}
+
+#[test]
+fn backups_and_summaries_show_the_loss_unless_they_are_live() {
+    for (flag, wanted) in [("", json!(["start-in-order", 43])), ("--live", json!([null, 54]))] {
+        let case = Case::of("etcd-old-copy");
+        case.shell(&format!(
+            "raftlog backup n2 n2.tar.gz {flag}; for n in n2 n3; do raftlog summary $n {flag} > $n.summary; done"
+        ));
+        assert_eq!(loss(&case, "n1 n2.tar.gz n3"), wanted);
+        assert_eq!(loss(&case, "n1 n2.summary n3.summary"), wanted);
+    }
+}
+
+#[test]
+fn the_state_of_vault_proves_a_commit() {
+    let case = Case::of("vault-compare-another-cluster");
+    assert_eq!(loss(&case, "n1 n2 n3"), json!([null, 290]));
+    case.shell("cp n1/vault.db n2/ && cp n1/raft/raft.db n2/raft/ && touch n2/restored");
+    assert_eq!(loss(&case, "n1 n2 n3"), json!(["start-in-order", 250]));
+}
+
+#[test]
+fn only_a_majority_of_the_voters_counts() {
+    const VOTER: u64 = 0;
+    const LEARNER: u64 = 3;
+    // Entry n adds member n. Each given node has its last index, and has committed all.
+    let cases: [(&[u64], &[u64], Value); 6] = [
+        (&[VOTER, LEARNER, LEARNER], &[20, 10, 10], json!([null, 20])),
+        (&[VOTER; 5], &[20, 10, 10], json!([null, 20])),
+        (&[VOTER; 5], &[20, 10, 12, 14], json!(["start-in-order", 14])),
+        // Two of the three old voters have committed the entry that adds the fourth.
+        (&[VOTER; 4], &[4, 4, 3, 3], json!([null, 4])),
+        (&[VOTER, LEARNER], &[10, 20], json!(["recover", 10])),
+        (&[VOTER; 3], &[20, 20, 10], json!([null, 20])),
+    ];
+    for (members, ends, wanted) in cases {
+        let temp = tempfile::tempdir().unwrap();
+        let (case, mut names) = (Case { dir: temp.path().to_owned(), _temp: temp }, Vec::new());
+        for (id, &end) in (1..).zip(ends) {
+            let mut log = WalBuilder::of_member(id);
+            for (member, &kind) in (1..=end).zip(members) {
+                change_members(&mut log, member, 0, &[(kind, member)]);
+            }
+            log.entries(members.len() as u64 + 1..=end, 2);
+            log.state(2, 1, end);
+            log.write(&case.dir.join(format!("n{id}")));
+            names.push(format!("n{id}"));
+        }
+        assert_eq!(loss(&case, &names.join(" ")), wanted, "{members:?} {ends:?}");
+    }
+}
+
+#[test]
+fn a_node_with_wrong_data_may_not_lead() {
+    let case = Case::of("etcd-changed-value");
+    assert_eq!(may_lead(&case, "n1 n2 n3"), json!(["n2"]));
+    let report = case.json("compare n1 n2 n3");
+    assert!(["R133", "R135"].iter().all(|code| problem_codes(&report).contains(code)));
+    case.says("recover n1 n2 n3", 12, &["R133"]);
+}
+
+#[test]
+fn of_two_equal_logs_the_identified_one_counts() {
+    let case = Case::of("consul-twin-logs");
+    for nodes in ["n1 n2 n3", "n3 n2 n1"] {
+        assert_eq!(may_lead(&case, nodes), json!(["n2", "n3"]));
+    }
+}
+
+#[test]
+fn the_order_of_the_arguments_decides_nothing() {
+    const CLUSTERS: [&str; 7] = [
+        "consul-twin-logs",
+        "etcd-old-copy",
+        "etcd-changed-value",
+        "consul-deposed-and-removed",
+        "vault-compare-another-cluster",
+        "etcd-10a-stores-differ-3.6",
+        "consul-chunk",
+    ];
+    const TROUBLES: [&str; 6] = [
+        "true",
+        "cp -a $n copy",
+        "rm -f $n/node-id",
+        "rm -r $n",
+        "find $n -name '*db' -exec truncate -s 9000 {} +",
+        "raftlog summary $n > $n.summary; rm -r $n",
+    ];
+    let clusters = CLUSTERS[..quick_or_ci(3, CLUSTERS.len())].iter().cycle();
+    for (seed, name) in (0..quick_or_ci(6, 70)).zip(clusters) {
+        let (case, mut random) = (Case::of(name), fastrand::Rng::with_seed(seed));
+        for _ in 0..2 {
+            case.shell(&format!("n=n{}; {}", random.u8(1..=3), random.choice(TROUBLES).unwrap()));
+        }
+        let answer = |nodes: &[String]| {
+            let done = case.shell(&format!("raftlog compare --json {}", nodes.join(" ")));
+            let mut report: Value = serde_json::from_slice(&done.stdout).unwrap();
+            for rows in ["/result/nodes", "/result/homes"] {
+                if let Some(Value::Array(rows)) = report.pointer_mut(rows) {
+                    rows.sort_by_key(Value::to_string);
+                }
+            }
+            (done.status.code(), report["result"].take(), report["findings"].take())
+        };
+        let mut nodes = crate::support::names_in(&case.dir);
+        random.shuffle(&mut nodes);
+        let first = answer(&nodes);
+        nodes.reverse();
+        assert_eq!(answer(&nodes), first, "seed {seed}");
+    }
+}

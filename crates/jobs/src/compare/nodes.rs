@@ -11,6 +11,7 @@
 
 mod comparison;
 mod left_out;
+mod lost_commits;
 mod merge;
 mod objections;
 mod outlines;
@@ -43,6 +44,7 @@ use crate::model::{
 };
 use crate::node::{self, NodeState, advise};
 use crate::store::servers::Recovers;
+use crate::store::servers::questions::Objection;
 use crate::store::{Format, StoreError};
 
 #[doc(hidden)]
@@ -350,7 +352,7 @@ pub(crate) fn compare_nodes(
         let (positions, compared): (Vec<usize>, Vec<ComparedNode<'_>>) = compared
             .filter_map(|(at, ((node, content), _))| {
                 let (source, content) = (node.opened.ok()?, content.as_ref()?);
-                Some((at, ComparedNode { path: node.path, source, content }))
+                Some((at, ComparedNode { path: node.path, source, content, is_live: node.is_live }))
             })
             .unzip();
         if let (true, Some(error)) = (compared.is_empty(), failure.take()) {
@@ -399,6 +401,7 @@ struct ComparedNode<'s> {
     source: Origin<'s>,
     /// What was read from its store.
     content: &'s NodeState,
+    is_live: bool,
 }
 
 /// Why comparing the logs failed.
@@ -450,7 +453,11 @@ fn compare_logs(
             untold.extend(outlines::merge(&mut merge, (nodes, group), &outlines));
         }
         objections.extend(objections::of(nodes, group, &merge));
-        let (views, verdict, joint) = judge(nodes, group, merge);
+        let (views, mut verdict, joint) = judge(nodes, group, merge);
+        // No order of starts helps if no node may start as it is.
+        if objections.iter().all(|it: &Objection| it.keep_only.is_none()) {
+            objections.extend(lost_commits::check(nodes, &views, &mut verdict).map(Objection::of));
+        }
         joint_groups.extend(joint.map(|joint| (group.clone(), joint)));
         cluster.nodes.extend(views);
         cluster.groups.push(verdict);

@@ -12,7 +12,7 @@ use crate::compare::nodes::{
 use crate::compare::recover::{self, Refusal};
 use crate::event::Observer;
 use crate::model::remedy::Wording;
-use crate::model::{Fault, GroupId, Severity};
+use crate::model::{Fault, Finding, GroupId, Rule, Severity};
 use crate::vfs::Fs;
 
 /// For the path of a node and a group, the error that keeps its server from starting.
@@ -84,6 +84,10 @@ impl Comparison {
         wording: Option<Wording>,
         observer: &mut dyn Observer,
     ) -> Result<Comparison, Error> {
+        let position = |path: &str| nodes.iter().position(|(given, _)| *given == path);
+        // Names break every tie, so the order of the nodes decides nothing.
+        let mut nodes = nodes.to_vec();
+        nodes.sort_by_key(|(path, _)| *path);
         let origins: Vec<_> =
             nodes.iter().map(|(_, node)| node.and_then(Compared::origin).ok()).collect();
         let inputs = nodes.iter().zip(twins(fs, &origins)).map(|((path, subject), twin)| Entrant {
@@ -91,8 +95,20 @@ impl Comparison {
             opened: subject.and_then(Compared::origin),
             same_as: twin.map(|twin| twin.position),
             is_clone: twin.is_some_and(|twin| twin.is_clone),
+            is_live: subject.is_ok_and(Compared::is_live),
         });
-        compare_nodes(&inputs.collect::<Vec<_>>(), group, wording, observer)
+        let mut comparison = compare_nodes(&inputs.collect::<Vec<_>>(), group, wording, observer)?;
+        comparison.outcome.cluster.nodes.sort_by_cached_key(|row| {
+            let is_left_out = row.left_out.is_some();
+            (is_left_out, (!is_left_out).then(|| row.group.clone()), position(&row.path))
+        });
+        Ok(comparison)
+    }
+
+    /// The error about committed entries that a majority lacks.
+    #[doc(hidden)]
+    pub fn lost_commit(&self) -> Option<&Finding> {
+        self.outcome.findings.iter().find(|finding| finding.code == Rule::LOST_COMMIT)
     }
 
     /// The conflict that the operator must resolve. Uncommitted entries from an old leader are
@@ -129,6 +145,13 @@ impl Comparison {
                 let why = "its log changes the members in a way that raftlog cannot follow, so it cannot \
                            tell whether the cluster needs a recovery. Start all its nodes first";
                 Err(Refusal::Doubtful { path: paths.join(", "), why: why.to_owned() })
+            }
+            (Err(Refusal::CanLead(paths)), _) if let Some(lost) = self.lost_commit() => {
+                let why = format!(
+                    "it can lead without a recovery, but the order of the starts matters. {}",
+                    lost.facts
+                );
+                Err(Refusal::Doubtful { path: paths.join(", "), why })
             }
             (Ok((verdict, best)), Some(why)) if !best.votes => {
                 let voters = cluster.nodes.iter().filter(|node| node.votes).rev();

@@ -27,10 +27,23 @@ pub(super) fn left_out(nodes: &[Option<NodeState>], given: &[Entrant<'_>]) -> Ve
             None => clusters.push(vec![at]),
         }
     }
-    // Keep the largest cluster. If several have the same size, keep the first of them: `max_by_key`
-    // returns the last, so reverse the order.
-    let chosen = clusters.into_iter().rev().max_by_key(Vec::len).unwrap_or_default();
+    // Keep the cluster of most nodes, then the one with the most members, and then the first:
+    // `max_by_key` returns the last, so reverse the order.
+    let member_count = |at: &usize| {
+        Some(nodes.get(*at)?.as_ref()?.logs.first()?.membership.as_ref()?.servers.len())
+    };
+    let chosen = clusters
+        .into_iter()
+        .rev()
+        .max_by_key(|it| (it.len(), it.iter().filter_map(member_count).max()))
+        .unwrap_or_default();
     let path = |at: &usize| given.get(*at).map(|node| node.path).unwrap_or_default();
+    // A copy is usually named after its original, so the shorter name wins a tie.
+    let rank = |node: &NodeState, at: usize| (rank_by_files(node), Reverse((path(&at).len(), at)));
+    // Nodes with the same bytes all refer to the first of them.
+    let first_twin = |at: usize| given.get(at).and_then(|node| node.same_as).unwrap_or(at);
+    let is_like_first =
+        |at: usize| given.get(at).is_some_and(|it| it.same_as.is_none() || it.is_clone);
     let reason = |at: usize| {
         let node = nodes.get(at)?.as_ref()?;
         if !chosen.contains(&at) {
@@ -44,13 +57,20 @@ pub(super) fn left_out(nodes: &[Option<NodeState>], given: &[Entrant<'_>]) -> Ve
             let is_newer = *other != at && rank(known, *other) > rank(node, at);
             let pair = [(node, given.get(at)?), (known, given.get(*other)?)];
             let why = same_node_evidence(pair).filter(|_| is_newer)?;
-            let is_equal = given.get(at)?.same_as == Some(*other);
+            let is_equal = first_twin(at) == first_twin(*other);
             Some(copy_reason((node, is_equal), known, path(other), &why))
         };
         if let Some(reason) = chosen.iter().find_map(newer_copy_reason) {
             return Some(LeftOut { kind: LeftOutKind::Copy, reason });
         }
-        let equal = given.get(at)?.same_as?;
+        // Keep the twin that says which member it is: only that one counts as a voter.
+        let twins = chosen.iter().copied().filter(|other| first_twin(*other) == first_twin(at));
+        let kept = twins.max_by_key(|other| {
+            let twin = nodes.get(*other)?.as_ref()?;
+            Some((member_id(twin).is_some(), rank(twin, *other)))
+        });
+        let equal = kept.filter(|kept| *kept != at)?;
+        let is_clone = is_like_first(at) && is_like_first(equal);
         // The other one may be the copy that is left out.
         let twin = nodes.get(equal)?.as_ref()?;
         let pair = [(twin, given.get(equal)?), (node, given.get(at)?)];
@@ -67,13 +87,17 @@ pub(super) fn left_out(nodes: &[Option<NodeState>], given: &[Entrant<'_>]) -> Ve
         let are_followers = is_follower(node)
             && is_follower(twin)
             && given.get(at)?.opened.is_ok_and(|it| it.traits().format == Format::BoltDb);
-        let is_copy = has_members && (given.get(at)?.is_clone && !are_followers || !are_two_nodes);
-        if !is_copy || !chosen.contains(&equal) {
+        let is_copy = has_members && (is_clone && !are_followers || !are_two_nodes);
+        if !is_copy {
             return None;
         }
         let path = path(&equal);
-        let reason = match given.get(at)?.is_clone {
+        let reason = match is_clone {
             true => format!("all files of the log are the same as in {path}: counted as a copy"),
+            false if node.logs.iter().any(|log| log.snapshots_in_view) => format!(
+                "the same bytes as {path}: counted as a copy. If they are two nodes, name each \
+                 directory after its member id"
+            ),
             false => format!(
                 "the same bytes as {path}: counted as a copy. If they are two nodes, give their \
                  data directories"
@@ -85,11 +109,12 @@ pub(super) fn left_out(nodes: &[Option<NodeState>], given: &[Entrant<'_>]) -> Ve
 }
 
 /// Of several copies of a node, the one with the highest rank is kept. The newest copy ranks first.
-/// Among equally new copies, one without errors ranks higher, and then the one that was given
-/// first.
-fn rank(node: &NodeState, at: usize) -> impl Ord + use<> {
+/// Among equally new copies, one without errors ranks higher, then one that says which member
+/// it is, and then one in a data directory.
+fn rank_by_files(node: &NodeState) -> impl Ord + use<> {
     let is_sound = node.logs.iter().all(|log| node.obstacle(&log.group).is_none());
-    (term_and_log_end(node), is_sound, Reverse(at))
+    let is_in_directory = node.logs.iter().any(|log| log.snapshots_in_view);
+    (term_and_log_end(node), is_sound, member_id(node).is_some(), is_in_directory)
 }
 
 /// A node's current term, and the term and index at which its log ends. If there are two copies of

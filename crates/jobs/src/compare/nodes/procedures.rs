@@ -40,6 +40,29 @@ pub(super) fn doubtful_skip(index: LogIndex, skipper: &str, ahead: &str) -> Find
     finding.with_remedy(Remedy::from(remedy))
 }
 
+/// For committed entries that `keeper` has, and a majority lacks. With `others` it is a bare majority.
+pub(super) fn start_in_order(keeper: &str, others: &str) -> Remedy {
+    let rest =
+        format!("wait until {keeper} leads and a write succeeds, and only then start the rest");
+    Procedure::new("start-in-order", Loss::Nothing)
+        .step(&format!("keep all nodes stopped, and back up {keeper}"), [])
+        .step(&format!("start only {keeper} and {others}"), [])
+        .step(&rest, [])
+        .into()
+}
+
+/// The same, if `keeper` cannot be elected.
+pub(super) fn recover_from(keeper: &str) -> Remedy {
+    let text = format!(
+        "{keeper} cannot win an election, so recover the cluster from it alone. The other nodes then lose their own logs"
+    );
+    let command = Word::Shell(format!("raftlog recover {}", quoted_path(Path::new(keeper))));
+    Procedure::new("recover", Loss::LaterWrites)
+        .step("keep all nodes stopped, and back them up", [])
+        .step(&text, [command])
+        .into()
+}
+
 /// The ways to new members for the node at `path`, if a `peers.json` would crash it. They keep only its
 /// entries.
 pub(super) fn around_chunks(

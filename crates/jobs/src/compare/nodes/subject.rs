@@ -15,6 +15,9 @@ pub enum Compared<'s> {
     Store(Input<'s>),
     /// Its summary.
     Summary(&'s Summary),
+    /// A copy of its store that was made while its server ran.
+    #[doc(hidden)]
+    Live(Input<'s>),
 }
 
 /// A node that can be read.
@@ -35,12 +38,18 @@ pub(crate) struct Entrant<'s> {
     pub same_as: Option<usize>,
     /// Whether this node is certainly a copy of that one.
     pub is_clone: bool,
+    /// Whether its server may have gone on after it was read.
+    pub is_live: bool,
 }
 
 impl<'s> Compared<'s> {
+    pub(super) fn is_live(self) -> bool {
+        matches!(self, Compared::Live(_) | Compared::Summary(Summary { is_live: true, .. }))
+    }
+
     pub(super) fn origin(self) -> Result<Origin<'s>, &'s str> {
         match self {
-            Compared::Store(source) => Ok(Origin::Store(source)),
+            Compared::Store(source) | Compared::Live(source) => Ok(Origin::Store(source)),
             Compared::Summary(summary) => match &summary.read {
                 Ok(read) => Ok(Origin::Summary(&summary.host, read)),
                 Err(why) => Err(why),
