@@ -27,7 +27,7 @@ use crate::ui::replacement::{is_at_server_log_path, replacement_commands, steps_
 use crate::ui::report::repaired::Outcome;
 use crate::ui::report::table::detail;
 use crate::ui::report::{Exit, Sources, repaired, words};
-use crate::ui::rescue;
+use crate::ui::rescue::{self, Rebuild};
 use crate::ui::session::{Answer, Session};
 use crate::ui::step::Step;
 use crate::vfs::parent_of;
@@ -75,7 +75,10 @@ fn repair(session: &Session, arguments: &Arguments, answer: &mut Answer<Outcome>
             if let Some(steps) = steps_without_log(&advice) {
                 failure.hints = steps;
             }
-            failure.hints.splice(..0, rescue::steps(session, Some(&advice)));
+            if let Some(rebuild) = Rebuild::instead_of(session, &advice) {
+                failure.hints = rebuild.before(std::mem::take(&mut failure.hints));
+                answer.rebuilds.push(rebuild);
+            }
             failure.advice = Some(advice);
         }
         failure
@@ -90,13 +93,12 @@ fn repair(session: &Session, arguments: &Arguments, answer: &mut Answer<Outcome>
     let (from, to) = (path.to_string_lossy(), arguments.out.to_string_lossy());
     // After a swap, `verify` has the advice for the files beside the log.
     let beside = rescue::costly_advice(&answer.findings).filter(|_| !repair.is_needed());
-    let rewinds = rescue::steps(session, answer.advice.as_ref().or(beside));
+    let rebuild = answer.advice.as_ref().or(beside).and_then(|it| Rebuild::instead_of(session, it));
     let outcome = (&repair, &account, answer.advice.as_ref());
     answer.text = repaired::text_with_advice(&from, &to, outcome, &answer.findings, session.out);
-    if let Some((verdict, rest)) = answer.text.split_once('\n').filter(|_| !rewinds.is_empty()) {
+    if let Some((verdict, rest)) = answer.text.split_once('\n').filter(|_| rebuild.is_some()) {
         answer.text = format!("{verdict}\n{}{rest}", detail("first", rescue::POINTER));
     }
-    answer.next.steps(rewinds);
     answer.text.push_str(&uncopied_files_line(session, description, snapshots.as_ref()));
     answer.is_plan = dry_run;
     answer.exit = if account.is_settled() {
@@ -110,6 +112,10 @@ fn repair(session: &Session, arguments: &Arguments, answer: &mut Answer<Outcome>
         answer.next.extend(command_for_lost_entries(session, arguments, &repair));
         answer.next.steps(restore.unwrap_or(usual_steps));
         answer.chown = session.chown_hint(&description.store, &arguments.out);
+    }
+    if let Some(rebuild) = rebuild {
+        answer.next.0 = rebuild.before(std::mem::take(&mut answer.next.0));
+        answer.rebuilds.push(rebuild);
     }
     answer.result = Some(Outcome { repair, account });
     Ok(())

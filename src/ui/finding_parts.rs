@@ -98,8 +98,9 @@ pub fn after_precautions(findings: &Findings, plan: Vec<Step>) -> Vec<Step> {
 /// `findings` for a report that ends with `plan`. Those whose steps are all there have none.
 pub fn without_planned(findings: &Findings, plan: &[Step]) -> Findings {
     let mut findings = findings.clone();
+    let plan: Vec<String> = plan.iter().map(Step::to_string).collect();
     findings.update(|finding| {
-        if steps(finding).iter().all(|step| plan.contains(&step.escaped())) {
+        if steps(finding).iter().all(|step| plan.contains(&step.escaped().to_string())) {
             let facts = finding.facts.clone();
             *finding = finding.clone().without_remedy();
             finding.facts = facts;

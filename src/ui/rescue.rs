@@ -1,10 +1,13 @@
-//! The steps that come before a remedy by which an only voter would lose more than it must.
+//! Puts a rewind before a remedy by which an only voter would lose more than it must.
 
-use crate::model::remedy::Advice;
+use std::path::Path;
+use std::sync::Arc;
+
+use crate::model::remedy::{Advice, Loss};
 use crate::model::{Findings, LogIndex};
 use crate::rewind::Rescue;
 use crate::ui::quote::{new_path, quoted_path};
-use crate::ui::remedy::beside;
+use crate::ui::remedy::{LostEntries, Told, beside};
 use crate::ui::session::Session;
 use crate::ui::step::Step;
 
@@ -18,15 +21,63 @@ pub fn costly_advice(findings: &Findings) -> Option<&Advice> {
     errors.filter_map(|it| it.advice.as_ref()).find(|it| Rescue::may_improve(it))
 }
 
-/// Empty unless a rewind keeps more than `advice`.
-pub fn steps(session: &Session, advice: Option<&Advice>) -> Vec<Step> {
-    let rescue = advice.filter(|it| Rescue::may_improve(it)).and_then(|advice| {
+/// The rewinds that keep more of one node than its remedies do.
+pub struct Rebuild {
+    subject: Arc<Path>,
+    steps: Vec<Step>,
+    /// The last entry that is kept, if a rewind is the best way whether or not there is a backup.
+    /// Otherwise only the operator can choose.
+    surely_keeps: Option<LogIndex>,
+}
+
+impl Rebuild {
+    /// `None` unless a rewind keeps more than `advice`.
+    pub fn instead_of(session: &Session, advice: &Advice) -> Option<Rebuild> {
+        if !Rescue::may_improve(advice) {
+            return None;
+        }
+        let (world, watch) = ((&session.fs, &session.clock as _), &mut session.watch());
         let options = (session.open_options(), session.live_options());
-        Rescue::instead_of(advice, (&session.fs, &session.clock), options, &mut session.watch())
-    });
-    let Some(Rescue { node, last, backup_reaches, last_alone, last_by_remedy, .. }) = rescue else {
-        return Vec::new();
-    };
+        let rescue = Rescue::instead_of(advice, world, options, watch)?;
+        let is_only_voter = advice.remedy.loses() == Loss::LaterWrites;
+        let is_best = is_only_voter && rescue.last_alone >= rescue.last_by_remedy;
+        Some(Rebuild {
+            subject: Arc::clone(&advice.subject),
+            surely_keeps: rescue.last_alone.filter(|_| is_best),
+            steps: steps(session, rescue),
+        })
+    }
+
+    /// The rewinds, and then the `usual` steps. A script must not run those after the better way.
+    pub fn before(&self, usual: Vec<Step>) -> Vec<Step> {
+        let usual = if self.surely_keeps.is_some() { for_a_person(&usual) } else { usual };
+        [self.steps.clone(), usual].concat()
+    }
+
+    /// Changes the words of `advice`, if it is about this node and loses writes.
+    pub fn improve(&self, advice: &Advice, told: &mut Told) {
+        if advice.subject != self.subject || !Rescue::may_improve(advice) {
+            return;
+        }
+        match self.surely_keeps {
+            Some(last) => {
+                told.name = "rebuild";
+                told.lost =
+                    Vec::from_iter(last.next().map(|first| LostEntries { first, last: None }));
+                told.steps = self.before(std::mem::take(&mut told.steps));
+            }
+            None => drop(told.steps.splice(..0, for_a_person(&self.steps))),
+        }
+    }
+}
+
+/// The same words, but no commands that a script would run.
+fn for_a_person(steps: &[Step]) -> Vec<Step> {
+    steps.iter().map(|step| Step::say(step.to_string())).collect()
+}
+
+fn steps(session: &Session, rescue: Rescue) -> Vec<Step> {
+    let Rescue { node, last, backup_reaches, last_alone, last_by_remedy, .. } = rescue;
     let (flags, out) = (session.context(&node).redb_flags(), new_path(&beside(&node), ".rebuilt"));
     let step = |condition: &str, last: LogIndex, base: &str| {
         let (node, cut) = (quoted_path(&node), last.0.saturating_add(1));
@@ -44,13 +95,13 @@ pub fn steps(session: &Session, advice: Option<&Advice>) -> Vec<Step> {
     });
     let condition = if joined.is_some() { ", and there is no such backup" } else { "" };
     let alone = last_alone.map(|last| step(condition, last, ""));
-    let then = Step::say(
-        "then run the step that `rewind` prints, which puts the result in place, and stop there. To restore a backup \
-         instead destroys every write after it. Follow the other advice only if no `rewind` works, or if a backup \
-         reaches further",
-    );
+    let then = [
+        "then run the step that `rewind` prints, which puts the result in place, and stop there",
+        "To restore a backup instead destroys every write after it",
+        "Follow the other advice only if no `rewind` works, or if a backup reaches further",
+    ];
     // A repair can correct an entry that a rewind cannot read.
     let further = last_by_remedy.filter(|kept| last_alone.is_some_and(|alone| alone < *kept));
     let further = further.map(|kept| Step::say(format!("without a backup, the steps below reach further, to entry {kept}, if you also do what their last `verify` says")));
-    joined.into_iter().chain(alone).chain([then]).chain(further).collect()
+    joined.into_iter().chain(alone).chain(then.map(Step::say)).chain(further).collect()
 }

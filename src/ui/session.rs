@@ -24,6 +24,7 @@ use crate::ui::report::{Advised, AdvisedEnvelope, Shown};
 use crate::ui::report::{
     Color, Envelope, Exit, Paint, Progress, Sources, Stream, document, progress, words,
 };
+use crate::ui::rescue::Rebuild;
 use crate::ui::step::{Next, Step};
 use crate::vfs::os::{OsClock, OsFs};
 use crate::vfs::{Clock, Fs, Owner};
@@ -65,6 +66,8 @@ pub struct Answer<R> {
     pub next: Next,
     /// What the node needs after this command, for the JSON.
     pub advice: Option<Advice>,
+    /// What takes the place of costly remedies in the JSON.
+    pub rebuilds: Vec<Rebuild>,
     /// The `chown` command that root has to run, if raftlog could not set the target's owner.
     pub chown: Option<String>,
 }
@@ -82,6 +85,7 @@ impl<R> Answer<R> {
             has_results: false,
             next: Next::default(),
             advice: None,
+            rebuilds: Vec::new(),
             chown: None,
         }
     }
@@ -292,8 +296,9 @@ impl Session {
             findings.merge(failure.all_findings());
         }
         let flags = &self.context(Path::new("")).redb_flags();
-        let show =
-            |finding: &Finding| Advised::new(Shown::from(finding), finding.advice.as_ref(), flags);
+        let show = |finding: &Finding| {
+            Advised::new(Shown::from(finding), finding.advice.as_ref(), flags, &answer.rebuilds)
+        };
         let (sources, failure) = (answer.sources.clone(), answer.failure.as_ref());
         let envelope = Envelope {
             result: answer.result.as_ref(),
@@ -303,7 +308,7 @@ impl Session {
         };
         let advice = answer.advice.as_ref().or(failure.and_then(|it| it.advice.as_ref()));
         document(&AdvisedEnvelope {
-            envelope: Advised::new(envelope, advice, flags),
+            envelope: Advised::new(envelope, advice, flags, &answer.rebuilds),
             next: match failure {
                 // `error.hint` has room only for the first step.
                 Some(failure) if failure.kind == Kind::Refused && answer.next.0.is_empty() => {

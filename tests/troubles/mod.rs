@@ -13,7 +13,6 @@ mod messages;
 mod only_voters;
 mod other_servers;
 mod repair_harm;
-mod rescue_remedies;
 mod undo;
 mod undo_harm;
 mod whole_directory;

@@ -34,8 +34,18 @@ impl Case {
 fn an_older_backup_fills_a_hole() {
     let case = Case::of("only-voters");
     let report = case.json("repair consul --out new");
-    assert_eq!(report["remedy"]["name"], "start");
+    assert_eq!(report["remedy"]["name"], "rebuild");
     assert_eq!(case.rebuild("consul", commands(&report)[0], "consul.tar.gz"), 66);
+}
+
+#[test]
+fn a_script_that_follows_the_remedy_gets_only_the_way_that_keeps_most() {
+    let case = Case::of("only-voters");
+    let report = case.json("repair nomad --out new");
+    assert_eq!(report["remedy"]["lost"], json!([{"first": 38, "last": null}]));
+    let of_remedy = json!({"next": report["remedy"]["steps"]});
+    assert_eq!(commands(&of_remedy), commands(&report));
+    assert_eq!(case.rebuild("nomad", commands(&of_remedy).pop().unwrap(), ""), 37);
 }
 
 #[test]

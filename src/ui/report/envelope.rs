@@ -9,6 +9,7 @@ use crate::model::{self, Findings, GroupId, LogIndex, Place, Rule, Severity, Ter
 use crate::ui::finding_parts;
 use crate::ui::remedy::{self, Told};
 use crate::ui::report::{Exit, ExitNote, Finding};
+use crate::ui::rescue::Rebuild;
 use crate::ui::step::Step;
 
 /// The name and version of this program.
@@ -289,8 +290,18 @@ pub(crate) struct AdvisedEnvelope<R> {
 
 impl<T> Advised<T> {
     /// `flags` are the `--redb-*` flags for suggested commands.
-    pub(crate) fn new(value: T, advice: Option<&Advice>, flags: &str) -> Advised<T> {
-        Advised { value, remedy: advice.map(|advice| remedy::told(advice, flags)) }
+    pub(crate) fn new(
+        value: T,
+        advice: Option<&Advice>,
+        flags: &str,
+        rebuilds: &[Rebuild],
+    ) -> Advised<T> {
+        let told = |advice| {
+            let mut told = remedy::told(advice, flags);
+            rebuilds.iter().for_each(|it| it.improve(advice, &mut told));
+            told
+        };
+        Advised { value, remedy: advice.map(told) }
     }
 }
 

@@ -8,6 +8,7 @@ use crate::model::Remedy;
 use crate::ui::remedy::{self, Told};
 use crate::ui::report::table::detail;
 use crate::ui::report::{Advised, Paint, StoreVerdict, words};
+use crate::ui::rescue::Rebuild;
 use crate::verify::{Answer, Start};
 
 /// `result` of `verify`.
@@ -81,7 +82,12 @@ impl BackupNote {
 }
 
 impl VerdictWithStart {
-    pub(crate) fn new(verdict: StoreVerdict, start: Option<Start>, flags: &str) -> Self {
+    pub(crate) fn new(
+        verdict: StoreVerdict,
+        start: Option<Start>,
+        flags: &str,
+        rebuild: Option<&Rebuild>,
+    ) -> Self {
         let told = |start: &Start| -> Option<Told> {
             let mut told = remedy::told(start.advice.as_ref()?, flags);
             let is_start = matches!(
@@ -93,6 +99,9 @@ impl VerdictWithStart {
                 told.name = "restore-or-continue";
             }
             told.steps.extend(start.then.iter().flat_map(|then| remedy::told(then, flags).steps));
+            if let Some(rebuild) = rebuild {
+                rebuild.improve(start.advice.as_ref()?, &mut told);
+            }
             Some(told)
         };
         VerdictWithStart {

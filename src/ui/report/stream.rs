@@ -241,6 +241,7 @@ impl Stream {
                     ShownLine { finding: finding.into() },
                     finding.advice.as_ref(),
                     flags,
+                    &[],
                 );
                 self.output.fill(|buffer| line(&finding, buffer))
             }

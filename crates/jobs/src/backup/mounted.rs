@@ -53,7 +53,13 @@ pub fn mount(
 fn of_directory(fs: Arc<dyn Fs>, path: &Path) -> Mounted {
     // The name of the directory may say which node it is.
     let top = fs.list(path).ok().and_then(|names| <[PathBuf; 1]>::try_from(names).ok());
-    Mounted { path: top.map_or(path.to_owned(), |[top]| top), fs, origin: None, made_unix_s: None, is_live: false }
+    Mounted {
+        path: top.map_or(path.to_owned(), |[top]| top),
+        fs,
+        origin: None,
+        made_unix_s: None,
+        is_live: false,
+    }
 }
 
 /// As [`mount`], for an archive that was read at [`Level::Full`].

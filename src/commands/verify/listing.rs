@@ -1,0 +1,247 @@
+//! Collects the reports of all paths into one answer.
+
+use std::cmp::Reverse;
+use std::path::Path;
+
+use crate::backup::Foreign;
+use crate::commands::compact;
+use crate::commands::verify::steps::next_steps;
+use crate::commands::verify::{Verify, failure};
+use crate::model::Severity;
+use crate::store::{Found, Level};
+use crate::ui::failure::{Failure, Kind};
+use crate::ui::finding_parts;
+use crate::ui::opening::source_found;
+use crate::ui::report::findings::explain_commands;
+use crate::ui::report::metrics::{self, Sample};
+use crate::ui::report::start::{self, BackupNote, VerdictWithStart, VerdictsWithStart};
+use crate::ui::report::table::detail;
+use crate::ui::report::{Exit, Length, Source, SourceFile, Sources, StoreVerdict};
+use crate::ui::rescue::{self, Rebuild};
+use crate::ui::session::{Answer, Session, exit_for_severity};
+use crate::ui::step::Step;
+use crate::verify::{Problem, Report};
+use crate::vfs::Clock;
+
+/// With a suggested command.
+const SOUND_LINES_MAX: usize = 5;
+
+/// The answer so far, and what can be decided only after the last path.
+pub struct Listing<'l> {
+    session: &'l Session,
+    arguments: &'l Verify,
+    answer: &'l mut Answer<VerdictsWithStart>,
+    verdicts: VerdictsWithStart,
+    sources: Vec<Source>,
+    failures: Vec<Failure>,
+    samples: Vec<(String, Vec<Sample>)>,
+    /// The steps for each path that needs any, with its worst finding.
+    plans: Vec<(Option<Severity>, Vec<Step>)>,
+    /// The command for the first sound store that is worth compacting.
+    compact: Option<String>,
+    forbids_start: bool,
+}
+
+impl<'l> Listing<'l> {
+    pub fn new(
+        session: &'l Session,
+        arguments: &'l Verify,
+        answer: &'l mut Answer<VerdictsWithStart>,
+    ) -> Self {
+        let (verdicts, sources, failures, samples, plans, compact, forbids_start) =
+            Default::default();
+        Listing {
+            session,
+            arguments,
+            answer,
+            verdicts,
+            sources,
+            failures,
+            samples,
+            plans,
+            compact,
+            forbids_start,
+        }
+    }
+
+    /// `unread` is why there is nothing in the `report`.
+    pub fn add(
+        &mut self,
+        path: &Path,
+        mut report: Report,
+        unread: Option<Box<Failure>>,
+        elapsed_ms: u64,
+    ) {
+        let (session, now) = (self.session, self.session.clock.wall().as_secs());
+        self.forbids_start |= !report.lets_start() || unread.is_some();
+        // The report has the finding that the failure is about, if that is in a store.
+        let has_finding = matches!(report.problem, Some(Problem::Store(_)));
+        let mut failure = unread.or_else(|| failure::take(session, path, &mut report));
+        let source = source_of(path, &report);
+        session.print_evidence(&source);
+        let verdict = verdict_of(&source, self.arguments.level, &report, failure.as_deref());
+        let mut exit = exit_for_severity(report.findings.worst(), self.arguments.strict);
+        if let Some(failure) = &mut failure {
+            exit = failure.kind.exit();
+            report.findings.extend(failure.finding.take().filter(|_| !has_finding));
+            report.findings.merge(std::mem::take(&mut failure.findings));
+        }
+        self.answer.exit = self.answer.exit.more_serious(exit);
+        self.samples
+            .push((source.path.clone(), samples_of(session, path, &report, &verdict, exit)));
+
+        let manifest = report.archive.as_ref().and_then(|it| it.manifest.as_ref());
+        let backup = manifest.map(|manifest| BackupNote::of(manifest, now));
+        let is_verbose = session.flags.messages.verbose;
+        let lines = report.start.as_ref().map(|it| start::text(it, is_verbose, session.out));
+        let lines = lines.or(backup.as_ref().map(BackupNote::text)).unwrap_or_default();
+        // Damage is a verdict.
+        let rebuild =
+            match failure.filter(|it| it.kind != Kind::Damaged || report.findings.total() == 0) {
+                None => self.show(path, &report, &verdict, lines, elapsed_ms),
+                Some(failure) => {
+                    self.answer.text.push_str(&lines);
+                    self.failures.push(*failure);
+                    None
+                }
+            };
+
+        let flags = session.context(path).redb_flags();
+        let mut verdict = VerdictWithStart::new(verdict, report.start, &flags, rebuild.as_ref());
+        verdict.backup = backup;
+        self.verdicts.stores.push(verdict);
+        self.answer.findings.merge(report.findings);
+        self.answer.rebuilds.extend(rebuild);
+        self.sources.push(source);
+    }
+
+    /// Adds the text of a verdict with these `lines`, and plans its steps.
+    fn show(
+        &mut self,
+        path: &Path,
+        report: &Report,
+        verdict: &StoreVerdict,
+        mut lines: String,
+        elapsed_ms: u64,
+    ) -> Option<Rebuild> {
+        let (session, findings) = (self.session, &report.findings);
+        if let (Some(saving), Some(Found::Store(found))) = (report.saving, &report.found)
+            && findings.is_sound()
+        {
+            self.compact.get_or_insert_with(|| compact::command(&found.store, saving));
+        }
+        let advice = match &report.start {
+            Some(start) => start.advice.as_ref(),
+            None => rescue::costly_advice(findings),
+        };
+        let rebuild = advice.and_then(|advice| Rebuild::instead_of(session, advice));
+        let mut plan = next_steps(&session.context(path), report, verdict);
+        if let Some(rebuild) = &rebuild {
+            lines += &detail("first", rescue::POINTER);
+            plan = rebuild.before(plan);
+        }
+        let plan = finding_parts::after_precautions(findings, plan);
+        // Of several stores, only the worst gets its steps at the end.
+        let is_at_end = self.arguments.paths.len() == 1 && !session.flags.messages.quiet;
+        let listed = finding_parts::without_planned(findings, if is_at_end { &plan } else { &[] });
+        let length = match session.flags.messages.verbose {
+            true => Length::Full { elapsed_ms },
+            false => Length::Brief(SOUND_LINES_MAX - usize::from(self.compact.is_some())),
+        };
+        if !self.answer.text.is_empty() {
+            self.answer.text.push('\n');
+        }
+        self.answer.text.push_str(&verdict.text_with(&lines, &listed, length, session.out));
+        self.answer.has_results = true;
+        self.plans.extend((!plan.is_empty()).then(|| (findings.worst(), plan)));
+        rebuild
+    }
+
+    pub fn finish(self) {
+        let Listing { session, arguments, answer, mut sources, .. } = self;
+        if arguments.before_start && !self.forbids_start {
+            answer.exit = Exit::Ok;
+        }
+        // The failure that decides the exit code is printed last, the others in the order of their paths.
+        for failure in self.failures {
+            if answer.failure.is_none() && failure.kind.exit() == answer.exit {
+                answer.failure = Some(Box::new(failure));
+            } else {
+                session.print_failure(&failure);
+            }
+        }
+        if session.flags.output.is_prometheus() {
+            answer.text = metrics::text(&self.samples);
+        }
+        // `min_by_key` picks the first store if several are equally bad.
+        let worst = self.plans.into_iter().min_by_key(|(severity, _)| Reverse(*severity));
+        let steps: Vec<Step> = worst.into_iter().flat_map(|(_, steps)| steps).collect();
+        if session.live.live && !steps.is_empty() {
+            answer.next.steps([Step::say("these steps need a stopped server. It may not start again, so back it up with --live first")]);
+        }
+        answer.next.steps(steps);
+        answer.next.extend(self.compact.filter(|_| !session.live.live));
+        if session.flags.messages.verbose || !answer.findings.is_sound() {
+            answer.next.extend(explain_commands(&answer.findings));
+        }
+        answer.sources = match (arguments.paths.len(), sources.pop()) {
+            (1, Some(source)) => Sources::One(source),
+            (_, last) => Sources::Many(sources.into_iter().chain(last).collect()),
+        };
+        answer.result = Some(self.verdicts);
+    }
+}
+
+fn source_of(path: &Path, report: &Report) -> Source {
+    let mut source = source_found(path, report.found.as_ref());
+    if let Some(archive) = &report.archive {
+        source.format = Some("archive".to_owned());
+        source.files =
+            vec![SourceFile { path: source.path.clone(), size_bytes: archive.archive_bytes }];
+    }
+    source
+}
+
+fn verdict_of(
+    source: &Source,
+    level: Level,
+    report: &Report,
+    failure: Option<&Failure>,
+) -> StoreVerdict {
+    let (name, level) = (source.path.clone(), level.as_str().to_owned());
+    let mut verdict = match (failure, &report.verdict, &report.archive) {
+        (Some(failure), ..) => StoreVerdict::of_failure(name, level, failure.note()),
+        (None, Some(verdict), _) => StoreVerdict::of_store(verdict.clone()),
+        (None, None, Some(archive)) => {
+            StoreVerdict::of_archive(name, level, archive, report.findings.is_sound())
+        }
+        (None, None, None) => StoreVerdict::default(),
+    };
+    if report.archive.is_some() {
+        verdict.format = verdict.format.and(source.format.clone());
+        verdict.foreign = verdict.foreign.or(failure::entered_archive(report).map(Foreign::words));
+    }
+    verdict
+}
+
+fn samples_of(
+    session: &Session,
+    path: &Path,
+    report: &Report,
+    verdict: &StoreVerdict,
+    exit: Exit,
+) -> Vec<Sample> {
+    let now = session.clock.wall().as_secs();
+    let mut samples =
+        metrics::of_verdict(verdict, &report.findings, report.start.as_ref(), (exit, now));
+    samples.extend(match report {
+        Report { verdict: Some(of_store), node: Some(node), sizes: Some(sizes), .. } => {
+            metrics::of_node(&of_store.format, node, sizes, now)
+        }
+        Report { verdict: None, archive: Some(archive), .. } if verdict.error.is_none() => {
+            metrics::of_archive(session.fs.as_ref(), path, archive, now)
+        }
+        _ => Vec::new(),
+    });
+    samples
+}

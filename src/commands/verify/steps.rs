@@ -1,0 +1,103 @@
+//! What to do after a check.
+
+use std::path::Path;
+
+use crate::model::Rule;
+use crate::model::remedy::{Advice, Remedy};
+use crate::ui::failure::Context;
+use crate::ui::quote::{group_flag, new_path, quoted_path};
+use crate::ui::report::StoreVerdict;
+use crate::ui::step::Step;
+use crate::ui::{finding_parts, remedy};
+use crate::verify::Report;
+
+/// The steps of the remedy that gets the server started.
+pub fn next_steps(context: &Context, report: &Report, verdict: &StoreVerdict) -> Vec<Step> {
+    let advice = match &report.start {
+        Some(start) => start.advice.as_ref(),
+        None => local_advice(report),
+    };
+    let is_new = |advice: &&Advice| match &advice.remedy {
+        Remedy::Repair(_) | Remedy::Copy(_) | Remedy::RewriteTimes(..) => false,
+        Remedy::MoveAway(..) | Remedy::WriteNodeId(..) | Remedy::RestoreFile(..) => true,
+        Remedy::Procedure(procedure) if procedure.is_local => true,
+        _ => verdict.error.is_none() || advice.is_untold(),
+    };
+    let steps = advice
+        .filter(is_new)
+        .map(|advice| finding_parts::remedy_in_full(advice, &context.redb_flags()));
+    let then = report.start.iter().flat_map(|start| &start.then);
+    let then = then.flat_map(|advice| finding_parts::remedy_in_full(advice, &context.redb_flags()));
+    let first = next_step(context, report, verdict).map(Step::run);
+    first.into_iter().chain(steps.into_iter().flatten()).chain(then).collect()
+}
+
+/// For a store without a server: the first error that a procedure on its own files mends.
+fn local_advice(report: &Report) -> Option<&Advice> {
+    let is_local = |it: &&Advice| matches!(&it.remedy, Remedy::Procedure(it) if it.is_local);
+    let errors = report.findings.iter().filter(|it| it.is_error());
+    let advice = errors.filter_map(|it| it.advice.as_ref()).find(is_local);
+    advice.filter(|_| report.archive.is_none())
+}
+
+/// The command to suggest next. The command either salvages the log, fixes the most severe finding,
+/// or shows the part of the log that this finding is about. `None` if there is nothing to do, or if
+/// no command would help.
+fn next_step(context: &Context, report: &Report, verdict: &StoreVerdict) -> Option<String> {
+    // An archive without a verdict: `backup` could not judge the store that it packed.
+    if verdict.recorded.as_ref().is_some_and(|recorded| recorded.sound.is_none()) {
+        let (archive, new) = (quoted_path(&context.path), new_path(Path::new("restored"), ""));
+        return Some(format!("raftlog restore {archive} {new} && raftlog verify {new}"));
+    }
+    let (path, findings) = (&context.path, &report.findings);
+    let is_store = verdict.error.is_none() && verdict.format.as_deref() != Some("archive");
+    let flags = context.redb_flags();
+    let salvage = remedy::repair_command(findings, &flags)
+        .filter(|_| verdict.format.as_deref() != Some("archive"));
+    if salvage.is_some() || !is_store || findings.is_sound() {
+        return salvage;
+    }
+    if report.start.is_none() && local_advice(report).is_some() {
+        return None;
+    }
+    let worst = findings.iter().max_by_key(|fault| fault.severity)?;
+    // A copy is no help while the log has errors that it would keep.
+    let is_copy = |remedy: &Remedy| matches!(remedy, Remedy::Copy(_) | Remedy::RewriteTimes(..));
+    let is_cured = worst.remedy().is_some_and(is_copy);
+    let copy = remedy::command_for(findings, &flags, is_copy);
+    if copy.is_some() && (is_cured || findings.errors() == 0) {
+        return copy;
+    }
+    let view_flags = match (worst.code, worst.index) {
+        // Faults in the term, the vote, the commit index or other state values.
+        (
+            Rule::COMMIT_BEYOND_LOG
+            | Rule::LOW_TERM
+            | Rule::MISSING_TERM
+            | Rule::STATE_MISMATCH
+            | Rule::IMPOSSIBLE_STATE,
+            _,
+        ) => "--state".to_owned(),
+        // Damaged or incomplete parts of files.
+        (
+            Rule::TORN_WRITE
+            | Rule::DAMAGE
+            | Rule::MISSING_FILES
+            | Rule::DAMAGED_DATABASE
+            | Rule::OLDER_COMMIT,
+            _,
+        ) => "--records".to_owned(),
+        // Leftover files (R117) and faults without an index do not appear in any view of `inspect`.
+        (Rule::STRAY_FILES, _) | (_, None) => return None,
+        (_, Some(index)) => {
+            let first = index.0.saturating_sub(1);
+            format!("--entries --index {first}..{}", index.0.saturating_add(1))
+        }
+    };
+    let group = worst.group.as_ref().filter(|group| group.name().is_some());
+    if group.is_some_and(|group| !report.groups.contains(group)) {
+        return Some(format!("raftlog inspect {}{flags}", quoted_path(path)));
+    }
+    let group = group_flag(group);
+    Some(format!("raftlog inspect {} {view_flags}{group}{flags}", quoted_path(path)))
+}
