@@ -28,7 +28,7 @@ pub fn precautions(finding: &Finding) -> Vec<Step> {
         Precaution::NotYet => "Do not start the server yet: it would begin an empty log".to_owned(),
         Precaution::KeepRunning => "The process has the only copy, so do not end it yet".to_owned(),
         _ => {
-            let alone = Finding::note(finding.code, "").minding(precaution.clone());
+            let alone = Finding::note(finding.code, "").with_precaution(precaution.clone());
             alone.without_remedy().facts.to_string()
         }
     };

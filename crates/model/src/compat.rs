@@ -3,8 +3,9 @@
 mod findings;
 
 use crate::event::{Meter, Observer, Stopped};
+use crate::remedy::Precaution;
 use crate::rules::Checker;
-use crate::{EntryHead, Fault, Findings, HeadRun};
+use crate::{EntryHead, Fault, Finding, Findings, HeadRun};
 
 pub(crate) use findings::FaultViews;
 pub use findings::Remedies;
@@ -61,4 +62,18 @@ impl Findings {
 
 pub(crate) mod bytes {
     pub use crate::bytes::{InvalidMessage as NoMessage, crc32_forcing_bytes as crc32_four_bytes};
+}
+
+impl Finding {
+    #[doc(hidden)]
+    #[deprecated(note = "it is now called `with_precaution`")]
+    pub fn minding(self, precaution: impl Into<Option<Precaution>>) -> Finding {
+        self.with_precaution(precaution)
+    }
+
+    #[doc(hidden)]
+    #[deprecated(note = "it is now called `with_precaution_or`")]
+    pub fn minding_or(self, precaution: impl Into<Option<Precaution>>, joint: &str) -> Finding {
+        self.with_precaution_or(precaution, joint)
+    }
 }

@@ -115,12 +115,16 @@ impl Finding {
     }
 
     /// Adds a precaution, which is told behind the message so far.
-    pub fn minding(self, precaution: impl Into<Option<Precaution>>) -> Finding {
-        self.minding_or(precaution, "")
+    pub fn with_precaution(self, precaution: impl Into<Option<Precaution>>) -> Finding {
+        self.with_precaution_or(precaution, "")
     }
 
-    /// Like [`Finding::minding`]. As long as the precaution is not told, `joint` stands in its place.
-    pub fn minding_or(mut self, precaution: impl Into<Option<Precaution>>, joint: &str) -> Finding {
+    /// Like [`Finding::with_precaution`]. As long as the precaution is not told, `joint` stands in its place.
+    pub fn with_precaution_or(
+        mut self,
+        precaution: impl Into<Option<Precaution>>,
+        joint: &str,
+    ) -> Finding {
         let at = self.facts.text_mut().map_or(0, |text| text.len());
         self.precautions.extend(precaution.into().map(|it| (at..at + joint.len(), it)));
         self.and(joint)

@@ -93,8 +93,9 @@ pub fn restore(
     };
     if manifest.verdict.is_damaged() {
         let found = "the files are as they were packed, but the backup recorded them as NOT SOUND";
-        read.findings
-            .push(Finding::note(Rule::REFUSED_DATA, found).minding(Precaution::VerifyFirst));
+        read.findings.push(
+            Finding::note(Rule::REFUSED_DATA, found).with_precaution(Precaution::VerifyFirst),
+        );
     }
     let result = RestoreResult {
         target: target.display().to_string(),

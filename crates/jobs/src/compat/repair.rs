@@ -9,6 +9,7 @@ use crate::model::remedy::{Advice, Remedy};
 use crate::repair::{Error, Repair, Repaired, Request, findings_in_log};
 use crate::store::salvage::Salvage;
 use crate::store::servers::questions::Need;
+use crate::store::servers::questions::Need;
 use crate::store::target::Target;
 use crate::store::{
     Damaged, DamagedStore, Description, Format, OpenOptions, OpeningWatch, Recognised, RedbSchema,
@@ -96,7 +97,7 @@ impl Repair {
     #[doc(hidden)]
     pub fn remedy(&self) -> Option<Remedy> {
         // Nothing is read: the file system only travels with the need.
-        let (need, general) = self.plight(&OsFs)?;
+        let (need, general) = self.problem(&OsFs)?;
         let is = |format: Format| self.format == format.as_str();
         Some(match need {
             Need::StateIsAhead(_) if is(Format::EtcdWal) => {
@@ -108,5 +109,13 @@ impl Repair {
             }
             _ => general,
         })
+    }
+}
+
+impl Repair {
+    #[doc(hidden)]
+    #[deprecated(note = "it is now called `problem`")]
+    pub fn plight<'f>(&self, fs: &'f dyn Fs) -> Option<(Need<'f>, Remedy)> {
+        self.problem(fs)
     }
 }

@@ -109,7 +109,9 @@ fn empty_log(node: &NodeState, log: &Log) -> Option<Finding> {
     let kind = FaultKind::Broken { message, expected, found: None };
     let fault = Finding::new(Rule::MISSING_TERM, kind).at_term(snapshot.term);
     log.state.hard.term.is_none().then(|| {
-        fault.minding(Precaution::StayStopped { server: "it", harm: "" }).with_remedy(remedy)
+        fault
+            .with_precaution(Precaution::StayStopped { server: "it", harm: "" })
+            .with_remedy(remedy)
     })
 }
 

@@ -95,17 +95,17 @@ impl<'d> Request<'d> {
         findings.extend(description.state_copy(fs.as_ref()).filter(|_| repair.misses_entries()));
         Advisor::of(description).advise_all(&mut findings);
         let rejoin = Rejoin::new(repair.voters.map(|voters| voters == 1), &repair.other_logs);
-        let plight = match account.is_settled() {
-            true => repair.plight(fs.as_ref()),
+        let problem = match account.is_settled() {
+            true => repair.problem(fs.as_ref()),
             // No leader sends a node its own vote, or the rows that its state machine has applied.
             false => Some((Need::Other, Remedy::Rejoin(rejoin))),
         };
-        let advice = plight.clone().map(|(need, general)| self.advice(&repair, need, general));
+        let advice = problem.clone().map(|(need, general)| self.advice(&repair, need, general));
         let lacks_only_vote = account.is_settled() && !repair.misses_entries();
         let gentler = in_source.iter().find(|it| lacks_only_vote && is_state_to_move_away(it));
         let advice = advice.map(|usual| gentler.and_then(|it| it.advice.clone()).unwrap_or(usual));
         let needs_new_log = repair.rejoin
-            || match plight {
+            || match problem {
                 // A server that can fetch the missing entries has a procedure for that.
                 Some((Need::Entries, _)) => {
                     advice.as_ref().is_some_and(|it| matches!(it.remedy, Remedy::Rejoin(_)))
@@ -213,7 +213,7 @@ impl Repair {
     /// What the node needs besides the new log, and the remedy for any server. `None` if it needs
     /// nothing.
     #[doc(hidden)]
-    pub fn plight<'f>(&self, fs: &'f dyn Fs) -> Option<(Need<'f>, Remedy)> {
+    pub fn problem<'f>(&self, fs: &'f dyn Fs) -> Option<(Need<'f>, Remedy)> {
         let is_only_voter = self.voters.map(|voters| voters == 1);
         let rejoin = Remedy::Rejoin(Rejoin::new(is_only_voter, &self.other_logs));
         if !self.misses_entries() {

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use crate::event::Observer;
 use crate::model::{Entry, IndexRange, LogIndex};
 use crate::rewind::indexes::{next, previous};
-use crate::rewind::supply::{State, Supply};
+use crate::rewind::input::{Input, State};
 use crate::rewind::{Error, history};
 use crate::store::StoreError;
 
@@ -13,12 +13,12 @@ use crate::store::StoreError;
 #[derive(Clone, Copy)]
 pub(super) struct Link<'s> {
     pub range: IndexRange,
-    pub supply: &'s Supply,
+    pub input: &'s Input,
 }
 
 pub(super) struct Chain<'s> {
-    pub node: &'s Supply,
-    pub bases: &'s [Supply],
+    pub node: &'s Input,
+    pub bases: &'s [Input],
     /// Ascending, and without overlap.
     pub links: Vec<Link<'s>>,
     /// The states that are known to be of this history.
@@ -31,16 +31,16 @@ pub(super) struct Chain<'s> {
 
 impl<'s> Chain<'s> {
     pub fn of(
-        node: &'s Supply,
-        bases: &'s [Supply],
+        node: &'s Input,
+        bases: &'s [Input],
         observer: &mut dyn Observer,
     ) -> Result<Chain<'s>, Error> {
-        let links = node.parts.iter().map(|range| Link { range: *range, supply: node }).collect();
+        let links = node.parts.iter().map(|range| Link { range: *range, input: node }).collect();
         let states = node.states.iter().collect();
         let mut chain =
             Chain { node, bases, links, states, unlinked: Vec::new(), replaced: Vec::new() };
         // An older base may reach the node only through a newer one.
-        let mut newest_first: Vec<&Supply> = bases.iter().collect();
+        let mut newest_first: Vec<&Input> = bases.iter().collect();
         newest_first.sort_by_key(|base| Reverse(base.last()));
         let mut overlaps = Vec::new();
         for base in &newest_first {
@@ -51,28 +51,28 @@ impl<'s> Chain<'s> {
                 common => common,
             };
             proven.into_iter().for_each(|last| chain.add_entries(base, last));
-            chain.replaced.extend(overlap.replaced.map(|range| Link { range, supply: base }));
+            chain.replaced.extend(overlap.replaced.map(|range| Link { range, input: base }));
             overlaps.push(overlap);
         }
         for (base, overlap) in newest_first.into_iter().zip(overlaps) {
             chain.add_states(base, overlap.last_common.is_some())?;
         }
         // After a restore or a downgrade, the log alone does not give the state.
-        let needs_state = chain.links.iter().any(|link| link.supply.reach.needs_state_at > 0);
+        let needs_state = chain.links.iter().any(|link| link.input.reach.needs_state_at > 0);
         chain.states.retain(|state| state.files.is_some() || !needs_state);
         Ok(chain)
     }
 
     /// Adds the entries of `base` up to `last` that the chain lacks.
-    fn add_entries(&mut self, base: &'s Supply, last: LogIndex) {
+    fn add_entries(&mut self, base: &'s Input, last: LogIndex) {
         let proven = |part: &IndexRange| IndexRange::new(part.first(), part.last().min(last));
         let missing = base.parts.iter().filter_map(proven).flat_map(|part| self.missing_in(part));
-        let added: Vec<Link<'s>> = missing.map(|range| Link { range, supply: base }).collect();
+        let added: Vec<Link<'s>> = missing.map(|range| Link { range, input: base }).collect();
         self.links.extend(added);
         self.links.sort_by_key(|link| link.range.first());
     }
 
-    fn add_states(&mut self, base: &'s Supply, has_common_entry: bool) -> Result<(), Error> {
+    fn add_states(&mut self, base: &'s Input, has_common_entry: bool) -> Result<(), Error> {
         for state in &base.states {
             let touches_log = self.has(state.index) || self.has(next(state.index));
             if !touches_log {
@@ -126,7 +126,7 @@ impl<'s> Chain<'s> {
         range: Option<IndexRange>,
     ) -> impl Iterator<Item = Result<Entry, StoreError>> {
         self.links.iter().flat_map(move |link| {
-            link.supply.entries(range.and_then(|it| it.intersection(link.range)))
+            link.input.entries(range.and_then(|it| it.intersection(link.range)))
         })
     }
 
@@ -137,7 +137,7 @@ impl<'s> Chain<'s> {
     /// The indexes of the entries that change the members.
     pub fn changes(&self) -> impl Iterator<Item = LogIndex> {
         self.links.iter().flat_map(|link| {
-            link.supply.changes.iter().copied().filter(|index| link.range.contains(*index))
+            link.input.changes.iter().copied().filter(|index| link.range.contains(*index))
         })
     }
 }

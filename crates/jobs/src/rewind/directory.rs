@@ -13,7 +13,7 @@ use crate::model::bytes::first_nonzero;
 use crate::model::{Entry, EntryKind, Findings, GroupId, IoError, LogState, Server, Suffrage};
 use crate::node::{EntryVisitor, Evidence, NodeState, Reader};
 use crate::rewind::indexes::next;
-use crate::rewind::supply::{Files, Kind};
+use crate::rewind::input::{Files, Kind};
 use crate::rewind::{Error, Plan, Refusal, are_inherited, own_layout, saved};
 use crate::store::open::create_sink;
 use crate::store::servers::questions::PeersJson;

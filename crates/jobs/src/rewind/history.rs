@@ -7,7 +7,7 @@ use crate::event::{Meter, Observer, Phase};
 use crate::model::{Entry, EntryKind, IndexRange, LogIndex};
 use crate::rewind::chain::Chain;
 use crate::rewind::indexes::{after, next, previous};
-use crate::rewind::supply::{Files, Kind, State, Supply};
+use crate::rewind::input::{Files, Input, Kind, State};
 use crate::rewind::{Error, Refusal, saved};
 
 /// So many entries before the end of a saved state are searched for its last write.
@@ -32,15 +32,14 @@ enum Pair {
     OtherContent,
 }
 
-fn foreign(base: &Supply, why: String) -> Error {
+fn foreign(base: &Input, why: String) -> Error {
     Refusal::Foreign { base: base.name.clone(), why }.into()
 }
 
 /// Refuses a base by what it says of itself.
-pub(super) fn refuse_stranger(node: &Supply, base: &Supply) -> Result<(), Error> {
-    let family = |supply: &Supply| {
-        supply.server().filter(|it| it.is_known).map(|it| it.fork_of.unwrap_or(it))
-    };
+pub(super) fn refuse_stranger(node: &Input, base: &Input) -> Result<(), Error> {
+    let family =
+        |input: &Input| input.server().filter(|it| it.is_known).map(|it| it.fork_of.unwrap_or(it));
     let is_same_server = match base.saved {
         Some(form) => node.server().is_some_and(|own| form.servers().contains(&own)),
         None => family(base).is_none_or(|it| Some(it) == family(node)),
@@ -48,7 +47,7 @@ pub(super) fn refuse_stranger(node: &Supply, base: &Supply) -> Result<(), Error>
     if !is_same_server {
         return Err(foreign(base, "it is of another server".to_owned()));
     }
-    let cluster = |supply: &Supply| supply.log.as_ref().and_then(|(_, node)| node.cluster);
+    let cluster = |input: &Input| input.log.as_ref().and_then(|(_, node)| node.cluster);
     if cluster(base).is_some_and(|id| Some(id) != cluster(node)) {
         return Err(foreign(base, "it has another cluster id".to_owned()));
     }
@@ -68,13 +67,13 @@ pub(super) fn refuse_stranger(node: &Supply, base: &Supply) -> Result<(), Error>
 /// Compares the entries that both have, until the logs part.
 pub(super) fn compare_logs(
     chain: &Chain<'_>,
-    base: &Supply,
+    base: &Input,
     observer: &mut dyn Observer,
 ) -> Result<Overlap, Error> {
     let mut overlap = Overlap::default();
     let mut meter = Meter::start(Phase::Comparing, None, None, observer)?;
     let shared = base.parts.iter().flat_map(|part| {
-        chain.links.iter().map(|link| (link.supply, link.range.intersection(*part)))
+        chain.links.iter().map(|link| (link.input, link.range.intersection(*part)))
     });
     for (own, other) in shared.flat_map(|(own, range)| own.entries(range).zip(base.entries(range)))
     {
@@ -109,7 +108,7 @@ fn rest_of_run(chain: &Chain<'_>, first: LogIndex) -> Option<IndexRange> {
 
 /// Whether the entries of `base` from `index` on end in a later term than those of the chain. Raft elects
 /// by that rule. What lies beyond a hole came with a snapshot, and says nothing about these entries.
-fn has_later_leader(chain: &Chain<'_>, base: &Supply, index: LogIndex) -> Result<bool, Error> {
+fn has_later_leader(chain: &Chain<'_>, base: &Input, index: LogIndex) -> Result<bool, Error> {
     let own = rest_of_run(chain, index).map(|run| chain.entry(run.last())).transpose()?.flatten();
     let end = base
         .parts
@@ -123,7 +122,7 @@ fn has_later_leader(chain: &Chain<'_>, base: &Supply, index: LogIndex) -> Result
 /// The entries after `common`, if a state of `base` ends among them in a later term.
 fn replaced_by_state(
     chain: &Chain<'_>,
-    base: &Supply,
+    base: &Input,
     common: LogIndex,
 ) -> Result<Option<IndexRange>, Error> {
     let Some(run) = rest_of_run(chain, next(common)) else { return Ok(None) };
@@ -157,7 +156,7 @@ fn times_differ(one: &Entry, other: &Entry) -> bool {
 
 /// The last entry of `base`, if the chain goes on just after it in the same term. One leader has then
 /// written both.
-pub(super) fn continued_end(chain: &Chain<'_>, base: &Supply) -> Result<Option<LogIndex>, Error> {
+pub(super) fn continued_end(chain: &Chain<'_>, base: &Input) -> Result<Option<LogIndex>, Error> {
     let Some(end) = base.parts.last().map(|part| part.last()) else { return Ok(None) };
     let last = base.entries(Some(IndexRange::single(end))).next().transpose()?;
     let neighbours = last.zip(chain.entry(next(end))?);
@@ -165,7 +164,7 @@ pub(super) fn continued_end(chain: &Chain<'_>, base: &Supply) -> Result<Option<L
 }
 
 /// Refuses a state without a log of its own, if the entries around its end contradict it.
-pub(super) fn refuse_state(chain: &Chain<'_>, base: &Supply, state: &State) -> Result<(), Error> {
+pub(super) fn refuse_state(chain: &Chain<'_>, base: &Input, state: &State) -> Result<(), Error> {
     match contradiction(chain, state)? {
         Some(why) => Err(foreign(base, format!("{why}. {AFTER_RESTORE}"))),
         None => Ok(()),
@@ -213,8 +212,8 @@ fn is_later(entry: Option<&Entry>, saved_s: u64) -> bool {
 
 /// Whether both name members, and none of the state's was ever one in the chain.
 fn has_other_members(chain: &Chain<'_>, state: &State) -> bool {
-    let supplies = chain.links.iter().map(|link| link.supply).chain([chain.node]);
-    let logs = supplies.filter_map(Supply::summary);
+    let inputs = chain.links.iter().map(|link| link.input).chain([chain.node]);
+    let logs = inputs.filter_map(Input::summary);
     let lists = logs.flat_map(|log| log.membership.iter().chain(&log.earlier).chain(&log.founders));
     let known: Vec<&String> = lists.flat_map(|it| &it.servers).map(|server| &server.id).collect();
     let has_common_member = state.members.iter().any(|it| known.contains(&&it.id));

@@ -6,6 +6,7 @@ mod chunks;
 mod directory;
 mod history;
 mod indexes;
+mod input;
 mod outcome;
 mod own_layout;
 mod plan;
@@ -14,7 +15,6 @@ mod rescue;
 mod saved;
 mod skip;
 mod states;
-mod supply;
 mod until;
 mod warnings;
 
@@ -30,8 +30,8 @@ use crate::store::target::{PartialTarget, Target};
 use crate::vfs::{Clock, Fs};
 use chain::Chain;
 use directory::Directory;
+use input::Input;
 use plan::Plan;
-use supply::Supply;
 
 pub use outcome::{Error, LeftOut, Refusal, Rewound};
 #[doc(hidden)]
@@ -114,7 +114,7 @@ impl Request {
     ) -> Result<Rewound, Error> {
         let caught =
             self.live.as_ref().map(|it| live::catch(fs, clock, (node, &self.open), it, observer));
-        let own = Supply::open(
+        let own = Input::open(
             &caught.transpose()?.unwrap_or(Arc::clone(fs)),
             clock,
             node,
@@ -123,7 +123,7 @@ impl Request {
         )?;
         let server = own.server().filter(|it| it.undo.is_some()).ok_or(Error::OtherServer)?;
         let top = own.data_dir().ok_or_else(|| Refusal::NoNode(node.to_owned()))?;
-        let bases = self.bases.iter().map(|base| Supply::open(fs, clock, base, self, observer));
+        let bases = self.bases.iter().map(|base| Input::open(fs, clock, base, self, observer));
         let bases = bases.collect::<Result<Vec<_>, _>>()?;
         let chain = Chain::of(&own, &bases, observer)?;
         let plan = Plan::of(self.cut, server, &chain, observer)?;

@@ -6,7 +6,7 @@ use crate::event::{Meter, Observer, Phase};
 use crate::model::{GroupId, IndexRange, IoError, LogIndex};
 use crate::rewind::directory::{copy_file, create_dirs, write_file};
 use crate::rewind::indexes::next;
-use crate::rewind::supply::Kind;
+use crate::rewind::input::Kind;
 use crate::rewind::{Error, Plan, Refusal};
 use crate::store::StoreError;
 use crate::store::servers::undo::{Content, Database, Draft, NewNode, OwnLayout, Unfit};

@@ -4,7 +4,7 @@ use crate::event::{EntryCount, Meter, Observer, Phase};
 use crate::model::{Entry, EntryKind, IndexRange, LogIndex};
 use crate::rewind::chain::Chain;
 use crate::rewind::indexes::{after, next, previous};
-use crate::rewind::supply::{State, Supply};
+use crate::rewind::input::{Input, State};
 use crate::rewind::{Cut, Error, Refusal, chunks, procedures, skip, until};
 use crate::store::servers::undo::{Deletion, Undo};
 use crate::store::{Owner, StoreError};
@@ -115,7 +115,7 @@ impl<'p> Plan<'p> {
         renews_database || self.keeps_what_it_can && node.may_need_rebuild()
     }
 
-    pub fn node(&self) -> &'p Supply {
+    pub fn node(&self) -> &'p Input {
         self.chain.node
     }
 
@@ -144,7 +144,7 @@ impl<'p> Plan<'p> {
 pub(super) fn refuse_replaced(chain: &Chain<'_>, last: LogIndex) -> Result<(), Refusal> {
     match chain.replaced.iter().find(|it| it.range.contains(last)) {
         Some(found) => {
-            Err(Refusal::Replaced { entries: found.range, base: found.supply.name.clone() })
+            Err(Refusal::Replaced { entries: found.range, base: found.input.name.clone() })
         }
         None => Ok(()),
     }

@@ -5,7 +5,7 @@ use std::path::Path;
 use crate::model::LogIndex;
 use crate::model::remedy::{Loss, Procedure, ProcedureStep, Word};
 use crate::rewind::Plan;
-use crate::rewind::supply::Supply;
+use crate::rewind::input::Input;
 use crate::store::quoted_path;
 use crate::store::servers::undo::{Deletion, Occasion, Undo};
 
@@ -47,7 +47,7 @@ pub(super) fn steps(plan: &Plan<'_>, out: &Path, id: Option<&str>) -> Vec<Proced
         "start {name} on {}{id}. It is the only voter. Wait until it leads: until then it may send clients on to the cluster. Set COPY to the URL of its API, and CLUSTER to that of the cluster",
         out.display()
     );
-    let sentences = [Some(undo.isolate), undo.beware, Some(start.as_str())];
+    let sentences = [Some(undo.isolate), undo.warning_about_copy, Some(start.as_str())];
     let mut steps =
         sentences.into_iter().flatten().fold(steps, |steps, it| steps.step(it, [])).steps;
     let undone: Vec<Deletion> =
@@ -58,7 +58,7 @@ pub(super) fn steps(plan: &Plan<'_>, out: &Path, id: Option<&str>) -> Vec<Proced
 
 /// The steps that take data back from `revision` of the node's own database.
 pub(super) fn from_history(
-    node: &Supply,
+    node: &Input,
     undo: &Undo,
     cut: LogIndex,
     revision: u64,

@@ -14,7 +14,7 @@ use crate::rewind::Cut;
 use crate::rewind::Request;
 use crate::rewind::chain::Chain;
 use crate::rewind::indexes::previous;
-use crate::rewind::supply::{State, Supply};
+use crate::rewind::input::{Input, State};
 use crate::store::etcd_wal::RESTORE_FILE;
 use crate::store::open::recognise;
 use crate::store::{Found, OpenOptions};
@@ -60,7 +60,7 @@ impl Rescue {
         let caught = live.map(|it| live::catch(fs, clock, (node.as_path(), &open), &it, observer));
         let fs = caught.transpose().ok()?.unwrap_or(Arc::clone(fs));
         let request = Request { open, ..Request::new(Cut::Before(LogIndex(0))) };
-        let own = Supply::open(&fs, clock, &node, &request, observer).ok()?;
+        let own = Input::open(&fs, clock, &node, &request, observer).ok()?;
         let (last, kept) = (own.last(), last_kept(advice));
         let has_more = !own.parts.is_empty() && Some(last) > kept;
         if own.server()?.undo.is_none() || !own.may_need_rebuild() || !has_more {

@@ -12,7 +12,7 @@ use crate::model::bytes::Crc64;
 use crate::model::{Entry, EntryKind, IoError, Suffrage};
 use crate::rewind::Error;
 use crate::rewind::directory::write_file;
-use crate::rewind::supply::Files;
+use crate::rewind::input::Files;
 use crate::store::StoreError;
 use crate::store::snapshots::{META, Meta, STATE, read_meta, state_file};
 use crate::vfs::{Fs, OpenMode};

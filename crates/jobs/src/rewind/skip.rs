@@ -6,7 +6,7 @@ use crate::model::{EntryKind, LogIndex};
 use crate::rewind::chain::Chain;
 use crate::rewind::chunks::JOINED_BYTES_MAX;
 use crate::rewind::indexes::after;
-use crate::rewind::supply::State;
+use crate::rewind::input::State;
 use crate::rewind::{Error, Refusal};
 use crate::store::Owner;
 use crate::store::servers::undo::Skipped;

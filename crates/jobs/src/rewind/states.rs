@@ -4,7 +4,7 @@ use crate::model::{IndexRange, LogIndex};
 use crate::rewind::Refusal;
 use crate::rewind::chain::Chain;
 use crate::rewind::indexes::next;
-use crate::rewind::supply::{State, Supply};
+use crate::rewind::input::{Input, State};
 
 impl<'s> Chain<'s> {
     /// The lowest index before which a cut is possible.
@@ -42,7 +42,7 @@ impl<'s> Chain<'s> {
     }
 
     fn why_no_state(&self, cut: LogIndex, last: LogIndex) -> Refusal {
-        let has_last = |base: &&Supply| base.parts.iter().any(|part| part.contains(last));
+        let has_last = |base: &&Input| base.parts.iter().any(|part| part.contains(last));
         if let Some(base) = self.bases.iter().find(has_last).filter(|_| !self.has(last)) {
             return Refusal::Apart(base.name.clone());
         }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
 use crate::api::{Format, LogSource};
-use crate::servers::questions::{Case, Checkup, Clue, Effect, Kept, Need, Plight};
+use crate::servers::questions::{Case, Checkup, Effect, Kept, Need, Observation, Problem};
 use crate::servers::releases::{Release, Server as Facts};
 use crate::servers::{self, Commands, Owner, Recognised, Recovers, Site};
 use raftlog_model::remedy::{Rejoin, Remedies, Remedy};
@@ -99,7 +99,7 @@ pub fn with_known_state(fs: &dyn Fs, root: &Path) -> Option<&'static dyn Server>
 }
 
 pub fn member_from_store(fs: &dyn Fs, path: &Path) -> Option<Remedy> {
-    let claim = Owner::from(Product::Etcd).ask().recognise(Clue::Remains(fs, path))?;
+    let claim = Owner::from(Product::Etcd).ask().recognise(Observation::Remains(fs, path))?;
     Some(claim.remains?.remedy.released())
 }
 
@@ -329,8 +329,8 @@ impl Owner {
     }
 
     fn instead(self, description: &Recognised, need: Need<'_>, general: Remedy) -> Remedy {
-        let plight = Plight { description, need, general };
-        self.ask().remedy(&plight).map_or(plight.general, Remedy::released)
+        let problem = Problem { description, need, general };
+        self.ask().remedy(&problem).map_or(problem.general, Remedy::released)
     }
 }
 
@@ -365,7 +365,7 @@ impl Server for View {
     }
 
     fn wrote_state(&self, state: &LogState) -> bool {
-        Owner::from(self.0).ask().recognise(Clue::Keys(state)).is_some()
+        Owner::from(self.0).ask().recognise(Observation::Keys(state)).is_some()
     }
 
     fn expected_log(&self, own_name: &str, has: &dyn Fn(&str) -> bool) -> Option<&'static str> {
@@ -511,7 +511,7 @@ impl Server for View {
     }
 
     fn half_copy(&self, fs: &dyn Fs, other: &Path) -> Option<&'static str> {
-        Some(Owner::from(self.0).ask().recognise(Clue::HalfCopy(fs, other))?.evidence)
+        Some(Owner::from(self.0).ask().recognise(Observation::HalfCopy(fs, other))?.evidence)
     }
 
     fn keeps_copy(&self, format: Format, copy: &Path) -> bool {
@@ -519,7 +519,7 @@ impl Server for View {
     }
 
     fn unread_log(&self, fs: &dyn Fs, file: &Path) -> Option<&'static str> {
-        Some(Owner::from(self.0).ask().recognise(Clue::UnreadLog(fs, file))?.evidence)
+        Some(Owner::from(self.0).ask().recognise(Observation::UnreadLog(fs, file))?.evidence)
     }
 
     fn after_start(&self) -> Option<&'static str> {
@@ -531,7 +531,7 @@ impl Server for View {
     }
 
     fn missing_log(&self, log: &Path) -> Option<(Fault, Remedy)> {
-        let finding = Owner::from(self.0).ask().recognise(Clue::MissingLog(log))?.finding?;
+        let finding = Owner::from(self.0).ask().recognise(Observation::MissingLog(log))?.finding?;
         Some(((&finding).into(), finding.remedy()?.clone().released()))
     }
 
@@ -569,4 +569,10 @@ impl Server for View {
     fn request_types(&self) -> &'static [RequestTypes] {
         Owner::from(self.0).request_types
     }
+}
+
+pub(crate) mod old_names {
+    pub use crate::servers::questions::{
+        Observation as Clue, Problem as Plight, RecoverySteps as Way,
+    };
 }

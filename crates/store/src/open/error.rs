@@ -5,7 +5,7 @@ use std::path::Path;
 
 use crate::api::StoreError;
 use crate::open::detect::Found;
-use crate::servers::questions::{Claim, Clue};
+use crate::servers::questions::{Claim, Observation};
 use crate::servers::{Advisor, Owner, Recognised};
 use raftlog_model::Finding;
 use raftlog_model::remedy::{Advice, Rejoin, Remedy};
@@ -103,7 +103,7 @@ impl OpenError {
             }
             Cause::Other(error, advice) => {
                 if matches!(error, StoreError::NotFound { .. }) && self.remains.is_none() {
-                    self.remains = Owner::of(Clue::Remains(fs, path)).map(Box::new);
+                    self.remains = Owner::of(Observation::Remains(fs, path)).map(Box::new);
                 }
                 advice
             }
@@ -127,7 +127,7 @@ fn advise(finding: &mut Finding, description: Option<&Recognised>) {
         return;
     }
     // A reader may find the directory of a log empty, of which its server can say more.
-    let missing = finding.file().and_then(|log| Owner::of(Clue::MissingLog(log))?.1.finding);
+    let missing = finding.file().and_then(|log| Owner::of(Observation::MissingLog(log))?.1.finding);
     let is_same = |own: &Finding| {
         (own.code, &own.place, own.facts.expected())
             == (finding.code, &finding.place, finding.facts.expected())

@@ -139,9 +139,9 @@ fn comparison((path, own): (&Path, LogEnd), (newer, newer_end): (&Path, LogEnd))
     match own.last {
         LogId { index: LogIndex(0), .. } => finding
             .and("is empty: the server began an empty log, or got an older copy")
-            .minding(Precaution::StayStopped { server: "it", harm: "" }),
+            .with_precaution(Precaution::StayStopped { server: "it", harm: "" }),
         LogId { index, term } => finding
             .and(&format!("ends with entry {index} of term {term}"))
-            .minding(Precaution::UnlessRolledBack(newer.to_owned())),
+            .with_precaution(Precaution::UnlessRolledBack(newer.to_owned())),
     }
 }

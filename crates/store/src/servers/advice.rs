@@ -6,7 +6,7 @@ use std::path::Path;
 use crate::api::Format;
 use crate::formats::raft_wal::losses::{LostTail, first_in_files};
 use crate::io::shell::quoted_path;
-use crate::servers::questions::{Case, Effect, Need, Plight};
+use crate::servers::questions::{Case, Effect, Need, Problem};
 use crate::servers::snapshots::is_hashicorp_format;
 use crate::servers::{Log, Recognised};
 use raftlog_model::remedy::{
@@ -97,8 +97,8 @@ impl<'a> Advisor<'a> {
             Need::Entries | Need::StateIsAhead(_) => description.server_of_format(),
             _ => description.server(),
         };
-        let plight = Plight { description, need, general };
-        server.and_then(|server| server.ask().remedy(&plight)).unwrap_or(plight.general)
+        let problem = Problem { description, need, general };
+        server.and_then(|server| server.ask().remedy(&problem)).unwrap_or(problem.general)
     }
 
     /// Whoever finds a broken snapshot knows only where the log begins, and not whether it is whole.

@@ -1,7 +1,7 @@
 //! Uses the commands in a log to identify the program that wrote it.
 
 use crate::api::{Located, LogSource};
-use crate::servers::questions::Clue;
+use crate::servers::questions::Observation;
 use crate::servers::{Facts, Owner, all};
 use raftlog_model::{Entry, EntryKind, GroupId, IndexRange, LogIndex};
 
@@ -19,7 +19,7 @@ pub struct Commands<'s> {
 
 /// The server that wrote a log, by the commands alone. Few have commands that differ from all others.
 pub fn owner_of_commands(source: &dyn LogSource, group: &GroupId) -> Option<Owner> {
-    let (server, claim) = Owner::of(Clue::Commands(Commands { source, group }))?;
+    let (server, claim) = Owner::of(Observation::Commands(Commands { source, group }))?;
     (!claim.is_weak).then_some(server)
 }
 
@@ -30,7 +30,7 @@ pub fn owner_of_requests(source: &dyn LogSource, group: &GroupId) -> Option<Owne
     let has_own_field = |server: &Owner| Commands { source, group }.has_request_of(server);
     all().find(has_own_field).or_else(|| {
         let commands = Commands { source, group };
-        let (server, claim) = Owner::of(Clue::Commands(commands))?;
+        let (server, claim) = Owner::of(Observation::Commands(commands))?;
         let proof = server.decoder.and_then(|decoder| decoder.is_unmistakable);
         (!claim.is_weak || proof.is_some_and(|proof| commands.any(proof))).then_some(server)
     })
@@ -40,7 +40,7 @@ pub fn owner_of_requests(source: &dyn LogSource, group: &GroupId) -> Option<Owne
 pub(crate) fn is_of_known_server(source: &dyn LogSource) -> bool {
     let commands = Commands::of(source);
     all().any(|server| commands.has_request_of(&server))
-        || Owner::of(Clue::Commands(commands)).is_some()
+        || Owner::of(Observation::Commands(commands)).is_some()
 }
 
 /// Whether a command consists of a type byte and a msgpack map with this field.

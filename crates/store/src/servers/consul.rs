@@ -10,7 +10,7 @@ use crate::servers::facts::Expected;
 use crate::servers::families::{by_commands, is_unclaimed, on_serf, raft_dir};
 use crate::servers::gossip::refused_keyring;
 use crate::servers::node_id::{node_id, refused_id};
-use crate::servers::questions::{Checkup, Claim, Clue, Outlook};
+use crate::servers::questions::{Checkup, Claim, Observation, Outlook};
 use crate::servers::releases::{
     EVERY_PATCH, LogStore, PeersFile, Refusal, Release, Releases, Trouble, refuses_times,
 };
@@ -105,9 +105,9 @@ impl Questions for Consul {
         &FACTS
     }
 
-    fn recognise(&self, clue: Clue<'_>) -> Option<Claim> {
-        match clue {
-            Clue::Directory(site) => {
+    fn recognise(&self, observed: Observation<'_>) -> Option<Claim> {
+        match observed {
+            Observation::Directory(site) => {
                 let raft = raft_dir(site)?;
                 let has = |name| site.exists(&raft.with_file_name(name));
                 // Consul writes both files, but `peers.info` is often removed or not copied.
@@ -116,7 +116,7 @@ impl Questions for Consul {
                 (has_node_file && has("serf/local.snapshot") && !has("vault.db"))
                     .then(|| Claim::of_node(evidence, node_id(site.fs, site.store, &FACTS)))
             }
-            Clue::Contents(site, by_files, log) => {
+            Observation::Contents(site, by_files, log) => {
                 let claim =
                     || Claim { node: node_id(site.fs, site.store, &FACTS), ..by_commands() };
                 (is_unclaimed(site, by_files) && log.has_request_of(&FACTS)).then(claim)

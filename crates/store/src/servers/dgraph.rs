@@ -4,7 +4,7 @@ use crate::api::{Format, place_of};
 use crate::formats::dgraph::procedures::rebuild_replica;
 use crate::formats::dgraph::{GROUP_ID_KEY, LOG_OF_ALPHA, node};
 use crate::servers::facts::Spot;
-use crate::servers::questions::{Claim, Clue};
+use crate::servers::questions::{Claim, Observation};
 use crate::servers::releases::{LogStore, Release, Releases};
 use crate::servers::{Commands, Facts, Owner, Questions, Recognised, decoders};
 use raftlog_model::remedy::{Precaution, Remedy};
@@ -75,9 +75,9 @@ impl Questions for Dgraph {
         }
     }
 
-    fn recognise(&self, clue: Clue<'_>) -> Option<Claim> {
-        match clue {
-            Clue::Directory(site) if site.format == Format::Dgraph => {
+    fn recognise(&self, observed: Observation<'_>) -> Option<Claim> {
+        match observed {
+            Observation::Directory(site) if site.format == Format::Dgraph => {
                 match node(site.fs, site.store) {
                     Some((node, group)) => (Dgraph::of_group(group) == *self)
                         .then(|| Claim::of_node("the group in wal.meta", Some(node.to_string()))),
@@ -87,11 +87,13 @@ impl Questions for Dgraph {
                         .then(|| Claim::by("the name of the log")),
                 }
             }
-            Clue::Keys(state) => {
+            Observation::Keys(state) => {
                 let group = state.stable.get(GROUP_ID_KEY)?.as_u64()?;
                 (Dgraph::of_group(group) == *self).then(|| Claim::by("the group in its keys"))
             }
-            Clue::MissingLog(log) if *self == Dgraph::Alpha && log.ends_with(LOG_OF_ALPHA) => {
+            Observation::MissingLog(log)
+                if *self == Dgraph::Alpha && log.ends_with(LOG_OF_ALPHA) =>
+            {
                 Some(Claim { finding: Some(missing_log().at(place_of(log))), ..Claim::default() })
             }
             _ => None,
@@ -104,8 +106,8 @@ fn missing_log() -> Finding {
                    another one";
     let harm = "it would begin an empty log and forget its vote";
     Finding::expecting(Rule::DAMAGED_DATABASE, message, "a Raft log", None)
-        .minding(Precaution::Mount(". If the log is on a disk of its own"))
-        .minding(Precaution::StayStopped { server: "the server without its log", harm })
+        .with_precaution(Precaution::Mount(". If the log is on a disk of its own"))
+        .with_precaution(Precaution::StayStopped { server: "the server without its log", harm })
         .with_remedy(Remedy::KeepAndRejoin { survivor: None })
 }
 

@@ -5,7 +5,7 @@ use std::path::Path;
 use crate::api::Format;
 use crate::containers::bolt::is_no_freelist;
 use crate::formats::raft_wal::losses::LostTail;
-use crate::servers::questions::{Case, Claim, Effect, Need, Plight};
+use crate::servers::questions::{Case, Claim, Effect, Need, Problem};
 use crate::servers::{Owner, Site, UNKNOWN_PROGRAM};
 use raftlog_model::Rule;
 use raftlog_model::remedy::{Obstacle, Remedy};
@@ -73,8 +73,8 @@ pub(super) fn on_library(case: Case<'_>) -> Effect {
 }
 
 /// The only voter of SOFAJRaft starts without its vote, but not with a damaged one.
-pub(super) fn for_sofa_jraft(plight: &Plight<'_>) -> Option<Remedy> {
-    let (Need::NewLog(case), Remedy::Rejoin(_)) = (plight.need, &plight.general) else {
+pub(super) fn for_sofa_jraft(problem: &Problem<'_>) -> Option<Remedy> {
+    let (Need::NewLog(case), Remedy::Rejoin(_)) = (problem.need, &problem.general) else {
         return None;
     };
     let file = case.finding.file()?.to_owned();

@@ -3,7 +3,7 @@
 use crate::api::Format;
 use crate::servers::facts::Spot;
 use crate::servers::families::{for_sofa_jraft, on_sofa_jraft};
-use crate::servers::questions::{Checkup, Claim, Clue, Outlook, Plight};
+use crate::servers::questions::{Checkup, Claim, Observation, Outlook, Problem};
 use crate::servers::releases::LogStore;
 use crate::servers::{Facts, Owner, Questions};
 use raftlog_model::remedy::Remedy;
@@ -37,8 +37,8 @@ impl Questions for Nacos {
         &FACTS
     }
 
-    fn recognise(&self, clue: Clue<'_>) -> Option<Claim> {
-        let Clue::Directory(site) = clue else { return None };
+    fn recognise(&self, observed: Observation<'_>) -> Option<Claim> {
+        let Observation::Directory(site) = observed else { return None };
         FACTS.opens(site.format, site.store).then(|| Claim::by("the log is in protocol/raft"))
     }
 
@@ -46,7 +46,7 @@ impl Questions for Nacos {
         node.outlook(on_sofa_jraft)
     }
 
-    fn remedy(&self, plight: &Plight<'_>) -> Option<Remedy> {
-        for_sofa_jraft(plight)
+    fn remedy(&self, problem: &Problem<'_>) -> Option<Remedy> {
+        for_sofa_jraft(problem)
     }
 }

@@ -84,5 +84,5 @@ fn refusal(server: &Facts, path: PathBuf, bytes: &[u8], found: &str) -> Finding 
     let shown = format!("\"{}\"", bytes.get(..48).unwrap_or(bytes).escape_ascii());
     let place = Place { file: path.into(), offset_bytes: 0, len_bytes: bytes.len() as u64 };
     let finding = Finding::expecting(Rule::REFUSED_DATA, message, "a UUID", Some(shown));
-    finding.minding(Precaution::WriteId).at(place).as_severity(Severity::Error)
+    finding.with_precaution(Precaution::WriteId).at(place).as_severity(Severity::Error)
 }

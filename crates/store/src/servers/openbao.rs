@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 
 use crate::api::Format;
 use crate::servers::families::{by_commands, is_unclaimed};
-use crate::servers::questions::{Claim, Clue};
+use crate::servers::questions::{Claim, Observation};
 use crate::servers::releases::{LogStore, PeersFile, Release, Releases, refuses_times};
 use crate::servers::vault::{
     RESERVED_BYTES, STATE_FILE, UNPROVEN_VALUES, VAULT, is_vault_command, lost_state, undo, values,
@@ -75,12 +75,16 @@ impl Questions for OpenBao {
         &FACTS
     }
 
-    fn recognise(&self, clue: Clue<'_>) -> Option<Claim> {
+    fn recognise(&self, observed: Observation<'_>) -> Option<Claim> {
         let wrote = |log: Commands<'_>| log.most(is_vault_command) && log.any(is_openbao_command);
-        let is_own = match clue {
-            Clue::Contents(_, by_files, log) if by_files == VAULT => log.any(is_openbao_command),
-            Clue::Contents(site, by_files, log) => is_unclaimed(site, by_files) && wrote(log),
-            Clue::Commands(log) => wrote(log),
+        let is_own = match observed {
+            Observation::Contents(_, by_files, log) if by_files == VAULT => {
+                log.any(is_openbao_command)
+            }
+            Observation::Contents(site, by_files, log) => {
+                is_unclaimed(site, by_files) && wrote(log)
+            }
+            Observation::Commands(log) => wrote(log),
             _ => false,
         };
         is_own.then(by_commands)

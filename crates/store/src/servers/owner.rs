@@ -5,7 +5,7 @@ use std::ops::Deref;
 use std::path::{Path, PathBuf};
 
 use crate::api::Format;
-use crate::servers::questions::{Case, Checkup, Claim, Clue, Effect};
+use crate::servers::questions::{Case, Checkup, Claim, Effect, Observation};
 use crate::servers::{Facts, Ownership, Questions, Recognised, all};
 use raftlog_model::{Findings, LogState};
 use raftlog_vfs::Fs;
@@ -37,11 +37,11 @@ impl Owner {
         self.0
     }
 
-    /// The server that claims `clue`.
-    pub fn of(clue: Clue<'_>) -> Option<(Owner, Claim)> {
+    /// The server that claims `observed`.
+    pub fn of(observed: Observation<'_>) -> Option<(Owner, Claim)> {
         let mut weak = None;
         for server in all() {
-            match server.0.recognise(clue) {
+            match server.0.recognise(observed) {
                 Some(claim) if claim.is_weak => weak = weak.or(Some((server, claim))),
                 Some(claim) => return Some((server, claim)),
                 None => {}
@@ -97,7 +97,8 @@ impl Site<'_> {
 
     /// The server that owns the directory.
     pub(crate) fn ownership(self) -> Option<Ownership> {
-        let (server, Claim { evidence, node, address, .. }) = Owner::of(Clue::Directory(self))?;
+        let (server, Claim { evidence, node, address, .. }) =
+            Owner::of(Observation::Directory(self))?;
         Some(Ownership { server, node, address, evidence })
     }
 }
@@ -127,7 +128,7 @@ pub fn owner_of_directory(fs: &dyn Fs, root: &Path) -> Option<Owner> {
         };
         let site = Site { fs, root, store: &store, format: Format::BoltDb };
         store.parent().is_some_and(|dir| site.exists(dir))
-            && server.0.recognise(Clue::Directory(site)).is_some()
+            && server.0.recognise(Observation::Directory(site)).is_some()
     })
 }
 
@@ -155,7 +156,7 @@ pub(crate) fn data_dir(format: Format, store: &Path) -> Option<PathBuf> {
 /// The program that wrote a log, if its stable keys show that. They survive a conversion to another
 /// format.
 pub fn owner_of_keys(state: &LogState) -> Option<Owner> {
-    Some(Owner::of(Clue::Keys(state))?.0)
+    Some(Owner::of(Observation::Keys(state))?.0)
 }
 
 /// Where the log of the data directory `dir` usually lies, if its server can be told to keep it

@@ -12,12 +12,15 @@ use raftlog_model::remedy::{Obstacle, ProcedureStep, Remedy};
 use raftlog_model::{Finding, Findings, IndexRange, LogId, LogIndex, LogState, Rule, Server, Term};
 use raftlog_vfs::Fs;
 
+#[doc(hidden)]
+pub use crate::compat::servers::old_names::*;
+
 /// What a server's [`Facts`] cannot say. The defaults claim nothing.
 pub trait Questions: Sync {
     fn facts(&self) -> &'static Facts;
 
     /// Is this mine?
-    fn recognise(&self, _clue: Clue<'_>) -> Option<Claim> {
+    fn recognise(&self, _observed: Observation<'_>) -> Option<Claim> {
         None
     }
 
@@ -27,7 +30,7 @@ pub trait Questions: Sync {
     }
 
     /// What mends this? `None` if the general remedy does.
-    fn remedy(&self, _plight: &Plight<'_>) -> Option<Remedy> {
+    fn remedy(&self, _problem: &Problem<'_>) -> Option<Remedy> {
         None
     }
 
@@ -39,14 +42,14 @@ pub trait Questions: Sync {
     /// How is the cluster recovered? It is asked only if the facts say
     /// [`BySteps`](super::Recovers::BySteps). The default is a `peers.json`. `None` if the steps need
     /// [`Kept::members`], which are not known.
-    fn recovery(&self, kept: &Kept<'_>) -> Option<Way> {
-        Way::by_peers_json(self.facts(), kept)
+    fn recovery(&self, kept: &Kept<'_>) -> Option<RecoverySteps> {
+        RecoverySteps::by_peers_json(self.facts(), kept)
     }
 }
 
 /// What a server may recognise as its own.
 #[derive(Clone, Copy)]
-pub enum Clue<'c> {
+pub enum Observation<'c> {
     /// A store, by the files around it.
     Directory(Site<'c>),
     /// A store whose files suggest this other server, by its commands too.
@@ -273,7 +276,7 @@ impl<'c> Case<'c> {
 }
 
 /// Something that must be mended, and the remedy for any server.
-pub struct Plight<'p> {
+pub struct Problem<'p> {
     pub description: &'p Recognised,
     pub need: Need<'p>,
     pub general: Remedy,
@@ -369,7 +372,7 @@ pub struct Kept<'k> {
 }
 
 /// The steps of a recovery.
-pub struct Way {
+pub struct RecoverySteps {
     /// The file to write first.
     pub peers_json: Option<PeersJson>,
     /// The step on the node to keep.
@@ -388,9 +391,9 @@ pub struct PeersJson {
     pub members: Vec<Server>,
 }
 
-impl Way {
+impl RecoverySteps {
     /// The way of hashicorp/raft.
-    pub(super) fn by_peers_json(facts: &Facts, kept: &Kept<'_>) -> Option<Way> {
+    pub(super) fn by_peers_json(facts: &Facts, kept: &Kept<'_>) -> Option<RecoverySteps> {
         let peers_json = PeersJson {
             dir: facts.peers_dir(&kept.description.store),
             needs_info: facts.peers?.needs_info,
@@ -398,13 +401,13 @@ impl Way {
         };
         let (name, place) = (facts.name, kept.place);
         let way = match kept.members.len() {
-            1 => Way::new(
+            1 => RecoverySteps::new(
                 format!("start {name} on {place}, alone, and wait until it leads"),
                 "move the data directories of the other nodes away and start them: they join and \
                  receive everything",
             ),
             // With this file a node takes all its entries for committed, so a shorter log must not win.
-            count => Way::new(
+            count => RecoverySteps::new(
                 format!(
                     "put the new ids and addresses into the configurations. Start {name} on {place} and on only {} \
                      of the others, and wait for a leader",
@@ -413,10 +416,10 @@ impl Way {
                 "start the remaining nodes. Each needs the same peers.json, or an empty directory",
             ),
         };
-        Some(Way { peers_json: Some(peers_json), ..way })
+        Some(RecoverySteps { peers_json: Some(peers_json), ..way })
     }
 
-    pub fn new(start: String, join: impl Into<String>) -> Way {
-        Way { peers_json: None, start, join: join.into(), drops_uncommitted: false }
+    pub fn new(start: String, join: impl Into<String>) -> RecoverySteps {
+        RecoverySteps { peers_json: None, start, join: join.into(), drops_uncommitted: false }
     }
 }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use crate::api::{Format, StoreFile, leftover, place_of};
 use crate::formats::driver_of;
 use crate::io::shell::{quoted_path, unused_name};
-use crate::servers::questions::{Clue, Need, Plight};
+use crate::servers::questions::{Need, Observation, Problem};
 use crate::servers::{Commands, Log, Owner, Site, all, data_dir, has_usual_name};
 use raftlog_model::remedy::{FileChange, Loss, Procedure, Remedy, Word};
 use raftlog_model::{Finding, Rule, Server, Severity};
@@ -165,7 +165,8 @@ impl Recognised {
         let Some(ownership) = &mut self.ownership else { return };
         let root = self.data_dir.as_deref().unwrap_or(&self.store);
         let site = Site { fs, root, store: &self.store, format: self.format };
-        if let Some((server, claim)) = Owner::of(Clue::Contents(site, ownership.server, log)) {
+        if let Some((server, claim)) = Owner::of(Observation::Contents(site, ownership.server, log))
+        {
             // A fork has the files of its original.
             if !ownership.server.is_known {
                 ownership.evidence = claim.evidence;
@@ -205,13 +206,13 @@ impl Recognised {
             Some(address.clone()),
         );
         let moved = Server { address: address.clone(), ..listed.clone() };
-        let plight = Plight {
+        let problem = Problem {
             description: self,
             need: Need::Address(&moved, members),
             general: Remedy::KeepOne,
         };
         let finding = finding.at(place_of(&self.store.join(server.id_source)));
-        Some(finding.as_severity(Severity::Error).with_remedy(server.ask().remedy(&plight)))
+        Some(finding.as_severity(Severity::Error).with_remedy(server.ask().remedy(&problem)))
     }
 
     /// The warning, for a log that has lost entries, that a file beside it may still have their data.

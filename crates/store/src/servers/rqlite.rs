@@ -3,7 +3,7 @@
 use crate::api::Format;
 use crate::servers::facts::Expected;
 use crate::servers::families::on_library;
-use crate::servers::questions::{Checkup, Claim, Clue, Effect, Outlook};
+use crate::servers::questions::{Checkup, Claim, Effect, Observation, Outlook};
 use crate::servers::releases::{LogStore, PeersFile};
 use crate::servers::{Facts, Owner, Questions, Recovers, snapshots};
 use raftlog_model::{Remedy, Rule};
@@ -40,8 +40,8 @@ impl Questions for Rqlite {
         &FACTS
     }
 
-    fn recognise(&self, clue: Clue<'_>) -> Option<Claim> {
-        let Clue::Directory(site) = clue else { return None };
+    fn recognise(&self, observed: Observation<'_>) -> Option<Claim> {
+        let Observation::Directory(site) = observed else { return None };
         let has = |name| site.exists(&site.store.with_file_name(name));
         (site.store.ends_with("raft.db") && SNAPSHOTS.iter().any(has))
             .then(|| Claim::by("rsnapshots or wsnapshots beside raft.db"))

@@ -3,7 +3,7 @@
 
 use crate::api::Format;
 use crate::servers::families::{for_sofa_jraft, on_sofa_jraft};
-use crate::servers::questions::{Checkup, Claim, Clue, Outlook, Plight};
+use crate::servers::questions::{Checkup, Claim, Observation, Outlook, Problem};
 use crate::servers::releases::LogStore;
 use crate::servers::{Facts, Owner, Questions};
 use raftlog_model::remedy::Remedy;
@@ -27,8 +27,8 @@ impl Questions for Seata {
         &FACTS
     }
 
-    fn recognise(&self, clue: Clue<'_>) -> Option<Claim> {
-        let Clue::Directory(site) = clue else { return None };
+    fn recognise(&self, observed: Observation<'_>) -> Option<Claim> {
+        let Observation::Directory(site) = observed else { return None };
         let is_own = site.store.ancestors().take(4).any(|dir| dir.ends_with("sessionStore/raft"));
         (site.format == Format::RocksDb && is_own)
             .then(|| Claim::by("the log is in sessionStore/raft"))
@@ -38,7 +38,7 @@ impl Questions for Seata {
         node.outlook(on_sofa_jraft)
     }
 
-    fn remedy(&self, plight: &Plight<'_>) -> Option<Remedy> {
-        for_sofa_jraft(plight)
+    fn remedy(&self, problem: &Problem<'_>) -> Option<Remedy> {
+        for_sofa_jraft(problem)
     }
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use crate::api::{Format, place_of};
 use crate::servers::families::on_library;
-use crate::servers::questions::{Checkup, Claim, Clue, Outlook};
+use crate::servers::questions::{Checkup, Claim, Observation, Outlook};
 use crate::servers::releases::LogStore;
 use crate::servers::unknown::TWO_FILES;
 use crate::servers::{Commands, Facts, Owner, Questions, Recognised};
@@ -34,15 +34,15 @@ impl Questions for SeaweedFs {
         &FACTS
     }
 
-    fn recognise(&self, clue: Clue<'_>) -> Option<Claim> {
-        match clue {
+    fn recognise(&self, observed: Observation<'_>) -> Option<Claim> {
+        match observed {
             // Many programs have taken the two file names from one example, so they alone prove nothing.
-            Clue::Directory(site) => {
+            Observation::Directory(site) => {
                 let has_name = TWO_FILES.iter().any(|name| site.store.ends_with(name));
                 (site.format == Format::BoltDb && has_name && FACTS.port_of(site.store).is_some())
                     .then(|| Claim::by("logs.dat or stable.dat in mPORT"))
             }
-            Clue::UnreadLog(fs, file) => {
+            Observation::UnreadLog(fs, file) => {
                 let is_own = file.ends_with("log")
                     && FACTS.port_of(file).is_some()
                     && fs.metadata(&file.with_file_name("conf")).is_ok();
@@ -66,7 +66,7 @@ fn missing_file(fs: &dyn Fs, node: &Recognised, log: Option<Commands<'_>>) -> Op
         |file: &Path| log.is_some() && node.store != node.path && fs.metadata(file).is_err();
     let finding = if is_missing(&entries) {
         Finding::note(Rule::DAMAGED_DATABASE, "the log is missing")
-            .minding(Precaution::StayStopped {
+            .with_precaution(Precaution::StayStopped {
                 server: "the server",
                 harm: "it would begin an empty one",
             })

@@ -6,7 +6,7 @@ use crate::api::{Format, place_of};
 use crate::formats::raft_engine::{DIRECTORY, missing_log};
 use crate::io::files::bytes_at;
 use crate::servers::facts::{Expected, Spot};
-use crate::servers::questions::{Checkup, Claim, Clue, Effect, Need, Outlook, Plight};
+use crate::servers::questions::{Checkup, Claim, Effect, Need, Observation, Outlook, Problem};
 use crate::servers::releases::{LogStore, Release, Releases};
 use crate::servers::{Commands, Facts, Owner, Questions, Recognised, Site};
 use raftlog_model::remedy::{Loss, Precaution, Procedure, Remedy};
@@ -68,14 +68,14 @@ impl Questions for Tikv {
         &FACTS
     }
 
-    fn recognise(&self, clue: Clue<'_>) -> Option<Claim> {
-        match clue {
-            Clue::Directory(site) => own_directory(site),
-            Clue::HalfCopy(fs, other) => half_copy(fs, other).map(Claim::by),
-            Clue::MissingLog(log) if log.ends_with(DIRECTORY) => {
+    fn recognise(&self, observed: Observation<'_>) -> Option<Claim> {
+        match observed {
+            Observation::Directory(site) => own_directory(site),
+            Observation::HalfCopy(fs, other) => half_copy(fs, other).map(Claim::by),
+            Observation::MissingLog(log) if log.ends_with(DIRECTORY) => {
                 let finding = Finding::from(missing_log(log))
-                    .minding(Precaution::Mount(". If the log is on a disk of its own"))
-                    .minding(Precaution::LookAt("raft-engine.dir in last_tikv.toml"));
+                    .with_precaution(Precaution::Mount(". If the log is on a disk of its own"))
+                    .with_precaution(Precaution::LookAt("raft-engine.dir in last_tikv.toml"));
                 Some(Claim {
                     finding: Some(finding.with_remedy(remove_store())),
                     ..Claim::default()
@@ -98,12 +98,12 @@ impl Questions for Tikv {
         })
     }
 
-    fn remedy(&self, plight: &Plight<'_>) -> Option<Remedy> {
-        let is_own_format = plight.description.format == Format::RaftEngine;
-        match plight.need {
+    fn remedy(&self, problem: &Problem<'_>) -> Option<Remedy> {
+        let is_own_format = problem.description.format == Format::RaftEngine;
+        match problem.need {
             Need::NewLog(_) => Some(new_replica()),
             Need::Entries => is_own_format.then(new_replica),
-            Need::Other if is_own_format && matches!(plight.general, Remedy::Rejoin(_)) => {
+            Need::Other if is_own_format && matches!(problem.general, Remedy::Rejoin(_)) => {
                 Some(remove_store())
             }
             _ => None,
@@ -164,7 +164,7 @@ fn missing_data(fs: &dyn Fs, node: &Recognised, _: Option<Commands<'_>>) -> Opti
         let message = "this TiKV's database (db) is missing, and TiKV does not start without it \
                        (\"Found raft data set when it should not exist\")";
         Finding::expecting(Rule::STATE_MISMATCH, message, "TiKV's database", None)
-            .minding(Precaution::Mount(". If it is on a disk of its own"))
+            .with_precaution(Precaution::Mount(". If it is on a disk of its own"))
             .at(place_of(&parent_of(&node.store).join("db")))
     })
 }

@@ -19,7 +19,7 @@ pub struct Undo {
     /// What the cluster risks when the copy starts, and how to prevent it, as a sentence.
     pub isolate: &'static str,
     /// What else happens when the copy starts, as a sentence.
-    pub beware: Option<&'static str>,
+    pub warning_about_copy: Option<&'static str>,
     /// How single keys come back, and how the whole cluster does.
     pub take_back: fn(&Occasion<'_>) -> Vec<ProcedureStep>,
     /// Finds the later commands whose effect may change if this one is skipped.

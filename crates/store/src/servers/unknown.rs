@@ -5,7 +5,7 @@ use crate::servers::dkron::NOT_FASTLOG;
 use crate::servers::facts::{Expected, Spot};
 use crate::servers::families::raft_dir;
 use crate::servers::nomad::WAL_BESIDE_OTHER;
-use crate::servers::questions::{Checkup, Claim, Clue, Effect, Outlook};
+use crate::servers::questions::{Checkup, Claim, Effect, Observation, Outlook};
 use crate::servers::releases::{LogStore, PeersFile, Releases};
 use crate::servers::{Facts, Owner, Questions};
 use raftlog_model::Rule;
@@ -87,8 +87,8 @@ impl Questions for OnHashicorpRaft {
         &FACTS
     }
 
-    fn recognise(&self, clue: Clue<'_>) -> Option<Claim> {
-        let Clue::Directory(site) = clue else { return None };
+    fn recognise(&self, observed: Observation<'_>) -> Option<Claim> {
+        let Observation::Directory(site) = observed else { return None };
         if raft_dir(site).is_some() {
             return Some(Claim::weakly("the log is in a directory raft"));
         }
@@ -113,8 +113,8 @@ impl Questions for OnFastLog {
         &FASTLOG
     }
 
-    fn recognise(&self, clue: Clue<'_>) -> Option<Claim> {
-        let Clue::Directory(site) = clue else { return None };
+    fn recognise(&self, observed: Observation<'_>) -> Option<Claim> {
+        let Observation::Directory(site) = observed else { return None };
         let is_own = site.format == Format::FastLog && raft_dir(site).is_none();
         is_own.then(|| Claim::weakly("the log is a FastLog"))
     }

@@ -9,7 +9,7 @@ use crate::servers::facts::StateFile;
 use crate::servers::families::{by_commands, is_unclaimed, on_hashicorp_raft, raft_dir};
 use crate::servers::node_id::node_id;
 use crate::servers::openbao::is_openbao_command;
-use crate::servers::questions::{Checkup, Claim, Clue, Effect, Outlook};
+use crate::servers::questions::{Checkup, Claim, Effect, Observation, Outlook};
 use crate::servers::releases::{
     LogStore, PeersFile, Refusal, Release, Releases, Trouble, refuses_times,
 };
@@ -121,20 +121,20 @@ impl Questions for Vault {
         &FACTS
     }
 
-    fn recognise(&self, clue: Clue<'_>) -> Option<Claim> {
+    fn recognise(&self, observed: Observation<'_>) -> Option<Claim> {
         let wrote = |log: Commands<'_>| log.most(is_vault_command) && !log.any(is_openbao_command);
-        match clue {
+        match observed {
             // The name is enough: if the file is damaged, its content may not show what it is.
-            Clue::Directory(site) => {
+            Observation::Directory(site) => {
                 site.exists(&raft_dir(site)?.with_file_name(STATE)).then(|| {
                     let node = node_id(site.fs, site.store, &FACTS);
                     Claim::of_node("vault.db beside the directory raft", node)
                 })
             }
-            Clue::Contents(site, by_files, log) => {
+            Observation::Contents(site, by_files, log) => {
                 (is_unclaimed(site, by_files) && wrote(log)).then(by_commands)
             }
-            Clue::Commands(log) => wrote(log).then(by_commands),
+            Observation::Commands(log) => wrote(log).then(by_commands),
             _ => None,
         }
     }
@@ -191,7 +191,7 @@ pub(super) fn lost_state(
          unsealed (\"not initialized\") and never reads its log"
     );
     let finding = Finding::expecting(Rule::STATE_MISMATCH, message, "the server's state", None);
-    let finding = finding.minding(Precaution::Refrain("initialize it")).at(place_of(&path));
+    let finding = finding.with_precaution(Precaution::Refrain("initialize it")).at(place_of(&path));
     Some(finding.with_remedy(Remedy::Rejoin(Rejoin::new(None, &node.other_logs))))
 }
 

@@ -2,7 +2,7 @@
 
 use crate::api::Format;
 use crate::servers::families::{on_library, raft_dir};
-use crate::servers::questions::{Checkup, Claim, Clue, Outlook};
+use crate::servers::questions::{Checkup, Claim, Observation, Outlook};
 use crate::servers::releases::LogStore;
 use crate::servers::{Facts, Owner, Questions, Recovers};
 
@@ -31,8 +31,8 @@ impl Questions for Weaviate {
         &FACTS
     }
 
-    fn recognise(&self, clue: Clue<'_>) -> Option<Claim> {
-        let Clue::Directory(site) = clue else { return None };
+    fn recognise(&self, observed: Observation<'_>) -> Option<Claim> {
+        let Observation::Directory(site) = observed else { return None };
         let raft = raft_dir(site)?;
         let found = DATABASES.into_iter().filter(|name| site.exists(&raft.with_file_name(name)));
         (found.count() > 1).then(|| Claim::by("Weaviate's databases beside the directory raft"))

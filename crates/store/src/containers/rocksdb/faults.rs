@@ -59,7 +59,7 @@ pub fn finding_of(fault: &Fault) -> Finding {
         fault.place.as_ref().is_some_and(|it| it.file.extension().is_some_and(|end| end == "log"));
     let is_dropped =
         is_in_log && fault.code == Code::DAMAGE && matches!(fault.kind, FaultKind::Broken { .. });
-    Finding::from(fault.clone()).minding(is_dropped.then_some(Precaution::CopyFirst))
+    Finding::from(fault.clone()).with_precaution(is_dropped.then_some(Precaution::CopyFirst))
 }
 
 /// Describes damage to a log and how RocksDB reacts to it.

@@ -306,6 +306,6 @@ fn check_aside(dir: &Directory, layout: &Layout, found: &mut Found) {
         let precaution =
             continues.then_some(Precaution::StayStopped { server: "the server", harm });
         let fault = at_file(Code::STRAY_FILES, &segment.path, message).as_severity(severity);
-        found.add(Finding::from(fault).minding(precaution), &[]);
+        found.add(Finding::from(fault).with_precaution(precaution), &[]);
     }
 }

@@ -55,7 +55,7 @@ pub fn lost_list_fault(
     let place = place.or_else(|| meta.list_at.clone()).unwrap_or_else(|| meta.place());
     let harm = "raft-wal may begin an empty log and delete all entries";
     let finding = Finding::note(Rule::DAMAGED_DATABASE, found)
-        .minding(Precaution::StayStopped { server: "the server", harm });
+        .with_precaution(Precaution::StayStopped { server: "the server", harm });
     Ok(Some(finding.at(place).with_remedy(Remedy::Repair(RepairEffect::RebuildsList(META_FILE)))))
 }
 
@@ -128,7 +128,7 @@ pub fn newer_segments(
         );
         let place = meta.list_at.clone().unwrap_or_else(|| meta.place());
         Finding::note(Rule::MISSING_FILES, found)
-            .minding(Precaution::StayStopped {
+            .with_precaution(Precaution::StayStopped {
                 server: "the server",
                 harm: "raft-wal deletes such segments",
             })

@@ -215,7 +215,7 @@ impl RocksDbStore {
             let precaution = Precaution::StayStopped { server: wait, harm: "" };
             return Some(
                 Finding::note(Rule::REFUSED_DATA, found)
-                    .minding(precaution)
+                    .with_precaution(precaution)
                     .in_group(&GroupId::Unnamed),
             );
         }
@@ -228,7 +228,8 @@ impl RocksDbStore {
              often advised, loses {lost}. If the folder meta-data is deleted with it, the node \
              also forgets its vote and may vote twice"
         );
-        let finding = Finding::note(Rule::REFUSED_DATA, found).minding(Precaution::BackUpFirst);
+        let finding =
+            Finding::note(Rule::REFUSED_DATA, found).with_precaution(Precaution::BackUpFirst);
         Some(finding.in_group(&GroupId::Unnamed))
     }
 

@@ -25,7 +25,7 @@ use crate::open::detect::{
     NAMES_LOST, RENAMED, another_format, describe, is_named_like_log, not_found,
 };
 use crate::open::{OpenError, reads};
-use crate::servers::questions::{Claim, Clue};
+use crate::servers::questions::{Claim, Observation};
 use crate::servers::{self, Owner, Recognised, Site, is_in_copied_folder};
 use raftlog_model::remedy::Remedy;
 use raftlog_model::{Finding, Severity};
@@ -77,7 +77,7 @@ pub(super) fn detect_directory(
     }
     let mut half_copies = Vec::new();
     candidates.retain(|one| {
-        let why = Owner::of(Clue::HalfCopy(fs, &one.path)).map(|(_, claim)| claim.evidence);
+        let why = Owner::of(Observation::HalfCopy(fs, &one.path)).map(|(_, claim)| claim.evidence);
         let fault = |why| leftover(&one.path, total_bytes(&one.files), why);
         half_copies.extend(why.map(|why| fault(why).as_severity(Severity::Info)));
         why.is_none()
@@ -310,7 +310,9 @@ fn no_log_error(
         return renamed_segments_error(fs, path, &contents.renamed_segments);
     }
     for OtherFile { path, .. } in &contents.other_files {
-        if let Some((_, Claim { evidence: format, .. })) = Owner::of(Clue::UnreadLog(fs, path)) {
+        if let Some((_, Claim { evidence: format, .. })) =
+            Owner::of(Observation::UnreadLog(fs, path))
+        {
             let what = format!("a log of {format}; raftlog does not read this format");
             let way_out = "nothing is wrong with it as far as raftlog knows: leave it".to_owned();
             return StoreError::Unsupported { path: path.clone(), what, way_out }.into();

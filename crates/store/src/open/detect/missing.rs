@@ -13,7 +13,7 @@ use crate::io::shell::{unused_name, with_suffix};
 use crate::open::detect::is_named_like_log;
 use crate::open::detect::walk::{Candidate, OtherFile};
 use crate::servers::content::content;
-use crate::servers::questions::Clue;
+use crate::servers::questions::Observation;
 use crate::servers::snapshots::{Snapshots, TERM_BEGINS_ANEW};
 use crate::servers::{self, Owner, Recognised, has_usual_name, is_in_copied_folder};
 use raftlog_model::remedy::{Disorder, FileChange, Obstacle, Precaution, Remedy, RepairEffect};
@@ -38,7 +38,7 @@ pub(super) fn missing_log_fault(fs: &Arc<dyn Fs>, log: &Path) -> Finding {
         let finding = no_log_fault(log, "the log is compressed".to_owned());
         return finding.with_remedy(Remedy::Rearrange(Disorder::Compressed, changes));
     }
-    let by_server = || Owner::of(Clue::MissingLog(log))?.1.finding;
+    let by_server = || Owner::of(Observation::MissingLog(log))?.1.finding;
     if let Some(finding) = deleted_log(fs.as_ref(), log).or_else(by_server) {
         return finding;
     }
@@ -78,16 +78,16 @@ pub(super) fn missing_log_fault(fs: &Arc<dyn Fs>, log: &Path) -> Finding {
         }
         (Some(newest), Some(survivor)) if is_free => {
             let finding =
-                finding.minding_or(state_file.is_none().then_some(Precaution::NotYet), ";");
+                finding.with_precaution_or(state_file.is_none().then_some(Precaution::NotYet), ";");
             // A state file is the only snapshot, so no older one can be preferred to it.
             let server = "it while clients can reach it";
             let risk = Precaution::StayStopped { server, harm: TERM_BEGINS_ANEW };
             let finding =
-                finding.and(&alone(survivor)).minding(state_file.is_none().then_some(risk));
+                finding.and(&alone(survivor)).with_precaution(state_file.is_none().then_some(risk));
             finding.with_remedy(Remedy::Start(newest.index))
         }
         (_, survivor) => finding
-            .minding(Precaution::StayStopped { server: "the server", harm: FORGETS_VOTE })
+            .with_precaution(Precaution::StayStopped { server: "the server", harm: FORGETS_VOTE })
             .with_remedy(Remedy::KeepAndRejoin { survivor }),
     }
 }
@@ -119,7 +119,7 @@ fn in_place_of_log(fs: &dyn Fs, log: &Path) -> Finding {
         }
         Err(_) => ("the log is missing", Some("; if it has a disk of its own")),
     };
-    no_log_fault(log, reason.to_owned()).minding(disk.map(Precaution::Mount))
+    no_log_fault(log, reason.to_owned()).with_precaution(disk.map(Precaution::Mount))
 }
 
 /// A compression format.
@@ -183,7 +183,7 @@ fn deleted_log(fs: &dyn Fs, log: &Path) -> Option<Finding> {
     let file = is_named_like_log(log).then(|| (open, log.to_owned()));
     Some(
         no_log_fault(log, found)
-            .minding(Precaution::KeepRunning)
+            .with_precaution(Precaution::KeepRunning)
             .with_remedy(Remedy::SaveOpenFiles { pid, file }),
     )
 }
@@ -257,13 +257,13 @@ pub(super) fn misplaced_log_fault(
     let finding = match &changes {
         Some(changes) => stray
             .and("the server looks here for its log and finds none")
-            .minding(Precaution::StayStopped { server: "it", harm: FORGETS_VOTE })
+            .with_precaution(Precaution::StayStopped { server: "it", harm: FORGETS_VOTE })
             .and(&format!(". raftlog found {found}"))
             .with_remedy(Remedy::Rearrange(Disorder::Moved, changes.clone())),
         None => stray
             .followed_by(missing_log_fault(shared, &place))
             .and(&format!(". raftlog found {found}, a copy from an earlier time"))
-            .minding(Precaution::OldCopy),
+            .with_precaution(Precaution::OldCopy),
     };
     Some((finding, changes))
 }

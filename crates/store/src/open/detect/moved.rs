@@ -97,8 +97,8 @@ pub(super) fn error(fs: &dyn Fs, placeholder: &Path, fastlog: &Path) -> OpenErro
     let found =
         format!("the log is missing: {} says that it has moved here", placeholder.display());
     no_log_fault(fastlog, found)
-        .minding(Precaution::Mount(". If it has a disk of its own"))
-        .minding(Precaution::Refrain(
+        .with_precaution(Precaution::Mount(". If it has a disk of its own"))
+        .with_precaution(Precaution::Refrain(
             "put the old redb file back: it lacks every later entry and vote",
         ))
         .with_remedy(remedy)

@@ -11,7 +11,7 @@ use crate::open::detect::walk::{Candidate, directory_store, file_candidate};
 use crate::open::reads;
 use crate::servers::content::content;
 use crate::servers::content::{is_leftover, replaced_log};
-use crate::servers::questions::Clue;
+use crate::servers::questions::Observation;
 use crate::servers::{self, Owner, Site, UNKNOWN_PROGRAM, path_with_data_dir};
 use raftlog_model::{Finding, Severity};
 use raftlog_vfs::{FileKind, Fs, parent_of};
@@ -107,7 +107,9 @@ pub(super) fn other_logs_beside(
         if is_replaced || export_number(&other).is_some() || is_database(fs, &other, schema)? {
             continue;
         }
-        if let Some(why) = Owner::of(Clue::HalfCopy(fs, &path)).map(|(_, claim)| claim.evidence) {
+        if let Some(why) =
+            Owner::of(Observation::HalfCopy(fs, &path)).map(|(_, claim)| claim.evidence)
+        {
             let fault = leftover(&path, total_bytes(&other.files), why);
             found_beside.push((None, fault.as_severity(Severity::Info)));
             continue;

@@ -12,7 +12,7 @@ pub(super) static UNDO: Undo = Undo {
     peer_lists: &["serf/local.snapshot", "serf/remote.snapshot"],
     keyrings: &["serf/local.keyring", "serf/remote.keyring"],
     isolate: GOSSIP_APART,
-    beware: Some(
+    warning_about_copy: Some(
         "As soon as the copy leads, it deregisters every node that it cannot see, with its services and checks. That \
          ends their sessions, frees their locks, and deletes the keys of sessions with the behavior delete",
     ),

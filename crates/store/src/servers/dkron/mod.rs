@@ -12,7 +12,7 @@ use crate::api::Format;
 use crate::io::files::bytes_at;
 use crate::servers::families::{by_commands, on_hashicorp_raft, raft_dir};
 use crate::servers::questions::{
-    Case, Checkup, Claim, Clue, Effect, Kept, Objection, Outlook, Peers, Way,
+    Case, Checkup, Claim, Effect, Kept, Objection, Observation, Outlook, Peers, RecoverySteps,
 };
 use crate::servers::releases::{LogStore, PeersFile, Releases, refuses_times};
 use crate::servers::{Facts, Owner, Questions, Recovers, Site, UNKNOWN_PROGRAM, decoders};
@@ -82,18 +82,18 @@ impl Questions for Dkron {
         &FACTS
     }
 
-    fn recognise(&self, clue: Clue<'_>) -> Option<Claim> {
-        match clue {
-            Clue::Directory(site) => {
+    fn recognise(&self, observed: Observation<'_>) -> Option<Claim> {
+        match observed {
+            Observation::Directory(site) => {
                 (raft_dir(site).is_some() && has_its_name(site) && has_its_keys(site))
                     .then(|| Claim::by("the keys in its snapshot"))
             }
-            Clue::Contents(site, by_files, log) => {
+            Observation::Contents(site, by_files, log) => {
                 let is_own = by_files == UNKNOWN_PROGRAM && has_its_name(site);
                 (is_own && log.most(is_dkron_command)).then(by_commands)
             }
             // Other programs may have commands of this shape.
-            Clue::Commands(log) => {
+            Observation::Commands(log) => {
                 log.most(is_dkron_command).then(|| Claim { is_weak: true, ..by_commands() })
             }
             _ => None,
@@ -111,8 +111,8 @@ impl Questions for Dkron {
         cluster::objections(nodes)
     }
 
-    fn recovery(&self, kept: &Kept<'_>) -> Option<Way> {
-        let mut way = Way::by_peers_json(&FACTS, kept)?;
+    fn recovery(&self, kept: &Kept<'_>) -> Option<RecoverySteps> {
+        let mut way = RecoverySteps::by_peers_json(&FACTS, kept)?;
         way.start += ". Dkron opens Raft only after a join has succeeded, so add its own address to retry-join";
         if kept.members.len() == 1 {
             way.join += ". The leader looks for new members once a minute";

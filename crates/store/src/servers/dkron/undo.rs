@@ -12,7 +12,7 @@ pub(super) static UNDO: Undo = Undo {
     isolate: "THE CLUSTER CAN LOSE DATA if the copy reaches it: the copy then takes the other nodes in, and overwrites \
               their later entries. No file can prevent that. Start the copy on a machine or in a network namespace that \
               cannot reach the cluster, with only its own address in retry-join",
-    beware: Some(
+    warning_about_copy: Some(
         "The copy begins to run its jobs at once. An export of the jobs needs no server, and is safer",
     ),
     take_back: |_| steps(&TAKE_BACK),

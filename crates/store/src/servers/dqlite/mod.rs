@@ -12,7 +12,8 @@ use crate::formats::dqlite::procedures::refill;
 use crate::formats::dqlite::yaml::{INFO, Yaml, address};
 use crate::servers::facts::Spot;
 use crate::servers::questions::{
-    Case, Checkup, Claim, Clue, Effect, Kept, Need, Objection, Outlook, Peers, Plight, Way,
+    Case, Checkup, Claim, Effect, Kept, Need, Objection, Observation, Outlook, Peers, Problem,
+    RecoverySteps,
 };
 use crate::servers::releases::LogStore;
 use crate::servers::{Facts, Owner, Questions, Recovers, Site};
@@ -99,9 +100,9 @@ impl Questions for Dqlite {
         }
     }
 
-    fn recognise(&self, clue: Clue<'_>) -> Option<Claim> {
-        match clue {
-            Clue::Directory(site) if site.format == Format::Dqlite => {
+    fn recognise(&self, observed: Observation<'_>) -> Option<Claim> {
+        match observed {
+            Observation::Directory(site) if site.format == Format::Dqlite => {
                 let evidence = self.evidence(&std::path::absolute(site.store).ok()?)?;
                 Some(Claim {
                     is_weak: *self == Dqlite::Any,
@@ -109,7 +110,7 @@ impl Questions for Dqlite {
                     ..Claim::of_node(evidence, own_id(site))
                 })
             }
-            Clue::Keys(state) => {
+            Observation::Keys(state) => {
                 let is_own =
                     *self == Dqlite::Any && state.schema.as_deref() == Some(PROFILE.schema);
                 is_own.then(|| Claim::by("the schema of the log"))
@@ -134,19 +135,19 @@ impl Questions for Dqlite {
         }
     }
 
-    fn remedy(&self, plight: &Plight<'_>) -> Option<Remedy> {
-        if let Need::Address(moved, members) = plight.need {
-            return Some(new_address(&plight.description.store, moved, members));
+    fn remedy(&self, problem: &Problem<'_>) -> Option<Remedy> {
+        if let Need::Address(moved, members) = problem.need {
+            return Some(new_address(&problem.description.store, moved, members));
         }
-        matches!(plight.general, Remedy::Rejoin(Rejoin { is_only_voter: Some(false), .. }))
-            .then(|| refill(&plight.description.store, None))
+        matches!(problem.general, Remedy::Rejoin(Rejoin { is_only_voter: Some(false), .. }))
+            .then(|| refill(&problem.description.store, None))
     }
 
     fn check_cluster(&self, nodes: &Peers<'_>) -> Vec<Objection> {
         cluster::objections(nodes)
     }
 
-    fn recovery(&self, kept: &Kept<'_>) -> Option<Way> {
+    fn recovery(&self, kept: &Kept<'_>) -> Option<RecoverySteps> {
         let wrapped = |command: &str, remove: &str| {
             let rejoin = format!(
                 "remove each other member with `{remove} --force NAME`. It can then join as a new one"
@@ -162,7 +163,10 @@ impl Questions for Dqlite {
                 _ => moving_all(kept),
             },
         };
-        Some(Way::new(format!("stop every node. Before you start {}, {step}", kept.place), join))
+        Some(RecoverySteps::new(
+            format!("stop every node. Before you start {}, {step}", kept.place),
+            join,
+        ))
     }
 }
 

@@ -19,7 +19,8 @@ use crate::formats::etcd_wal::{
 };
 use crate::servers::facts::{Expected, Spot};
 use crate::servers::questions::{
-    Case, Checkup, Claim, Clue, Effect, Kept, Need, Objection, Outlook, Peers, Plight, Remains, Way,
+    Case, Checkup, Claim, Effect, Kept, Need, Objection, Observation, Outlook, Peers, Problem,
+    RecoverySteps, Remains,
 };
 use crate::servers::releases::{LogStore, Release};
 use crate::servers::{Commands, Facts, Owner, Questions, Recognised, Recovers, decoders};
@@ -104,20 +105,20 @@ impl Questions for Etcd {
         &FACTS
     }
 
-    fn recognise(&self, clue: Clue<'_>) -> Option<Claim> {
-        match clue {
-            Clue::Directory(site) if site.format == Format::EtcdWal => Some(Claim {
+    fn recognise(&self, observed: Observation<'_>) -> Option<Claim> {
+        match observed {
+            Observation::Directory(site) if site.format == Format::EtcdWal => Some(Claim {
                 // A server that knows the log by its name comes before one that knows only its format.
                 is_weak: !FACTS.opens(site.format, site.store),
                 ..Claim::by("the log is in etcd's format")
             }),
-            Clue::Directory(site) => {
+            Observation::Directory(site) => {
                 site.store.ends_with(LOG).then(|| Claim::by("the log is in member/wal"))
             }
-            Clue::Keys(state) => {
+            Observation::Keys(state) => {
                 state.stable.contains_key(CLUSTER_ID_KEY).then(|| Claim::by("its cluster id"))
             }
-            Clue::Remains(fs, path) => Some(Claim {
+            Observation::Remains(fs, path) => Some(Claim {
                 remains: Some(remains(fs, path)?),
                 ..Claim::by("etcd's key-value store")
             }),
@@ -133,9 +134,9 @@ impl Questions for Etcd {
         Outlook { unread, ..node.outlook(effect) }
     }
 
-    fn remedy(&self, plight: &Plight<'_>) -> Option<Remedy> {
-        let Recognised { format, path, store, .. } = plight.description;
-        match (plight.need, &plight.general) {
+    fn remedy(&self, problem: &Problem<'_>) -> Option<Remedy> {
+        let Recognised { format, path, store, .. } = problem.description;
+        match (problem.need, &problem.general) {
             (_, Remedy::MoveAway(obstacle, paths)) => moving_away(*obstacle, paths),
             (Need::Found | Need::NewLog(_), Remedy::Rejoin(_)) => Some(add_member_again()),
             (Need::OnlyState(fs), _) => {
@@ -162,7 +163,7 @@ impl Questions for Etcd {
         cluster::objections(nodes)
     }
 
-    fn recovery(&self, kept: &Kept<'_>) -> Option<Way> {
+    fn recovery(&self, kept: &Kept<'_>) -> Option<RecoverySteps> {
         let place = kept.place;
         // That flag would drop entries from the log whose effect stays in the store. New members, which
         // replay the log, would then have other data.
@@ -181,7 +182,7 @@ impl Questions for Etcd {
         let join = "for each other node: run etcdctl member add, move its data directory away, and start \
                     it with --initial-cluster-state existing";
         // A leader may have acknowledged what it discards.
-        Some(Way { drops_uncommitted: true, ..Way::new(start, join) })
+        Some(RecoverySteps { drops_uncommitted: true, ..RecoverySteps::new(start, join) })
     }
 }
 

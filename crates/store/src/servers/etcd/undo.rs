@@ -15,7 +15,7 @@ pub(super) static UNDO: Undo = Undo {
     isolate: "The copy has a new cluster id, so it cannot join the cluster. But what a client writes to it by mistake is \
               lost to the cluster, so give it other ports, on this machine only: --listen-client-urls \
               http://127.0.0.1:23790 --advertise-client-urls http://127.0.0.1:23790 --listen-peer-urls http://127.0.0.1:23800",
-    beware: Some("Leases run out on the copy, and take their keys with them"),
+    warning_about_copy: Some("Leases run out on the copy, and take their keys with them"),
     take_back,
     dependents: dependents::of,
     deletions: Some(kubernetes::deletions),

@@ -10,7 +10,7 @@ pub(super) static UNDO: Undo = Undo {
     peer_lists: &["serf/snapshot"],
     keyrings: &["serf.keyring"],
     isolate: GOSSIP_APART,
-    beware: Some(
+    warning_about_copy: Some(
         "The copy begins to schedule its jobs at once: let no client reach it, switch off its own client, and keep it \
          from advertising itself in Consul",
     ),

@@ -145,7 +145,7 @@ pub(super) fn keys(fs: &dyn Fs, node: &Recognised, log: Option<Commands<'_>>) ->
             None => refused(&top.join(name), &format!("{what} is missing")),
         };
         let harm = "it may leave the swarm and empty this directory, the log too";
-        let finding = finding.minding(Precaution::StayStopped { server: "Docker", harm });
+        let finding = finding.with_precaution(Precaution::StayStopped { server: "Docker", harm });
         return Some(finding.with_remedy(rejoin()));
     }
     let key = blocks.first()?;

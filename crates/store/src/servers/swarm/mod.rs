@@ -9,7 +9,7 @@ use crate::formats::etcd_wal::format::SEGMENT_BYTES;
 use crate::servers::etcd::procedures::moving_away;
 use crate::servers::facts::{Expected, Spot};
 use crate::servers::questions::{
-    Case, Checkup, Claim, Clue, Effect, Need, Outlook, Plight, Remains,
+    Case, Checkup, Claim, Effect, Need, Observation, Outlook, Problem, Remains,
 };
 use crate::servers::releases::LogStore;
 use crate::servers::{Commands, Facts, Owner, Questions, Recognised, Recovers};
@@ -56,14 +56,14 @@ impl Questions for Swarm {
         &FACTS
     }
 
-    fn recognise(&self, clue: Clue<'_>) -> Option<Claim> {
+    fn recognise(&self, observed: Observation<'_>) -> Option<Claim> {
         let claim = Claim::by("the log is in wal-v3-encrypted");
-        match clue {
-            Clue::Directory(site) => site.store.ends_with(LOG.path).then_some(claim),
-            Clue::MissingLog(log) => {
+        match observed {
+            Observation::Directory(site) => site.store.ends_with(LOG.path).then_some(claim),
+            Observation::MissingLog(log) => {
                 log.ends_with(LOG.path).then(|| Claim { finding: Some(missing_log(log)), ..claim })
             }
-            Clue::Remains(fs, path) => {
+            Observation::Remains(fs, path) => {
                 fs.metadata(&path.join("raft").join(LOG.path)).is_ok().then(|| {
                     let remains =
                         Remains { reason: "its log is empty", remedy: rejoin(), search: None };
@@ -81,8 +81,8 @@ impl Questions for Swarm {
         Outlook { unread, ..node.outlook(effect) }
     }
 
-    fn remedy(&self, plight: &Plight<'_>) -> Option<Remedy> {
-        match (plight.need, &plight.general) {
+    fn remedy(&self, problem: &Problem<'_>) -> Option<Remedy> {
+        match (problem.need, &problem.general) {
             (_, Remedy::MoveAway(obstacle, paths)) => moving_away(*obstacle, paths),
             (_, Remedy::Rejoin(_) | Remedy::RestoreFile(..)) => Some(rejoin()),
             (Need::Entries, general) => (*general != Remedy::RestoreOrContinue).then(rejoin),
@@ -110,7 +110,7 @@ fn effect(case: Case<'_>) -> Effect {
 fn missing_log(log: &Path) -> Finding {
     let harm = "it would ignore the snapshots, and found an empty swarm";
     Finding::expecting(Rule::DAMAGED_DATABASE, "the log is missing", "a Raft log", None)
-        .minding(Precaution::StayStopped { server: "Docker", harm })
+        .with_precaution(Precaution::StayStopped { server: "Docker", harm })
         .at(place_of(log))
         .with_remedy(rejoin())
 }

@@ -18,7 +18,7 @@ pub(super) const UNDO: Undo = Undo {
     isolate: "THE CLUSTER CAN LOSE DATA if the copy answers at the address of a member, because it has the cluster's keys. \
               No file can prevent that. Give the copy a listener, an api_addr and a cluster_addr of its own, and no \
               service_registration. It dials no other node",
-    beware: Some(
+    warning_about_copy: Some(
         "Unseal the copy with the keys of that time. It then revokes expired leases and rotates credentials, so keep it \
          away from databases and clouds too",
     ),

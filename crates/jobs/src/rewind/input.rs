@@ -78,7 +78,7 @@ pub(super) enum Kind {
 }
 
 /// The node, or a base.
-pub(super) struct Supply {
+pub(super) struct Input {
     /// As the operator named it.
     pub name: PathBuf,
     pub fs: Arc<dyn Fs>,
@@ -100,19 +100,19 @@ pub(super) struct Supply {
     pub states: Vec<State>,
 }
 
-impl Supply {
+impl Input {
     pub fn open(
         fs: &Arc<dyn Fs>,
         clock: &dyn Clock,
         name: &Path,
         request: &Request,
         observer: &mut dyn Observer,
-    ) -> Result<Supply, Error> {
+    ) -> Result<Input, Error> {
         let unopened = |error| Error::Source(name.to_owned(), Box::new(error));
         let (is_backup, log, saved, parts, changes, reach, applied, damage, states) =
             Default::default();
         let (name, mut path) = (name.to_owned(), name.to_owned());
-        let mut supply = Supply {
+        let mut input = Input {
             name,
             fs: Arc::clone(fs),
             is_backup,
@@ -132,30 +132,30 @@ impl Supply {
                 let file =
                     Innermost::of(fs, &path, (Level::Full, scratch), observer).map_err(unread)?;
                 if file.snapshot().is_some() {
-                    return supply.with_saved_file(file, observer);
+                    return input.with_saved_file(file, observer);
                 }
                 let mounted = backup::mount_innermost(file, scratch, observer).map_err(unread)?;
-                (supply.fs, path, supply.is_backup) = (mounted.fs, mounted.path, true);
+                (input.fs, path, input.is_backup) = (mounted.fs, mounted.path, true);
             }
             Ok(_) => {}
             Err(error) => {
                 let copy = Snapshots::of_state_file(fs, &path)?.ok_or_else(|| unopened(error))?;
                 let findings = check_snapshots(Some(&copy), Level::Full, observer)?.findings;
-                supply.add_snapshots(&copy, &findings);
-                return Ok(Supply { saved: Some(SavedForm::Sealed), ..supply });
+                input.add_snapshots(&copy, &findings);
+                return Ok(Input { saved: Some(SavedForm::Sealed), ..input });
             }
         }
         let opened = watching(observer, |watch| {
-            OpenStore::open(&supply.fs, clock, &path, &request.open, watch)
+            OpenStore::open(&input.fs, clock, &path, &request.open, watch)
         });
-        supply.with_log(opened.map_err(unopened)?, observer)
+        input.with_log(opened.map_err(unopened)?, observer)
     }
 
     fn with_saved_file(
         mut self,
         file: Innermost,
         observer: &mut dyn Observer,
-    ) -> Result<Supply, Error> {
+    ) -> Result<Input, Error> {
         let path = file.path.clone();
         self.fs = Arc::clone(&file.fs);
         let unread = |error| Error::Archive(path.clone(), Box::new(error));
@@ -193,7 +193,7 @@ impl Supply {
         mut self,
         mut opened: OpenStore,
         observer: &mut dyn Observer,
-    ) -> Result<Supply, Error> {
+    ) -> Result<Input, Error> {
         let node = NodeState::read((&opened).into(), Level::Full, None, None, observer)?;
         let findings: Vec<Finding> = node.findings().iter().cloned().collect();
         let layout = opened.description.server().and_then(|server| server.undo?.own_layout);
@@ -240,7 +240,7 @@ impl Supply {
                 files: None,
             });
         }
-        Ok(Supply { log: Some((opened, node)), ..self })
+        Ok(Input { log: Some((opened, node)), ..self })
     }
 
     fn add_run(&mut self, run: &HeadRun) {
