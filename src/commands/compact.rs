@@ -107,7 +107,7 @@ fn refuse_unfit(opened: &OpenStore) -> Result<()> {
     };
     Err(match unfit {
         Unfit::NotSmaller(why) => {
-            let shrink = opened.description.server().and_then(|server| server.shrink);
+            let shrink = opened.description.server().and_then(|server| server.operation.shrink);
 
             Failure::new(Kind::Unsupported, format!("{format}: {why}"))
                 .hints(shrink.map(|(purpose, command)| Step::both(purpose, command)))

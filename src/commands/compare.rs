@@ -212,7 +212,7 @@ fn recover_step(
     let (paths, group) = (paths.join(" "), group_flag(arguments.group.chosen().as_ref()));
     let is_nameless = comparison.node_to_keep().is_ok_and(|(_, node)| node.member.is_none());
     let member = if is_nameless { " --member ID" } else { "" };
-    servers.any(|server| server.recovers == Recovers::BySteps).then(|| {
+    servers.any(|server| server.operation.recovers == Recovers::BySteps).then(|| {
         Step::both(
             "if the other voters are lost for good",
             format!("raftlog recover {paths}{group}{flags}{member}"),

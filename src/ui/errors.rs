@@ -176,7 +176,7 @@ fn hints_while_in_use(path: &Path, found: Option<&Recognised>, holder: &Holder) 
         servers::all().find(|it| it.process.is_some() && it.process == holder.name.as_deref());
     let server = by_process.or_else(|| found?.server());
     let mut hints = Vec::new();
-    if let Some(save) = server.and_then(|server| server.snapshot_command) {
+    if let Some(save) = server.and_then(|server| server.operation.snapshot_command) {
         // The log is locked, so only the name of the process can tell a fork from its original.
         let forks = servers::all().filter(|fork| by_process.is_none() && fork.fork_of == server);
         let forks: String =
@@ -570,7 +570,8 @@ pub fn foreign_hints(path: &Path, foreign: &Foreign) -> Vec<Step> {
     }
     let new = new_path(Path::new("restored"), "");
     let servers = foreign.servers().into_iter();
-    let mut restore = servers.filter_map(|server| Some((server.saved?.restore)(&quoted, &new)));
+    let mut restore =
+        servers.filter_map(|server| Some((server.operation.saved?.restore)(&quoted, &new)));
     match foreign {
         Foreign::Snapshot { sealed: true, .. } => restore
             .take(1)

@@ -60,7 +60,7 @@ pub fn saving_of(fs: &dyn Fs, opened: Input<'_>) -> Option<Saving> {
     let space = opened.store.space().ok()?;
     let stored = opened.store.files().iter().map(|file| stored_bytes(fs, file)).sum::<u64>();
     // A server would reserve this much again at its next write.
-    let reserved = opened.description.server().map_or(0, |it| it.reserved_bytes);
+    let reserved = opened.description.server().map_or(0, |it| it.log.reserved_bytes);
     let file_bytes = space.file_bytes.saturating_sub(reserved).min(stored);
     let free_bytes = file_bytes.saturating_sub(space.live_bytes);
     (free_bytes > file_bytes / 2 && free_bytes > FREE_BYTES_MIN).then(|| {

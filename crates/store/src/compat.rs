@@ -51,8 +51,9 @@ impl Product {
     /// A later server counts as its original, or as any program on its library, if there is such a one.
     pub fn of(server: Owner) -> Option<Product> {
         let same = Product::ALL.into_iter().find(|product| product.as_str() == server.id);
-        let on_library =
-            || UNKNOWN_PROGRAM.store(server.stores.first()?.format).and(Some(Product::Hashicorp));
+        let on_library = || {
+            UNKNOWN_PROGRAM.store(server.log.stores.first()?.format).and(Some(Product::Hashicorp))
+        };
         same.or_else(|| server.fork_of.and_then(Product::of)).or_else(on_library)
     }
 }

@@ -26,8 +26,12 @@ pub fn search_notes(streamed: &Streamed) -> String {
 /// What to say if `query` finds nothing.
 pub fn no_match_note(opened: &OpenStore, query: &EntryQuery) -> String {
     let extent = extent::of_log(opened.store.as_ref(), query);
-    let why =
-        query.filter.key.as_ref().and(query.server).and_then(|server| server.decoder?.hidden_keys);
+    let why = query
+        .filter
+        .key
+        .as_ref()
+        .and(query.server)
+        .and_then(|server| server.entries.decoder?.hidden_keys);
     let why = why.map_or(String::new(), |why| format!("note: {why}\n"));
     format!("note: no entry matches; the log has {extent}\n{why}")
 }

@@ -39,7 +39,9 @@ pub fn server_note(opened: &OpenStore, engine: Engine) -> Option<String> {
         "{} cannot use {simulated}, so the table does not apply to this {own} log",
         server.name
     )];
-    lines.extend(server.stores.iter().map(|it| format!("{} is opened {}", it.format, it.opened)));
+    lines.extend(
+        server.log.stores.iter().map(|it| format!("{} is opened {}", it.format, it.opened)),
+    );
     Some(lines.join("\n"))
 }
 

@@ -468,7 +468,7 @@ fn payload_text(payload: &PayloadView) -> String {
 
 /// Decoded contents as JSON. Empty fields are left out if the server writes them all.
 fn decoded_text(decoder: Option<&str>, value: &Value) -> String {
-    let mut decoders = crate::store::servers::all().filter_map(|server| server.decoder);
+    let mut decoders = crate::store::servers::all().filter_map(|server| server.entries.decoder);
     let writes_all = decoders.any(|it| Some(it.name) == decoder && it.writes_empty_fields);
     match (writes_all, value["message"].as_str(), value.get("body")) {
         (true, Some(message), Some(body)) => {

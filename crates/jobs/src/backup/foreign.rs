@@ -101,7 +101,7 @@ pub(super) fn is_in_place_of_log(member: &str) -> bool {
     let is_at = |place: &str| {
         place.contains('/') && Path::new(member).ancestors().take(2).any(|it| it.ends_with(place))
     };
-    all().any(|server| server.homes.iter().any(|home| is_at(home.path)))
+    all().any(|server| server.log.homes.iter().any(|home| is_at(home.path)))
 }
 
 /// Whether a member holds a snapshot's state machine data.

@@ -81,8 +81,12 @@ fn describe_without_log(path: &Path, error: &OpenError) -> Option<Recognised> {
             description
         }
         (None, Some((server, _))) => {
-            let log = server.raft_state.first().or(server.homes.first().map(|home| &home.path))?;
-            Recognised::of(&path.join(log), server.stores.first()?.format)
+            let log = server.files.raft_state.first().or(server
+                .log
+                .homes
+                .first()
+                .map(|home| &home.path))?;
+            Recognised::of(&path.join(log), server.log.stores.first()?.format)
         }
         (None, None) => return None,
     };

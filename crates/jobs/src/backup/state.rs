@@ -50,15 +50,16 @@ pub(super) fn left_out_fault(fs: &dyn Fs, root: &Path, opened: &OpenStore) -> Op
         return Some(cannot_restore("the state machine that was split off", &root));
     }
     let server = description.server();
-    if let Some(state) = server.and_then(|it| it.state_elsewhere).filter(|_| is_log_alone)
+    if let Some(state) = server.and_then(|it| it.files.state_elsewhere).filter(|_| is_log_alone)
         && store.opening_findings().iter().any(|it| it.code == Rule::UNSEEN_SNAPSHOT)
     {
         return Some(cannot_restore(state, &root));
     }
     // Such a server cannot build its state from the log.
-    let needs_state = needs_state || description.server().is_some_and(|it| it.state_file.is_some());
+    let needs_state =
+        needs_state || description.server().is_some_and(|it| it.files.state_file.is_some());
     let state = state_names();
-    let always = server.map_or(&[][..], |server| server.always_needed);
+    let always = server.map_or(&[][..], |server| server.files.always_needed);
     let names = state.iter().filter(|_| needs_state).chain(&VOTE).chain(always);
     let outside = beside.ancestors().filter(|dir| dir.starts_with(&top) && !dir.starts_with(&root));
     let paths = outside.flat_map(|dir| names.clone().map(move |name| dir.join(name)));

@@ -71,10 +71,10 @@ pub fn new_members(
     let view = given.first().ok_or(Refusal::NoLog)?;
     let doubtful = |why: &str| Refusal::Doubtful { path: view.path.clone(), why: why.to_owned() };
     let server = node.server.ok_or(Refusal::UnknownProgram)?;
-    if let Some(way) = server.new_address {
+    if let Some(way) = server.operation.new_address {
         return Err(doubtful(way));
     }
-    if server.recovers != Recovers::BySteps {
+    if server.operation.recovers != Recovers::BySteps {
         return Err(if server.is_known {
             doubtful("raftlog does not know how this server gets a new address")
         } else {
@@ -90,7 +90,7 @@ pub fn new_members(
         suffrage: Suffrage::Voter,
     };
     let new_id = addresses.iter().map(|it| &it.0).find(|id| old.iter().all(|it| it.id != **id));
-    let needs_uuid = server.id_file.is_some_and(|file| file.needs_uuid);
+    let needs_uuid = server.members.id_file.is_some_and(|file| file.needs_uuid);
     if let Some(id) = new_id.filter(|id| needs_uuid && !is_uuid(id)) {
         return Err(Refusal::NoSuchMember { member: id.clone(), members: ids() });
     }
@@ -100,7 +100,7 @@ pub fn new_members(
     let is_alone = given.len() == 1 && (old.len() == 1 || verdict.given < verdict.majority);
     if let ([only], true) = (addresses, is_alone) {
         let can_rename =
-            new_id.is_some() && server.id_file.is_none_or(|file| file.can_be_configured);
+            new_id.is_some() && server.members.id_file.is_none_or(|file| file.can_be_configured);
         return match own.filter(|own| *own != only.0 && (member.is_some() || !can_rename)) {
             Some(id) => Err(Refusal::OtherMember {
                 path: view.path.clone(),
@@ -134,7 +134,7 @@ pub fn new_members(
         |server: &Server| given.iter().position(|it| it.member.as_ref() == Some(&server.id));
     members.sort_by_key(|server| position(server).unwrap_or(usize::MAX));
     // dqlite's steps pair each directory with a member.
-    if server.peers.is_none() && members.iter().filter_map(position).count() < given.len() {
+    if server.files.peers.is_none() && members.iter().filter_map(position).count() < given.len() {
         return Err(doubtful("each node must keep its id, and its files must say which that is"));
     }
     if members

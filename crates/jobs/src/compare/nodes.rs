@@ -507,15 +507,16 @@ fn compare_logs(
     }
     let mut outcome = Outcome { cluster, findings, unreadable };
     objections.into_iter().for_each(|objection| objections::apply(objection, &mut outcome));
-    let own_recovery = nodes.iter().find_map(|node| match node.content.server?.recovers {
-        Recovers::OwnWay(way) => Some(way),
-        Recovers::Unknown | Recovers::BySteps => None,
-    });
+    let own_recovery =
+        nodes.iter().find_map(|node| match node.content.server?.operation.recovers {
+            Recovers::OwnWay(way) => Some(way),
+            Recovers::Unknown | Recovers::BySteps => None,
+        });
     let server = nodes.iter().find_map(|node| node.content.server);
     let has_states = nodes.len() > 1
         && nodes.iter().all(|node| {
             node.content.state.is_some()
-                || server.is_some_and(|it| it.state_machine.is_some())
+                || server.is_some_and(|it| it.operation.state_machine.is_some())
                     && node.source.store().is_some()
         });
     let newest = outcome.cluster.groups.first().and_then(|it| it.most_complete.first());
@@ -526,13 +527,15 @@ fn compare_logs(
         joint_groups,
         obstacles,
         untold,
-        compared_state: server.and_then(|server| server.compared_state).filter(|_| has_states),
+        compared_state: server
+            .and_then(|server| server.operation.compared_state)
+            .filter(|_| has_states),
         own_recovery,
         chunks: nodes
             .iter()
             .filter_map(|node| procedures::around_chunks(node.path, node.content))
             .collect(),
-        without_voter: server.and_then(|server| server.without_voter),
+        without_voter: server.and_then(|server| server.operation.without_voter),
         has_outdated_voters,
     })
 }

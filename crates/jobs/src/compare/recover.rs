@@ -106,7 +106,7 @@ pub enum Refusal {
     /// The program is unknown, or raftlog does not know how its clusters are recovered.
     #[error(
         "raftlog can recover clusters of {}; the log comes from another program, or an unknown one",
- servers::names(&servers::listed(|it| it.recovers == Recovers::BySteps), "and")
+ servers::names(&servers::listed(|it| it.operation.recovers == Recovers::BySteps), "and")
     )]
     UnknownProgram,
     /// The node's id, which the new membership must contain, is unknown.
@@ -141,7 +141,9 @@ pub enum Refusal {
 /// Whether no node has a server whose cluster can be recovered. The operator may name the server of an
 /// unknown program, and some servers have their own way.
 pub fn is_hopeless(mut servers: impl Iterator<Item = Option<Owner>>) -> bool {
-    servers.all(|it| it.is_some_and(|it| it != UNKNOWN_PROGRAM && it.recovers == Recovers::Unknown))
+    servers.all(|it| {
+        it.is_some_and(|it| it != UNKNOWN_PROGRAM && it.operation.recovers == Recovers::Unknown)
+    })
 }
 
 impl Peers {
@@ -327,7 +329,7 @@ fn uncommitted(log: &Log) -> Option<IndexRange> {
 
 /// The recovery of a server that needs no help from raftlog, on the node at `path`, as a remedy.
 pub(super) fn own_way(node: &NodeState, path: &str) -> Option<Advice> {
-    let Recovers::OwnWay(way) = node.server?.recovers else { return None };
+    let Recovers::OwnWay(way) = node.server?.operation.recovers else { return None };
     let mut way = Procedure::sentence("own-recovery", Loss::LaterWrites, way);
     way.lost.extend(node.logs.first().and_then(uncommitted).map(Lost::Range));
     Some(Advice::usual(way.into(), Path::new(path).into()))
@@ -346,7 +348,7 @@ impl Survivor<'_> {
         let Survivor { verdict, view, node, description, member, place, others, members, staying } =
             *self;
         let server = node.server.ok_or(Refusal::UnknownProgram)?;
-        match server.recovers {
+        match server.operation.recovers {
             Recovers::Unknown => return Err(Refusal::UnknownProgram),
             Recovers::OwnWay(way) => {
                 let dropped = self.uncommitted().map(|it| {
@@ -367,7 +369,7 @@ impl Survivor<'_> {
             return Err(own.err().unwrap_or(Refusal::UnknownProgram));
         };
         let peers = way.peers_json.as_ref().map(|file| Peers::of(&file.dir, file));
-        if let Some((peers, rules)) = peers.as_ref().zip(server.peers) {
+        if let Some((peers, rules)) = peers.as_ref().zip(server.files.peers) {
             if let Some(refusal) = chunk_refusal(&view.path, node) {
                 return Err(refusal);
             }
@@ -397,8 +399,9 @@ impl Survivor<'_> {
             }
         };
         let backup = "back up every node that is left, before you start one".to_owned();
-        let steps =
-            [backup, way.start, join].into_iter().chain(server.after_start.map(str::to_owned));
+        let steps = [backup, way.start, join]
+            .into_iter()
+            .chain(server.operation.after_start.map(str::to_owned));
         let recovery = Recovery {
             keep: view.path.clone(),
             last_index: view.last_index,

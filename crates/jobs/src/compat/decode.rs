@@ -42,7 +42,7 @@ pub(super) fn decoder(program: Option<Program>) -> Option<&'static Decoder> {
         Program::DgraphAlpha => Product::DgraphAlpha,
         Program::DgraphZero => Product::DgraphZero,
     };
-    Owner::from(product).decoder
+    Owner::from(product).entries.decoder
 }
 
 pub fn decode(

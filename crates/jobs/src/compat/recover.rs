@@ -7,7 +7,7 @@ use crate::store::servers::Recovers;
 use crate::store::{Description, Owner, Product};
 
 pub fn is_supported(product: Product) -> bool {
-    Owner::from(product).recovers == Recovers::BySteps
+    Owner::from(product).operation.recovers == Recovers::BySteps
 }
 
 pub fn are_unsupported<'o>(nodes: impl Iterator<Item = &'o Description>) -> bool {

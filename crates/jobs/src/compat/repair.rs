@@ -9,7 +9,6 @@ use crate::model::remedy::{Advice, Remedy};
 use crate::repair::{Error, Repair, Repaired, Request, findings_in_log};
 use crate::store::salvage::Salvage;
 use crate::store::servers::questions::Need;
-use crate::store::servers::questions::Need;
 use crate::store::target::Target;
 use crate::store::{
     Damaged, DamagedStore, Description, Format, OpenOptions, OpeningWatch, Recognised, RedbSchema,

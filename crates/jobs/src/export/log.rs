@@ -53,7 +53,7 @@ impl Log {
         let (health, around_lost_log) = match opened {
             Ok(opened) => {
                 let named = opened.description.server().filter(|it| *it != UNKNOWN_PROGRAM);
-                if named.is_some_and(|server| server.state_machine.is_none()) {
+                if named.is_some_and(|server| server.operation.state_machine.is_none()) {
                     return Err(Error::OtherServer(named));
                 }
                 let (health, description) = (Health::of(&opened), opened.description.clone());

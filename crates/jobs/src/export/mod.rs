@@ -32,7 +32,7 @@ pub enum Error {
     #[error(transparent)]
     Open(#[from] OpenError),
     /// The state of this server is no list of jobs.
-    #[error("raftlog can read only the state of {}", all().filter(|it| it.state_machine.is_some()).map(|it| it.name).collect::<String>())]
+    #[error("raftlog can read only the state of {}", all().filter(|it| it.operation.state_machine.is_some()).map(|it| it.name).collect::<String>())]
     OtherServer(Option<Owner>),
     #[error("the log begins at {first}, and no snapshot ends just before entry {before}")]
     TooEarly { before: LogIndex, first: LogIndex },
@@ -88,10 +88,10 @@ pub fn export(
 
 fn state_machine(server: Option<Owner>, log: &Log) -> Result<&'static StateMachine, Error> {
     if let Some(named) = server.filter(|it| *it != UNKNOWN_PROGRAM) {
-        return named.state_machine.ok_or(Error::OtherServer(server));
+        return named.operation.state_machine.ok_or(Error::OtherServer(server));
     }
     // Damage may have hidden whose log it is.
-    for machine in all().filter_map(|it| it.state_machine) {
+    for machine in all().filter_map(|it| it.operation.state_machine) {
         if (machine.is_own_log)(log.entries()?) {
             return Ok(machine);
         }

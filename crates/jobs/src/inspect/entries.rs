@@ -247,17 +247,19 @@ pub(super) type Decoding = (Option<&'static Decoder>, Dialect);
 /// searched or shown in readable form, the program is guessed from the requests in the log. The
 /// guess is needed because secrets can only be hidden if the program is known.
 pub(super) fn decoding_of(store: &dyn Store, group: &GroupId, options: &EntryQuery) -> Decoding {
-    let program = options.server.and_then(|server| server.decoder);
+    let program = options.server.and_then(|server| server.entries.decoder);
     let decoding_modes = [PayloadMode::Auto, PayloadMode::Utf8, PayloadMode::Readable];
     if !decoding_modes.contains(&options.payload) && !options.filter.selects_by_contents() {
         return (program, Dialect::Any);
     }
     let state = store.state(group).unwrap_or_default();
-    let of_state = || owner_of_keys(&state).and_then(|server| server.decoder);
+    let of_state = || owner_of_keys(&state).and_then(|server| server.entries.decoder);
     let is_for_people =
         options.payload == PayloadMode::Readable || options.filter.selects_by_contents();
     let guessed = || {
-        is_for_people.then(|| owner_of_requests(store, group))?.and_then(|server| server.decoder)
+        is_for_people
+            .then(|| owner_of_requests(store, group))?
+            .and_then(|server| server.entries.decoder)
     };
     (program.or_else(of_state).or_else(guessed), memberships(&state, store.profile()).dialect)
 }

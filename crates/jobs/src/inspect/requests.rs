@@ -34,7 +34,7 @@ pub(super) fn count(
     for group in groups {
         let product_in_log = || store.state(group).ok().and_then(|state| owner_of_keys(&state));
         let product = product.or_else(product_in_log);
-        let program = product.and_then(|server| server.decoder);
+        let program = product.and_then(|server| server.entries.decoder);
         for located in store.entries(group, IndexRange::ALL)? {
             let entry = match located {
                 Ok(located) => located.entry,

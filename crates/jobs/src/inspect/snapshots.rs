@@ -46,7 +46,7 @@ pub fn search_snapshots(
     let EntryQuery { filter, index, term, kinds, limit, last, .. } = query;
     let asks_for_entries =
         [*index, *term] != [Selection::ALL; 2] || !kinds.is_empty() || limit.or(*last).is_some();
-    let machine = source.description.server().and_then(|server| server.state_machine);
+    let machine = source.description.server().and_then(|server| server.operation.state_machine);
     let is_search = filter.selects_by_contents() && !filter.selects_by_time() && !asks_for_entries;
     let Some((snapshots, machine)) = source.snapshots.zip(machine).filter(|_| is_search) else {
         return Ok(false);

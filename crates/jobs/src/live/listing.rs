@@ -55,7 +55,7 @@ impl<'f> Lister<'f> {
             let beside =
                 SNAPSHOTS.iter().chain(&VOTE).filter(|_| is_log).map(|it| log.with_file_name(it));
             let raft = log.ancestors().take(2).find(|dir| dir.ends_with("raft"));
-            let names = crate::store::servers::all().filter_map(|server| server.state_file);
+            let names = crate::store::servers::all().filter_map(|server| server.files.state_file);
             let state = names.filter_map(|file| Some(raft?.with_file_name(file.name)));
             roots.extend(beside.chain(state).filter(|path| fs.metadata(path).is_ok()));
         }

@@ -275,14 +275,14 @@ impl Request {
     fn note_about_fastlog(&self, opened: Input<'_>) -> Option<String> {
         let by_format = UNKNOWN_PROGRAM.store(opened.store.format()).and(Some(UNKNOWN_PROGRAM));
         let server = opened.description.server().or(by_format)?;
-        if self.to != Format::FastLog || server.stores.is_empty() {
+        if self.to != Format::FastLog || server.log.stores.is_empty() {
             return None;
         }
         let who_cannot = match server.is_known {
             true => format!("{} cannot", server.name),
             false => format!("No {} server can", server.name),
         };
-        let instead = server.not_fastlog.map_or(String::new(), |note| format!(". {note}"));
+        let instead = server.log.not_fastlog.map_or(String::new(), |note| format!(". {note}"));
         Some(format!("{who_cannot} read fastlog{instead}"))
     }
 }

@@ -64,7 +64,7 @@ fn not_a_member(node: &NodeState, members: &Membership) -> Option<Finding> {
         return None;
     }
     // A server that takes any text as its id is usually given one in its configuration.
-    let unless = match node.server.and_then(|server| server.id_file) {
+    let unless = match node.server.and_then(|server| server.members.id_file) {
         Some(IdFile { can_be_configured: true, needs_uuid: false }) => {
             ", unless its configuration sets another node_id"
         }

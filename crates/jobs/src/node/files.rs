@@ -18,7 +18,7 @@ pub(crate) fn state_names() -> Vec<&'static str> {
         "rsnapshots",
         "wsnapshots",
     ];
-    names.extend(all().filter_map(|server| Some(server.state_file?.name)));
+    names.extend(all().filter_map(|server| Some(server.files.state_file?.name)));
     names.dedup();
     names
 }
@@ -31,7 +31,7 @@ pub(crate) const OTHERS: [&str; 5] = ["node-id", "peers.info", "peers.json", "ke
 /// The names in the directory `root` that certainly hold no Raft state: a program's text log, and
 /// whatever a known server keeps beside that state.
 pub(crate) fn unrelated(fs: &dyn Fs, root: &Path) -> Vec<PathBuf> {
-    let own = owner_of_directory(fs, root).map(|server| server.raft_state);
+    let own = owner_of_directory(fs, root).map(|server| server.files.raft_state);
     let is_own = |path: &Path, name: &&str| root.join(name).starts_with(path);
     let mut paths = fs.list(root).unwrap_or_default();
     paths.retain(|path| match own {

@@ -55,7 +55,7 @@ pub(super) fn member_id<'m>(
     memberships: impl Iterator<Item = &'m Membership>,
 ) -> Option<String> {
     let id = &node.identity.as_ref()?.id;
-    if !node.server.is_some_and(|server| server.has_regions) {
+    if !node.server.is_some_and(|server| server.members.has_regions) {
         return Some(id.clone());
     }
     let store = peer_address(id);
@@ -85,7 +85,7 @@ pub(super) fn find(description: &Recognised, logs: &[Log]) -> (Option<Identity>,
     }
     let id_in_file = description.ownership.as_ref().and_then(|ownership| ownership.node.clone());
     if let Some(id) = id_in_file {
-        let source = description.server().map(|server| server.id_source);
+        let source = description.server().map(|server| server.members.id_source);
         return (proven(id, &format!("recorded in {}", source.unwrap_or_default())), None);
     }
     let Some(dir) = description.data_dir.as_deref() else {
@@ -159,7 +159,7 @@ pub(super) fn has_hex_ids(log: &Log) -> bool {
     let mut servers = memberships.flat_map(|membership| &membership.servers);
     !counts.any(|(kind, count)| kind == EntryKind::Configuration && count > 0)
         && !servers.any(is_peer)
-        && !owner_of_keys(&log.state).is_some_and(|server| server.has_decimal_ids)
+        && !owner_of_keys(&log.state).is_some_and(|server| server.members.has_decimal_ids)
 }
 
 /// The id or address of a vote's candidate, formatted as in the memberships. A numeric id is

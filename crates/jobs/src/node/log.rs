@@ -114,7 +114,9 @@ impl LogReader {
             joint: it.joint.clone(),
         }));
         // If every change is unreadable, any earlier list may be far from the truth.
-        if !is_current_known && source.description.server().is_some_and(|it| it.encrypts_entries) {
+        if !is_current_known
+            && source.description.server().is_some_and(|it| it.entries.encrypts_entries)
+        {
             memberships.clear();
         }
         memberships.sort_by_key(|membership| Reverse(membership.since.index));

@@ -87,7 +87,7 @@ impl Keys {
             groups: with_keys.map(|log| log.group.clone()).collect(),
             has_hex_votes: logs
                 .iter()
-                .any(|log| owner_of_keys(&log.state).is_some_and(|it| it.has_hex_votes)),
+                .any(|log| owner_of_keys(&log.state).is_some_and(|it| it.members.has_hex_votes)),
         }
     }
 }
@@ -151,11 +151,11 @@ impl NodeState {
     }
 
     pub(crate) fn encrypts_entries(&self) -> bool {
-        self.server.is_some_and(|server| server.encrypts_entries)
+        self.server.is_some_and(|server| server.entries.encrypts_entries)
     }
 
     pub(crate) fn writes_own_first_entry(&self) -> bool {
-        self.server.is_some_and(|server| server.writes_own_first_entry)
+        self.server.is_some_and(|server| server.members.writes_own_first_entry)
     }
 
     /// The last chunk at which a start with a `peers.json` would crash. A summary has this finding too.
@@ -178,7 +178,7 @@ impl NodeState {
     pub(crate) fn began_empty_log(&self, log: &Log) -> bool {
         // Only hashicorp/raft servers look for a `peers.json`, so that is how they are recognised
         // here.
-        let is_hashicorp = self.server.is_some_and(|server| server.peers.is_some());
+        let is_hashicorp = self.server.is_some_and(|server| server.files.peers.is_some());
         let snapshot_term = log.state.snapshot.as_ref().map(|snapshot| snapshot.term);
         let is_empty = log.last.is_none() && !log.is_damaged;
         is_hashicorp && is_empty && snapshot_term > Some(log.state.hard.term.unwrap_or_default())

@@ -36,12 +36,15 @@ pub fn lock_note(fs: &dyn Fs, description: &Recognised, before_stream: bool) -> 
     let server =
         description.server().filter(|_| description.files.first().is_some_and(is_locked))?;
     let size_bytes: u64 = description.files.iter().map(|file| file.size_bytes).sum();
-    let wait =
-        match server.lock_wait_s.filter(|_| before_stream != (size_bytes >= LARGE_LOG_BYTES))? {
-            0 => "at once".to_owned(),
-            1 => "after 1 second".to_owned(),
-            seconds => format!("after {seconds} seconds"),
-        };
+    let wait = match server
+        .log
+        .lock_wait_s
+        .filter(|_| before_stream != (size_bytes >= LARGE_LOG_BYTES))?
+    {
+        0 => "at once".to_owned(),
+        1 => "after 1 second".to_owned(),
+        seconds => format!("after {seconds} seconds"),
+    };
     let name = server.name;
     Some(format!(
         "the log is locked while raftlog reads it, and {name} gives up {wait} if its files are locked: \

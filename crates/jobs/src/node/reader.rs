@@ -249,7 +249,7 @@ impl<'s> Reader<'s> {
         let mut surroundings = self.surroundings(&group, &state);
         adjust(&mut surroundings);
         let mut memberships = memberships(&state, store.profile());
-        if source.description.server().is_some_and(|server| server.encrypts_entries) {
+        if source.description.server().is_some_and(|server| server.entries.encrypts_entries) {
             (memberships.must, surroundings.membership_in_snapshot) = (&[], true);
         }
         let checker = Checker::new(&group, &state, surroundings)
@@ -360,7 +360,7 @@ impl<'s> Reader<'s> {
         let about_peers = snapshots.and_then(Snapshots::peers_finding);
         let of_snapshots = self.snapshots.findings.into_iter().filter(|it| Some(it) != about_peers);
         node.broken.extend(of_snapshots.chain(contradictions));
-        let removal = node.server.and_then(|server| server.removal);
+        let removal = node.server.and_then(|server| server.files.removal);
         node.broken.extend(node.logs.iter().filter_map(|log| removal?(log)));
         let advisor = advisor(self.source, &node.logs);
         advisor.advise_all(&mut node.damage);

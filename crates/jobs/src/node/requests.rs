@@ -26,8 +26,10 @@ impl BadRequests {
     /// `None` if raftlog cannot tell such requests of this server.
     pub(super) fn of(source: Input<'_>, state: &LogState) -> Option<BadRequests> {
         let server = source.description.server()?;
-        let decoder =
-            server.decoder.filter(|it| it.is_known_type.is_some() || it.is_broken.is_some())?;
+        let decoder = server
+            .entries
+            .decoder
+            .filter(|it| it.is_known_type.is_some() || it.is_broken.is_some())?;
         let covered = state.snapshot.as_ref().map(|snapshot| snapshot.index);
         let (first_unknown, broken, last_chunk) = Default::default();
         let recovering = source.snapshots.filter(|it| it.recovery_servers().is_some());

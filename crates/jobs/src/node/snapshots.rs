@@ -32,7 +32,7 @@ pub(super) fn changed_values(
     log: &Log,
     observer: &mut dyn Observer,
 ) -> Result<Option<Finding>, StoreError> {
-    let compare = source.description.server().and_then(|server| server.changed_values);
+    let compare = source.description.server().and_then(|server| server.files.changed_values);
     let Some((compare, snapshots)) = compare.zip(source.snapshots) else { return Ok(None) };
     let check =
         |progress: &mut dyn FnMut(u64) -> _| compare(source.store, log, snapshots, progress);

@@ -84,7 +84,7 @@ impl<'d> Request<'d> {
                 beside.push(finding.clone());
             }
         }
-        let is_alone = description.server().and_then(|server| server.is_alone);
+        let is_alone = description.server().and_then(|server| server.files.is_alone);
         if is_alone.is_some_and(|is_alone| is_alone(fs.as_ref(), description)) {
             repair.voters = Some(1);
         }
@@ -135,7 +135,8 @@ impl<'d> Request<'d> {
         repair: &Repair,
         mut damage: impl Iterator<Item = &'f Finding>,
     ) -> bool {
-        let has_state_file = self.description.server().is_some_and(|it| it.state_file.is_some());
+        let has_state_file =
+            self.description.server().is_some_and(|it| it.files.state_file.is_some());
         let has_only_vote = repair.entries == 0
             && repair.holes_total == 0
             && repair.state == "newest"
@@ -160,7 +161,7 @@ impl<'d> Request<'d> {
         let server = description.server()?;
         let is_plain = description.other_logs.is_empty() && description.server_place.is_none();
         let snapshots =
-            snapshots.filter(|_| is_plain && server.is_known && server.peers.is_some())?;
+            snapshots.filter(|_| is_plain && server.is_known && server.files.peers.is_some())?;
         let newest =
             snapshots.prove(Level::Quick, &mut |_| ControlFlow::Continue(())).ok()?.newest?;
         (newest.servers.len() == 1)

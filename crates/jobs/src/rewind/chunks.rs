@@ -26,7 +26,7 @@ pub(super) fn survey(
     range: Option<IndexRange>,
     observer: &mut dyn Observer,
 ) -> Result<Survey, Error> {
-    let Some(decoder) = server.decoder else { return Ok(Survey::default()) };
+    let Some(decoder) = server.entries.decoder else { return Ok(Survey::default()) };
     let mut meter = Meter::start(Phase::Reading, None, None, observer)?;
     let (mut open, mut term, mut has_chunks) = (BTreeMap::new(), None, false);
     for entry in chain.entries(range) {

@@ -74,7 +74,7 @@ impl Directory {
             lists.flat_map(|it| &it.servers).chain(&plan.state.members).collect();
         let current = node.logs.first().and_then(|log| log.last_known_membership());
         let ids = || current.iter().flat_map(|it| &it.servers).map(|it| it.id.clone()).collect();
-        let is_fixed = plan.server.id_file.is_some_and(|file| !file.can_be_configured);
+        let is_fixed = plan.server.members.id_file.is_some_and(|file| !file.can_be_configured);
         let fixed = node.identity.as_ref().filter(|it| is_fixed && it.evidence == Evidence::Files);
         if let Some(own) = fixed.filter(|own| member.is_some_and(|it| it != own.id)) {
             return Err(Refusal::OtherMember(own.id.clone()).into());
@@ -141,7 +141,7 @@ impl Directory {
                     observer,
                 )?;
                 carry_over(plan, store, fs.as_ref(), &log, observer)?;
-                if let (Members::File(own), Some(file)) = (members, plan.server.peers) {
+                if let (Members::File(own), Some(file)) = (members, plan.server.files.peers) {
                     let dir = plan.server.peers_dir(&log);
                     let peers = Peers::of(
                         &dir.clone(),
@@ -226,7 +226,8 @@ fn write_state(
     let snapshots = log.with_file_name("snapshots");
     create_dirs(fs, &snapshots)?;
     let Some(files) = &plan.state.files else { return Ok(()) };
-    let state_file = plan.server.state_file.map(|file| parent_of(log).with_file_name(file.name));
+    let state_file =
+        plan.server.files.state_file.map(|file| parent_of(log).with_file_name(file.name));
     match (&files.kind, state_file) {
         (Kind::Archive(_), Some(file)) => saved::write_state_file(files, fs, &file, observer),
         (Kind::Archive(_), None) => saved::write_snapshot(files, fs, &snapshots, observer),

@@ -195,7 +195,8 @@ fn contradiction(chain: &Chain<'_>, state: &State) -> Result<Option<&'static str
             Some("it was saved before its last entry was written to this log")
         }
         Some(files @ Files { kind: Kind::Archive(_), .. }) => {
-            let has_readable_rows = chain.node.server().is_some_and(|it| it.state_file.is_some());
+            let has_readable_rows =
+                chain.node.server().is_some_and(|it| it.files.state_file.is_some());
             let lacks_write = has_readable_rows && saved::lacks_last_write(files, earlier)?;
             lacks_write.then_some("it lacks the last write of this log before its index")
         }

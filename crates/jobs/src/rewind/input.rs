@@ -196,7 +196,8 @@ impl Input {
     ) -> Result<Input, Error> {
         let node = NodeState::read((&opened).into(), Level::Full, None, None, observer)?;
         let findings: Vec<Finding> = node.findings().iter().cloned().collect();
-        let layout = opened.description.server().and_then(|server| server.undo?.own_layout);
+        let layout =
+            opened.description.server().and_then(|server| server.operation.undo?.own_layout);
         match (layout, &opened.snapshots) {
             (Some(layout), _) => self.add_store(&opened, layout.database, &node, &findings)?,
             (None, Some(snapshots)) => self.add_snapshots(snapshots, &findings),
@@ -226,7 +227,7 @@ impl Input {
         self.add_store_past_hole()?;
         // Such a server reads its log only after its state has unsealed it.
         let needs_state =
-            opened.description.server().is_some_and(|server| server.state_file.is_some());
+            opened.description.server().is_some_and(|server| server.files.state_file.is_some());
         if self.first() == LogIndex(1) && !needs_state && self.reach.needs_state_at == 0 {
             let founding =
                 self.changes.iter().zip(1..).take_while(|(index, at)| index.0 == *at).count();

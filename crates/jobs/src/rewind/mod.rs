@@ -121,7 +121,8 @@ impl Request {
             self,
             observer,
         )?;
-        let server = own.server().filter(|it| it.undo.is_some()).ok_or(Error::OtherServer)?;
+        let server =
+            own.server().filter(|it| it.operation.undo.is_some()).ok_or(Error::OtherServer)?;
         let top = own.data_dir().ok_or_else(|| Refusal::NoNode(node.to_owned()))?;
         let bases = self.bases.iter().map(|base| Input::open(fs, clock, base, self, observer));
         let bases = bases.collect::<Result<Vec<_>, _>>()?;

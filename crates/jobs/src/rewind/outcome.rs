@@ -94,7 +94,7 @@ impl Rewound {
         for entry in emptied.chain(chain.entries(cut_off)).take(LISTED_MAX) {
             let entry = entry?;
             meter.entry(entry.payload_bytes().len() as u64, observer)?;
-            let decoder = server.decoder.filter(|_| entry.kind == EntryKind::Command);
+            let decoder = server.entries.decoder.filter(|_| entry.kind == EntryKind::Command);
             let by_kind =
                 || Headline { request: entry.kind.as_str().to_owned(), ..Headline::default() };
             let Headline { request, mut keys, mut deleted } =
@@ -144,7 +144,7 @@ pub enum Error {
     #[error(transparent)]
     Refused(#[from] Refusal),
     /// The node is not of a server that raftlog can take back.
-    #[error("raftlog can rewind the data directories of {}", names(&listed(|it| it.undo.is_some()), "and"))]
+    #[error("raftlog can rewind the data directories of {}", names(&listed(|it| it.operation.undo.is_some()), "and"))]
     OtherServer,
     /// This source cannot be opened.
     #[error("{1}")]

@@ -36,7 +36,7 @@ impl<'p> Plan<'p> {
         chain: &'p Chain<'p>,
         observer: &mut dyn Observer,
     ) -> Result<Plan<'p>, Error> {
-        let (undo, end) = (server.undo.ok_or(Error::OtherServer)?, chain.node.last());
+        let (undo, end) = (server.operation.undo.ok_or(Error::OtherServer)?, chain.node.last());
         let (cut, skipped) = match cut {
             Cut::Before(index) => (index, None),
             Cut::Until(time) => (until::first_after(chain, time, observer)?, None),

@@ -100,7 +100,8 @@ fn swap(plan: &Plan<'_>, out: &Path) -> Vec<Word> {
     let [top, out] =
         [top, out].map(|dir| below.iter().take(depth).fold(dir.to_owned(), |dir, it| dir.join(it)));
     let folder = below.iter().nth(depth);
-    let names = folder.into_iter().chain(plan.server.state_file.map(|file| file.name.as_ref()));
+    let names =
+        folder.into_iter().chain(plan.server.files.state_file.map(|file| file.name.as_ref()));
     let old = names.clone().map(|name| top.join(name)).filter(|it| node.fs.metadata(it).is_ok());
     let old: Vec<String> = old.map(|path| quoted_path(&path)).collect();
     let new: Vec<String> = names.map(|name| quoted_path(&out.join(name))).collect();

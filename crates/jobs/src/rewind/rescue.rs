@@ -55,7 +55,8 @@ impl Rescue {
         observer: &mut dyn Observer,
     ) -> Option<Rescue> {
         let Found::Store(found) = recognise(fs, &advice.subject, &open).ok()? else { return None };
-        let is_other_server = found.server().is_some_and(|it| it.is_known && it.undo.is_none());
+        let is_other_server =
+            found.server().is_some_and(|it| it.is_known && it.operation.undo.is_none());
         let node = found.data_dir.clone().filter(|_| !is_other_server)?;
         let caught = live.map(|it| live::catch(fs, clock, (node.as_path(), &open), &it, observer));
         let fs = caught.transpose().ok()?.unwrap_or(Arc::clone(fs));
@@ -63,7 +64,7 @@ impl Rescue {
         let own = Input::open(&fs, clock, &node, &request, observer).ok()?;
         let (last, kept) = (own.last(), last_kept(advice));
         let has_more = !own.parts.is_empty() && Some(last) > kept;
-        if own.server()?.undo.is_none() || !own.may_need_rebuild() || !has_more {
+        if own.server()?.operation.undo.is_none() || !own.may_need_rebuild() || !has_more {
             return None;
         }
         let chain = Chain::of(&own, &[], observer).ok()?;
@@ -73,7 +74,7 @@ impl Rescue {
         };
         // A repaired log does not bring back a lost database, and a rewind needs none.
         let lacks_database = advice.remedy == Remedy::RestoreOrContinue
-            && own.server()?.undo?.own_layout.is_some()
+            && own.server()?.operation.undo?.own_layout.is_some()
             && own.states.iter().all(|state| state.files.is_none());
         let last_alone = chain.states.iter().filter_map(end).max();
         let last_alone = last_alone.filter(|end| Some(*end) > kept || lacks_database);

@@ -39,7 +39,7 @@ pub(super) fn request_at(
         }
         let (mut joiner, read) =
             (Joiner::new(JOINED_BYTES_MAX), |index| chain.entry(index).ok()?);
-        match server.decoder.and_then(|decoder| joiner.join(&entry, decoder, &read)) {
+        match server.entries.decoder.and_then(|decoder| joiner.join(&entry, decoder, &read)) {
             Some((_, joined)) => {
                 request.indexes.clone_from(&joined.indexes);
                 request.payload = joined.payload.clone().unwrap_or_default();
@@ -63,7 +63,9 @@ pub(super) fn refuse_dependents(
     state: &State,
     observer: &mut dyn Observer,
 ) -> Result<(), Error> {
-    let Some((undo, decoder)) = server.undo.zip(server.decoder) else { return Ok(()) };
+    let Some((undo, decoder)) = server.operation.undo.zip(server.entries.decoder) else {
+        return Ok(());
+    };
     let depends =
         (undo.dependents)(&Skipped { payload: &request.payload, earlier_revision: state.revision });
     let (mut joiner, read) = (Joiner::new(JOINED_BYTES_MAX), |index| chain.entry(index).ok()?);

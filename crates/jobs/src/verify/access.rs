@@ -63,10 +63,13 @@ fn granted(file: &Metadata, user: Owner) -> u32 {
 fn needed(fs: &dyn Fs, source: Input<'_>) -> Option<BTreeMap<PathBuf, u32>> {
     let node = source.description;
     let (server, top) = (node.server().filter(|it| it.is_known)?, node.data_dir.as_ref()?);
-    let beside = server.checked_with_log.iter().map(|name| node.store.with_file_name(name));
-    let rewritten =
-        server.written_at_start.iter().map(|name| parent_of(&node.store).with_file_name(name));
-    let state = server.state_file.map(|file| top.join(file.name));
+    let beside = server.files.checked_with_log.iter().map(|name| node.store.with_file_name(name));
+    let rewritten = server
+        .files
+        .written_at_start
+        .iter()
+        .map(|name| parent_of(&node.store).with_file_name(name));
+    let state = server.files.state_file.map(|file| top.join(file.name));
     let written = source
         .store
         .files()

@@ -111,7 +111,7 @@ pub fn verify_state_file(
     let Some(state) = Snapshots::of_state_file(fs, path)? else { return Ok(None) };
     let checked = node::check_snapshots(Some(&state), level, observer)?;
     let findings: Findings = checked.findings.into_iter().collect();
-    let file = crate::store::servers::all().find_map(|server| server.state_file);
+    let file = crate::store::servers::all().find_map(|server| server.files.state_file);
     let applied = checked.newest.map(|state| ("applied entries".to_owned(), state.index.0));
     let verdict = Verdict {
         path: path.to_string_lossy().into_owned(),

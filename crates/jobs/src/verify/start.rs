@@ -128,7 +128,9 @@ impl Start {
             .collect();
         // A repair writes only the log, which is of no use without the server's state file.
         let is_state = |it: &Finding| {
-            it.file().zip(server.state_file).is_some_and(|(path, file)| path.ends_with(file.name))
+            it.file()
+                .zip(server.files.state_file)
+                .is_some_and(|(path, file)| path.ends_with(file.name))
         };
         let is_rejoin = |it: &Finding| matches!(it.remedy(), Some(Remedy::Rejoin(_)));
         if findings.iter().any(|it| it.is_error() && is_state(it) && is_rejoin(it)) {
@@ -153,7 +155,7 @@ impl Start {
         let is_empty = doubts.iter().all(|it| it.effect == Effect::Harmless) && is_empty(node);
         doubts.extend(is_empty.then(|| Doubt {
             effect: Effect::Limited,
-            ..unknown(format!("the store is empty: {}", server.when_empty))
+            ..unknown(format!("the store is empty: {}", server.startup.when_empty))
         }));
         doubts.extend(
             now_unix_s.into_iter().flat_map(|now| on_machine(fs, server, description, now)),
@@ -161,12 +163,12 @@ impl Start {
         doubts.extend(is_partial.then(|| unknown("only a part was checked".to_owned())));
         let mut start = Start::of(fs, description, server, outlook.unread, doubts);
         // A state file makes a lost log harmless, but the operator must still hear what to do.
-        if start.answer == Answer::Yes && server.state_file.is_some() {
+        if start.answer == Answer::Yes && server.files.state_file.is_some() {
             let mut advice = findings.iter().filter_map(|it| it.advice.as_ref());
             start.advice = advice.find(|it| matches!(it.remedy, Remedy::Start(_))).cloned();
         }
         if now_unix_s.is_none()
-            && server.valid_until.is_some_and(|until| until(fs, description).is_some())
+            && server.startup.valid_until.is_some_and(|until| until(fs, description).is_some())
         {
             start.not_checked.insert(usize::from(start.is_first_the_reason), UNCHECKED_AGE);
         }
@@ -210,7 +212,7 @@ impl Start {
         let advice = Some(Advice::usual(remains.remedy.clone(), path.into()));
         let doubts =
             vec![Doubt { effect: Effect::Fails, reason: remains.reason.to_owned(), advice }];
-        let description = Recognised::of(path, server.stores.first()?.format);
+        let description = Recognised::of(path, server.log.stores.first()?.format);
         Some(Start {
             evidence: Some(claim.evidence),
             ..Start::of(fs, &description, *server, None, doubts)
@@ -242,12 +244,12 @@ impl Start {
         unread: Option<&'static str>,
         mut doubts: Vec<Doubt>,
     ) -> Start {
-        let unread = if unread.is_some() { unread.as_slice() } else { server.unread };
+        let unread = if unread.is_some() { unread.as_slice() } else { server.startup.unread };
         let is_there = |name: &str| {
             let path = parent_of(&description.store).with_file_name(name);
             fs.metadata(&path).is_ok() && !fs.list(&path).is_ok_and(|names| names.is_empty())
         };
-        let files = server.unread_files.iter().filter(|(name, _)| is_there(name));
+        let files = server.startup.unread_files.iter().filter(|(name, _)| is_there(name));
         let unread: Vec<&str> =
             unread.iter().copied().chain(files.map(|(_, what)| *what)).collect();
         let not_read = |what| unknown(format!("raftlog has not checked {what}"));
@@ -278,11 +280,14 @@ impl Start {
         Start {
             answer,
             starts,
-            values_proven: answer == Answer::Yes && server.has_checked_state && !lacks_checksums,
+            values_proven: answer == Answer::Yes
+                && server.files.has_checked_state
+                && !lacks_checksums,
             server: Some(server.name),
             evidence: evidence.or(Some("the commands in its log")),
             reason: found.or_else(|| worst.map(|doubt| doubt.reason.clone())),
-            not_checked: [&unread, entries.as_slice(), server.harmless, &NEVER_CHECKED].concat(),
+            not_checked: [&unread, entries.as_slice(), server.startup.harmless, &NEVER_CHECKED]
+                .concat(),
             directory: description.data_dir.clone().filter(is_below),
             caveat: match worst.map(|doubt| doubt.effect) {
                 Some(Effect::Limited) => "may refuse requests, or fail later",
@@ -347,11 +352,15 @@ fn is_empty(node: &NodeState) -> bool {
 
 /// The doubts that come from the disk and the date.
 fn on_machine(fs: &dyn Fs, server: Owner, node: &Recognised, now_unix_s: u64) -> Vec<Doubt> {
-    let free = fs.free_bytes(&node.store).ok().flatten().filter(|it| *it < server.needs_free_bytes);
+    let free = fs
+        .free_bytes(&node.store)
+        .ok()
+        .flatten()
+        .filter(|it| *it < server.startup.needs_free_bytes);
     let full = free.map(|free| {
         let text = format!(
             "make room on this disk for at least {} MiB",
-            server.needs_free_bytes.div_ceil(1 << 20)
+            server.startup.needs_free_bytes.div_ceil(1 << 20)
         );
         let remedy = Procedure::sentence("make-room", Loss::Nothing, &text).local().into();
         Doubt {
@@ -359,8 +368,12 @@ fn on_machine(fs: &dyn Fs, server: Owner, node: &Recognised, now_unix_s: u64) ->
             ..unknown(format!("the disk is full: {} KiB are free", free >> 10))
         }
     });
-    let end = server.valid_until.and_then(|until| until(fs, node)).filter(|end| *end < now_unix_s);
-    let expired = end.map(|_| unknown(server.when_expired.to_owned()));
+    let end = server
+        .startup
+        .valid_until
+        .and_then(|until| until(fs, node))
+        .filter(|end| *end < now_unix_s);
+    let expired = end.map(|_| unknown(server.startup.when_expired.to_owned()));
     full.into_iter().chain(expired).collect()
 }
 
@@ -402,7 +415,9 @@ fn doubt_of(
     match effect {
         // The leader sends what was cut off, and a state file has it.
         Effect::Torn if log.is_some_and(|log| log.is_only_voter() == Some(false)) => None,
-        Effect::Torn if server.state_file.is_some() && finding.code == Rule::OLDER_COMMIT => None,
+        Effect::Torn if server.files.state_file.is_some() && finding.code == Rule::OLDER_COMMIT => {
+            None
+        }
         Effect::Loses if doubt.advice.is_none() => {
             let alone = log.filter(|log| log.is_only_voter() == Some(true));
             Some(Doubt { advice: alone.map(|log| start_as_it_is(description, log)), ..doubt })
@@ -434,8 +449,8 @@ fn short_log(server: Owner, description: &Recognised, log: &Log) -> Option<Doubt
         // A log in this format is what follows its snapshot.
         None => has_voted && description.format != Format::EtcdWal,
     };
-    let is_alone = log.is_only_voter() != Some(false) && !server.has_regions;
-    (is_short && is_alone && server.state_file.is_none()).then(|| Doubt {
+    let is_alone = log.is_only_voter() != Some(false) && !server.members.has_regions;
+    (is_short && is_alone && server.files.state_file.is_none()).then(|| Doubt {
         effect: Effect::Torn,
         reason: "its log ends too early for a node that leads: it may be an older or emptied file"
             .to_owned(),

@@ -25,12 +25,12 @@ static SERVERS: LazyLock<[Server; Product::ALL.len()]> = LazyLock::new(|| {
         let facts = Owner::from(product);
         Server {
             name: if product == Product::Raftlog { "raftlog" } else { facts.name },
-            stores: facts.stores,
-            otherwise: facts.otherwise,
-            both: facts.both,
-            peers: facts.peers,
-            refuses: facts.refuses,
-            lock_wait_s: facts.lock_wait_s,
+            stores: facts.log.stores,
+            otherwise: facts.log.why_not_other_formats,
+            both: facts.log.with_two_logs,
+            peers: facts.files.peers,
+            refuses: facts.entries.refuses,
+            lock_wait_s: facts.log.lock_wait_s,
             source: facts.source,
         }
     })
@@ -77,7 +77,7 @@ impl Product {
     }
 
     pub fn snapshot_command(self) -> Option<&'static str> {
-        Owner::from(self).snapshot_command
+        Owner::from(self).operation.snapshot_command
     }
 
     pub fn reads_times(self, form: TimeForm) -> Option<bool> {

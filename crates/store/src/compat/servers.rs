@@ -325,7 +325,10 @@ struct View(Product);
 impl Owner {
     /// A node of which only the server is known.
     fn somewhere(self) -> Recognised {
-        Recognised::of(Path::new(""), self.stores.first().map_or(Format::FastLog, |it| it.format))
+        Recognised::of(
+            Path::new(""),
+            self.log.stores.first().map_or(Format::FastLog, |it| it.format),
+        )
     }
 
     fn instead(self, description: &Recognised, need: Need<'_>, general: Remedy) -> Remedy {
@@ -361,7 +364,7 @@ impl Server for View {
     }
 
     fn request_field(&self) -> Option<&'static [u8]> {
-        Owner::from(self.0).request_field
+        Owner::from(self.0).entries.request_field
     }
 
     fn wrote_state(&self, state: &LogState) -> bool {
@@ -373,7 +376,7 @@ impl Server for View {
     }
 
     fn state_database(&self) -> Option<&'static str> {
-        Owner::from(self.0).state_database
+        Owner::from(self.0).files.state_database
     }
 
     fn check_also_covers(&self, format: Format, store: &Path, path: &Path) -> bool {
@@ -381,19 +384,19 @@ impl Server for View {
     }
 
     fn raft_state(&self) -> &'static [&'static str] {
-        Owner::from(self.0).raft_state
+        Owner::from(self.0).files.raft_state
     }
 
     fn task_folders(&self) -> &'static [&'static str] {
-        Owner::from(self.0).task_folders
+        Owner::from(self.0).files.task_folders
     }
 
     fn needs_uuid(&self) -> bool {
-        Owner::from(self.0).id_file.is_some_and(|file| file.needs_uuid)
+        Owner::from(self.0).members.id_file.is_some_and(|file| file.needs_uuid)
     }
 
     fn start_faults(&self, fs: &dyn Fs, description: &Description) -> Vec<Fault> {
-        let (node, checks) = (description.into(), Owner::from(self.0).checks.iter());
+        let (node, checks) = (description.into(), Owner::from(self.0).files.checks.iter());
         checks.filter_map(|check| check(fs, &node, None)).map(|it| Fault::from(&it)).collect()
     }
 
@@ -401,11 +404,11 @@ impl Server for View {
         let server = Owner::from(self.0);
         let (node, finding) = (server.somewhere(), symptom.finding());
         let effect = server.effect(&node, symptom.case(&finding));
-        (effect != Effect::Unknown || server.unread.is_empty()).then_some(effect)
+        (effect != Effect::Unknown || server.startup.unread.is_empty()).then_some(effect)
     }
 
     fn may_be_only_voter(&self) -> bool {
-        !Owner::from(self.0).has_regions
+        !Owner::from(self.0).members.has_regions
     }
 
     fn remedy_alone(&self, symptom: Symptom<'_>) -> Option<Remedy> {
@@ -417,11 +420,11 @@ impl Server for View {
     }
 
     fn unread(&self) -> &'static [&'static str] {
-        Owner::from(self.0).unread
+        Owner::from(self.0).startup.unread
     }
 
     fn unread_files(&self) -> &'static [(&'static str, &'static str)] {
-        Owner::from(self.0).unread_files
+        Owner::from(self.0).startup.unread_files
     }
 
     fn id_ending(&self, store: &Path) -> Option<String> {
@@ -429,7 +432,7 @@ impl Server for View {
     }
 
     fn harmless(&self) -> &'static [&'static str] {
-        Owner::from(self.0).harmless
+        Owner::from(self.0).startup.harmless
     }
 
     fn id_file(&self, store: &Path) -> Option<PathBuf> {
@@ -437,11 +440,11 @@ impl Server for View {
     }
 
     fn id_source(&self) -> &'static str {
-        Owner::from(self.0).id_source
+        Owner::from(self.0).members.id_source
     }
 
     fn encrypts_entries(&self) -> bool {
-        Owner::from(self.0).encrypts_entries
+        Owner::from(self.0).entries.encrypts_entries
     }
 
     fn unprovable(&self, fault: &Fault) -> Option<&'static str> {
@@ -487,15 +490,15 @@ impl Server for View {
     }
 
     fn writes_own_first_entry(&self) -> bool {
-        Owner::from(self.0).writes_own_first_entry
+        Owner::from(self.0).members.writes_own_first_entry
     }
 
     fn has_current_state(&self) -> bool {
-        Owner::from(self.0).state_file.is_some()
+        Owner::from(self.0).files.state_file.is_some()
     }
 
     fn reserved_bytes(&self) -> u64 {
-        Owner::from(self.0).reserved_bytes
+        Owner::from(self.0).log.reserved_bytes
     }
 
     fn snapshot_dir(&self, fs: &dyn Fs, store: &Path) -> Option<PathBuf> {
@@ -523,11 +526,15 @@ impl Server for View {
     }
 
     fn after_start(&self) -> Option<&'static str> {
-        Owner::from(self.0).after_start
+        Owner::from(self.0).operation.after_start
     }
 
     fn own_recovery(&self) -> Option<&'static str> {
-        if let Recovers::OwnWay(way) = Owner::from(self.0).recovers { Some(way) } else { None }
+        if let Recovers::OwnWay(way) = Owner::from(self.0).operation.recovers {
+            Some(way)
+        } else {
+            None
+        }
     }
 
     fn missing_log(&self, log: &Path) -> Option<(Fault, Remedy)> {
@@ -542,7 +549,7 @@ impl Server for View {
     fn rejoin(&self, rejoin: Rejoin) -> Remedy {
         let server = Owner::from(self.0);
         let finding = Finding::note(Rule::DAMAGE, "");
-        let is_kept = rejoin.is_only_voter == Some(true) && !server.has_regions;
+        let is_kept = rejoin.is_only_voter == Some(true) && !server.members.has_regions;
         let general = Remedy::Rejoin(rejoin);
         let own =
             server.instead(&server.somewhere(), Need::NewLog(Case::new(&finding)), general.clone());
@@ -555,19 +562,21 @@ impl Server for View {
 
     fn recovery(&self) -> Option<Recovery> {
         let server = Owner::from(self.0);
-        (server.recovers == Recovers::BySteps).then(|| match (server.peers, self.0) {
-            (Some(_), _) => Recovery::PeersFile,
-            (None, Product::Etcd) => Recovery::ForceNewCluster,
-            (None, _) => Recovery::Reconfigure,
+        (server.operation.recovers == Recovers::BySteps).then(|| {
+            match (server.files.peers, self.0) {
+                (Some(_), _) => Recovery::PeersFile,
+                (None, Product::Etcd) => Recovery::ForceNewCluster,
+                (None, _) => Recovery::Reconfigure,
+            }
         })
     }
 
     fn snapshot_command(&self) -> Option<&'static str> {
-        Owner::from(self.0).snapshot_command
+        Owner::from(self.0).operation.snapshot_command
     }
 
     fn request_types(&self) -> &'static [RequestTypes] {
-        Owner::from(self.0).request_types
+        Owner::from(self.0).entries.request_types
     }
 }
 

@@ -237,8 +237,9 @@ impl Opener<'_> {
         let salvage =
             self.drive(&mut description, watch, |opening| driver_of(format).salvage(opening))?;
         // What the log says about its server can be known only if the log opens.
-        let has_state =
-            description.server().is_some_and(|it| it == UNKNOWN_PROGRAM || it.state_file.is_some());
+        let has_state = description
+            .server()
+            .is_some_and(|it| it == UNKNOWN_PROGRAM || it.files.state_file.is_some());
         let alone = OpenOptions { alone: true, ..options.clone() };
         let opened = (has_state || description.server_place.is_some())
             .then(|| OpenStore::open(fs, clock, &description.store, &alone, &mut unwatched).ok());
@@ -272,7 +273,7 @@ impl Opener<'_> {
             Some(_) | None => Ok(None),
         };
         let database =
-            found.ownership.as_ref().and_then(|ownership| ownership.server.state_database);
+            found.ownership.as_ref().and_then(|ownership| ownership.server.files.state_database);
         let database = found.data_dir.as_ref().zip(database).filter(|_| !options.alone);
         let stable_file = servers::all().find_map(|it| it.stable_file(found.format, &found.store));
         let mut opening = Opening {
@@ -303,7 +304,8 @@ impl Opener<'_> {
 /// Adds what the opened log says about its server, and what keeps that server from starting.
 fn add_server(fs: &dyn Fs, store: &dyn Store, description: &mut Recognised) {
     let (path, format, log) = (&description.store, description.format, Commands::of(store));
-    let is_named_in_log = servers::all().any(|it| it.is_named_in_log && it.store(format).is_some());
+    let is_named_in_log =
+        servers::all().any(|it| it.log.is_named_in_log && it.store(format).is_some());
     if description.ownership.is_none() && is_named_in_log {
         description.ownership = Site { fs, root: path, store: path, format }.ownership();
     }

@@ -34,7 +34,8 @@ pub(crate) fn report_newer_logs(
     // Only hashicorp/raft logs are compared. Other servers may begin a new history in the same
     // directory, as etcd does after a restore. A server counts as using hashicorp/raft if it looks
     // for a `peers.json`.
-    let uses_hashicorp_raft = opened.description.server().is_some_and(|it| it.peers.is_some());
+    let uses_hashicorp_raft =
+        opened.description.server().is_some_and(|it| it.files.peers.is_some());
     let own = log_end(opened.store.as_ref()).filter(|_| uses_hashicorp_raft);
     let Some(mut own) = own else { return Ok(()) };
     let newest = opened.snapshots.as_ref().and_then(|snapshots| snapshots.list().first());

@@ -90,7 +90,8 @@ impl<'a> Advisor<'a> {
         let description = self.description;
         if let Remedy::Rejoin(rejoin) = &mut general {
             rejoin.is_only_voter = rejoin.is_only_voter.or(log.and_then(Log::is_only_voter));
-            rejoin.afterwards = description.server().and_then(|server| server.after_start);
+            rejoin.afterwards =
+                description.server().and_then(|server| server.operation.after_start);
         }
         let server = match need {
             // A repair sees only the log.
@@ -191,7 +192,7 @@ impl<'a> Advisor<'a> {
     /// write from before the copy, and needs no log.
     fn on_state_file(&self, finding: &Finding, log: &Log) -> Option<Remedy> {
         let Recognised { store, other_logs, .. } = self.description;
-        let state = self.description.server()?.state_file.and(log.state.snapshot_id())?;
+        let state = self.description.server()?.files.state_file.and(log.state.snapshot_id())?;
         let is_gap = matches!(finding.code, Rule::HOLE | Rule::GAP_AFTER_SNAPSHOT);
         (is_gap && other_logs.is_empty()).then(|| without_log(store, state.index))
     }
@@ -202,7 +203,8 @@ impl<'a> Advisor<'a> {
         let log =
             self.log_of(finding).filter(|_| *format == Format::RaftWal && finding.is_error())?;
         let (case, snapshot) = (Case::in_log(finding, log), log.state.snapshot_id()?.index);
-        let has_state_file = self.description.server().is_some_and(|it| it.state_file.is_some());
+        let has_state_file =
+            self.description.server().is_some_and(|it| it.files.state_file.is_some());
         if has_state_file && case.is_only_voter && case.lost_tail() == Some(LostTail::Gone) {
             return Some(Remedy::Start(snapshot));
         }

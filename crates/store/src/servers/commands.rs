@@ -31,7 +31,7 @@ pub fn owner_of_requests(source: &dyn LogSource, group: &GroupId) -> Option<Owne
     all().find(has_own_field).or_else(|| {
         let commands = Commands { source, group };
         let (server, claim) = Owner::of(Observation::Commands(commands))?;
-        let proof = server.decoder.and_then(|decoder| decoder.is_unmistakable);
+        let proof = server.entries.decoder.and_then(|decoder| decoder.is_unmistakable);
         (!claim.is_weak || proof.is_some_and(|proof| commands.any(proof))).then_some(server)
     })
 }
@@ -62,7 +62,7 @@ impl<'s> Commands<'s> {
 
     /// Whether one of them has the field that only the requests of `server` have.
     pub(super) fn has_request_of(self, server: &Facts) -> bool {
-        let field = server.request_field;
+        let field = server.entries.request_field;
         field.is_some_and(|field| self.any(|payload| is_request_with(payload, field)))
     }
 

@@ -6,7 +6,9 @@ mod undo;
 use std::ops::RangeInclusive;
 
 use crate::api::Format;
-use crate::servers::facts::Expected;
+use crate::servers::facts::{
+    EntryFacts, Expected, FileFacts, LogFacts, MemberFacts, OperationFacts, StartupFacts,
+};
 use crate::servers::families::{by_commands, is_unclaimed, on_serf, raft_dir};
 use crate::servers::gossip::refused_keyring;
 use crate::servers::node_id::{node_id, refused_id};
@@ -21,68 +23,86 @@ use raftlog_model::TimeForm;
 static FACTS: Facts = Facts {
     id: "consul",
     name: "Consul",
-    stores: &[
-        LogStore {
-            format: Format::BoltDb,
-            releases: Releases::All,
-            opened: "by Consul, whatever raft_logstore says",
-            configure: "no change: `raft.db` overrides any `raft_logstore`",
-        },
-        LogStore {
-            format: Format::RaftWal,
-            releases: Releases::From(Release(1, 15, 0)),
-            opened: "by Consul with raft_logstore wal (the default from 1.20 on)",
-            configure: "`raft_logstore` with backend `wal`, which is the default from 1.20 on if \
-                        there is no `raft.db`",
-        },
-    ],
-    otherwise: "by nobody: Consul has no backend for this format",
-    both: "Consul opens raft.db, whatever raft_logstore says",
-    peers: Some(PeersFile {
-        needs_info: true,
-        refuses_addresses: Some("they are accepted only with raft_protocol 2"),
-        refuses_nonvoters: None,
-    }),
-    refuses: &[
-        refuses_times(TimeForm::New, Releases::Through(Release(1, 22, EVERY_PATCH))),
-        Refusal {
-            trouble: Trouble::TruncatedWal,
-            releases: Releases::Between(Release(1, 15, 0), Release(1, 16, EVERY_PATCH)),
-            effect: "exits with \"sealed segment has no index block\"",
-        },
-    ],
     source: "agent/consul/server.go; go.mod (Consul through 1.22 uses go-msgpack 0.5.5; Consul \
              1.15 and 1.16 use raft-wal 0.4.0); Consul's change log",
     position_in_lists: Some(2),
     process: Some("consul"),
-    // A client has no `raft` directory.
-    expects: &[Expected { dir: None, has: &[&["node-id"], &["raft"]], log: "raft/raft.db" }],
-    raft_state: &["raft/raft.db", "node-id"],
-    checks: &[refused_id, refused_keyring, metadata::refused_file],
-    valid_until: Some(metadata::valid_until),
-    when_expired: metadata::WHEN_EXPIRED,
-    unread: &[],
-    has_checked_state: true,
-    harmless: &["serf's lists of members", "whether its keys and tokens are the cluster's"],
-    id_file: Some(IdFile { needs_uuid: true, can_be_configured: true }),
-    decoder: Some(&decoders::CONSUL),
-    request_field: Some(b"\xaaDatacenter"),
-    request_types: REQUESTS,
-    written_at_start: &[
-        "serf/local.snapshot",
-        "serf/remote.snapshot",
-        "serf/local.keyring",
-        "serf/remote.keyring",
-        metadata::FILE,
-    ],
-    recovers: Recovers::BySteps,
-    undo: Some(&undo::UNDO),
-    state_viewer: Some("consul snapshot inspect -kvdetails state.bin"),
-    saved: Some(Saved {
-        form: SavedForm::Plain,
-        restore: |file, _| format!("consul snapshot restore {file}"),
-    }),
-    snapshot_command: Some("consul snapshot save backup.snap"),
+    log: LogFacts {
+        stores: &[
+            LogStore {
+                format: Format::BoltDb,
+                releases: Releases::All,
+                opened: "by Consul, whatever raft_logstore says",
+                configure: "no change: `raft.db` overrides any `raft_logstore`",
+            },
+            LogStore {
+                format: Format::RaftWal,
+                releases: Releases::From(Release(1, 15, 0)),
+                opened: "by Consul with raft_logstore wal (the default from 1.20 on)",
+                configure: "`raft_logstore` with backend `wal`, which is the default from 1.20 on if \
+                            there is no `raft.db`",
+            },
+        ],
+        why_not_other_formats: "by nobody: Consul has no backend for this format",
+        with_two_logs: "Consul opens raft.db, whatever raft_logstore says",
+        // A client has no `raft` directory.
+        expects: &[Expected { dir: None, has: &[&["node-id"], &["raft"]], log: "raft/raft.db" }],
+        ..Facts::NONE.log
+    },
+    files: FileFacts {
+        peers: Some(PeersFile {
+            needs_info: true,
+            refuses_addresses: Some("they are accepted only with raft_protocol 2"),
+            refuses_nonvoters: None,
+        }),
+        raft_state: &["raft/raft.db", "node-id"],
+        checks: &[refused_id, refused_keyring, metadata::refused_file],
+        has_checked_state: true,
+        written_at_start: &[
+            "serf/local.snapshot",
+            "serf/remote.snapshot",
+            "serf/local.keyring",
+            "serf/remote.keyring",
+            metadata::FILE,
+        ],
+        ..Facts::NONE.files
+    },
+    startup: StartupFacts {
+        valid_until: Some(metadata::valid_until),
+        when_expired: metadata::WHEN_EXPIRED,
+        unread: &[],
+        harmless: &["serf's lists of members", "whether its keys and tokens are the cluster's"],
+        ..Facts::NONE.startup
+    },
+    members: MemberFacts {
+        id_file: Some(IdFile { needs_uuid: true, can_be_configured: true }),
+        ..Facts::NONE.members
+    },
+    entries: EntryFacts {
+        refuses: &[
+            refuses_times(TimeForm::New, Releases::Through(Release(1, 22, EVERY_PATCH))),
+            Refusal {
+                trouble: Trouble::TruncatedWal,
+                releases: Releases::Between(Release(1, 15, 0), Release(1, 16, EVERY_PATCH)),
+                effect: "exits with \"sealed segment has no index block\"",
+            },
+        ],
+        decoder: Some(&decoders::CONSUL),
+        request_field: Some(b"\xaaDatacenter"),
+        request_types: REQUESTS,
+        ..Facts::NONE.entries
+    },
+    operation: OperationFacts {
+        recovers: Recovers::BySteps,
+        undo: Some(&undo::UNDO),
+        state_viewer: Some("consul snapshot inspect -kvdetails state.bin"),
+        saved: Some(Saved {
+            form: SavedForm::Plain,
+            restore: |file, _| format!("consul snapshot restore {file}"),
+        }),
+        snapshot_command: Some("consul snapshot save backup.snap"),
+        ..Facts::NONE.operation
+    },
     ..Facts::NONE
 };
 

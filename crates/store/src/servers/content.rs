@@ -49,7 +49,7 @@ fn without_format(start: &FileStart<'_>) -> Result<Content, StoreError> {
     let is_export = |(keys, _): &(&[&str], _)| {
         is_text(head) && head.starts_with(b"[") && keys.iter().all(has_key)
     };
-    let export = all().filter_map(|server| server.export).find(is_export);
+    let export = all().filter_map(|server| server.files.export).find(is_export);
     Ok(export.map_or(plain, |(_, words)| Content::Other(words.to_owned())))
 }
 
@@ -59,7 +59,7 @@ fn state_file(file: &FileStart<'_>, found: &Content) -> Result<Option<Content>, 
     if !is_like_log && !matches!(found, Content::Other(_)) {
         return Ok(None);
     }
-    let mut states: Vec<_> = all().filter_map(|server| server.state_file).collect();
+    let mut states: Vec<_> = all().filter_map(|server| server.files.state_file).collect();
     states.dedup_by_key(|state| state.name);
     for state in states {
         let log = parent_of(file.path).join(state.log);
@@ -90,7 +90,7 @@ pub(crate) fn is_leftover(path: &Path) -> bool {
 /// What this is, if by its name it is the log that a server has replaced by one in another format.
 pub(crate) fn replaced_log(path: &Path) -> Option<&'static str> {
     let name = path.file_name()?.to_string_lossy();
-    let mut known = super::all().filter_map(|server| server.replaced_log);
+    let mut known = super::all().filter_map(|server| server.files.replaced_log);
     known.find(|(part, _)| name.contains(part)).map(|(_, words)| words)
 }
 
@@ -99,7 +99,8 @@ fn snapshot_state(fs: &dyn Fs, path: &Path) -> String {
     let log = path.ancestors().nth(3).map(|raft| Recognised::around(fs, &raft.join("raft.db")));
     let owner = log.and_then(|log| log.server()).filter(|server| server.is_known);
     let viewers = all().filter(|server| owner.is_none_or(|owner| owner == *server));
-    let viewers = viewers.filter_map(|it| Some(format!("`{}` for {}", it.state_viewer?, it.name)));
+    let viewers =
+        viewers.filter_map(|it| Some(format!("`{}` for {}", it.operation.state_viewer?, it.name)));
     match viewers.collect::<Vec<_>>().join(" or ") {
         viewers if viewers.is_empty() => "the data of a snapshot, not a log".to_owned(),
         viewers => format!("the data of a snapshot, not a log; {viewers} shows what fills it"),

@@ -3,7 +3,7 @@
 use crate::api::{Format, place_of};
 use crate::formats::dgraph::procedures::rebuild_replica;
 use crate::formats::dgraph::{GROUP_ID_KEY, LOG_OF_ALPHA, node};
-use crate::servers::facts::Spot;
+use crate::servers::facts::{EntryFacts, FileFacts, LogFacts, Spot, StartupFacts};
 use crate::servers::questions::{Claim, Observation};
 use crate::servers::releases::{LogStore, Release, Releases};
 use crate::servers::{Commands, Facts, Owner, Questions, Recognised, decoders};
@@ -13,40 +13,52 @@ use raftlog_vfs::Fs;
 
 const BOTH: Facts = Facts {
     source: "raftwal of Dgraph 20.11 to 25.4; Dgraph 25.3.8 was run",
-    is_named_in_log: true,
-    unread: &["its Badger database", "the contents of its entries, which have no checksums"],
+    log: LogFacts { is_named_in_log: true, ..Facts::NONE.log },
+    startup: StartupFacts {
+        unread: &["its Badger database", "the contents of its entries, which have no checksums"],
+        ..Facts::NONE.startup
+    },
     ..Facts::NONE
 };
 
 static ALPHA: Facts = Facts {
     id: "dgraph-alpha",
     name: "Dgraph Alpha",
-    stores: &[LogStore {
-        format: Format::Dgraph,
-        releases: Releases::From(Release(20, 11, 0)),
-        opened: "by a Dgraph Alpha; its data is in p, and the log alone restores nothing",
-        configure: "",
-    }],
-    opens: &[Spot::of(Format::Dgraph, LOG_OF_ALPHA)],
-    homes: &[Spot::of(Format::Dgraph, LOG_OF_ALPHA)],
-    data_beside_log: Some((Format::Badger, DATA, LOG_OF_ALPHA)),
-    checks: &[new_log_beside_data],
-    decoder: Some(&decoders::DGRAPH_ALPHA),
+    log: LogFacts {
+        stores: &[LogStore {
+            format: Format::Dgraph,
+            releases: Releases::From(Release(20, 11, 0)),
+            opened: "by a Dgraph Alpha; its data is in p, and the log alone restores nothing",
+            configure: "",
+        }],
+        opens: &[Spot::of(Format::Dgraph, LOG_OF_ALPHA)],
+        homes: &[Spot::of(Format::Dgraph, LOG_OF_ALPHA)],
+        ..BOTH.log
+    },
+    files: FileFacts {
+        data_beside_log: Some((Format::Badger, DATA, LOG_OF_ALPHA)),
+        checks: &[new_log_beside_data],
+        ..BOTH.files
+    },
+    entries: EntryFacts { decoder: Some(&decoders::DGRAPH_ALPHA), ..BOTH.entries },
     ..BOTH
 };
 
 static ZERO: Facts = Facts {
     id: "dgraph-zero",
     name: "Dgraph Zero",
-    stores: &[LogStore {
-        format: Format::Dgraph,
-        releases: Releases::From(Release(20, 11, 0)),
-        opened: "by a Dgraph Zero",
-        configure: "",
-    }],
-    opens: &[Spot::of(Format::Dgraph, "zw")],
-    homes: &[Spot::of(Format::Dgraph, "zw")],
-    decoder: Some(&decoders::DGRAPH_ZERO),
+    log: LogFacts {
+        stores: &[LogStore {
+            format: Format::Dgraph,
+            releases: Releases::From(Release(20, 11, 0)),
+            opened: "by a Dgraph Zero",
+            configure: "",
+        }],
+        opens: &[Spot::of(Format::Dgraph, "zw")],
+        homes: &[Spot::of(Format::Dgraph, "zw")],
+        ..BOTH.log
+    },
+    entries: EntryFacts { decoder: Some(&decoders::DGRAPH_ZERO), ..BOTH.entries },
     ..BOTH
 };
 

@@ -15,7 +15,6 @@ use raftlog_vfs::Fs;
 /// The facts of a server. [`Facts::NONE`] claims nothing, so a server names only what was checked
 /// against the real one.
 pub struct Facts {
-    // What it is called.
     /// Its name in JSON and in flags.
     pub id: &'static str,
     /// The name that the server uses for itself.
@@ -30,20 +29,34 @@ pub struct Facts {
     pub process: Option<&'static str>,
     /// The server from which it was forked, and whose directories look the same.
     pub fork_of: Option<Owner>,
+    /// Where and how it keeps its log.
+    pub log: LogFacts,
+    /// Its other files.
+    pub files: FileFacts,
+    /// What decides its start besides the log.
+    pub startup: StartupFacts,
+    /// How it names its members.
+    pub members: MemberFacts,
+    /// Its entries, and which releases understand them.
+    pub entries: EntryFacts,
+    /// How operators save and recover it.
+    pub operation: OperationFacts,
+}
 
-    // Its log.
+/// Where and how a server keeps its log.
+pub struct LogFacts {
     /// The log stores that it opens, the usual one first.
     pub stores: &'static [LogStore],
     /// The counterpart of [`LogStore::opened`] for all other formats: why they are not opened. The
     /// text begins with "by nobody". Empty if that is not known.
-    pub otherwise: &'static str,
+    pub why_not_other_formats: &'static str,
     /// Whether people change it so that it opens other formats.
     pub may_be_changed: bool,
     /// What operators should know who take FastLog for a format of this server.
     pub not_fastlog: Option<&'static str>,
     /// What it does if there are two logs in different formats. Empty if that is not known.
-    pub both: &'static str,
-    /// The same for a log of one format, where `both` does not fit.
+    pub with_two_logs: &'static str,
+    /// The same for a log of one format, where `with_two_logs` does not fit.
     pub beside_other: &'static [(Format, &'static str)],
     /// The paths at which it opens a log. The formats must be given.
     pub opens: &'static [Spot],
@@ -65,8 +78,10 @@ pub struct Facts {
     pub reserved_bytes: u64,
     /// How many seconds it waits for its file lock before giving up; `None` if it waits indefinitely.
     pub lock_wait_s: Option<u32>,
+}
 
-    // Its other files.
+/// A server's other files.
+pub struct FileFacts {
     /// Its log and the other names in its data directory that hold Raft state. Empty if any file may.
     pub raft_state: &'static [&'static str],
     /// The folders in its data directory in which other programs run.
@@ -110,6 +125,10 @@ pub struct Facts {
     pub state_elsewhere: Option<&'static str>,
     /// A file beside its log with a copy of its state that it never reads, and what that file is.
     pub state_copy: Option<(&'static str, &'static str)>,
+}
+
+/// What decides a server's start besides the log.
+pub struct StartupFacts {
     /// With less free space on its disk, it may not start.
     pub needs_free_bytes: u64,
     /// Until when its files let it start, in seconds since 1970.
@@ -126,8 +145,10 @@ pub struct Facts {
     pub unread_files: &'static [(&'static str, &'static str)],
     /// What raftlog does not read, and what drills show not to matter.
     pub harmless: &'static [&'static str],
+}
 
-    // Its members.
+/// How a server names its members.
+pub struct MemberFacts {
     /// The file `node-id`, if that gives it its id.
     pub id_file: Option<IdFile>,
     /// Where the id in a [`Claim`](super::questions::Claim) comes from.
@@ -143,8 +164,10 @@ pub struct Facts {
     pub has_regions: bool,
     /// Whether each node that joins writes its own entry 1, which is never replicated.
     pub writes_own_first_entry: bool,
+}
 
-    // Its entries and releases.
+/// A server's entries, and which releases understand them.
+pub struct EntryFacts {
     /// Reads its commands.
     pub decoder: Option<&'static Decoder>,
     /// A field that only its requests have, as msgpack encodes the name.
@@ -155,8 +178,10 @@ pub struct Facts {
     pub request_types: &'static [(RangeInclusive<u64>, Release)],
     /// The states of a data directory that keep some releases from starting.
     pub refuses: &'static [Refusal],
+}
 
-    // Its operation.
+/// How operators save and recover a server.
+pub struct OperationFacts {
     /// How its cluster gets a lost quorum back.
     pub recovers: Recovers,
     /// If only a voter can be the node to keep: why, and what to do without one.
@@ -203,7 +228,7 @@ pub enum SavedForm {
 impl SavedForm {
     /// The servers that write it.
     pub fn servers(self) -> Vec<Owner> {
-        super::listed(|facts| facts.saved.is_some_and(|saved| saved.form == self))
+        super::listed(|facts| facts.operation.saved.is_some_and(|saved| saved.form == self))
     }
 }
 
@@ -281,92 +306,104 @@ impl Facts {
         position_in_lists: None,
         process: None,
         fork_of: None,
-        stores: &[],
-        otherwise: "",
-        may_be_changed: false,
-        not_fastlog: None,
-        both: "",
-        beside_other: &[],
-        opens: &[],
-        kept_copies: &[],
-        homes: &[],
-        expects: &[],
-        needs_id_as_proof: false,
-        sole_format: None,
-        usual_format: None,
-        is_named_in_log: false,
-        reserved_bytes: 0,
-        lock_wait_s: None,
-        raft_state: &[],
-        task_folders: &[],
-        state_database: None,
-        state_file: None,
-        data_beside_log: None,
-        two_files: None,
-        is_alone: None,
-        written_at_start: &[],
-        checked_with_log: &[],
-        snapshot_folders: &[],
-        peers: None,
-        peers_folder: None,
-        replaced_log: None,
-        export: None,
-        checks: &[],
-        removal: None,
-        changed_values: None,
-        has_checked_state: false,
-        always_needed: &[],
-        state_elsewhere: None,
-        state_copy: None,
-        needs_free_bytes: 1 << 20,
-        valid_until: None,
-        when_expired: "",
-        when_empty: "it founds a new cluster, or waits for a leader",
-        unread: &["the start itself: it was never tried on the real server"],
-        unread_files: &[],
-        harmless: &[],
-        id_file: None,
-        id_source: "the node-id file",
-        port_folder: None,
-        has_decimal_ids: false,
-        has_hex_votes: false,
-        has_regions: false,
-        writes_own_first_entry: false,
-        decoder: None,
-        request_field: None,
-        encrypts_entries: false,
-        request_types: &[],
-        refuses: &[],
-        recovers: Recovers::Unknown,
-        without_voter: None,
-        compared_state: None,
-        undo: None,
-        state_machine: None,
-        new_address: None,
-        state_viewer: None,
-        after_start: None,
-        snapshot_command: None,
-        saved: None,
-        shrink: None,
+        log: LogFacts {
+            stores: &[],
+            why_not_other_formats: "",
+            may_be_changed: false,
+            not_fastlog: None,
+            with_two_logs: "",
+            beside_other: &[],
+            opens: &[],
+            kept_copies: &[],
+            homes: &[],
+            expects: &[],
+            needs_id_as_proof: false,
+            sole_format: None,
+            usual_format: None,
+            is_named_in_log: false,
+            reserved_bytes: 0,
+            lock_wait_s: None,
+        },
+        files: FileFacts {
+            raft_state: &[],
+            task_folders: &[],
+            state_database: None,
+            state_file: None,
+            data_beside_log: None,
+            two_files: None,
+            is_alone: None,
+            written_at_start: &[],
+            checked_with_log: &[],
+            snapshot_folders: &[],
+            peers: None,
+            peers_folder: None,
+            replaced_log: None,
+            export: None,
+            checks: &[],
+            removal: None,
+            changed_values: None,
+            has_checked_state: false,
+            always_needed: &[],
+            state_elsewhere: None,
+            state_copy: None,
+        },
+        startup: StartupFacts {
+            needs_free_bytes: 1 << 20,
+            valid_until: None,
+            when_expired: "",
+            when_empty: "it founds a new cluster, or waits for a leader",
+            unread: &["the start itself: it was never tried on the real server"],
+            unread_files: &[],
+            harmless: &[],
+        },
+        members: MemberFacts {
+            id_file: None,
+            id_source: "the node-id file",
+            port_folder: None,
+            has_decimal_ids: false,
+            has_hex_votes: false,
+            has_regions: false,
+            writes_own_first_entry: false,
+        },
+        entries: EntryFacts {
+            decoder: None,
+            request_field: None,
+            encrypts_entries: false,
+            request_types: &[],
+            refuses: &[],
+        },
+        operation: OperationFacts {
+            recovers: Recovers::Unknown,
+            without_voter: None,
+            compared_state: None,
+            undo: None,
+            state_machine: None,
+            new_address: None,
+            state_viewer: None,
+            after_start: None,
+            snapshot_command: None,
+            saved: None,
+            shrink: None,
+        },
     };
 
     /// How it opens a log of `format`; `None` if no release does.
     pub fn store(&self, format: Format) -> Option<&'static LogStore> {
-        self.stores.iter().find(|store| store.format == format)
+        self.log.stores.iter().find(|store| store.format == format)
     }
 
     /// Whether it opens a log of this format under the name that `store` has.
     pub fn opens(&self, format: Format, store: &Path) -> bool {
-        Spot::any_is(self.opens, format, store) && !self.keeps_copy(format, store)
+        Spot::any_is(self.log.opens, format, store) && !self.keeps_copy(format, store)
     }
 
     pub fn keeps_copy(&self, format: Format, copy: &Path) -> bool {
-        Spot::any_is(self.kept_copies, format, copy)
+        Spot::any_is(self.log.kept_copies, format, copy)
     }
 
     /// The data directory that the path of a store implies.
     pub fn data_dir(&self, format: Format, store: &Path) -> Option<PathBuf> {
-        self.homes.iter().find_map(|home| home.above(format, store)).map(Path::to_owned)
+        self.log.homes.iter().find_map(|home| home.above(format, store)).map(Path::to_owned)
     }
 
     /// Where it expects its log below a directory that is called `name`, and that `has` some names.
@@ -375,12 +412,12 @@ impl Facts {
             expected.dir.is_none_or(|dir| dir == name)
                 && expected.has.iter().all(|names| names.iter().any(|name| has(name)))
         };
-        self.expects.iter().find(fits).map(|expected| expected.log)
+        self.log.expects.iter().find(fits).map(|expected| expected.log)
     }
 
     /// Whether a check of `store` also covers `path`, a file outside the store.
     pub fn check_also_covers(&self, format: Format, store: &Path, path: &Path) -> bool {
-        let is_usual = self.stores.first().is_some_and(|usual| usual.format == format);
+        let is_usual = self.log.stores.first().is_some_and(|usual| usual.format == format);
         let is_beside = |pattern: &&str| match pattern.split_once("/*.") {
             Some((dir, end)) => {
                 path.parent() == Some(&store.with_file_name(dir))
@@ -388,31 +425,31 @@ impl Facts {
             }
             None => path == store.with_file_name(pattern),
         };
-        is_usual && self.opens(format, store) && self.checked_with_log.iter().any(is_beside)
+        is_usual && self.opens(format, store) && self.files.checked_with_log.iter().any(is_beside)
             || self.stable_file(format, store).is_some_and(|stable| stable == path)
     }
 
     /// The file with its term and vote, if that is not the log.
     pub fn stable_file(&self, format: Format, store: &Path) -> Option<PathBuf> {
-        let [entries, stable] = self.two_files?;
+        let [entries, stable] = self.files.two_files?;
         (format == Format::BoltDb && store.ends_with(entries)).then(|| store.with_file_name(stable))
     }
 
     /// The file that gives it its id, if it has one.
     pub fn id_path(&self, store: &Path) -> Option<PathBuf> {
-        self.id_file.and(Some(store.parent()?.with_file_name("node-id")))
+        self.members.id_file.and(Some(store.parent()?.with_file_name("node-id")))
     }
 
     /// The port in the name of the folder of `file`. See [`Facts::port_folder`].
     pub fn port_of(&self, file: &Path) -> Option<u16> {
         let folder = std::path::absolute(raftlog_vfs::parent_of(file)).ok()?;
-        let port = folder.file_name()?.to_str()?.strip_prefix(self.port_folder?)?;
+        let port = folder.file_name()?.to_str()?.strip_prefix(self.members.port_folder?)?;
         port.parse().ok().filter(|port| *port >= 1024)
     }
 
     /// The folder with its snapshots, if that is not `snapshots` beside the log.
     pub fn snapshot_dir(&self, fs: &dyn Fs, store: &Path) -> Option<PathBuf> {
-        let mut folders = self.snapshot_folders.iter().map(|name| store.with_file_name(name));
+        let mut folders = self.files.snapshot_folders.iter().map(|name| store.with_file_name(name));
         let used = folders.clone().find(|dir| fs.list(dir).is_ok_and(|names| !names.is_empty()));
         used.or_else(|| folders.find(|dir| fs.metadata(dir).is_ok()))
     }
@@ -420,15 +457,15 @@ impl Facts {
     /// The folder in which it looks for `peers.json`.
     pub fn peers_dir(&self, store: &Path) -> PathBuf {
         let beside = || store.parent().unwrap_or(store).to_owned();
-        self.peers_folder.map_or_else(beside, |folder| store.with_file_name(folder))
+        self.files.peers_folder.map_or_else(beside, |folder| store.with_file_name(folder))
     }
 
     /// When it opens a log of this format, if one in another format lies beside it.
     pub fn opens_beside_other(&self, format: Format) -> &'static str {
-        match self.beside_other.iter().find(|(own, _)| *own == format) {
+        match self.log.beside_other.iter().find(|(own, _)| *own == format) {
             Some((_, words)) => words,
             None if format == Format::RaftWal => "only opened when raft.db is gone",
-            None => self.both,
+            None => self.log.with_two_logs,
         }
     }
 
@@ -447,7 +484,7 @@ impl Facts {
 
     /// The releases that `trouble` keeps from starting; `None` if no such release is known.
     pub fn refusal(&self, trouble: Trouble) -> Option<&'static Refusal> {
-        self.refuses.iter().find(|refusal| refusal.trouble == trouble)
+        self.entries.refuses.iter().find(|refusal| refusal.trouble == trouble)
     }
 
     /// A range of its releases, as in "Vault before 1.16", or only its name if the range has all.
@@ -461,20 +498,20 @@ impl Facts {
     /// Whether every release reads append times of this form; `None` if that is not known, or if it
     /// stores no append times.
     pub fn reads_times(&self, form: TimeForm) -> Option<bool> {
-        (self.is_known && self.peers.is_some())
+        (self.is_known && self.files.peers.is_some())
             .then(|| self.refusal(Trouble::Times(form)).is_none())
     }
 
     /// The release that introduced this type of request. `None` if every known release has it, or if
     /// raftlog does not know when it was introduced.
     pub fn first_release_knowing(&self, number: u64) -> Option<Release> {
-        let mut types = self.request_types.iter();
+        let mut types = self.entries.request_types.iter();
         types.find(|(numbers, _)| numbers.contains(&number)).map(|(_, release)| *release)
     }
 
     /// Whether it is known to keep its log and its `peers.json` in a folder `raft`.
     pub fn uses_raft_folder(&self) -> bool {
-        self.is_known && self.peers.is_some() && self.peers_folder.is_none()
+        self.is_known && self.files.peers.is_some() && self.files.peers_folder.is_none()
     }
 }
 

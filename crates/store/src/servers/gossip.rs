@@ -19,7 +19,7 @@ pub(super) fn refused_keyring(
     _: Option<Commands<'_>>,
 ) -> Option<Finding> {
     let server = node.server()?;
-    let files = server.undo?.keyrings.iter().filter_map(|name| own_file(node, name));
+    let files = server.operation.undo?.keyrings.iter().filter_map(|name| own_file(node, name));
     let is_broken = |file: &PathBuf| read(fs, file).is_some_and(|bytes| !is_keyring(&bytes));
     let (broken, others): (Vec<PathBuf>, Vec<PathBuf>) = files.partition(is_broken);
     let Some(first) = broken.first() else {

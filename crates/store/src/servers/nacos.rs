@@ -1,7 +1,7 @@
 //! Nacos. It keeps a SOFAJRaft directory for each group in `protocol/raft`.
 
 use crate::api::Format;
-use crate::servers::facts::Spot;
+use crate::servers::facts::{LogFacts, Spot, StartupFacts};
 use crate::servers::families::{for_sofa_jraft, on_sofa_jraft};
 use crate::servers::questions::{Checkup, Claim, Observation, Outlook, Problem};
 use crate::servers::releases::LogStore;
@@ -11,13 +11,19 @@ use raftlog_model::remedy::Remedy;
 static FACTS: Facts = Facts {
     id: "nacos",
     name: "Nacos",
-    stores: &[LogStore::only(Format::RocksDb, "by Nacos, one database for each Raft group")],
-    lock_wait_s: Some(0),
     source: "SOFAJRaft 1.4.0, RocksDBLogStorage; no Nacos was run",
-    opens: LOGS,
-    homes: LOGS,
-    unread: &[],
-    harmless: &["everything of Nacos outside its Raft groups: the answer is that of SOFAJRaft"],
+    log: LogFacts {
+        stores: &[LogStore::only(Format::RocksDb, "by Nacos, one database for each Raft group")],
+        lock_wait_s: Some(0),
+        opens: LOGS,
+        homes: LOGS,
+        ..Facts::NONE.log
+    },
+    startup: StartupFacts {
+        unread: &[],
+        harmless: &["everything of Nacos outside its Raft groups: the answer is that of SOFAJRaft"],
+        ..Facts::NONE.startup
+    },
     ..Facts::NONE
 };
 

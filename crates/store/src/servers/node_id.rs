@@ -32,7 +32,7 @@ fn read(fs: &dyn Fs, store: &Path, server: &Facts) -> Option<(PathBuf, Vec<u8>)>
 pub(super) fn node_id(fs: &dyn Fs, store: &Path, server: &Facts) -> Option<String> {
     let (_, bytes) = read(fs, store, server)?;
     let id = std::str::from_utf8(&bytes).ok()?.trim();
-    if server.id_file?.needs_uuid && is_uuid(id) {
+    if server.members.id_file?.needs_uuid && is_uuid(id) {
         return Some(id.to_ascii_lowercase());
     }
     let is_printable = id.bytes().all(|byte| byte.is_ascii_graphic());
@@ -48,7 +48,7 @@ impl Recognised {
         let (server, id) = (ownership.server, ownership.node.as_ref()?);
         let path = server.id_path(&self.store)?;
         let has_rule = !members.is_empty() && members.iter().all(|member| is_uuid(&member.id));
-        (server.id_file?.needs_uuid && has_rule && !is_uuid(id) && self.store != self.path)
+        (server.members.id_file?.needs_uuid && has_rule && !is_uuid(id) && self.store != self.path)
             .then(|| refusal(&server, path, id.as_bytes(), "is not a UUID"))
     }
 }
@@ -76,7 +76,7 @@ pub(super) fn refused_id(
 }
 
 fn refusal(server: &Facts, path: PathBuf, bytes: &[u8], found: &str) -> Finding {
-    let unless = match server.id_file.is_some_and(|file| file.can_be_configured) {
+    let unless = match server.members.id_file.is_some_and(|file| file.can_be_configured) {
         true => ", unless its configuration sets node_id",
         false => "",
     };

@@ -6,7 +6,9 @@ mod undo;
 use std::ops::RangeInclusive;
 
 use crate::api::Format;
-use crate::servers::facts::Expected;
+use crate::servers::facts::{
+    EntryFacts, Expected, FileFacts, LogFacts, MemberFacts, OperationFacts, StartupFacts,
+};
 use crate::servers::families::{by_commands, is_unclaimed, on_serf, raft_dir};
 use crate::servers::gossip::refused_keyring;
 use crate::servers::node_id::{node_id, refused_id};
@@ -21,60 +23,78 @@ pub(super) const WAL_BESIDE_OTHER: (Format, &str) =
 static FACTS: Facts = Facts {
     id: "nomad",
     name: "Nomad",
-    stores: &[
-        LogStore {
-            format: Format::BoltDb,
-            releases: Releases::All,
-            opened: "by Nomad (default backend); with raft_logstore wal it refuses to start beside \
-                     this file",
-            configure: "to omit any `raft_logstore` with backend `wal`",
-        },
-        LogStore {
-            format: Format::RaftWal,
-            releases: Releases::From(Release(2, 0, 0)),
-            opened: "by Nomad from 2.0 on with raft_logstore wal",
-            configure: "`raft_logstore` with backend `wal`; a `raft_boltdb` block beside it stops \
-                        the agent",
-        },
-    ],
-    otherwise: "by nobody: Nomad has no backend for this format",
-    both: "Nomad opens raft.db, however old it is; with raft_logstore wal it does not start while \
-           both are there",
-    peers: Some(PeersFile {
-        needs_info: true,
-        refuses_addresses: Some("they are accepted only with raft_protocol 2"),
-        refuses_nonvoters: None,
-    }),
     source: "nomad/server.go, helper/raftutil/state.go; Nomad 2.0.6 was run on both stores",
     position_in_lists: Some(3),
     process: Some("nomad"),
-    beside_other: &[WAL_BESIDE_OTHER],
-    expects: &[Expected { dir: Some("server"), has: &[&["node-id"]], log: "raft/raft.db" }],
-    // A directory named `server` alone does not prove that the program is Nomad.
-    needs_id_as_proof: true,
-    raft_state: &["server/raft/raft.db"],
-    task_folders: &["alloc", "alloc_mounts", "client", "host_volumes", "plugins"],
-    replaced_log: Some((
-        ".db.migrated",
-        "the log from before Nomad's own migration to raft-wal, which succeeded; no server opens it",
-    )),
-    checks: &[refused_id, refused_keyring, files::refused_key, files::refused_version],
-    written_at_start: &["raft/version", "serf/snapshot", "serf.keyring"],
-    unread: &[],
-    has_checked_state: true,
-    harmless: &["serf's list of members", "whether its keys are complete, and the cluster's"],
-    id_file: Some(IdFile { needs_uuid: true, can_be_configured: false }),
-    decoder: Some(&decoders::NOMAD),
-    request_field: Some(b"\xa9AuthToken"),
-    request_types: REQUESTS,
-    recovers: Recovers::BySteps,
-    undo: Some(&undo::UNDO),
-    state_viewer: Some("nomad operator raft state DATA_DIR"),
-    saved: Some(Saved {
-        form: SavedForm::Plain,
-        restore: |file, _| format!("nomad operator snapshot restore {file}"),
-    }),
-    snapshot_command: Some("nomad operator snapshot save backup.snap"),
+    log: LogFacts {
+        stores: &[
+            LogStore {
+                format: Format::BoltDb,
+                releases: Releases::All,
+                opened: "by Nomad (default backend); with raft_logstore wal it refuses to start beside \
+                         this file",
+                configure: "to omit any `raft_logstore` with backend `wal`",
+            },
+            LogStore {
+                format: Format::RaftWal,
+                releases: Releases::From(Release(2, 0, 0)),
+                opened: "by Nomad from 2.0 on with raft_logstore wal",
+                configure: "`raft_logstore` with backend `wal`; a `raft_boltdb` block beside it stops \
+                            the agent",
+            },
+        ],
+        why_not_other_formats: "by nobody: Nomad has no backend for this format",
+        with_two_logs: "Nomad opens raft.db, however old it is; with raft_logstore wal it does not start while \
+               both are there",
+        beside_other: &[WAL_BESIDE_OTHER],
+        expects: &[Expected { dir: Some("server"), has: &[&["node-id"]], log: "raft/raft.db" }],
+        // A directory named `server` alone does not prove that the program is Nomad.
+        needs_id_as_proof: true,
+        ..Facts::NONE.log
+    },
+    files: FileFacts {
+        peers: Some(PeersFile {
+            needs_info: true,
+            refuses_addresses: Some("they are accepted only with raft_protocol 2"),
+            refuses_nonvoters: None,
+        }),
+        raft_state: &["server/raft/raft.db"],
+        task_folders: &["alloc", "alloc_mounts", "client", "host_volumes", "plugins"],
+        replaced_log: Some((
+            ".db.migrated",
+            "the log from before Nomad's own migration to raft-wal, which succeeded; no server opens it",
+        )),
+        checks: &[refused_id, refused_keyring, files::refused_key, files::refused_version],
+        written_at_start: &["raft/version", "serf/snapshot", "serf.keyring"],
+        has_checked_state: true,
+        ..Facts::NONE.files
+    },
+    startup: StartupFacts {
+        unread: &[],
+        harmless: &["serf's list of members", "whether its keys are complete, and the cluster's"],
+        ..Facts::NONE.startup
+    },
+    members: MemberFacts {
+        id_file: Some(IdFile { needs_uuid: true, can_be_configured: false }),
+        ..Facts::NONE.members
+    },
+    entries: EntryFacts {
+        decoder: Some(&decoders::NOMAD),
+        request_field: Some(b"\xa9AuthToken"),
+        request_types: REQUESTS,
+        ..Facts::NONE.entries
+    },
+    operation: OperationFacts {
+        recovers: Recovers::BySteps,
+        undo: Some(&undo::UNDO),
+        state_viewer: Some("nomad operator raft state DATA_DIR"),
+        saved: Some(Saved {
+            form: SavedForm::Plain,
+            restore: |file, _| format!("nomad operator snapshot restore {file}"),
+        }),
+        snapshot_command: Some("nomad operator snapshot save backup.snap"),
+        ..Facts::NONE.operation
+    },
     ..Facts::NONE
 };
 

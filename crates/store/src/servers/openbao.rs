@@ -3,6 +3,9 @@
 use std::ops::RangeInclusive;
 
 use crate::api::Format;
+use crate::servers::facts::{
+    EntryFacts, FileFacts, LogFacts, MemberFacts, OperationFacts, StartupFacts,
+};
 use crate::servers::families::{by_commands, is_unclaimed};
 use crate::servers::questions::{Claim, Observation};
 use crate::servers::releases::{LogStore, PeersFile, Release, Releases, refuses_times};
@@ -17,45 +20,60 @@ use raftlog_model::bytes::{Field, fields};
 static FACTS: Facts = Facts {
     id: "openbao",
     name: "OpenBao",
-    stores: &[LogStore {
-        format: Format::BoltDb,
-        releases: Releases::All,
-        opened: "by OpenBao",
-        configure: "no change: OpenBao opens only `raft.db`",
-    }],
-    otherwise: "by nobody: OpenBao opens only raft.db, and would start with an empty one",
-    both: "OpenBao opens raft.db; it has no raft-wal",
-    peers: Some(PeersFile {
-        needs_info: false,
-        refuses_addresses: Some("it needs the ids"),
-        refuses_nonvoters: None,
-    }),
-    refuses: &[refuses_times(TimeForm::Old, Releases::Before(Release(2, 5, 0)))],
-    lock_wait_s: Some(1),
     source: "internal/physical/raft/raft.go; go.mod (go-msgpack); OpenBao 2.3.2 was run",
     position_in_lists: Some(5),
     process: Some("bao"),
     fork_of: Some(VAULT),
-    decoder: Some(&decoders::OPENBAO),
-    request_types: REQUESTS,
-    reserved_bytes: RESERVED_BYTES,
-    state_file: Some(STATE_FILE),
-    checks: &[lost_state],
-    changed_values: Some(values::changed_values),
-    harmless: &[UNPROVEN_VALUES],
-    id_file: Some(IdFile { needs_uuid: false, can_be_configured: true }),
-    writes_own_first_entry: true,
-    recovers: Recovers::BySteps,
-    undo: Some(&undo::OF_OPENBAO),
-    after_start: Some(
-        "Unseal every node that you start. A node with an empty directory first needs \
-         retry_join, or `bao operator raft join` with the address of the leader",
-    ),
-    saved: Some(Saved {
-        form: SavedForm::Sealed,
-        restore: |file, _| format!("bao operator raft snapshot restore {file}"),
-    }),
-    snapshot_command: Some("bao operator raft snapshot save backup.snap"),
+    log: LogFacts {
+        stores: &[LogStore {
+            format: Format::BoltDb,
+            releases: Releases::All,
+            opened: "by OpenBao",
+            configure: "no change: OpenBao opens only `raft.db`",
+        }],
+        why_not_other_formats: "by nobody: OpenBao opens only raft.db, and would start with an empty one",
+        with_two_logs: "OpenBao opens raft.db; it has no raft-wal",
+        lock_wait_s: Some(1),
+        reserved_bytes: RESERVED_BYTES,
+        ..Facts::NONE.log
+    },
+    files: FileFacts {
+        peers: Some(PeersFile {
+            needs_info: false,
+            refuses_addresses: Some("it needs the ids"),
+            refuses_nonvoters: None,
+        }),
+        state_file: Some(STATE_FILE),
+        checks: &[lost_state],
+        changed_values: Some(values::changed_values),
+        ..Facts::NONE.files
+    },
+    startup: StartupFacts { harmless: &[UNPROVEN_VALUES], ..Facts::NONE.startup },
+    members: MemberFacts {
+        id_file: Some(IdFile { needs_uuid: false, can_be_configured: true }),
+        writes_own_first_entry: true,
+        ..Facts::NONE.members
+    },
+    entries: EntryFacts {
+        refuses: &[refuses_times(TimeForm::Old, Releases::Before(Release(2, 5, 0)))],
+        decoder: Some(&decoders::OPENBAO),
+        request_types: REQUESTS,
+        ..Facts::NONE.entries
+    },
+    operation: OperationFacts {
+        recovers: Recovers::BySteps,
+        undo: Some(&undo::OF_OPENBAO),
+        after_start: Some(
+            "Unseal every node that you start. A node with an empty directory first needs \
+             retry_join, or `bao operator raft join` with the address of the leader",
+        ),
+        saved: Some(Saved {
+            form: SavedForm::Sealed,
+            restore: |file, _| format!("bao operator raft snapshot restore {file}"),
+        }),
+        snapshot_command: Some("bao operator raft snapshot save backup.snap"),
+        ..Facts::NONE.operation
+    },
     ..Facts::NONE
 };
 

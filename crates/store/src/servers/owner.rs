@@ -123,7 +123,7 @@ pub fn names(servers: &[Owner], conjunction: &str) -> String {
 /// The server whose data directory `root` is, by the names in it, if its Raft state is known.
 pub fn owner_of_directory(fs: &dyn Fs, root: &Path) -> Option<Owner> {
     all().find(|server| {
-        let Some(store) = server.raft_state.first().map(|log| root.join(log)) else {
+        let Some(store) = server.files.raft_state.first().map(|log| root.join(log)) else {
             return false;
         };
         let site = Site { fs, root, store: &store, format: Format::BoltDb };
@@ -162,8 +162,8 @@ pub fn owner_of_keys(state: &LogState) -> Option<Owner> {
 /// Where the log of the data directory `dir` usually lies, if its server can be told to keep it
 /// elsewhere. `dir` may also be the folder of that log.
 pub fn usual_place_of_log(fs: &dyn Fs, dir: &Path) -> Option<PathBuf> {
-    all().filter(|server| server.state_elsewhere.is_some()).find_map(|server| {
-        let log = Path::new(server.raft_state.first()?);
+    all().filter(|server| server.files.state_elsewhere.is_some()).find_map(|server| {
+        let log = Path::new(server.files.raft_state.first()?);
         let is_folder = dir.ends_with(log.parent()?);
         let place = dir.join(if is_folder { Path::new(log.file_name()?) } else { log });
         fs.list(place.parent()?).is_ok().then_some(place)

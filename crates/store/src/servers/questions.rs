@@ -396,7 +396,7 @@ impl RecoverySteps {
     pub(super) fn by_peers_json(facts: &Facts, kept: &Kept<'_>) -> Option<RecoverySteps> {
         let peers_json = PeersJson {
             dir: facts.peers_dir(&kept.description.store),
-            needs_info: facts.peers?.needs_info,
+            needs_info: facts.files.peers?.needs_info,
             members: Some(kept.members.to_vec()).filter(|members| !members.is_empty())?,
         };
         let (name, place) = (facts.name, kept.place);

@@ -39,8 +39,8 @@ impl Ownership {
         // `otherwise` is the phrase for a log in a format that this server does not support.
         match server.store(format) {
             Some(known) => is_usual.then_some(known.opened),
-            None if server.otherwise.is_empty() => None,
-            None if is_usual => Some(server.otherwise),
+            None if server.log.why_not_other_formats.is_empty() => None,
+            None if is_usual => Some(server.log.why_not_other_formats),
             None => {
                 let needed = self.format_needed_at(store);
                 needed.map(|_| "by no released server: this path needs another format")
@@ -51,8 +51,8 @@ impl Ownership {
     /// The format that the server expects at `store`; `None` if the server does not look there, or
     /// if it is not certain which server this is.
     fn format_needed_at(&self, store: &Path) -> Option<Format> {
-        let is_certain = !self.server.needs_id_as_proof || self.node.is_some();
-        let mut formats = self.server.stores.iter().map(|one| one.format);
+        let is_certain = !self.server.log.needs_id_as_proof || self.node.is_some();
+        let mut formats = self.server.log.stores.iter().map(|one| one.format);
         formats.find(|format| is_certain && has_usual_name(*format, store))
     }
 }
@@ -92,7 +92,8 @@ impl Recognised {
     /// The program that wrote the log, derived from the data directory, or from the format if only
     /// one program uses it.
     pub fn server(&self) -> Option<Owner> {
-        let by_format = || all().find(|it| self.has_path() && it.sole_format == Some(self.format));
+        let by_format =
+            || all().find(|it| self.has_path() && it.log.sole_format == Some(self.format));
         self.ownership.as_ref().map(|ownership| ownership.server).or_else(by_format)
     }
 }
@@ -156,7 +157,8 @@ impl Recognised {
     /// Like [`Recognised::server`], unless that does not open this format, and another usually does.
     pub(crate) fn server_of_format(&self) -> Option<Owner> {
         let (server, format) = (self.server(), Some(self.format));
-        let usual = || all().find(|it| it.usual_format == format || it.sole_format == format);
+        let usual =
+            || all().find(|it| it.log.usual_format == format || it.log.sole_format == format);
         server.filter(|it| it.store(self.format).is_some()).or_else(usual).or(server)
     }
 
@@ -183,7 +185,7 @@ impl Recognised {
         server: Option<Owner>,
         log: Option<Commands<'_>>,
     ) {
-        for check in server.map_or(&[][..], |server| server.checks) {
+        for check in server.map_or(&[][..], |server| server.files.checks) {
             self.findings.extend(check(fs, self, log));
         }
     }
@@ -197,7 +199,7 @@ impl Recognised {
         let message = format!(
             "{} gives this node the address {address}, but in its log it has {}. Every node dials the \
              address in the log, so this one never serves",
-            server.id_source, listed.address
+            server.members.id_source, listed.address
         );
         let finding = Finding::expecting(
             Rule::DOUBTFUL_MEMBERS,
@@ -211,13 +213,13 @@ impl Recognised {
             need: Need::Address(&moved, members),
             general: Remedy::KeepOne,
         };
-        let finding = finding.at(place_of(&self.store.join(server.id_source)));
+        let finding = finding.at(place_of(&self.store.join(server.members.id_source)));
         Some(finding.as_severity(Severity::Error).with_remedy(server.ask().remedy(&problem)))
     }
 
     /// The warning, for a log that has lost entries, that a file beside it may still have their data.
     pub fn state_copy(&self, fs: &dyn Fs) -> Option<Finding> {
-        let (name, what) = self.server()?.state_copy?;
+        let (name, what) = self.server()?.files.state_copy?;
         let file = Some(self.store.join(name)).filter(|file| fs.metadata(file).is_ok())?;
         let found = format!("{name} is {what}. It may be newer than the repaired log");
         let text = "Save it before the server starts and overwrites it, and read what is missing from the copy";
@@ -246,7 +248,7 @@ impl Recognised {
     /// that the data directory never has two logs. `None` if the server or its format is not known,
     /// or if raftlog does not write that format.
     pub fn conversion(&self, fs: &dyn Fs) -> Option<Remedy> {
-        let usual = self.server()?.stores.first()?.format;
+        let usual = self.server()?.log.stores.first()?.format;
         let (log, is_in_place) = (self.store.clone(), has_usual_name(usual, &self.store));
         usual.facts().can_write.then(|| Remedy::Convert {
             aside: unused_name(fs, &log, ".old"),
@@ -260,12 +262,14 @@ impl Recognised {
     pub(crate) fn unopened_log(&self, fs: &dyn Fs) -> Option<Finding> {
         let (ownership, store, format) = (self.ownership.as_ref()?, &self.store, self.format);
         let (server, name) = (ownership.server, ownership.server.name);
-        if server.otherwise.is_empty() || server.store(format).is_some() {
+        if server.log.why_not_other_formats.is_empty() || server.store(format).is_some() {
             return None;
         }
         let (user, severity) = match ownership.format_needed_at(store) {
-            _ if has_usual_name(format, store) => (server.otherwise.to_owned(), Severity::Error),
-            Some(needed) if server.may_be_changed => (
+            _ if has_usual_name(format, store) => {
+                (server.log.why_not_other_formats.to_owned(), Severity::Error)
+            }
+            Some(needed) if server.log.may_be_changed => (
                 format!("by no released {name}: it needs the format {needed} here"),
                 Severity::Info,
             ),

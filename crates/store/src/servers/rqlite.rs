@@ -1,7 +1,7 @@
 //! rqlite. It keeps `raft.db` at the top of its directory, and only `peers.json` in `raft`.
 
 use crate::api::Format;
-use crate::servers::facts::Expected;
+use crate::servers::facts::{Expected, FileFacts, LogFacts, OperationFacts, StartupFacts};
 use crate::servers::families::on_library;
 use crate::servers::questions::{Checkup, Claim, Effect, Observation, Outlook};
 use crate::servers::releases::{LogStore, PeersFile};
@@ -11,20 +11,29 @@ use raftlog_model::{Remedy, Rule};
 static FACTS: Facts = Facts {
     id: "rqlite",
     name: "rqlite",
-    stores: &[LogStore::only(Format::BoltDb, "by rqlite")],
-    peers: Some(PeersFile {
-        needs_info: false,
-        refuses_addresses: Some("it needs the ids"),
-        refuses_nonvoters: None,
-    }),
     source: "store/store.go; no rqlite was run",
     position_in_lists: Some(6),
     process: Some("rqlited"),
-    expects: &[Expected { dir: None, has: &[SNAPSHOTS], log: "raft.db" }],
-    snapshot_folders: SNAPSHOTS,
-    peers_folder: Some("raft"),
-    unread: &["its SQLite database, and any snapshots from before rqlite 10"],
-    recovers: Recovers::BySteps,
+    log: LogFacts {
+        stores: &[LogStore::only(Format::BoltDb, "by rqlite")],
+        expects: &[Expected { dir: None, has: &[SNAPSHOTS], log: "raft.db" }],
+        ..Facts::NONE.log
+    },
+    files: FileFacts {
+        peers: Some(PeersFile {
+            needs_info: false,
+            refuses_addresses: Some("it needs the ids"),
+            refuses_nonvoters: None,
+        }),
+        snapshot_folders: SNAPSHOTS,
+        peers_folder: Some("raft"),
+        ..Facts::NONE.files
+    },
+    startup: StartupFacts {
+        unread: &["its SQLite database, and any snapshots from before rqlite 10"],
+        ..Facts::NONE.startup
+    },
+    operation: OperationFacts { recovers: Recovers::BySteps, ..Facts::NONE.operation },
     ..Facts::NONE
 };
 

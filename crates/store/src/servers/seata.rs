@@ -2,6 +2,7 @@
 //! `sessionStore/raft/PORT`.
 
 use crate::api::Format;
+use crate::servers::facts::{LogFacts, StartupFacts};
 use crate::servers::families::{for_sofa_jraft, on_sofa_jraft};
 use crate::servers::questions::{Checkup, Claim, Observation, Outlook, Problem};
 use crate::servers::releases::LogStore;
@@ -11,10 +12,16 @@ use raftlog_model::remedy::Remedy;
 static FACTS: Facts = Facts {
     id: "seata",
     name: "Seata",
-    stores: &[LogStore::only(Format::RocksDb, "by Seata, one database for each Raft group")],
-    lock_wait_s: Some(0),
     source: "RaftServer.java of Seata; only SOFAJRaft was run",
-    unread: &["the contents of its snapshots, which have no checksums"],
+    log: LogFacts {
+        stores: &[LogStore::only(Format::RocksDb, "by Seata, one database for each Raft group")],
+        lock_wait_s: Some(0),
+        ..Facts::NONE.log
+    },
+    startup: StartupFacts {
+        unread: &["the contents of its snapshots, which have no checksums"],
+        ..Facts::NONE.startup
+    },
     ..Facts::NONE
 };
 

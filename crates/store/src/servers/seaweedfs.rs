@@ -4,6 +4,7 @@
 use std::path::Path;
 
 use crate::api::{Format, place_of};
+use crate::servers::facts::{FileFacts, LogFacts, MemberFacts};
 use crate::servers::families::on_library;
 use crate::servers::questions::{Checkup, Claim, Observation, Outlook};
 use crate::servers::releases::LogStore;
@@ -16,12 +17,14 @@ use raftlog_vfs::Fs;
 static FACTS: Facts = Facts {
     id: "seaweedfs",
     name: "SeaweedFS",
-    stores: &[LogStore::only(Format::BoltDb, "by a master of SeaweedFS with -raftHashicorp")],
     source: "weed/server/raft_hashicorp.go",
     process: Some("weed"),
-    two_files: Some(TWO_FILES),
-    checks: &[missing_file],
-    port_folder: Some("m"),
+    log: LogFacts {
+        stores: &[LogStore::only(Format::BoltDb, "by a master of SeaweedFS with -raftHashicorp")],
+        ..Facts::NONE.log
+    },
+    files: FileFacts { two_files: Some(TWO_FILES), checks: &[missing_file], ..Facts::NONE.files },
+    members: MemberFacts { port_folder: Some("m"), ..Facts::NONE.members },
     ..Facts::NONE
 };
 

@@ -5,7 +5,7 @@ use std::path::Path;
 use crate::api::{Format, place_of};
 use crate::formats::raft_engine::{DIRECTORY, missing_log};
 use crate::io::files::bytes_at;
-use crate::servers::facts::{Expected, Spot};
+use crate::servers::facts::{Expected, FileFacts, LogFacts, MemberFacts, Spot, StartupFacts};
 use crate::servers::questions::{Checkup, Claim, Effect, Need, Observation, Outlook, Problem};
 use crate::servers::releases::{LogStore, Release, Releases};
 use crate::servers::{Commands, Facts, Owner, Questions, Recognised, Site};
@@ -16,35 +16,44 @@ use raftlog_vfs::{Fs, parent_of};
 static FACTS: Facts = Facts {
     id: "tikv",
     name: "TiKV",
-    stores: &[
-        LogStore {
-            format: Format::RaftEngine,
-            // TiKV can open this format from 5.4 on, and uses it by default from 6.1 on.
-            releases: Releases::From(Release(5, 4, 0)),
-            opened: "by TiKV from 6.1 on, unless raft-engine.enable is false",
-            configure: "",
-        },
-        LogStore {
-            format: Format::RocksDb,
-            releases: Releases::All,
-            opened: "by TiKV through 6.0, and later where raft-engine.enable is false",
-            configure: "",
-        },
-    ],
-    otherwise: "by nobody: TiKV has no backend for this format",
-    both: "TiKV does not start (\"Found multiple raft data sets\"), unless MIGRATING-RAFT is \
-           beside them: then it continues to copy one into the other",
     source: "TiKV's components/raft_log_engine and raftstore; raft-engine 0.4.2 was run",
-    opens: LOGS,
-    homes: LOGS,
-    expects: &[Expected { dir: None, has: &[&[CONFIGURATION], &["db"]], log: DIRECTORY }],
-    // A TiKV without its data is not recognised, but its log's format implies it.
-    usual_format: Some(Format::RaftEngine),
-    state_database: Some("db"),
-    checked_with_log: &DATA,
-    checks: &[panic_mark, missing_data],
-    unread: &["the data in its database", "what PD knows of this store"],
-    has_regions: true,
+    log: LogFacts {
+        stores: &[
+            LogStore {
+                format: Format::RaftEngine,
+                // TiKV can open this format from 5.4 on, and uses it by default from 6.1 on.
+                releases: Releases::From(Release(5, 4, 0)),
+                opened: "by TiKV from 6.1 on, unless raft-engine.enable is false",
+                configure: "",
+            },
+            LogStore {
+                format: Format::RocksDb,
+                releases: Releases::All,
+                opened: "by TiKV through 6.0, and later where raft-engine.enable is false",
+                configure: "",
+            },
+        ],
+        why_not_other_formats: "by nobody: TiKV has no backend for this format",
+        with_two_logs: "TiKV does not start (\"Found multiple raft data sets\"), unless MIGRATING-RAFT is \
+               beside them: then it continues to copy one into the other",
+        opens: LOGS,
+        homes: LOGS,
+        expects: &[Expected { dir: None, has: &[&[CONFIGURATION], &["db"]], log: DIRECTORY }],
+        // A TiKV without its data is not recognised, but its log's format implies it.
+        usual_format: Some(Format::RaftEngine),
+        ..Facts::NONE.log
+    },
+    files: FileFacts {
+        state_database: Some("db"),
+        checked_with_log: &DATA,
+        checks: &[panic_mark, missing_data],
+        ..Facts::NONE.files
+    },
+    startup: StartupFacts {
+        unread: &["the data in its database", "what PD knows of this store"],
+        ..Facts::NONE.startup
+    },
+    members: MemberFacts { has_regions: true, ..Facts::NONE.members },
     ..Facts::NONE
 };
 

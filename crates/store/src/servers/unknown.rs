@@ -2,7 +2,7 @@
 
 use crate::api::Format;
 use crate::servers::dkron::NOT_FASTLOG;
-use crate::servers::facts::{Expected, Spot};
+use crate::servers::facts::{Expected, FileFacts, LogFacts, Spot};
 use crate::servers::families::raft_dir;
 use crate::servers::nomad::WAL_BESIDE_OTHER;
 use crate::servers::questions::{Checkup, Claim, Effect, Observation, Outlook};
@@ -13,52 +13,61 @@ use raftlog_model::Rule;
 static FACTS: Facts = Facts {
     id: "hashicorp",
     name: "hashicorp/raft",
-    stores: &[
-        LogStore {
-            format: Format::BoltDb,
-            releases: Releases::All,
-            opened: "by servers on raft-boltdb",
-            configure: "to select raft-boltdb as the log store",
-        },
-        LogStore {
-            format: Format::RaftWal,
-            releases: Releases::All,
-            opened: "by servers on raft-wal",
-            configure: "to select raft-wal as the log store",
-        },
-        LogStore {
-            format: Format::RaftFastlog,
-            releases: Releases::All,
-            opened: "by servers on raft-fastlog",
-            configure: "to select raft-fastlog as the log store",
-        },
-    ],
-    both: "Consul, Vault and Dkron open raft.db, and so does Nomad unless raft_logstore is wal: \
-           then it does not start while both are there",
-    peers: Some(PeersFile { needs_info: false, refuses_addresses: None, refuses_nonvoters: None }),
     source: "the libraries raft, raft-boltdb, raft-wal and raft-fastlog",
     is_known: false,
-    not_fastlog: Some(NOT_FASTLOG),
-    beside_other: &[WAL_BESIDE_OTHER],
-    opens: &[
-        Spot::of(Format::BoltDb, "raft.db"),
-        Spot::of(Format::BoltDb, TWO_FILES[0]),
-        Spot::of(Format::RaftFastlog, "raft.db"),
-        Spot::of(Format::RaftWal, "wal"),
-    ],
-    homes: &[
-        Spot::any("server/raft/raft.db"),
-        Spot::any("server/raft/wal"),
-        Spot::any("raft/raft.db"),
-        Spot::any("raft/wal"),
-    ],
-    expects: &[Expected {
-        dir: Some("raft"),
-        has: &[&["snapshots", "peers.info", "peers.json", "version", "wal"]],
-        log: "raft.db",
-    }],
-    two_files: Some(TWO_FILES),
-    // It has no `recovers`: the library leaves it to each program whether it reads a `peers.json`.
+    log: LogFacts {
+        stores: &[
+            LogStore {
+                format: Format::BoltDb,
+                releases: Releases::All,
+                opened: "by servers on raft-boltdb",
+                configure: "to select raft-boltdb as the log store",
+            },
+            LogStore {
+                format: Format::RaftWal,
+                releases: Releases::All,
+                opened: "by servers on raft-wal",
+                configure: "to select raft-wal as the log store",
+            },
+            LogStore {
+                format: Format::RaftFastlog,
+                releases: Releases::All,
+                opened: "by servers on raft-fastlog",
+                configure: "to select raft-fastlog as the log store",
+            },
+        ],
+        with_two_logs: "Consul, Vault and Dkron open raft.db, and so does Nomad unless raft_logstore is wal: \
+               then it does not start while both are there",
+        not_fastlog: Some(NOT_FASTLOG),
+        beside_other: &[WAL_BESIDE_OTHER],
+        opens: &[
+            Spot::of(Format::BoltDb, "raft.db"),
+            Spot::of(Format::BoltDb, TWO_FILES[0]),
+            Spot::of(Format::RaftFastlog, "raft.db"),
+            Spot::of(Format::RaftWal, "wal"),
+        ],
+        homes: &[
+            Spot::any("server/raft/raft.db"),
+            Spot::any("server/raft/wal"),
+            Spot::any("raft/raft.db"),
+            Spot::any("raft/wal"),
+        ],
+        expects: &[Expected {
+            dir: Some("raft"),
+            has: &[&["snapshots", "peers.info", "peers.json", "version", "wal"]],
+            log: "raft.db",
+        }],
+        ..Facts::NONE.log
+    },
+    files: FileFacts {
+        peers: Some(PeersFile {
+            needs_info: false,
+            refuses_addresses: None,
+            refuses_nonvoters: None,
+        }),
+        two_files: Some(TWO_FILES),
+        ..Facts::NONE.files
+    },
     ..Facts::NONE
 };
 

@@ -5,7 +5,9 @@ pub(super) mod values;
 mod writes;
 
 use crate::api::{Format, place_of};
-use crate::servers::facts::StateFile;
+use crate::servers::facts::{
+    EntryFacts, FileFacts, LogFacts, MemberFacts, OperationFacts, StartupFacts, StateFile,
+};
 use crate::servers::families::{by_commands, is_unclaimed, on_hashicorp_raft, raft_dir};
 use crate::servers::node_id::node_id;
 use crate::servers::openbao::is_openbao_command;
@@ -26,69 +28,87 @@ use raftlog_vfs::Fs;
 static FACTS: Facts = Facts {
     id: "vault",
     name: "Vault",
-    stores: &[
-        LogStore {
-            format: Format::BoltDb,
-            releases: Releases::All,
-            opened: "by Vault, whatever raft_wal says",
-            configure: "no change: `raft.db` overrides `raft_wal`",
-        },
-        LogStore {
-            format: Format::RaftWal,
-            releases: Releases::From(Release(1, 16, 0)),
-            opened: "by Vault from 1.16 on with raft_wal",
-            configure: "`raft_wal = \"true\"` in the `storage \"raft\"` block",
-        },
-    ],
-    otherwise: "by nobody: Vault has no backend for this format",
-    both: "Vault opens raft.db, whatever raft_wal says",
-    peers: Some(PeersFile {
-        needs_info: false,
-        refuses_addresses: Some("it needs the ids"),
-        refuses_nonvoters: Some("only Vault Enterprise accepts non-voting members"),
-    }),
-    refuses: &[
-        refuses_times(TimeForm::Old, Releases::Before(Release(1, 16, 0))),
-        Refusal {
-            trouble: Trouble::TruncatedWal,
-            releases: Releases::Through(Release(2, 0, 1)),
-            effect: "exits with \"sealed segment has no index block\"",
-        },
-    ],
-    lock_wait_s: Some(1),
     source: "physical/raft/raft.go; go.mod (the version of go-msgpack; Vault through 2.0.1 uses \
              raft-wal 0.4.0); Vault's change log",
     position_in_lists: Some(4),
     process: Some("vault"),
-    // Only the commands in a log tell OpenBao from Vault, so these phrases cover both.
-    beside_other: &[
-        (Format::RaftWal, "Vault opens it only when raft.db is gone; OpenBao never does"),
-        (Format::BoltDb, BOTH_OPEN_BOLTDB),
-        (Format::RaftFastlog, BOTH_OPEN_BOLTDB),
-    ],
-    raft_state: &["raft/raft.db", STATE, "node-id"],
-    unread: &[],
-    harmless: &[UNPROVEN_VALUES],
-    decoder: Some(&decoders::VAULT),
-    reserved_bytes: RESERVED_BYTES,
-    state_file: Some(STATE_FILE),
-    checks: &[lost_state],
-    removal: Some(removal),
-    changed_values: Some(values::changed_values),
-    when_empty: "it is not initialised",
-    id_file: Some(IdFile { needs_uuid: false, can_be_configured: true }),
-    writes_own_first_entry: true,
-    recovers: Recovers::BySteps,
-    undo: Some(&undo::UNDO),
-    after_start: Some(
-        "Unseal every node that you start. A node with an empty directory first needs \
-         retry_join, or `vault operator raft join` with the address of the leader",
-    ),
-    saved: Some(Saved {
-        form: SavedForm::Sealed,
-        restore: |file, _| format!("vault operator raft snapshot restore {file}"),
-    }),
-    snapshot_command: Some("vault operator raft snapshot save backup.snap"),
+    log: LogFacts {
+        stores: &[
+            LogStore {
+                format: Format::BoltDb,
+                releases: Releases::All,
+                opened: "by Vault, whatever raft_wal says",
+                configure: "no change: `raft.db` overrides `raft_wal`",
+            },
+            LogStore {
+                format: Format::RaftWal,
+                releases: Releases::From(Release(1, 16, 0)),
+                opened: "by Vault from 1.16 on with raft_wal",
+                configure: "`raft_wal = \"true\"` in the `storage \"raft\"` block",
+            },
+        ],
+        why_not_other_formats: "by nobody: Vault has no backend for this format",
+        with_two_logs: "Vault opens raft.db, whatever raft_wal says",
+        lock_wait_s: Some(1),
+        // Only the commands in a log tell OpenBao from Vault, so these phrases cover both.
+        beside_other: &[
+            (Format::RaftWal, "Vault opens it only when raft.db is gone; OpenBao never does"),
+            (Format::BoltDb, BOTH_OPEN_BOLTDB),
+            (Format::RaftFastlog, BOTH_OPEN_BOLTDB),
+        ],
+        reserved_bytes: RESERVED_BYTES,
+        ..Facts::NONE.log
+    },
+    files: FileFacts {
+        peers: Some(PeersFile {
+            needs_info: false,
+            refuses_addresses: Some("it needs the ids"),
+            refuses_nonvoters: Some("only Vault Enterprise accepts non-voting members"),
+        }),
+        raft_state: &["raft/raft.db", STATE, "node-id"],
+        state_file: Some(STATE_FILE),
+        checks: &[lost_state],
+        removal: Some(removal),
+        changed_values: Some(values::changed_values),
+        ..Facts::NONE.files
+    },
+    startup: StartupFacts {
+        unread: &[],
+        harmless: &[UNPROVEN_VALUES],
+        when_empty: "it is not initialised",
+        ..Facts::NONE.startup
+    },
+    members: MemberFacts {
+        id_file: Some(IdFile { needs_uuid: false, can_be_configured: true }),
+        writes_own_first_entry: true,
+        ..Facts::NONE.members
+    },
+    entries: EntryFacts {
+        refuses: &[
+            refuses_times(TimeForm::Old, Releases::Before(Release(1, 16, 0))),
+            Refusal {
+                trouble: Trouble::TruncatedWal,
+                releases: Releases::Through(Release(2, 0, 1)),
+                effect: "exits with \"sealed segment has no index block\"",
+            },
+        ],
+        decoder: Some(&decoders::VAULT),
+        ..Facts::NONE.entries
+    },
+    operation: OperationFacts {
+        recovers: Recovers::BySteps,
+        undo: Some(&undo::UNDO),
+        after_start: Some(
+            "Unseal every node that you start. A node with an empty directory first needs \
+             retry_join, or `vault operator raft join` with the address of the leader",
+        ),
+        saved: Some(Saved {
+            form: SavedForm::Sealed,
+            restore: |file, _| format!("vault operator raft snapshot restore {file}"),
+        }),
+        snapshot_command: Some("vault operator raft snapshot save backup.snap"),
+        ..Facts::NONE.operation
+    },
     ..Facts::NONE
 };
 

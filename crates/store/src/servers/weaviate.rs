@@ -1,6 +1,7 @@
 //! Weaviate. It keeps the log of its schema in `raft`, beside its objects.
 
 use crate::api::Format;
+use crate::servers::facts::{LogFacts, OperationFacts, StartupFacts};
 use crate::servers::families::{on_library, raft_dir};
 use crate::servers::questions::{Checkup, Claim, Observation, Outlook};
 use crate::servers::releases::LogStore;
@@ -9,14 +10,20 @@ use crate::servers::{Facts, Owner, Questions, Recovers};
 static FACTS: Facts = Facts {
     id: "weaviate",
     name: "Weaviate",
-    stores: &[LogStore::only(Format::BoltDb, "by Weaviate")],
     source: "cluster/store.go; no Weaviate was run",
     process: Some("weaviate"),
-    unread: &["its objects and indexes, and its databases beside the directory raft"],
-    recovers: Recovers::OwnWay(
-        "Weaviate does not read peers.json. It recovers one node with its settings \
-         RAFT_ENABLE_ONE_NODE_RECOVERY and RAFT_FORCE_ONE_NODE_RECOVERY: see its manual",
-    ),
+    log: LogFacts { stores: &[LogStore::only(Format::BoltDb, "by Weaviate")], ..Facts::NONE.log },
+    startup: StartupFacts {
+        unread: &["its objects and indexes, and its databases beside the directory raft"],
+        ..Facts::NONE.startup
+    },
+    operation: OperationFacts {
+        recovers: Recovers::OwnWay(
+            "Weaviate does not read peers.json. It recovers one node with its settings \
+             RAFT_ENABLE_ONE_NODE_RECOVERY and RAFT_FORCE_ONE_NODE_RECOVERY: see its manual",
+        ),
+        ..Facts::NONE.operation
+    },
     ..Facts::NONE
 };
 

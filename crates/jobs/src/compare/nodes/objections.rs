@@ -16,7 +16,7 @@ pub(super) fn of(
         Some(Objection::of(forgotten_skip(index, nodes.get(skipper)?.path, nodes.get(other)?.path)))
     }));
     let can_skip =
-        |node: &ComparedNode<'_>| node.content.server.is_some_and(|it| it.undo.is_some());
+        |node: &ComparedNode<'_>| node.content.server.is_some_and(|it| it.operation.undo.is_some());
     let lanes = || nodes.iter().zip(&merge.lanes);
     objections.extend(lanes().filter(|(node, _)| can_skip(node)).find_map(|(skipper, lane)| {
         let index = lane.lone_noop.filter(|_| merge.skipped.is_none())?;

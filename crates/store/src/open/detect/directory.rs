@@ -146,7 +146,7 @@ pub(super) fn detect_directory(
 /// The server that keeps its `data` in this database, and its log, if that is missing.
 fn log_lost_beside(fs: &dyn Fs, data: &Candidate) -> Option<(Owner, PathBuf)> {
     servers::all().find_map(|server| {
-        let (format, name, log) = server.data_beside_log?;
+        let (format, name, log) = server.files.data_beside_log?;
         let log = data.path.with_file_name(log);
         let is_own = data.format == format && data.path.ends_with(name);
         (is_own && fs.metadata(&log).is_err()).then_some((server, log))

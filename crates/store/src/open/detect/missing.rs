@@ -53,7 +53,7 @@ pub(super) fn missing_log_fault(fs: &Arc<dyn Fs>, log: &Path) -> Finding {
     let finding = in_place_of_log(fs.as_ref(), log);
     let description = Recognised::around(fs.as_ref(), log);
     let server = description.server().filter(|server| server.is_known);
-    let state_file = server.and_then(|server| server.state_file).map(|file| file.name);
+    let state_file = server.and_then(|server| server.files.state_file).map(|file| file.name);
     let snapshots = Snapshots::of(fs, &description).ok().flatten();
     let check = |all: Snapshots| all.prove(Level::Quick, &mut |_| ControlFlow::Continue(())).ok();
     let newest = snapshots.and_then(check).and_then(|checked| checked.newest);

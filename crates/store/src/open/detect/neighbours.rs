@@ -146,8 +146,9 @@ pub(super) fn describe_when_opened(fs: &dyn Fs, log: &Candidate) -> &'static str
     let root = servers::data_dir(format, store);
     let ownership = root.as_deref().and_then(|root| Site { fs, root, store, format }.ownership());
     // The servers on hashicorp/raft share their formats, so a format does not tell them apart.
-    let is_own =
-        |it: &Owner| it.store(format).is_some() && it.peers.is_none() && !it.both.is_empty();
+    let is_own = |it: &Owner| {
+        it.store(format).is_some() && it.files.peers.is_none() && !it.log.with_two_logs.is_empty()
+    };
     let server = ownership.map(|it| it.server).or_else(|| servers::all().find(is_own));
     server.unwrap_or(UNKNOWN_PROGRAM).opens_beside_other(format)
 }

@@ -184,13 +184,13 @@ impl DirectoryContents {
         self.expected_log_paths.extend(expected_log_path(dir, &names));
         let has_own_log = |server: &servers::Owner| {
             let is_there = |log: &str| fs.metadata(&dir.join(log)).is_ok();
-            server.raft_state.is_empty()
-                && !server.task_folders.is_empty()
-                && server.homes.first().is_some_and(|it| is_there(it.path))
+            server.files.raft_state.is_empty()
+                && !server.files.task_folders.is_empty()
+                && server.log.homes.first().is_some_and(|it| is_there(it.path))
         };
         let owner =
             servers::owner_of_directory(fs, dir).or_else(|| servers::all().find(has_own_log));
-        let tasks = owner.map_or(&[][..], |it| it.task_folders);
+        let tasks = owner.map_or(&[][..], |it| it.files.task_folders);
         // What other programs keep there says nothing about this node.
         for path in names.into_iter().filter(|path| !tasks.iter().any(|name| path.ends_with(name)))
         {

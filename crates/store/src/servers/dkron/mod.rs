@@ -10,6 +10,7 @@ use std::path::PathBuf;
 
 use crate::api::Format;
 use crate::io::files::bytes_at;
+use crate::servers::facts::{EntryFacts, FileFacts, LogFacts, OperationFacts, StartupFacts};
 use crate::servers::families::{by_commands, on_hashicorp_raft, raft_dir};
 use crate::servers::questions::{
     Case, Checkup, Claim, Effect, Kept, Objection, Observation, Outlook, Peers, RecoverySteps,
@@ -23,47 +24,62 @@ use raftlog_model::{Rule, TimeForm};
 static FACTS: Facts = Facts {
     id: "dkron",
     name: "Dkron",
-    stores: &[
-        LogStore {
-            format: Format::BoltDb,
-            releases: Releases::All,
-            opened: "by Dkron (default BoltDB backend)",
-            configure: "to omit `--fast` and `--raft-duration`",
-        },
-        LogStore {
-            format: Format::RaftFastlog,
-            releases: Releases::All,
-            opened: "by Dkron Pro with `--fast`",
-            configure: "`--fast` and `--raft-duration`, in Dkron Pro only; start one Pro server in \
-                        an empty directory first and check where it keeps the file",
-        },
-    ],
-    otherwise: "by nobody: Dkron opens only raft.db, and would start with an empty one",
-    both: "Dkron opens raft.db; it has no raft-wal",
-    peers: Some(PeersFile {
-        needs_info: false,
-        refuses_addresses: Some("it needs the ids"),
-        refuses_nonvoters: None,
-    }),
-    refuses: &[refuses_times(TimeForm::New, Releases::All)],
     source: "dkron/agent.go; go.mod (raft-boltdb 1); Dkron 4.0.9 was run with both forms of \
              append times",
     position_in_lists: Some(1),
     process: Some("dkron"),
-    may_be_changed: true,
-    not_fastlog: Some(NOT_FASTLOG),
-    beside_other: &[(Format::RaftWal, "no server opens it: Dkron has no raft-wal")],
-    // Its API returns its jobs in this form, and `/v1/restore` accepts them.
-    export: Some((&["schedule", "executor"], "jobs that were saved from Dkron, as JSON")),
-    has_checked_state: true,
-    unread: &[],
-    harmless: &["whether the schedule and the other settings of each job are valid"],
-    decoder: Some(&decoders::DKRON),
-    recovers: Recovers::BySteps,
-    undo: Some(&undo::UNDO),
-    state_machine: Some(&jobs::STATE_MACHINE),
-    state_viewer: Some(procedures::STATE_VIEWER),
-    compared_state: Some("names of the jobs"),
+    log: LogFacts {
+        stores: &[
+            LogStore {
+                format: Format::BoltDb,
+                releases: Releases::All,
+                opened: "by Dkron (default BoltDB backend)",
+                configure: "to omit `--fast` and `--raft-duration`",
+            },
+            LogStore {
+                format: Format::RaftFastlog,
+                releases: Releases::All,
+                opened: "by Dkron Pro with `--fast`",
+                configure: "`--fast` and `--raft-duration`, in Dkron Pro only; start one Pro server in \
+                            an empty directory first and check where it keeps the file",
+            },
+        ],
+        why_not_other_formats: "by nobody: Dkron opens only raft.db, and would start with an empty one",
+        with_two_logs: "Dkron opens raft.db; it has no raft-wal",
+        may_be_changed: true,
+        not_fastlog: Some(NOT_FASTLOG),
+        beside_other: &[(Format::RaftWal, "no server opens it: Dkron has no raft-wal")],
+        ..Facts::NONE.log
+    },
+    files: FileFacts {
+        peers: Some(PeersFile {
+            needs_info: false,
+            refuses_addresses: Some("it needs the ids"),
+            refuses_nonvoters: None,
+        }),
+        // Its API returns its jobs in this form, and `/v1/restore` accepts them.
+        export: Some((&["schedule", "executor"], "jobs that were saved from Dkron, as JSON")),
+        has_checked_state: true,
+        ..Facts::NONE.files
+    },
+    startup: StartupFacts {
+        unread: &[],
+        harmless: &["whether the schedule and the other settings of each job are valid"],
+        ..Facts::NONE.startup
+    },
+    entries: EntryFacts {
+        refuses: &[refuses_times(TimeForm::New, Releases::All)],
+        decoder: Some(&decoders::DKRON),
+        ..Facts::NONE.entries
+    },
+    operation: OperationFacts {
+        recovers: Recovers::BySteps,
+        undo: Some(&undo::UNDO),
+        state_machine: Some(&jobs::STATE_MACHINE),
+        state_viewer: Some(procedures::STATE_VIEWER),
+        compared_state: Some("names of the jobs"),
+        ..Facts::NONE.operation
+    },
     ..Facts::NONE
 };
 

@@ -10,7 +10,7 @@ use crate::api::Format;
 use crate::formats::dqlite::PROFILE;
 use crate::formats::dqlite::procedures::refill;
 use crate::formats::dqlite::yaml::{INFO, Yaml, address};
-use crate::servers::facts::Spot;
+use crate::servers::facts::{FileFacts, LogFacts, MemberFacts, OperationFacts, Spot, StartupFacts};
 use crate::servers::questions::{
     Case, Checkup, Claim, Effect, Kept, Need, Objection, Observation, Outlook, Peers, Problem,
     RecoverySteps,
@@ -22,17 +22,25 @@ use raftlog_model::remedy::{Rejoin, Remedy};
 use raftlog_model::{Finding, LogIndex, Rule, Server};
 
 const FAMILY: Facts = Facts {
-    opens: &[Spot::of(Format::Dqlite, "")],
-    // LXD and Incus make this copy when they are upgraded.
-    kept_copies: &[Spot::of(Format::Dqlite, "global.bak")],
-    homes: &[Spot::of(Format::Dqlite, "")],
-    lock_wait_s: Some(0),
-    unread: &["what this program needs besides dqlite's directory"],
-    harmless: &["the SQLite databases that the entries build"],
-    state_copy: Some(("db.bin", "a SQLite copy of the database from the last clean stop")),
-    id_source: INFO,
-    has_decimal_ids: true,
-    recovers: Recovers::BySteps,
+    log: LogFacts {
+        opens: &[Spot::of(Format::Dqlite, "")],
+        // LXD and Incus make this copy when they are upgraded.
+        kept_copies: &[Spot::of(Format::Dqlite, "global.bak")],
+        homes: &[Spot::of(Format::Dqlite, "")],
+        lock_wait_s: Some(0),
+        ..Facts::NONE.log
+    },
+    files: FileFacts {
+        state_copy: Some(("db.bin", "a SQLite copy of the database from the last clean stop")),
+        ..Facts::NONE.files
+    },
+    startup: StartupFacts {
+        unread: &["what this program needs besides dqlite's directory"],
+        harmless: &["the SQLite databases that the entries build"],
+        ..Facts::NONE.startup
+    },
+    members: MemberFacts { id_source: INFO, has_decimal_ids: true, ..Facts::NONE.members },
+    operation: OperationFacts { recovers: Recovers::BySteps, ..Facts::NONE.operation },
     ..Facts::NONE
 };
 
@@ -40,9 +48,12 @@ static ANY: Facts = Facts {
     id: "dqlite",
     name: "dqlite",
     source: "dqlite 1.11.1 and 1.18.6 were run",
-    stores: &[LogStore::only(Format::Dqlite, "by programs on dqlite or cowsql")],
     position_in_lists: Some(8),
-    unread: &[],
+    log: LogFacts {
+        stores: &[LogStore::only(Format::Dqlite, "by programs on dqlite or cowsql")],
+        ..FAMILY.log
+    },
+    startup: StartupFacts { unread: &[], ..FAMILY.startup },
     ..FAMILY
 };
 
@@ -50,12 +61,23 @@ static LXD: Facts = Facts {
     id: "lxd",
     name: "LXD",
     source: "its guide on recovering a cluster; LXD 5.0.2 was run on one machine",
-    new_address: Some("LXD has its own way: stop all members, and run `lxd cluster edit` on each"),
-    checks: &[lxd::certificate, lxd::local_database],
-    unread: &[],
-    unread_files: &[("cluster.crt", "what a member of a cluster needs besides dqlite's directory")],
-    harmless: &["the SQLite databases that the entries build", "the pages of local.db"],
-    stores: &[LogStore::only(Format::Dqlite, "by LXD")],
+    log: LogFacts { stores: &[LogStore::only(Format::Dqlite, "by LXD")], ..FAMILY.log },
+    files: FileFacts { checks: &[lxd::certificate, lxd::local_database], ..FAMILY.files },
+    startup: StartupFacts {
+        unread: &[],
+        unread_files: &[(
+            "cluster.crt",
+            "what a member of a cluster needs besides dqlite's directory",
+        )],
+        harmless: &["the SQLite databases that the entries build", "the pages of local.db"],
+        ..FAMILY.startup
+    },
+    operation: OperationFacts {
+        new_address: Some(
+            "LXD has its own way: stop all members, and run `lxd cluster edit` on each",
+        ),
+        ..FAMILY.operation
+    },
     ..FAMILY
 };
 
@@ -63,10 +85,13 @@ static INCUS: Facts = Facts {
     id: "incus",
     name: "Incus",
     source: "its guide on recovering a cluster; no Incus was run",
-    new_address: Some(
-        "Incus has its own way: stop all members, and run `incus admin cluster edit` on each",
-    ),
-    stores: &[LogStore::only(Format::Dqlite, "by Incus")],
+    log: LogFacts { stores: &[LogStore::only(Format::Dqlite, "by Incus")], ..FAMILY.log },
+    operation: OperationFacts {
+        new_address: Some(
+            "Incus has its own way: stop all members, and run `incus admin cluster edit` on each",
+        ),
+        ..FAMILY.operation
+    },
     ..FAMILY
 };
 
@@ -74,7 +99,7 @@ static MICROK8S: Facts = Facts {
     id: "microk8s",
     name: "MicroK8s",
     source: "its guide on lost quorum; no MicroK8s was run",
-    stores: &[LogStore::only(Format::Dqlite, "by MicroK8s")],
+    log: LogFacts { stores: &[LogStore::only(Format::Dqlite, "by MicroK8s")], ..FAMILY.log },
     ..FAMILY
 };
 
@@ -126,8 +151,11 @@ impl Questions for Dqlite {
             Rule::MISSING_TERM if is_lxd => Effect::Fails,
             _ => effect(case),
         });
-        let unread =
-            FAMILY.unread.first().filter(|_| is_lxd && lxd::top(node.description).is_none());
+        let unread = FAMILY
+            .startup
+            .unread
+            .first()
+            .filter(|_| is_lxd && lxd::top(node.description).is_none());
         Outlook {
             unprovable: node.findings.iter().find_map(unprovable),
             unread: unread.copied(),

@@ -17,7 +17,9 @@ use crate::formats::etcd_wal::format::SEGMENT_BYTES;
 use crate::formats::etcd_wal::{
     Alarm, CLUSTER_ID_KEY, REFUSALS, RESTORE_FILE, alarms, lone_store, request, snap_dir,
 };
-use crate::servers::facts::{Expected, Spot};
+use crate::servers::facts::{
+    EntryFacts, Expected, FileFacts, LogFacts, MemberFacts, OperationFacts, Spot, StartupFacts,
+};
 use crate::servers::questions::{
     Case, Checkup, Claim, Effect, Kept, Need, Objection, Observation, Outlook, Peers, Problem,
     RecoverySteps, Remains,
@@ -35,53 +37,68 @@ use raftlog_vfs::Fs;
 static FACTS: Facts = Facts {
     id: "etcd",
     name: "etcd",
-    stores: &[LogStore::only(Format::EtcdWal, "by etcd")],
-    otherwise: "by nobody: etcd would begin an empty log, as a new member",
-    refuses: REFUSALS,
     source: "server/storage/wal; etcd 3.5.6, 3.6.14 and 3.7.1 were run on such directories",
     position_in_lists: Some(7),
     process: Some("etcd"),
-    opens: &[Spot::of(Format::EtcdWal, "wal")],
-    homes: &[Spot::any(LOG)],
-    expects: &[Expected { dir: Some("member"), has: &[&["snap"]], log: "wal" }],
-    sole_format: Some(Format::EtcdWal),
-    raft_state: &[LOG],
-    // The key-value store, and damaged snapshots, which etcd has renamed.
-    checked_with_log: &["snap/db", "snap/*.broken"],
-    checks: &[alarm],
-    needs_free_bytes: SEGMENT_BYTES,
-    state_elsewhere: Some("its key-value store"),
-    compared_state: Some("key-value stores"),
-    unread: &[],
-    harmless: &[
-        "the values in db, which have no checksums, except those that raftlog could trace to one of the last million writes in the log",
-    ],
-    has_hex_votes: true,
-    decoder: Some(&decoders::ETCD),
-    request_types: REQUESTS,
-    recovers: Recovers::BySteps,
-    undo: Some(&undo::UNDO),
-    new_address: Some(
-        "etcd has its own way. While the cluster has a quorum, run `etcdctl member update ID \
-         --peer-urls=http://HOST:PORT`, and start that member on its new address. Without a quorum, start one member \
-         with --force-new-cluster, update it in the same way, and add the others again",
-    ),
-    without_voter: Some(
-        "it is a learner, and etcd panics with \"removed all voters\" if one starts with \
-         --force-new-cluster. Make a new cluster from its store instead, which loses the entries \
-         that the store has not applied: etcdutl snapshot restore \
-         member/snap/db --skip-hash-check --bump-revision 1000000000 --mark-compacted --data-dir NEW",
-    ),
-    snapshot_command: Some("etcdctl snapshot save backup.snap"),
-    saved: Some(Saved {
-        form: SavedForm::Database,
-        restore: |file, dir| {
-            format!(
-                "etcdutl snapshot restore {file} --data-dir {dir}    # etcd 3.4 and older: etcdctl"
-            )
-        },
-    }),
-    shrink: Some(("to shrink etcd's database member/snap/db", "etcdctl defrag")),
+    log: LogFacts {
+        stores: &[LogStore::only(Format::EtcdWal, "by etcd")],
+        why_not_other_formats: "by nobody: etcd would begin an empty log, as a new member",
+        opens: &[Spot::of(Format::EtcdWal, "wal")],
+        homes: &[Spot::any(LOG)],
+        expects: &[Expected { dir: Some("member"), has: &[&["snap"]], log: "wal" }],
+        sole_format: Some(Format::EtcdWal),
+        ..Facts::NONE.log
+    },
+    files: FileFacts {
+        raft_state: &[LOG],
+        // The key-value store, and damaged snapshots, which etcd has renamed.
+        checked_with_log: &["snap/db", "snap/*.broken"],
+        checks: &[alarm],
+        state_elsewhere: Some("its key-value store"),
+        ..Facts::NONE.files
+    },
+    startup: StartupFacts {
+        needs_free_bytes: SEGMENT_BYTES,
+        unread: &[],
+        harmless: &[
+            "the values in db, which have no checksums, except those that raftlog could trace to one of the last million writes in the log",
+        ],
+        ..Facts::NONE.startup
+    },
+    members: MemberFacts { has_hex_votes: true, ..Facts::NONE.members },
+    entries: EntryFacts {
+        refuses: REFUSALS,
+        decoder: Some(&decoders::ETCD),
+        request_types: REQUESTS,
+        ..Facts::NONE.entries
+    },
+    operation: OperationFacts {
+        compared_state: Some("key-value stores"),
+        recovers: Recovers::BySteps,
+        undo: Some(&undo::UNDO),
+        new_address: Some(
+            "etcd has its own way. While the cluster has a quorum, run `etcdctl member update ID \
+             --peer-urls=http://HOST:PORT`, and start that member on its new address. Without a quorum, start one member \
+             with --force-new-cluster, update it in the same way, and add the others again",
+        ),
+        without_voter: Some(
+            "it is a learner, and etcd panics with \"removed all voters\" if one starts with \
+             --force-new-cluster. Make a new cluster from its store instead, which loses the entries \
+             that the store has not applied: etcdutl snapshot restore \
+             member/snap/db --skip-hash-check --bump-revision 1000000000 --mark-compacted --data-dir NEW",
+        ),
+        snapshot_command: Some("etcdctl snapshot save backup.snap"),
+        saved: Some(Saved {
+            form: SavedForm::Database,
+            restore: |file, dir| {
+                format!(
+                    "etcdutl snapshot restore {file} --data-dir {dir}    # etcd 3.4 and older: etcdctl"
+                )
+            },
+        }),
+        shrink: Some(("to shrink etcd's database member/snap/db", "etcdctl defrag")),
+        ..Facts::NONE.operation
+    },
     ..Facts::NONE
 };
 

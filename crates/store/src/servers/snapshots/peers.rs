@@ -60,7 +60,7 @@ pub(super) fn pending_recovery(
     let known = server.filter(|server| *server != UNKNOWN_PROGRAM);
     let server = known.unwrap_or(UNKNOWN_PROGRAM);
     let path = raft.join(PEERS);
-    let Some(rules) = server.peers else { return Ok(None) };
+    let Some(rules) = server.files.peers else { return Ok(None) };
     let Some(bytes) = bytes_at(fs, &path, 0, JSON_BYTES_MAX)? else {
         return Ok(known.and_then(|_| misplaced(fs, raft, server.name)));
     };

@@ -7,7 +7,9 @@ use std::path::Path;
 use crate::api::{Format, place_of};
 use crate::formats::etcd_wal::format::SEGMENT_BYTES;
 use crate::servers::etcd::procedures::moving_away;
-use crate::servers::facts::{Expected, Spot};
+use crate::servers::facts::{
+    EntryFacts, Expected, FileFacts, LogFacts, OperationFacts, Spot, StartupFacts,
+};
 use crate::servers::questions::{
     Case, Checkup, Claim, Effect, Need, Observation, Outlook, Problem, Remains,
 };
@@ -22,28 +24,40 @@ const LOG: Spot = Spot::of(Format::EtcdWal, "wal-v3-encrypted");
 static FACTS: Facts = Facts {
     id: "swarm",
     name: "Docker Swarm",
-    stores: &[LogStore::only(Format::EtcdWal, "by Docker Swarm")],
     source: "swarmkit 2.0.0, manager/state/raft/storage; Docker 20.10.24 was run",
     process: Some("dockerd"),
-    opens: &[LOG],
-    homes: &[Spot::of(Format::EtcdWal, "raft/wal-v3-encrypted"), LOG],
-    expects: &[Expected { dir: Some("raft"), has: &[&["snap-v3-encrypted"]], log: LOG.path }],
-    checks: &[encryption, files::keys, files::states, files::tasks, files::snapshot_ahead],
-    always_needed: &[files::CERTIFICATES, files::DAEMON_STATE],
-    is_alone: Some(files::is_only_manager),
-    task_folders: &["worker"],
-    needs_free_bytes: SEGMENT_BYTES,
-    valid_until: Some(files::valid_until),
-    when_expired: "its certificate has expired",
-    has_checked_state: true,
-    unread: &[],
-    harmless: &["the signatures of its certificates", "its addresses in docker-state.json"],
-    encrypts_entries: true,
-    recovers: Recovers::OwnWay(
-        "Docker Swarm has its own way. First back up the managers. The next command removes all other managers, \
-         and drops the entries above the commit index. On the manager with the newest log, run \
-         `docker swarm init --force-new-cluster --advertise-addr ADDRESS`, after which the others leave and join again",
-    ),
+    log: LogFacts {
+        stores: &[LogStore::only(Format::EtcdWal, "by Docker Swarm")],
+        opens: &[LOG],
+        homes: &[Spot::of(Format::EtcdWal, "raft/wal-v3-encrypted"), LOG],
+        expects: &[Expected { dir: Some("raft"), has: &[&["snap-v3-encrypted"]], log: LOG.path }],
+        ..Facts::NONE.log
+    },
+    files: FileFacts {
+        checks: &[encryption, files::keys, files::states, files::tasks, files::snapshot_ahead],
+        always_needed: &[files::CERTIFICATES, files::DAEMON_STATE],
+        is_alone: Some(files::is_only_manager),
+        task_folders: &["worker"],
+        has_checked_state: true,
+        ..Facts::NONE.files
+    },
+    startup: StartupFacts {
+        needs_free_bytes: SEGMENT_BYTES,
+        valid_until: Some(files::valid_until),
+        when_expired: "its certificate has expired",
+        unread: &[],
+        harmless: &["the signatures of its certificates", "its addresses in docker-state.json"],
+        ..Facts::NONE.startup
+    },
+    entries: EntryFacts { encrypts_entries: true, ..Facts::NONE.entries },
+    operation: OperationFacts {
+        recovers: Recovers::OwnWay(
+            "Docker Swarm has its own way. First back up the managers. The next command removes all other managers, \
+             and drops the entries above the commit index. On the manager with the newest log, run \
+             `docker swarm init --force-new-cluster --advertise-addr ADDRESS`, after which the others leave and join again",
+        ),
+        ..Facts::NONE.operation
+    },
     ..Facts::NONE
 };
 
