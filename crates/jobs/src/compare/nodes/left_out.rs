@@ -27,17 +27,20 @@ pub(super) fn left_out(nodes: &[Option<NodeState>], given: &[Entrant<'_>]) -> Ve
             None => clusters.push(vec![at]),
         }
     }
-    // Keep the cluster of most nodes, then the one with the most members, and then the first:
-    // `max_by_key` returns the last, so reverse the order.
+    let path = |at: &usize| given.get(*at).map(|node| node.path).unwrap_or_default();
+    let shortest_name = |cluster: &[usize]| cluster.iter().map(|at| path(at).len()).min();
+    // Keep the cluster of most nodes, then the one with the most members, the shortest name, and
+    // then the first: `max_by_key` returns the last, so reverse the order.
     let member_count = |at: &usize| {
         Some(nodes.get(*at)?.as_ref()?.logs.first()?.membership.as_ref()?.servers.len())
     };
     let chosen = clusters
         .into_iter()
         .rev()
-        .max_by_key(|it| (it.len(), it.iter().filter_map(member_count).max()))
+        .max_by_key(|it| {
+            (it.len(), it.iter().filter_map(member_count).max(), Reverse(shortest_name(it)))
+        })
         .unwrap_or_default();
-    let path = |at: &usize| given.get(*at).map(|node| node.path).unwrap_or_default();
     // A copy is usually named after its original, so the shorter name wins a tie.
     let rank = |node: &NodeState, at: usize| (rank_by_files(node), Reverse((path(&at).len(), at)));
     // Nodes with the same bytes all refer to the first of them.
