@@ -33,7 +33,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
             [CompletionResult]::new('backup', 'backup', [CompletionResultType]::ParameterValue, 'Pack a store or data directory into an archive')
             [CompletionResult]::new('restore', 'restore', [CompletionResultType]::ParameterValue, 'Verify an archive, then write its files into a new directory')
             [CompletionResult]::new('diff', 'diff', [CompletionResultType]::ParameterValue, 'Compare two stores of any formats, entry by entry')
-            [CompletionResult]::new('simulate', 'simulate', [CompletionResultType]::ParameterValue, 'Show what a power cut may destroy at each durability level')
+            [CompletionResult]::new('simulate', 'simulate', [CompletionResultType]::ParameterValue, 'Choose a durability level: what each may lose, and how fast it is')
             [CompletionResult]::new('summary', 'summary', [CompletionResultType]::ParameterValue, 'Print a small file about a node, for compare on another machine')
             [CompletionResult]::new('compare', 'compare', [CompletionResultType]::ParameterValue, 'Compare the stopped nodes of a cluster, and say which may lead')
             [CompletionResult]::new('recover', 'recover', [CompletionResultType]::ParameterValue, 'Bring back a cluster that lost its majority, or has new addresses')
@@ -51,14 +51,20 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
         }
         'raftlog;inspect' {
             [CompletionResult]::new('--group', '--group', [CompletionResultType]::ParameterName, 'Only the group with this name')
-            [CompletionResult]::new('--index', '--index', [CompletionResultType]::ParameterName, 'Only these indexes: 100..200, 42, ~50 (the last 50)')
+            [CompletionResult]::new('--index', '--index', [CompletionResultType]::ParameterName, 'Only these indexes: 100..200, 100-200, 42')
+            [CompletionResult]::new('--from', '--from', [CompletionResultType]::ParameterName, 'The same as --index INDEX..')
+            [CompletionResult]::new('--to', '--to', [CompletionResultType]::ParameterName, 'The same as --index ..INDEX')
+            [CompletionResult]::new('-n', '-n', [CompletionResultType]::ParameterName, 'Only the last N entries that match, of each group')
+            [CompletionResult]::new('--last', '--last', [CompletionResultType]::ParameterName, 'Only the last N entries that match, of each group')
+            [CompletionResult]::new('--tail', '--tail', [CompletionResultType]::ParameterName, 'Only the last N entries that match, of each group')
             [CompletionResult]::new('--term', '--term', [CompletionResultType]::ParameterName, 'Only these terms, in the same range syntax as --index')
             [CompletionResult]::new('--kind', '--kind', [CompletionResultType]::ParameterName, 'Only entries of these kinds')
             [CompletionResult]::new('--grep', '--grep', [CompletionResultType]::ParameterName, 'Only entries that contain this text')
             [CompletionResult]::new('--key', '--key', [CompletionResultType]::ParameterName, 'Only entries that write or delete this key, job or variable')
-            [CompletionResult]::new('--since', '--since', [CompletionResultType]::ParameterName, 'Only entries since this time: 2h, yesterday, 14:00')
+            [CompletionResult]::new('--since', '--since', [CompletionResultType]::ParameterName, 'Only entries since this time: 2h, yesterday, 14:00; see also --until')
             [CompletionResult]::new('--until', '--until', [CompletionResultType]::ParameterName, 'Only entries until this time, written as for --since')
             [CompletionResult]::new('--limit', '--limit', [CompletionResultType]::ParameterName, 'Print at most this many lines')
+            [CompletionResult]::new('--first', '--first', [CompletionResultType]::ParameterName, 'Print at most this many lines')
             [CompletionResult]::new('--payload', '--payload', [CompletionResultType]::ParameterName, 'How to show payloads [default: none, or readable when you search]')
             [CompletionResult]::new('--pause', '--pause', [CompletionResultType]::ParameterName, 'If its files change too fast, pause the server for at most this long in all: 200ms')
             [CompletionResult]::new('--reading', '--reading', [CompletionResultType]::ParameterName, 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup')
@@ -77,9 +83,10 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
             [CompletionResult]::new('--entries', '--entries', [CompletionResultType]::ParameterName, 'List the entries, one per line; as text, with each request and its key')
             [CompletionResult]::new('--state', '--state', [CompletionResultType]::ParameterName, 'Show term, vote, commit index and all other state keys')
             [CompletionResult]::new('--records', '--records', [CompletionResultType]::ParameterName, 'List the records as stored in the files, including damaged and replaced ones')
-            [CompletionResult]::new('--stats', '--stats', [CompletionResultType]::ParameterName, 'Show what fills the log: entries by request, size and term')
+            [CompletionResult]::new('--stats', '--stats', [CompletionResultType]::ParameterName, 'Show what fills the log: entries by request, key, size and term')
             [CompletionResult]::new('--layout', '--layout', [CompletionResultType]::ParameterName, 'Print the layout file of a redb log: where it has its terms and its vote')
             [CompletionResult]::new('--unnamed', '--unnamed', [CompletionResultType]::ParameterName, 'Only the unnamed group, in a store that also has named groups')
+            [CompletionResult]::new('-f', '-f', [CompletionResultType]::ParameterName, 'Keep printing new entries while the server writes them')
             [CompletionResult]::new('--follow', '--follow', [CompletionResultType]::ParameterName, 'Keep printing new entries while the server writes them')
             [CompletionResult]::new('--live', '--live', [CompletionResultType]::ParameterName, 'Work while the server runs')
             [CompletionResult]::new('--alone', '--alone', [CompletionResultType]::ParameterName, 'Ignore snapshots and other files next to the store')
@@ -133,6 +140,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
             [CompletionResult]::new('--other-tables-to', '--other-tables-to', [CompletionResultType]::ParameterName, 'Write everything in a redb source that is not the log into the new redb file FILE')
             [CompletionResult]::new('--other-tables-from', '--other-tables-from', [CompletionResultType]::ParameterName, 'Write everything in the redb file FILE that is not a log into DST too')
             [CompletionResult]::new('--durability', '--durability', [CompletionResultType]::ParameterName, 'Durability that a fastlog target opens with: -1 (low), 0 (mid), 1 (high)')
+            [CompletionResult]::new('--raft-duration', '--raft-duration', [CompletionResultType]::ParameterName, 'Durability that a fastlog target opens with: -1 (low), 0 (mid), 1 (high)')
             [CompletionResult]::new('--to-redb-schema', '--to-redb-schema', [CompletionResultType]::ParameterName, 'Schema of a redb target [default: the schema of the source, else raft-boltdb]')
             [CompletionResult]::new('--redb-format', '--redb-format', [CompletionResultType]::ParameterName, 'File format of a redb target: 2 for programs on redb 2, 3 for newer ones [default: the format of the source, else 3]')
             [CompletionResult]::new('--redb-key', '--redb-key', [CompletionResultType]::ParameterName, 'What a key of the program holds, on the way from fastlog to redb; may be repeated')
@@ -192,6 +200,8 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
             break
         }
         'raftlog;backup' {
+            [CompletionResult]::new('--data-dir', '--data-dir', [CompletionResultType]::ParameterName, 'The same as PATH')
+            [CompletionResult]::new('--out', '--out', [CompletionResultType]::ParameterName, 'The same as DEST')
             [CompletionResult]::new('--compression', '--compression', [CompletionResultType]::ParameterName, 'Compression, from 0 (fast) to 9 (small)')
             [CompletionResult]::new('--exclude', '--exclude', [CompletionResultType]::ParameterName, 'Leave out what matches, such as alloc or ''*.log''; may be repeated')
             [CompletionResult]::new('--pause', '--pause', [CompletionResultType]::ParameterName, 'If its files change too fast, pause the server for at most this long in all: 200ms')
@@ -237,7 +247,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
         }
         'raftlog;diff' {
             [CompletionResult]::new('--group', '--group', [CompletionResultType]::ParameterName, 'Only the group with this name')
-            [CompletionResult]::new('--index', '--index', [CompletionResultType]::ParameterName, 'Only these indexes: 100..200, ..200, 100.., 42, ~50 (the last 50)')
+            [CompletionResult]::new('--index', '--index', [CompletionResultType]::ParameterName, 'Only these indexes: 100..200, 100-200, ..200, 100.., 42, ''~50'' (the last 50)')
             [CompletionResult]::new('--ignore', '--ignore', [CompletionResultType]::ParameterName, 'Ignore these fields: term, kind, payload, extensions, appended-at, snapshot, state, state:KEY')
             [CompletionResult]::new('--reading', '--reading', [CompletionResultType]::ParameterName, 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup')
             [CompletionResult]::new('--redb-layout', '--redb-layout', [CompletionResultType]::ParameterName, 'File that says where a redb log has its terms and its vote; `inspect --layout` prints one')
@@ -264,8 +274,9 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
             break
         }
         'raftlog;simulate' {
-            [CompletionResult]::new('--engine', '--engine', [CompletionResultType]::ParameterName, 'The log to test: FastLog, or tidwall/raft-fastlog for comparison')
+            [CompletionResult]::new('--engine', '--engine', [CompletionResultType]::ParameterName, 'The log to test: FastLog, or the raft-fastlog of Dkron Pro')
             [CompletionResult]::new('--durability', '--durability', [CompletionResultType]::ParameterName, 'Durability levels to test: -1 (low), 0 (mid), 1 (high) [default: all]')
+            [CompletionResult]::new('--raft-duration', '--raft-duration', [CompletionResultType]::ParameterName, 'Durability levels to test: -1 (low), 0 (mid), 1 (high) [default: all]')
             [CompletionResult]::new('--strategy', '--strategy', [CompletionResultType]::ParameterName, 'Strategies to test [default: both]')
             [CompletionResult]::new('--flush', '--flush', [CompletionResultType]::ParameterName, 'Flush policies to test: immediate, batch:ENTRIES,MS [default: immediate,batch:8,20]')
             [CompletionResult]::new('--seed', '--seed', [CompletionResultType]::ParameterName, 'Workload seed, in hexadecimal')
@@ -273,7 +284,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
             [CompletionResult]::new('--torn', '--torn', [CompletionResultType]::ParameterName, 'How a crash may mix two versions of a page')
             [CompletionResult]::new('--disk', '--disk', [CompletionResultType]::ParameterName, 'Speed of the simulated disk: nvme, ssd, hdd, WRITE_US,SYNC_US or measured')
             [CompletionResult]::new('--steps', '--steps', [CompletionResultType]::ParameterName, 'Number of workload steps')
-            [CompletionResult]::new('--points', '--points', [CompletionResultType]::ParameterName, 'How many crash points to test in each run, spread evenly: a number, or all')
+            [CompletionResult]::new('--points', '--points', [CompletionResultType]::ParameterName, 'How many crash points to test in each run, spread evenly: a number, or all [default: all, but 64 for the table alone]')
             [CompletionResult]::new('--states', '--states', [CompletionResultType]::ParameterName, 'Test N disk states at each crash point')
             [CompletionResult]::new('--cluster', '--cluster', [CompletionResultType]::ParameterName, 'Also cut the power of N nodes with the same log at the same moment (3 if N is left out)')
             [CompletionResult]::new('--without', '--without', [CompletionResultType]::ParameterName, 'Skip these workload steps, counted from 0: 3,7-9')
@@ -300,7 +311,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
             [CompletionResult]::new('--color', '--color', [CompletionResultType]::ParameterName, 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)')
             [CompletionResult]::new('--no-psow', '--no-psow', [CompletionResultType]::ParameterName, 'Do not assume power-safe overwrite: an interrupted write may damage bytes outside its range')
             [CompletionResult]::new('--no-faults', '--no-faults', [CompletionResultType]::ParameterName, 'Test power cuts only, without failing devices and damaged files')
-            [CompletionResult]::new('--details', '--details', [CompletionResultType]::ParameterName, 'Print every mode, fault and job before the summary')
+            [CompletionResult]::new('--details', '--details', [CompletionResultType]::ParameterName, 'Test every crash point, mode, device fault and job, and print each before the table')
             [CompletionResult]::new('--strict', '--strict', [CompletionResultType]::ParameterName, 'Also exit with 1 on dangerous losses that the level allows, such as a lost vote')
             [CompletionResult]::new('--json', '--json', [CompletionResultType]::ParameterName, 'Short for --output json')
             [CompletionResult]::new('-q', '-q', [CompletionResultType]::ParameterName, 'Print only errors and what you asked for')

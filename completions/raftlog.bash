@@ -104,12 +104,20 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__backup)
-            opts="-q -v -h --compression --alone --exclude --live --pause --dry-run --yes --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --wal-dir --lock-timeout --output --json --progress --quiet --verbose --color --help"
+            opts="-q -v -h --data-dir --out --compression --alone --exclude --live --pause --dry-run --yes --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --wal-dir --lock-timeout --output --json --progress --quiet --verbose --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
             fi
             case "${prev}" in
+                --data-dir)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --out)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 --compression)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
@@ -661,7 +669,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__inspect)
-            opts="-q -v -h --entries --state --records --stats --layout --group --unnamed --index --term --kind --grep --key --since --until --limit --follow --payload --live --pause --alone --reading --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --wal-dir --lock-timeout --output --json --progress --quiet --verbose --color --help"
+            opts="-n -f -q -v -h --entries --state --records --stats --layout --group --unnamed --index --from --to --tail --last --term --kind --grep --key --since --until --first --limit --follow --payload --live --pause --alone --reading --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --wal-dir --lock-timeout --output --json --progress --quiet --verbose --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -672,6 +680,26 @@ _raftlog() {
                     return 0
                     ;;
                 --index)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --from)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --to)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --last)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --tail)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -n)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -700,6 +728,10 @@ _raftlog() {
                     return 0
                     ;;
                 --limit)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --first)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -800,7 +832,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__migrate)
-            opts="-q -v -h --group-of --from --to --group --unnamed --allow-loss --accept --other-tables-to --other-tables-from --durability --to-redb-schema --redb-format --redb-key --time-form --dry-run --yes --alone --reading --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --wal-dir --lock-timeout --output --json --progress --quiet --verbose --color --help"
+            opts="-q -v -h --group-of --from --to --group --unnamed --allow-loss --accept --other-tables-to --other-tables-from --raft-duration --durability --to-redb-schema --redb-format --redb-key --time-form --dry-run --yes --alone --reading --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --wal-dir --lock-timeout --output --json --progress --quiet --verbose --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -839,6 +871,10 @@ _raftlog() {
                     return 0
                     ;;
                 --durability)
+                    COMPREPLY=($(compgen -W "-1 0 1" -- "${cur}"))
+                    return 0
+                    ;;
+                --raft-duration)
                     COMPREPLY=($(compgen -W "-1 0 1" -- "${cur}"))
                     return 0
                     ;;
@@ -1272,7 +1308,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__schema)
-            opts="-h --color --help inspect verify migrate compact backup restore diff compare recover simulate repair formats bench summary rewind"
+            opts="-h --color --help inspect verify migrate compact backup restore diff compare recover simulate repair formats bench summary rewind export"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1290,7 +1326,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__simulate)
-            opts="-q -v -h --engine --durability --strategy --flush --seed --profile --torn --disk --steps --points --states --no-psow --cluster --without --payload-max --shape --process --dir --child --no-faults --jobs --report --replay --keep --details --strict --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --wal-dir --lock-timeout --output --json --progress --quiet --verbose --color --help"
+            opts="-q -v -h --engine --raft-duration --durability --strategy --flush --seed --profile --torn --disk --steps --points --states --no-psow --cluster --without --payload-max --shape --process --dir --child --no-faults --jobs --report --replay --keep --details --strict --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --wal-dir --lock-timeout --output --json --progress --quiet --verbose --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1301,6 +1337,10 @@ _raftlog() {
                     return 0
                     ;;
                 --durability)
+                    COMPREPLY=($(compgen -W "-1 0 1" -- "${cur}"))
+                    return 0
+                    ;;
+                --raft-duration)
                     COMPREPLY=($(compgen -W "-1 0 1" -- "${cur}"))
                     return 0
                     ;;

@@ -36,7 +36,7 @@ complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "compact" -d 'Shrink
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "backup" -d 'Pack a store or data directory into an archive'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "restore" -d 'Verify an archive, then write its files into a new directory'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "diff" -d 'Compare two stores of any formats, entry by entry'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "simulate" -d 'Show what a power cut may destroy at each durability level'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "simulate" -d 'Choose a durability level: what each may lose, and how fast it is'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "summary" -d 'Print a small file about a node, for compare on another machine'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "compare" -d 'Compare the stopped nodes of a cluster, and say which may lead'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "recover" -d 'Bring back a cluster that lost its majority, or has new addresses'
@@ -51,7 +51,10 @@ complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "schema" -d 'Print t
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "completions" -d 'Print the completion script for a shell'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "man" -d 'Write the manual pages into a directory'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l group -d 'Only the group with this name' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l index -d 'Only these indexes: 100..200, 42, ~50 (the last 50)' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l index -d 'Only these indexes: 100..200, 100-200, 42' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l from -d 'The same as --index INDEX..' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l to -d 'The same as --index ..INDEX' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -s n -l last -l tail -d 'Only the last N entries that match, of each group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l term -d 'Only these terms, in the same range syntax as --index' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l kind -d 'Only entries of these kinds' -r -f -a "command\t''
 noop\t''
@@ -64,9 +67,9 @@ conf-change-v2\t''
 unknown\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l grep -d 'Only entries that contain this text' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l key -d 'Only entries that write or delete this key, job or variable' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l since -d 'Only entries since this time: 2h, yesterday, 14:00' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l since -d 'Only entries since this time: 2h, yesterday, 14:00; see also --until' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l until -d 'Only entries until this time, written as for --since' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l limit -d 'Print at most this many lines' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l limit -l first -d 'Print at most this many lines' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l payload -d 'How to show payloads [default: none, or readable when you search]' -r -f -a "none\t'only the size'
 digest\t'the SHA-256'
 hex\t'all bytes in hexadecimal'
@@ -151,10 +154,10 @@ never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l entries -d 'List the entries, one per line; as text, with each request and its key'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l state -d 'Show term, vote, commit index and all other state keys'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l records -d 'List the records as stored in the files, including damaged and replaced ones'
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l stats -d 'Show what fills the log: entries by request, size and term'
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l stats -d 'Show what fills the log: entries by request, key, size and term'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l layout -d 'Print the layout file of a redb log: where it has its terms and its vote'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l follow -d 'Keep printing new entries while the server writes them'
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -s f -l follow -d 'Keep printing new entries while the server writes them'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l live -d 'Work while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l alone -d 'Ignore snapshots and other files next to the store'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l json -d 'Short for --output json, or jsonl with --entries and --records'
@@ -294,7 +297,7 @@ R113\t''
 R118\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l other-tables-to -d 'Write everything in a redb source that is not the log into the new redb file FILE' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l other-tables-from -d 'Write everything in the redb file FILE that is not a log into DST too' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l durability -d 'Durability that a fastlog target opens with: -1 (low), 0 (mid), 1 (high)' -r -f -a "-1\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l durability -l raft-duration -d 'Durability that a fastlog target opens with: -1 (low), 0 (mid), 1 (high)' -r -f -a "-1\t''
 0\t''
 1\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l to-redb-schema -d 'Schema of a redb target [default: the schema of the source, else raft-boltdb]' -r -f -a "raft-boltdb\t''
@@ -515,6 +518,8 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l json -d 'Sho
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -s q -l quiet -d 'Print only errors and what you asked for'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l data-dir -d 'The same as PATH' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l out -d 'The same as DEST' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l compression -d 'Compression, from 0 (fast) to 9 (small)' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l exclude -d 'Leave out what matches, such as alloc or \'*.log\'; may be repeated' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l pause -d 'If its files change too fast, pause the server for at most this long in all: 200ms' -r
@@ -610,7 +615,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -s q -l quiet -
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l group -d 'Only the group with this name' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l index -d 'Only these indexes: 100..200, ..200, 100.., 42, ~50 (the last 50)' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l index -d 'Only these indexes: 100..200, 100-200, ..200, 100.., 42, \'~50\' (the last 50)' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l ignore -d 'Ignore these fields: term, kind, payload, extensions, appended-at, snapshot, state, state:KEY' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
 loader\t''"
@@ -689,9 +694,9 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l json -d 'Short 
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -s q -l quiet -d 'Print only errors and what you asked for'
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l engine -d 'The log to test: FastLog, or tidwall/raft-fastlog for comparison' -r -f -a "fastlog\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l engine -d 'The log to test: FastLog, or the raft-fastlog of Dkron Pro' -r -f -a "fastlog\t''
 raft-fastlog\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l durability -d 'Durability levels to test: -1 (low), 0 (mid), 1 (high) [default: all]' -r -f -a "-1\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l durability -l raft-duration -d 'Durability levels to test: -1 (low), 0 (mid), 1 (high) [default: all]' -r -f -a "-1\t''
 0\t''
 1\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l strategy -d 'Strategies to test [default: both]' -r -f -a "disk-first\t''
@@ -709,7 +714,7 @@ sectors\t''
 bytes\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l disk -d 'Speed of the simulated disk: nvme, ssd, hdd, WRITE_US,SYNC_US or measured' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l steps -d 'Number of workload steps' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l points -d 'How many crash points to test in each run, spread evenly: a number, or all' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l points -d 'How many crash points to test in each run, spread evenly: a number, or all [default: all, but 64 for the table alone]' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l states -d 'Test N disk states at each crash point' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l cluster -d 'Also cut the power of N nodes with the same log at the same moment (3 if N is left out)' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l without -d 'Skip these workload steps, counted from 0: 3,7-9' -r
@@ -793,7 +798,7 @@ always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l no-psow -d 'Do not assume power-safe overwrite: an interrupted write may damage bytes outside its range'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l no-faults -d 'Test power cuts only, without failing devices and damaged files'
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l details -d 'Print every mode, fault and job before the summary'
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l details -d 'Test every crash point, mode, device fault and job, and print each before the table'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l strict -d 'Also exit with 1 on dangerous losses that the level allows, such as a lost vote'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l json -d 'Short for --output json'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -s q -l quiet -d 'Print only errors and what you asked for'
