@@ -9,6 +9,7 @@ use clap::{Arg, Command};
 
 use crate::store::unused_name;
 use crate::ui::quote::{new_path, quoted};
+use crate::ui::step::Step;
 use crate::vfs::os::OsFs;
 
 /// What people type, separated by spaces, and what stands for it.
@@ -73,7 +74,7 @@ const VAGUE_FLAGS: &str =
 const CHOICES: [&str; 6] = ["to", "strategy", "durability", "engine", "output", "level"];
 
 /// The lines to print below a usage error. Takes the tips that they replace out of `error`.
-pub(super) fn hints(error: &mut clap::Error, arguments: &[OsString]) -> Vec<String> {
+pub(super) fn hints(error: &mut clap::Error, arguments: &[OsString]) -> Vec<Step> {
     let mut program = super::command();
     program.build();
     if let Some(lines) = corrected(&program, arguments) {
@@ -94,16 +95,16 @@ pub(super) fn hints(error: &mut clap::Error, arguments: &[OsString]) -> Vec<Stri
     let flags: Vec<&str> = usual.filter_map(Arg::get_long).collect();
     let name = command.get_name();
     vec![
-        format!("the usual flags of {name} are --{}", flags.join(", --")),
-        format!("raftlog {name} --help"),
+        Step::say(format!("the usual flags of {name} are --{}", flags.join(", --"))),
+        Step::run(format!("raftlog {name} --help")),
     ]
 }
 
 /// The reasons for the changes, and then the whole command.
-fn corrected(program: &Command, arguments: &[OsString]) -> Option<Vec<String>> {
+fn corrected(program: &Command, arguments: &[OsString]) -> Option<Vec<Step>> {
     let typed: Vec<&str> = arguments.iter().map(|word| word.to_str()).collect::<Option<_>>()?;
     let (name, rest) = match typed.as_slice() {
-        ["version"] => return Some(vec!["raftlog --version".to_owned()]),
+        ["version"] => return Some(vec![Step::run("raftlog --version")]),
         // As with the tools of etcd and HashiCorp.
         ["snapshot", name, rest @ ..] | [name, rest @ ..] => (name.trim_start_matches('-'), rest),
         [] => return None,
@@ -131,7 +132,7 @@ fn corrected(program: &Command, arguments: &[OsString]) -> Option<Vec<String>> {
     let mut line: Vec<String> = words.into_iter().map(|word| quoted(word.as_ref())).collect();
     // The shell would overwrite a file that exists.
     line.extend(guess.redirect.iter().map(|file| format!("> {}", new_path(Path::new(file), ""))));
-    Some([guess.reasons, vec![line.join(" ")]].concat())
+    Some(guess.reasons.into_iter().map(Step::say).chain([Step::run(line.join(" "))]).collect())
 }
 
 struct Guess<'c> {
@@ -222,6 +223,11 @@ impl<'c> Guess<'c> {
                 "restore" => lists("data-dir datadir dir d", flag),
                 _ => false,
             };
+        // These may name the source or the target, and a wrong guess would write into the node.
+        let has_target = lists("backup migrate", self.command.get_name());
+        if has_target && !is_target && lists("dir d path file f", flag) {
+            return None;
+        }
         let may_be_path = self.has_source_flag || value.contains(['.', '/']);
         let is_unknown_format = flag == "to" && self.flag(flag).is_some() && !may_be_path;
         if let Some(choice) = self.choice(value).filter(|_| lists(VAGUE_FLAGS, flag)) {

@@ -181,9 +181,8 @@ fn print_help_or_usage_error(
     let text = paint.folded(&text);
     if error.use_stderr() {
         tell(&text);
-        // A folded command could not be copied.
         for hint in hints {
-            tell(&format!("hint: {hint}\n"));
+            tell(&hint.lines("hint:", paint));
         }
         return Ok(Exit::Usage);
     }

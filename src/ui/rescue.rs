@@ -102,6 +102,6 @@ fn steps(session: &Session, rescue: Rescue) -> Vec<Step> {
     ];
     // A repair can correct an entry that a rewind cannot read.
     let further = last_by_remedy.filter(|kept| last_alone.is_some_and(|alone| alone < *kept));
-    let further = further.map(|kept| Step::say(format!("without a backup, the steps below reach further, to entry {kept}, if you also do what their last `verify` says")));
-    joined.into_iter().chain(alone).chain(then.map(Step::say)).chain(further).collect()
+    let further = further.map(|kept| Step::say(format!("without a backup, pass over the `rewind` steps: those after them reach further, to entry {kept}, if you also do what their last `verify` says")));
+    further.into_iter().chain(joined).chain(alone).chain(then.map(Step::say)).collect()
 }

@@ -117,10 +117,7 @@ pub(crate) fn text(start: &Start, is_verbose: bool, paint: Paint) -> String {
     server.extend(start.directory.as_ref().map(|dir| format!(" on {}", words::path(dir))));
     let answer = match (start.answer, start.starts) {
         (Answer::Yes, _) if !start.values_proven => {
-            format!(
-                "{}: {server} will start and shows no loss, but not every value can be proven",
-                paint.good("yes")
-            )
+            format!("{}: {server} will start, but not every value can be proven", paint.good("yes"))
         }
         (Answer::Yes, _) => {
             format!("{}: {server} will start, with all its data", paint.good("yes"))

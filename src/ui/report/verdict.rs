@@ -161,8 +161,8 @@ impl StoreVerdict {
             _ => "",
         };
         let checksum_note = match self.format.as_deref() {
-            // Without checksums, a changed byte may go unnoticed.
-            Some("boltdb") => "; BoltDB has no checksums",
+            // Without checksums, a changed byte may go unnoticed. The lines about a start say that too.
+            Some("boltdb") if lines.is_empty() || !is_brief => "; BoltDB has no checksums",
             _ => "",
         };
         let checked = words::size(self.checked_bytes);
