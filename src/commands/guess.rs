@@ -188,6 +188,9 @@ impl<'c> Guess<'c> {
         let command = self.command.get_name();
         let typed = typed.replace('_', "-");
         let known = self.flag(&typed).or_else(|| self.flag(synonym(FLAGS, &typed)?));
+        // `backup` also takes its paths as flags, but a guess has them in their usual places.
+        let known = known
+            .filter(|it| command != "backup" || !matches!(it.get_long(), Some("data-dir" | "out")));
         let needless =
             NEEDLESS.iter().find(|(of, flags, _)| lists(of, command) && lists(flags, &typed));
         match (known, needless) {

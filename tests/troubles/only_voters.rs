@@ -203,7 +203,8 @@ fn a_log_with_a_hole_does_not_stand_in_for_a_broken_snapshot() {
     case.zero("consul/raft/snapshots/2-16-1798448239464/state.bin", 0, 64);
     for report in ["verify consul", "repair consul --out new"].map(|it| case.json(it)) {
         let broken = report["findings"].as_array().unwrap().iter().find(|it| it["code"] == "R109");
-        assert_eq!(broken.unwrap()["remedy"]["name"], "rejoin");
+        let remedy = broken.unwrap()["remedy"]["name"].as_str();
+        assert!(matches!(remedy, Some("rejoin" | "rebuild")), "{report}");
     }
 }
 

@@ -76,7 +76,7 @@ pub struct NodeState {
 pub(crate) struct Keys {
     /// The groups that have some.
     pub groups: BTreeSet<GroupId>,
-    /// See [`Facts::has_hex_votes`](crate::store::servers::Facts::has_hex_votes).
+    /// See `has_hex_votes` among the server's facts.
     pub has_hex_votes: bool,
 }
 

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::model::remedy::{Loss, Procedure, Remedy, Word};
 use crate::model::{Finding, Rule};
-use crate::store::{Input, place_of, quoted_path};
+use crate::store::{Input, Recognised, place_of, quoted_path};
 use crate::vfs::{FileKind, Fs, Metadata, Owner, parent_of};
 
 /// So many names in the folder of the snapshots are looked at.
@@ -17,8 +17,14 @@ const ENTER: u32 = 0o1;
 
 /// The warning for all such files of a known server. Its user is the first owner other than root. A
 /// server that runs as root opens everything.
-pub(super) fn finding(fs: &dyn Fs, source: Input<'_>) -> Option<Finding> {
-    let found = needed(fs, source)?.into_iter();
+///
+/// `source` is the log of `node`, if that could be opened.
+pub(super) fn finding(
+    fs: &dyn Fs,
+    node: &Recognised,
+    source: Option<Input<'_>>,
+) -> Option<Finding> {
+    let found = needed(fs, node, source)?.into_iter();
     let found: Vec<(PathBuf, u32, Metadata)> = found
         .filter_map(|(path, rights)| fs.metadata(&path).ok().map(|it| (path, rights, it)))
         .collect();
@@ -60,8 +66,11 @@ fn granted(file: &Metadata, user: Owner) -> u32 {
 
 /// What the server opens below its data directory, and with which rights. That directory itself is
 /// often made by somebody else.
-fn needed(fs: &dyn Fs, source: Input<'_>) -> Option<BTreeMap<PathBuf, u32>> {
-    let node = source.description;
+fn needed(
+    fs: &dyn Fs,
+    node: &Recognised,
+    source: Option<Input<'_>>,
+) -> Option<BTreeMap<PathBuf, u32>> {
     let (server, top) = (node.server().filter(|it| it.is_known)?, node.data_dir.as_ref()?);
     let beside = server.files.checked_with_log.iter().map(|name| node.store.with_file_name(name));
     let rewritten = server
@@ -71,16 +80,17 @@ fn needed(fs: &dyn Fs, source: Input<'_>) -> Option<BTreeMap<PathBuf, u32>> {
         .map(|name| parent_of(&node.store).with_file_name(name));
     let state = server.files.state_file.map(|file| top.join(file.name));
     let written = source
-        .store
-        .files()
         .iter()
+        .flat_map(|it| it.store.files())
         .map(|file| file.path.clone())
         .chain(beside)
         .chain(state)
         .chain(rewritten);
     let mut needed: BTreeMap<PathBuf, u32> = written.map(|path| (path, READ | WRITE)).collect();
     needed.extend(server.id_path(&node.store).map(|path| (path, READ)));
-    if let Some(dir) = source.snapshots.map(|all| all.dir()).filter(|dir| *dir != top) {
+    if let Some(dir) =
+        source.and_then(|it| it.snapshots).map(|all| all.dir()).filter(|dir| *dir != top)
+    {
         let is_snapshot = |path: &Path| {
             path.extension().is_some_and(|it| it == "snap")
                 || ["meta.json", "state.bin"].iter().any(|name| path.ends_with(name))

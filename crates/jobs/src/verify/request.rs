@@ -207,7 +207,9 @@ impl Check<'_> {
         let is_partial = *level == Level::Quick || group.is_some();
         // The owners and the free space of an archive are those of the place where it is unpacked.
         let now_unix_s = report.archive.is_none().then(|| self.clock.wall().as_secs());
-        if let Some(mut finding) = now_unix_s.and_then(|_| access::finding(fs, source)) {
+        if let Some(mut finding) =
+            now_unix_s.and_then(|_| access::finding(fs, source.description, Some(source)))
+        {
             Advisor::of(source.description).advise(&mut finding);
             outcome.add([finding.clone()].into_iter().collect());
             node.broken.push(finding);

@@ -193,6 +193,14 @@ impl Start {
             Some(Effect::Harmless) if !has_sound_snapshots(fs, description) => Effect::Unknown,
             effect => effect.copied().unwrap_or(Effect::Unknown),
         };
+        // A server that needs no log must still open its other files.
+        if effect == Effect::Harmless
+            && let Some(closed) = access::finding(fs.as_ref(), description, None)
+        {
+            let doubt =
+                Doubt { advice: closed.advice.clone(), ..unknown(closed.facts.to_string()) };
+            return Some(Start::of(fs.as_ref(), description, server, outlook.unread, vec![doubt]));
+        }
         if !server.is_known {
             let (reason, advice) = (Some(reason_of(finding)), finding.advice.clone());
             let fails = Start { answer: Answer::No, reason, advice, ..Start::of_unknown() };

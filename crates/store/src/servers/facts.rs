@@ -440,7 +440,7 @@ impl Facts {
         self.members.id_file.and(Some(store.parent()?.with_file_name("node-id")))
     }
 
-    /// The port in the name of the folder of `file`. See [`Facts::port_folder`].
+    /// The port in the name of the folder of `file`. See `port_folder`.
     pub fn port_of(&self, file: &Path) -> Option<u16> {
         let folder = std::path::absolute(raftlog_vfs::parent_of(file)).ok()?;
         let port = folder.file_name()?.to_str()?.strip_prefix(self.members.port_folder?)?;

@@ -178,7 +178,7 @@ impl Recognised {
         }
     }
 
-    /// Adds what the [checks](crate::servers::Facts::checks) of `server` find.
+    /// Adds what the checks of `server` find.
     pub(crate) fn check_files(
         &mut self,
         fs: &dyn Fs,

@@ -31,7 +31,7 @@ pub struct Comparison {
     pub untold: Vec<Untold>,
     /// What was compared besides the logs.
     pub compared_state: Option<&'static str>,
-    /// See [`Facts::without_voter`](crate::store::servers::Facts::without_voter).
+    /// See `without_voter` among the server's facts.
     pub(super) without_voter: Option<&'static str>,
     /// Whether a log has a change of the members that raftlog cannot follow.
     pub(super) has_outdated_voters: bool,

@@ -31,7 +31,7 @@ pub(super) fn is_log_proven(format: Format) -> bool {
     format == Format::RaftWal
 }
 
-/// See [`Facts::changed_values`](crate::servers::Facts::changed_values).
+/// See `changed_values` among the facts.
 pub(in crate::servers) fn changed_values(
     store: &dyn Store,
     log: &Log,
