@@ -3,11 +3,11 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::model::remedy::{Advice, Loss};
+use crate::model::remedy::Advice;
 use crate::model::{Findings, LogIndex};
 use crate::rewind::Rescue;
 use crate::ui::quote::{new_path, quoted_path};
-use crate::ui::remedy::{LostEntries, Told, beside};
+use crate::ui::remedy::{Told, beside};
 use crate::ui::session::Session;
 use crate::ui::step::Step;
 
@@ -25,9 +25,6 @@ pub fn costly_advice(findings: &Findings) -> Option<&Advice> {
 pub struct Rebuild {
     subject: Arc<Path>,
     steps: Vec<Step>,
-    /// The last entry that is kept, if a rewind is the best way whether or not there is a backup.
-    /// Otherwise only the operator can choose.
-    surely_keeps: Option<LogIndex>,
 }
 
 impl Rebuild {
@@ -39,41 +36,21 @@ impl Rebuild {
         let (world, watch) = ((&session.fs, &session.clock as _), &mut session.watch());
         let options = (session.open_options(), session.live_options());
         let rescue = Rescue::instead_of(advice, world, options, watch)?;
-        let is_only_voter = advice.remedy.loses() == Loss::LaterWrites;
-        let is_best = is_only_voter && rescue.last_alone >= rescue.last_by_remedy;
-        Some(Rebuild {
-            subject: Arc::clone(&advice.subject),
-            surely_keeps: rescue.last_alone.filter(|_| is_best),
-            steps: steps(session, rescue),
-        })
+        Some(Rebuild { subject: Arc::clone(&advice.subject), steps: steps(session, rescue) })
     }
 
-    /// The rewinds, and then the `usual` steps. A script must not run those after the better way.
+    /// The rewinds, and then the `usual` steps.
     pub fn before(&self, usual: Vec<Step>) -> Vec<Step> {
-        let usual = if self.surely_keeps.is_some() { for_a_person(&usual) } else { usual };
         [self.steps.clone(), usual].concat()
     }
 
-    /// Changes the words of `advice`, if it is about this node and loses writes.
+    /// Begins the words of `advice` with the rewinds, if it is about this node and loses writes.
+    /// They are no commands for a script, because only the operator knows which backups there are.
     pub fn improve(&self, advice: &Advice, told: &mut Told) {
-        if advice.subject != self.subject || !Rescue::may_improve(advice) {
-            return;
-        }
-        match self.surely_keeps {
-            Some(last) => {
-                told.name = "rebuild";
-                told.lost =
-                    Vec::from_iter(last.next().map(|first| LostEntries { first, last: None }));
-                told.steps = self.before(std::mem::take(&mut told.steps));
-            }
-            None => drop(told.steps.splice(..0, for_a_person(&self.steps))),
+        if advice.subject == self.subject && Rescue::may_improve(advice) {
+            told.steps.splice(..0, self.steps.iter().map(|step| Step::say(step.to_string())));
         }
     }
-}
-
-/// The same words, but no commands that a script would run.
-fn for_a_person(steps: &[Step]) -> Vec<Step> {
-    steps.iter().map(|step| Step::say(step.to_string())).collect()
 }
 
 fn steps(session: &Session, rescue: Rescue) -> Vec<Step> {

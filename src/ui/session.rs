@@ -66,7 +66,7 @@ pub struct Answer<R> {
     pub next: Next,
     /// What the node needs after this command, for the JSON.
     pub advice: Option<Advice>,
-    /// What takes the place of costly remedies in the JSON.
+    /// What comes before the steps of costly remedies in the JSON.
     pub rebuilds: Vec<Rebuild>,
     /// The `chown` command that root has to run, if raftlog could not set the target's owner.
     pub chown: Option<String>,

@@ -48,8 +48,6 @@ class Operator:
         self.done.append(remedy["name"])
         if remedy["name"] == "repair":
             remedy = self.repair(remedy)
-        if remedy["name"] == "rebuild":
-            remedy = self.rebuild(remedy)
         self.note_lost(remedy.get("lost", []))
         name = remedy["name"]
         if name in GIVING_UP or name == "new-member" and not scene.is_alone:
@@ -76,14 +74,6 @@ class Operator:
         remedy = report.get("remedy", {"name": "repaired"})
         self.done.append(remedy["name"])
         return {**remedy, "steps": report.get("next") or remedy.get("steps", [])}
-
-    def rebuild(self, remedy: dict) -> dict:
-        """Runs the first `rewind` that works, and returns the steps that put its result in place."""
-        for command in filter(None, (it["command"] for it in remedy["steps"])):
-            report = json.loads(self.shell(command.replace("BACKUP", "../backup.tar.gz") + " --json"))
-            if report["result"]:
-                return {"name": "rebuilt", "lost": [{"first": report["result"]["last_index"] + 1, "last": None}], "steps": report["next"]}
-        raise Broken("no printed rewind works")
 
     def start(self) -> None:
         cluster = self.cluster

@@ -34,18 +34,8 @@ impl Case {
 fn an_older_backup_fills_a_hole() {
     let case = Case::of("only-voters");
     let report = case.json("repair consul --out new");
-    assert_eq!(report["remedy"]["name"], "rebuild");
+    assert_eq!(report["remedy"]["name"], "start");
     assert_eq!(case.rebuild("consul", commands(&report)[0], "consul.tar.gz"), 66);
-}
-
-#[test]
-fn a_script_that_follows_the_remedy_gets_only_the_way_that_keeps_most() {
-    let case = Case::of("only-voters");
-    let report = case.json("repair nomad --out new");
-    assert_eq!(report["remedy"]["lost"], json!([{"first": 38, "last": null}]));
-    let of_remedy = json!({"next": report["remedy"]["steps"]});
-    assert_eq!(commands(&of_remedy), commands(&report));
-    assert_eq!(case.rebuild("nomad", commands(&of_remedy).pop().unwrap(), ""), 37);
 }
 
 #[test]
@@ -203,8 +193,7 @@ fn a_log_with_a_hole_does_not_stand_in_for_a_broken_snapshot() {
     case.zero("consul/raft/snapshots/2-16-1798448239464/state.bin", 0, 64);
     for report in ["verify consul", "repair consul --out new"].map(|it| case.json(it)) {
         let broken = report["findings"].as_array().unwrap().iter().find(|it| it["code"] == "R109");
-        let remedy = broken.unwrap()["remedy"]["name"].as_str();
-        assert!(matches!(remedy, Some("rejoin" | "rebuild")), "{report}");
+        assert_eq!(broken.unwrap()["remedy"]["name"], "rejoin");
     }
 }
 
