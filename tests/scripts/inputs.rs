@@ -57,8 +57,8 @@ fn too_little_memory_is_an_error_that_leaves_nothing() {
 fn the_words_of_other_tools_lead_to_the_right_command() {
     let shell = Shell::new();
     for (typed, wanted) in [
-        ("dump d", "inspect --entries"),
-        ("inspect d --hardstate", "inspect --state"),
+        ("dump d", "inspect d --entries"),
+        ("inspect d --hardstate", "inspect d --state"),
         ("check d", "raftlog verify"),
         ("version", "raftlog --version"),
     ] {
