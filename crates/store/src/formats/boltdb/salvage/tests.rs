@@ -148,8 +148,8 @@ fn adjacent_damaged_ranges_are_merged() {
 const READS_MAX: u64 = OVERFLOW_READS_MAX + 4;
 
 /// A file in which each page is a leaf that claims the whole rest of the file for its only element.
-/// `element_flags` are the flags of these elements.
-fn overlapping_pages(pages: u32, element_flags: u32) -> Vec<u8> {
+/// Its value goes on for `excess_bytes` beyond that.
+fn overlapping_pages(pages: u32, excess_bytes: u32) -> Vec<u8> {
     let mut bytes = vec![0; 2 * 4096];
     for page in 2..pages {
         let overflow = pages - page - 1;
@@ -158,7 +158,7 @@ fn overlapping_pages(pages: u32, element_flags: u32) -> Vec<u8> {
         bytes.extend([leaf, elements].into_iter().flat_map(u16::to_le_bytes));
         // The header and the element are 16 bytes each, and the key is 8. The rest is the value.
         let (key_at, key_bytes, value_bytes) = (16, 8, (overflow + 1) * 4096 - 40);
-        let fields = [overflow, element_flags, key_at, key_bytes, value_bytes];
+        let fields = [overflow, 0, key_at, key_bytes, value_bytes + excess_bytes];
         bytes.extend(fields.into_iter().flat_map(u32::to_le_bytes));
         bytes.extend_from_slice(&u64::from(page).to_be_bytes());
         bytes.resize((page as usize + 1) * 4096, 0);
@@ -170,9 +170,9 @@ fn overlapping_pages(pages: u32, element_flags: u32) -> Vec<u8> {
 fn the_search_for_entries_limits_its_reads_of_overlapping_pages() {
     let all_pages = UsedPages { free: PageSet::default(), end: PageId(600) };
     // In the first round, the pages are sound and unused. In the second round, they are in use and
-    // damaged, because 5 is an invalid flag.
-    for (element_flags, used_pages) in [(0, None), (5, Some(&all_pages))] {
-        let (bytes, read) = (overlapping_pages(600, element_flags), Arc::new(AtomicU64::new(0)));
+    // damaged, because their values are too long.
+    for (excess_bytes, used_pages) in [(0, None), (5, Some(&all_pages))] {
+        let (bytes, read) = (overlapping_pages(600, excess_bytes), Arc::new(AtomicU64::new(0)));
         let size_bytes = bytes.len() as u64;
         let file = Box::new(CountingFile { bytes, read_bytes: Arc::clone(&read) });
         let pages = Pages::without_meta(file, Arc::from(Path::new("raft.db")), size_bytes, 4096);
