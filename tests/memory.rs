@@ -146,6 +146,9 @@ fn small_etcd_log(dir: &Path) -> (PathBuf, Vec<u8>) {
 
 #[test]
 fn an_etcd_record_that_claims_to_be_large_uses_little_memory() {
+    if support::skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     let (path, bytes) = small_etcd_log(dir.path());
     let frames = frames(&bytes);
@@ -271,6 +274,9 @@ fn a_raft_wal_frame_that_claims_to_be_large_uses_little_memory() {
 
 #[test]
 fn a_d_engine_log_that_repeats_an_entry_is_read_within_the_limit() {
+    if support::skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     fs::create_dir(dir.path().join("logs")).expect("directory");
     // A length prefix, then a no-op with index 1 and term 1.

@@ -302,6 +302,9 @@ fn a_backup_includes_the_snapshots_and_their_findings() {
 /// names may sort before that of the newest snapshot, which must still be found.
 #[test]
 fn the_newest_snapshot_is_found_among_very_many() {
+    if crate::support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     let dir = data_dir(&temp.path().join("data"), &range(9_001..=9_005, 2), Some((2, 9_000)));
     for index in 1..=1_030 {

@@ -122,6 +122,9 @@ fn entries_agree_with_etcd_dump_logs_one_by_one() {
 
 #[test]
 fn verify_reports_findings_only_for_the_log_with_an_interrupted_write() {
+    if support::skip_if_quick() {
+        return;
+    }
     for archive in ALL {
         let dir = unpacked(archive);
         let before = contents(&dir);

@@ -18,9 +18,7 @@ use raftlog::model::{
 use raftlog::vfs::sim::{Dice, Disk, ImageSampling, Profile, Seed, SimClock, SimFs};
 use raftlog::vfs::{OpenMode, Vfs, read_exact_at};
 
-use crate::support::{
-    ci_or_deep, copy_tree, findings, json, pairs, quick_or_ci, raftlog_in, stdout_of, text,
-};
+use crate::support::{ci_or_deep, copy_tree, findings, json, pairs, raftlog_in, stdout_of, text};
 
 const GROUPS: u64 = 12;
 /// The other groups get a call only now and then, so their entries stay in old segments.
@@ -190,7 +188,10 @@ fn assert_taken(dir: &Path, case: &str) {
 
 #[test]
 fn every_command_takes_what_valid_calls_and_crashes_leave() {
-    for seed in 0..ci_or_deep(quick_or_ci(3, 4), 100) {
+    if crate::support::skip_if_quick() {
+        return;
+    }
+    for seed in 0..ci_or_deep(4, 100) {
         let mut dice = Dice::new(Seed(seed));
         let mut disk = SimFs::new(Profile::StrictPosix).disk();
         for life in 0..4 {

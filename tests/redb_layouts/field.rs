@@ -11,6 +11,9 @@ use super::samples::Sample;
 
 #[test]
 fn no_intact_log_is_called_damaged() {
+    if crate::support::skip_if_quick() {
+        return;
+    }
     check_each(Sample::all(), |sample| {
         let (dir, source) = sample.unpack();
         assert_not_damaged(dir.path());
@@ -35,6 +38,9 @@ fn the_hints_lead_every_log_there_and_back() {
 
 #[test]
 fn the_printed_layout_of_every_log_converts_it() {
+    if crate::support::skip_if_quick() {
+        return;
+    }
     check_each(Sample::all(), |sample| {
         let (dir, source) = sample.unpack();
         let layout = goes_on(dir.path(), &format!("inspect {SOURCE} --layout"));

@@ -95,6 +95,9 @@ fn real_redb_reads_what_was_drawn() {
 
 #[test]
 fn no_intact_log_is_called_damaged() {
+    if crate::support::skip_if_quick() {
+        return;
+    }
     check_seeds(|log| {
         assert_not_damaged(log.dir.path());
         assert_inspect_invents_nothing(log.dir.path(), &log.case.truth);
@@ -104,6 +107,9 @@ fn no_intact_log_is_called_damaged() {
 
 #[test]
 fn a_correct_layout_file_always_converts() {
+    if crate::support::skip_if_quick() {
+        return;
+    }
     check_seeds(|log| {
         let dir = log.dir.path();
         fs::write(dir.join("true.layout"), &log.case.layout_file).unwrap();
@@ -171,6 +177,9 @@ fn repair_damaged(log: &Written) -> bool {
 
 #[test]
 fn a_repair_names_each_table_that_has_lost_rows() {
+    if crate::support::skip_if_quick() {
+        return;
+    }
     let losses = check_seeds(repair_damaged);
     assert!(losses.len() == 1 || losses.contains(&true), "no seed has damaged a live page");
 }
@@ -237,6 +246,9 @@ fn follow_hints(log: &Written) -> Outcome {
 
 #[test]
 fn without_a_layout_file_raftlog_is_right_or_asks() {
+    if crate::support::skip_if_quick() {
+        return;
+    }
     let outcomes = check_seeds(follow_hints);
     for outcome in [
         Outcome::ConvertedUnaided,

@@ -143,6 +143,9 @@ fn young_and_old_groups_in_bincode_2_are_one_store() {
 
 #[test]
 fn an_unknown_encoding_is_never_called_damage() {
+    if crate::support::skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     let big_endian: Number = |number| number.to_be_bytes().to_vec();
     let cbor = |index: u64| (index, [b"\xa2\x66log_id\x18", &[index as u8][..]].concat());

@@ -24,6 +24,9 @@ fn group_count(path: &Path) -> usize {
 /// vote may be in any other table.
 #[test]
 fn the_votes_of_many_logs_are_found_quickly() {
+    if support::skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("votes.redb");
     let names: Vec<[String; 2]> =
@@ -38,6 +41,9 @@ fn the_votes_of_many_logs_are_found_quickly() {
 
 #[test]
 fn the_votes_of_many_groups_in_one_table_are_read_quickly() {
+    if support::skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("ballots.redb");
     let database = redb::Database::create(&path).expect("create");
@@ -64,6 +70,9 @@ fn the_votes_of_many_groups_in_one_table_are_read_quickly() {
 
 #[test]
 fn thousands_of_tables_that_may_be_groups_are_compared_quickly() {
+    if support::skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("tables.redb");
     let names: Vec<[String; 2]> =

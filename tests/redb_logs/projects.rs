@@ -24,6 +24,9 @@ fn evidence(path: &Path, flags: &[&str]) -> String {
 
 #[test]
 fn a_file_has_the_name_of_a_project_only_if_it_shows_its_peculiarity() {
+    if crate::support::skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     let committed = |before: &[u8]| ("committed", [before, &log_id(8)].concat());
     let generic = "encoded in openraft-bincode ";

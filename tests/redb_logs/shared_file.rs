@@ -237,6 +237,9 @@ fn tables_of_any_type_survive_in_the_file_of_redb_2() {
 
 #[test]
 fn tables_of_any_type_survive_in_the_file_of_redb_5_even_if_redb_2_created_it() {
+    if support::skip_if_quick() {
+        return;
+    }
     for is_upgraded in [false, true] {
         let dir = tempfile::tempdir().unwrap();
         let source = place(&dir, "source");
@@ -251,6 +254,9 @@ fn tables_of_any_type_survive_in_the_file_of_redb_5_even_if_redb_2_created_it() 
 
 #[test]
 fn a_file_that_was_not_closed_is_split_and_keeps_its_savepoint() {
+    if support::skip_if_quick() {
+        return;
+    }
     macro_rules! case {
         ($module:ident, $redb:ident) => {{
             let dir = tempfile::tempdir().unwrap();

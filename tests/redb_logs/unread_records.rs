@@ -41,6 +41,9 @@ fn assert_no_damage(said: &str) {
 
 #[test]
 fn a_record_in_an_unknown_encoding_is_no_damage() {
+    if crate::support::skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     let standard_postcard: Rows = (1..=20).map(|index| (index.into(), vec![3, index, 0])).collect();
     let json_vote = |node: &str| {

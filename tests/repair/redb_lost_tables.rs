@@ -235,6 +235,9 @@ fn a_truncated_file_is_recovered_as_one_log_with_holes() {
 /// there may be many stale ones.
 #[test]
 fn many_stale_table_lists_are_read_quickly() {
+    if support::skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("a directory");
     let (path, out) = (dir.path().join("lists.redb"), dir.path().join("out.redb"));
     write_redb(&path, &[("raft_log", entries(0, 1..=50))], &[]);

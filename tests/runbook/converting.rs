@@ -112,6 +112,9 @@ fn a_rollback_after_every_step_restores_the_old_logs() {
 
 #[test]
 fn a_rollback_keeps_what_was_written_to_the_new_logs() {
+    if support::skip_if_quick() {
+        return;
+    }
     let cluster = Cluster::dkron();
     cluster.succeed("dkron-fastlog", &["convert", "switch"]);
     cluster.append_to_fastlogs(475);

@@ -6,7 +6,6 @@ use std::net::TcpListener;
 use std::process::Command;
 
 use super::{Cluster, Create, NODES};
-use crate::support::quick_or_ci;
 
 #[test]
 fn without_an_api_a_server_is_healthy_if_it_locks_its_log() {
@@ -77,6 +76,9 @@ fn start_fake_api(answer: &'static str) -> String {
 
 #[test]
 fn a_server_is_healthy_if_its_api_names_a_leader_and_it_has_applied_its_log() {
+    if crate::support::skip_if_quick() {
+        return;
+    }
     let nomad = |leader: &str, applied: u64| {
         format!(
             r#"{{"stats":{{"nomad":{{"leader_addr":"{leader}"}},"raft":{{"applied_index":"{applied}"}}}}}}"#
@@ -94,7 +96,7 @@ fn a_server_is_healthy_if_its_api_names_a_leader_and_it_has_applied_its_log() {
         (Cluster::dkron, "dkron-fastlog", "[]".to_owned(), false),
     ];
     let mut converted: Option<(&str, Cluster)> = None;
-    for (create, name, answer, is_healthy) in cases.into_iter().take(quick_or_ci(3, 6)) {
+    for (create, name, answer, is_healthy) in cases {
         // Cases for the same script share one converted cluster.
         if converted.as_ref().is_none_or(|(previous, _)| *previous != name) {
             let cluster = create();

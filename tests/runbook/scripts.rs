@@ -9,6 +9,9 @@ use crate::support::{raftlog, result_of};
 
 #[test]
 fn scripts_are_plain_sh_and_the_markdown_page_has_the_same_code() {
+    if crate::support::skip_if_quick() {
+        return;
+    }
     let has_shellcheck = Command::new("shellcheck").arg("--version").output().is_ok();
     if !has_shellcheck {
         eprintln!("shellcheck is not installed, so the scripts are not linted");

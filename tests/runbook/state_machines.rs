@@ -153,6 +153,9 @@ fn new_log_in<'v>(variables: Variables<'v>, default: &'v str) -> &'v str {
 
 #[test]
 fn the_runbook_runs_through_and_rolls_back_with_what_was_written() {
+    if support::skip_if_quick() {
+        return;
+    }
     let settings: [Variables<'_>; 5] = [
         &[LOG, NEW_LOG, STATE],
         &[LOG],
@@ -160,7 +163,7 @@ fn the_runbook_runs_through_and_rolls_back_with_what_was_written() {
         &[LOG, ("NEW_LOG", "log.redb.fastlog")],
         &[LOG, STATE],
     ];
-    for variables in settings.into_iter().take(support::quick_or_ci(2, 5)) {
+    for variables in settings {
         let nodes = Nodes::new(variables);
         nodes.run(0, &[], variables);
         nodes.cluster.assert_logs("fastlog", LAST);
@@ -176,6 +179,9 @@ fn the_runbook_runs_through_and_rolls_back_with_what_was_written() {
 
 #[test]
 fn a_missing_setting_stops_the_runbook_before_it_changes_anything() {
+    if support::skip_if_quick() {
+        return;
+    }
     let all = &[LOG, NEW_LOG, STATE];
     let nodes = Nodes::new(all);
     let before = nodes.cluster.files();
@@ -200,6 +206,9 @@ fn a_missing_setting_stops_the_runbook_before_it_changes_anything() {
 
 #[test]
 fn the_runbook_rolls_back_nodes_that_it_did_not_switch() {
+    if support::skip_if_quick() {
+        return;
+    }
     let schema = ("SCHEMA", "zlayer");
     for variables in [&[LOG, NEW_LOG, schema][..], &[LOG, NEW_LOG, schema, STATE]] {
         let nodes = Nodes::new(variables);
@@ -261,6 +270,9 @@ fn a_failed_rollback_can_be_run_again() {
 
 #[test]
 fn the_scripts_of_the_page_run_through_and_back() {
+    if support::skip_if_quick() {
+        return;
+    }
     for variables in [&[LOG][..], &[LOG, NEW_LOG], &[LOG, STATE]] {
         let nodes = Nodes::new(variables);
         let refuses_without_state = |number| {

@@ -20,6 +20,9 @@ fn codes_of(value: &Value, level: &str, severity: &str) -> Vec<String> {
 
 #[test]
 fn raft_fastlog_breaks_its_promises_after_power_cuts() {
+    if support::skip_if_quick() {
+        return;
+    }
     let tries = ci_or_deep("--images 4", "");
     let value = json(&format!("simulate --engine raft-fastlog --profile ext4-ordered {tries}"), 1);
     let result = &value["result"];
