@@ -17,7 +17,7 @@ use raftlog_fastlog::policy::Ack;
 use raftlog_fastlog::{Error, FastLog, Options, Ticket};
 use raftlog_model::Durability;
 use raftlog_vfs::Clock;
-use raftlog_vfs::sim::SimFs;
+use raftlog_vfs::sim::{CallNo, SimFs};
 
 /// An operation that another caller submits while a sync is already running. That sync does not
 /// cover the operation, so the log must not acknowledge it yet.
@@ -78,6 +78,12 @@ impl Run {
             failed_operations: 0,
             failed_checks: Vec::new(),
         }
+    }
+
+    /// Tells the history which call the disk will refuse. A flush in the background that is tried
+    /// again reports no error, so the run itself may never learn of it.
+    pub fn expect_refusal(&self, call: CallNo) {
+        self.recorder.notes().refused_call = Some(call);
     }
 
     /// Opens the log and runs `steps`. Ends early if a step fails or a stop is requested.

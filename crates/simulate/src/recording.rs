@@ -133,6 +133,8 @@ pub struct Notes {
     acknowledged: u64,
     /// An operation that is submitted while `sync_data` is in progress.
     pub late: LateOperation,
+    /// The call that the disk is going to refuse.
+    pub refused_call: Option<CallNo>,
 }
 
 impl Notes {
@@ -146,8 +148,13 @@ impl Recorder {
     /// Starts watching and tracing `fs`.
     pub fn start(fs: &SimFs, history: History, times: DiskTimes) -> Recorder {
         fs.start_trace();
-        let notes =
-            Notes { history, points: Vec::new(), acknowledged: 0, late: LateOperation::None };
+        let notes = Notes {
+            history,
+            points: Vec::new(),
+            acknowledged: 0,
+            late: LateOperation::None,
+            refused_call: None,
+        };
         let recorder =
             Recorder { fs: fs.clone(), clock: SimClock::new(), notes: Arc::new(Mutex::new(notes)) };
         let (notes, clock) = (Arc::clone(&recorder.notes), recorder.clock.clone());
@@ -159,7 +166,10 @@ impl Recorder {
                 let before = format!("before {}", call_name(moment.operation, moment.path));
                 notes.add_point(moment.disk.clone(), clock.monotonic(), before);
             }
-            let Notes { history, late, .. } = &mut *notes;
+            let Notes { history, late, refused_call, .. } = &mut *notes;
+            if *refused_call == Some(moment.call) {
+                history.disk_refuses(clock.monotonic());
+            }
             if *moment.operation == Operation::SyncData {
                 late.submit(history);
             }
@@ -241,6 +251,11 @@ fn run_fastlog(options: &Options, config: RunConfig, steps: &[Step], fs: &SimFs)
     }
     let log = engine::options(&config.mode, options.shape.segment_bytes);
     let mut run = Run::new(fs, config.mode, log, options.disk.times());
+    // A failed sync is never repeated.
+    if let Some(fault) = config.fault.filter(|it| it.kind.is_during_run() && !it.kind.loses_pages())
+    {
+        run.expect_refusal(CallNo(fault.number));
+    }
     let error = run.run_steps(steps, &options.stop).err();
     let fault_hit = config.fault.filter(|_| fs.faults_hit() > 0);
     if let (Some(error), Some(_)) = (&error, fault_hit) {

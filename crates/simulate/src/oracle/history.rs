@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
 use crate::oracle::model::{Action, Actions, Model, State};
-use crate::oracle::promise::{AckStage, MayLose, ModePromise};
+use crate::oracle::promise::{AckStage, MayLose, ModePromise, RETRY_AFTER};
 use raftlog_model::{GroupId, LogIndex};
 
 /// A number of operations. `OpNumber(3)` also stands for the third operation.
@@ -77,6 +77,8 @@ pub struct History {
     /// How long the disk has been busy with the current call. `None` while the log is being opened:
     /// opening delays no operation, so it does not count as a flush.
     busy: Option<Duration>,
+    /// When the disk refused a call while acknowledged operations could be waiting in memory.
+    refused_at: Option<Duration>,
 }
 
 /// The promises at one moment: how many operations there were, and how many of them each promise
@@ -147,6 +149,7 @@ impl History {
             seen: OpNumber(0),
             longest_call: Duration::ZERO,
             busy: Some(Duration::ZERO),
+            refused_at: None,
         }
     }
 
@@ -241,6 +244,21 @@ impl History {
         self.busy = None;
     }
 
+    /// Records that the disk refuses a call at `now`.
+    pub(crate) fn disk_refuses(&mut self, now: Duration) {
+        self.refused_at = (self.mode_promise.ack == AckStage::Accepted).then_some(now);
+    }
+
+    /// The age at `now` of an operation that was acknowledged at `since`. A refused flush and the
+    /// pause after it do not count, because no engine can write to a disk that refuses.
+    fn age(&self, since: Duration, now: Duration) -> Duration {
+        let stalled = self.refused_at.map_or(Duration::ZERO, |refused| {
+            let retried = refused + self.longest_flush() + RETRY_AFTER;
+            retried.min(now).saturating_sub(refused.max(since))
+        });
+        now.saturating_sub(since + stalled)
+    }
+
     /// Records that the disk was busy for `time`.
     pub fn disk_took(&mut self, time: Duration) {
         self.busy = self.busy.map(|busy| busy + time);
@@ -265,9 +283,8 @@ impl History {
         // operations up to and including it. `is_wanted` receives an operation and the time since
         // that operation was acknowledged.
         let through_last = |is_wanted: &dyn Fn(&Op, Duration) -> bool| {
-            let is_wanted = |op: &Op| {
-                op.acknowledged.is_some_and(|time| is_wanted(op, now.saturating_sub(time)))
-            };
+            let is_wanted =
+                |op: &Op| op.acknowledged.is_some_and(|time| is_wanted(op, self.age(time, now)));
             OpNumber(self.ops.iter().rposition(is_wanted).map_or(0, |position| position + 1))
         };
         let acknowledged = through_last(&|_, _| true);

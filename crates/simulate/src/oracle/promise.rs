@@ -13,6 +13,9 @@ use raftlog_model::Durability;
 /// Time from the start of one sync to the start of the next at durability level 0.
 pub const SYNC_INTERVAL: Duration = Duration::from_millis(1000);
 
+/// With memory first, the pause before a flush that the disk refused is tried again.
+pub(crate) const RETRY_AFTER: Duration = Duration::from_millis(20);
+
 /// The stage that an operation must reach before it is acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum AckStage {
