@@ -228,7 +228,8 @@ pub fn run(session: &Session, arguments: &Simulate) -> Result<Exit> {
     });
     let written = output.finish();
     // A loss that the mode allows is in the table, which names no code.
-    let first = outcome.findings.first().filter(|_| exit != Exit::Ok || arguments.details);
+    let first = outcome.findings.iter().find(|finding| Some(finding.severity) == worst);
+    let first = first.filter(|_| exit != Exit::Ok || arguments.details);
     let explain = first.map(|finding| format!("raftlog explain {}", finding.code));
     let next: Vec<String> = setting.raft_fastlog_command.into_iter().chain(explain).collect();
     if !next.is_empty() && has_reader && !session.flags.messages.quiet {

@@ -50,11 +50,14 @@ pub fn can_use_raft_fastlog(opened: &OpenStore) -> bool {
         || server_of(opened).is_some_and(|server| server.store(Format::RaftFastlog).is_some())
 }
 
-/// The command that simulates raft-fastlog with the same log and disk, unless this one does.
+/// The command that simulates raft-fastlog with the same log, levels and disk, unless this one does.
 pub fn raft_fastlog_command(arguments: &Simulate, options: &Options) -> Option<String> {
     let mut words = vec!["raftlog simulate".to_owned()];
     words.extend(arguments.path.as_ref().and(options.source.clone()));
     words.push("--engine raft-fastlog".to_owned());
+    words
+        .extend(arguments.durability.iter().map(|level| format!("--durability {}", level.as_i8())));
+    words.extend(arguments.cluster.map(|nodes| format!("--cluster {nodes}")));
     match arguments.disk {
         Some(disk) if disk == DiskModel::default() => {}
         Some(disk) => words.push(format!("--disk {disk}")),

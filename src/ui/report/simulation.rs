@@ -479,7 +479,8 @@ pub fn replayed(replayed: &Replayed, findings: &[Finding], paint: Paint) -> Stri
     // The line is left out if there is neither a count nor a finding, as when a damaged log was
     // rightly refused.
     if replayed.job.is_none() && (replayed.recovered.is_some() || !findings.is_empty()) {
-        let recovered = replayed.recovered.map_or_else(|| "none".to_owned(), words::grouped);
+        let recovered =
+            replayed.recovered.map_or_else(|| "no allowed part".to_owned(), words::grouped);
         text.push_str(&format!(
             "  recovered: {recovered} of {} operations, {} promised\n",
             words::grouped(replayed.accepted),

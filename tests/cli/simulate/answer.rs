@@ -70,12 +70,14 @@ fn a_log_without_append_times_says_so() {
 #[test]
 fn a_dkron_operator_is_led_to_the_engine_that_dkron_can_use() {
     let (_temp, node) = unpacked("dkron-single");
-    for flags in [node.as_str(), "--raft-duration -1", "--raft-duration=-1,0"] {
+    for (flags, levels) in
+        [(node.as_str(), 3), ("--raft-duration -1", 1), ("--raft-duration=-1,0", 2)]
+    {
         let first = answer(flags);
         assert!(note(&first, "server").and(note(&first, "risk")).is_some(), "{first}");
         let next = first["next"].as_str().and_then(|it| it.strip_prefix("raftlog simulate "));
         let second = answer(next.expect("a command"));
-        assert_eq!(column(&second, "may_not_load"), [true; 3]);
+        assert_eq!(column(&second, "may_not_load"), vec![true; levels]);
         assert_eq!((note(&second, "server"), &second["next"]), (None, &Value::Null));
     }
 }

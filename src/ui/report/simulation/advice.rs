@@ -84,7 +84,7 @@ pub(super) fn failure(check: Check) -> &'static str {
         Check::S10 => "an entry remained although a snapshot had replaced it",
         Check::S11 => "an incomplete write stayed, or was removed without a report",
         Check::S12 => "damaged entries were removed without a report",
-        Check::S13 => "a second recovery changed the log",
+        Check::S13 => "an interrupted or repeated recovery lost or changed something",
         Check::S14 => "the recovered log refused or lost the next entry",
         Check::S15 => "something was lost that had been reported as durable",
         Check::S16 => "a reader saw an entry that was lost later",

@@ -229,7 +229,10 @@ fn advice_for(result: &Simulated, levels: &[Level], disk: &str, is_kept: bool) -
     } else if is_kept {
         all.push(advice::for_fastlog(levels));
     } else {
-        all.push("Do not rely on these rows: --details shows the crashes that failed.".to_owned());
+        all.push(
+            "Do not rely on these rows. The output of --details names each mode that failed."
+                .to_owned(),
+        );
     }
     if levels.iter().any(|level| level.kill_may_lose_vote) {
         all.push("At level -1 with mem-first, even a kill can lose a vote.".to_owned());
