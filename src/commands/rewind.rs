@@ -133,8 +133,9 @@ fn instead(session: &Session, arguments: &Rewind, node: &Path, cut: &str) -> Str
 fn log_back(session: &Session, node: &Path, dir: &Path) -> Step {
     let usual = quoted_path(&usual_place_of_log(session.fs.as_ref(), node).unwrap_or_default());
     let (aside, dir) = (new_path(dir, ".aside"), quoted_path(dir));
-    let command =
-        format!("mkdir {aside} && mv {dir}/*.wal {aside}/ && mv {usual}/* {dir}/ && rmdir {usual}");
+    let command = format!(
+        "ls {usual}/*.wal && mkdir {aside} && mv {dir}/*.wal {aside}/ && mv {usual}/* {dir}/ && rmdir {usual}"
+    );
     Step::both("and the new log into --wal-dir", command)
 }
 
