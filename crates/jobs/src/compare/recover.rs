@@ -364,7 +364,10 @@ impl Survivor<'_> {
         let members = members.unwrap_or(&alone);
         let is_state_ahead =
             node.log(&view.group).is_some_and(|log| log.applied > log.state.hard.commit);
-        let kept = Kept { description, place, members, others: staying, is_state_ahead };
+        let last = node.log(&view.group).and_then(|log| {
+            log.last.map(|it| it.index).max(log.state.snapshot_id().map(|it| it.index))
+        });
+        let kept = Kept { description, place, members, others: staying, is_state_ahead, last };
         let Some(way) = server.ask().recovery(&kept) else {
             return Err(own.err().unwrap_or(Refusal::UnknownProgram));
         };
@@ -399,8 +402,10 @@ impl Survivor<'_> {
             }
         };
         let backup = "back up every node that is left, before you start one".to_owned();
-        let steps = [backup, way.start, join]
+        let steps = [backup, way.start]
             .into_iter()
+            .chain(way.then)
+            .chain([join])
             .chain(server.operation.after_start.map(str::to_owned));
         let recovery = Recovery {
             keep: view.path.clone(),

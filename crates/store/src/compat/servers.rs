@@ -479,6 +479,7 @@ impl Server for View {
         let server = Owner::from(self.0);
         let description = &Recognised::of(dir, server.somewhere().format);
         let way = server.ask().recovery(&Kept {
+            last: None,
             description,
             place: "",
             members: own.map_or(&[], std::slice::from_ref),
@@ -486,6 +487,11 @@ impl Server for View {
             is_state_ahead: false,
         });
         let way = way.filter(|_| self.recovery() == Some(Recovery::Reconfigure))?;
+        let commands: Vec<&str> =
+            way.then.iter().filter_map(|it| Some(it.split_once(": ")?.1)).collect();
+        if !commands.is_empty() {
+            return Some([format!("make it the only member: {}", commands.join(" && ")), way.join]);
+        }
         Some([way.start.split_once(", ")?.1.to_owned(), way.join])
     }
 

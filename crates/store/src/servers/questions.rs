@@ -369,6 +369,8 @@ pub struct Kept<'k> {
     pub others: &'k [&'k Recognised],
     /// Whether its state machine has applied entries that its log does not record as committed.
     pub is_state_ahead: bool,
+    /// Its last entry, in its log or its snapshot.
+    pub last: Option<LogIndex>,
 }
 
 /// The steps of a recovery.
@@ -377,6 +379,8 @@ pub struct RecoverySteps {
     pub peers_json: Option<PeersJson>,
     /// The step on the node to keep.
     pub start: String,
+    /// The steps between these two, each with one command.
+    pub then: Vec<String>,
     /// The step on the others.
     pub join: String,
     /// Whether the server discards what it does not know to be committed.
@@ -420,6 +424,12 @@ impl RecoverySteps {
     }
 
     pub fn new(start: String, join: impl Into<String>) -> RecoverySteps {
-        RecoverySteps { peers_json: None, start, join: join.into(), drops_uncommitted: false }
+        RecoverySteps {
+            peers_json: None,
+            start,
+            then: Vec::new(),
+            join: join.into(),
+            drops_uncommitted: false,
+        }
     }
 }

@@ -17,9 +17,9 @@ use crate::servers::questions::{
 };
 use crate::servers::releases::LogStore;
 use crate::servers::{Facts, Owner, Questions, Recovers, Site};
-use procedures::{moving_all, new_address, reconfigure, write_info};
+use procedures::new_address;
 use raftlog_model::remedy::{Rejoin, Remedy};
-use raftlog_model::{Finding, LogIndex, Rule, Server};
+use raftlog_model::{Finding, LogIndex, Rule};
 
 const FAMILY: Facts = Facts {
     log: LogFacts {
@@ -185,11 +185,7 @@ impl Questions for Dqlite {
         let [step, join] = match self {
             Dqlite::Lxd => wrapped("lxd cluster", "lxc cluster remove"),
             Dqlite::Incus => wrapped("incus admin cluster", "incus cluster remove"),
-            Dqlite::MicroK8s | Dqlite::Any => match kept.members {
-                [] => return None,
-                [own] => reconfiguration(&kept.description.store, own),
-                _ => moving_all(kept),
-            },
+            Dqlite::MicroK8s | Dqlite::Any => return procedures::recovery(kept),
         };
         Some(RecoverySteps::new(
             format!("stop every node. Before you start {}, {step}", kept.place),
@@ -251,18 +247,4 @@ fn unprovable(finding: &Finding) -> Option<&'static str> {
         Rule::UNCHECKED => Some("it has no log, and gets one only from a leader"),
         _ => None,
     }
-}
-
-/// The step on the node to keep, whose log is in `dir`, and the step for the others.
-fn reconfiguration(dir: &Path, kept: &Server) -> [String; 2] {
-    let run = format!(
-        "make it the only member: {} && {}",
-        write_info(dir, kept),
-        reconfigure(dir, std::slice::from_ref(kept))
-    );
-    let others = "never start another node on its old files: it could win the election with an older log. \
-            Let it join with an empty directory. To keep it as a member instead, add it to cluster.yaml before \
-            .reconfigure, remove its segments, snapshots and metadata files afterwards, and give it the \
-            segments, snapshots and cluster.yaml of the kept node";
-    [run, others.to_owned()]
 }
