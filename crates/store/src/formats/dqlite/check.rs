@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::api::{fault_with_expected, fault_with_message, place_of};
+use crate::api::{StoreFile, fault_with_expected, fault_with_message, place_of};
 use crate::formats::dqlite::directory::Directory;
-use crate::formats::dqlite::format::{Checksum, METADATA_FILES, VERSION};
+use crate::formats::dqlite::format::{Checksum, METADATA_BYTES, METADATA_FILES, VERSION};
 use crate::formats::dqlite::layout::{Layout, Spot};
 use crate::formats::dqlite::procedures::refill;
 use crate::formats::dqlite::segment::{End, Segment};
@@ -140,7 +140,27 @@ fn silent_loss(dir: &Directory, layout: &Layout, loaded: &Loaded) -> Option<Faul
     )
 }
 
+/// The server silently deletes a metadata file that is too short, although it may be the newer one.
+fn cut_metadata(dir: &Directory) -> Option<Finding> {
+    let is_cut = |file: &&StoreFile| {
+        file.size_bytes < METADATA_BYTES as u64
+            && METADATA_FILES.iter().any(|name| file.path.ends_with(name))
+    };
+    let file = dir.files.iter().find(is_cut).filter(|_| dir.metadata.is_some())?;
+    let found = "this file with term and vote is too short, and may have been the newer of the two";
+    let fault = at_file(Code::IMPOSSIBLE_STATE, &file.path, found).as_severity(Severity::Warning);
+    let wait =
+        Precaution::Refrain("start this node before the others have a leader: it may vote twice");
+    Some(match dir.is_alone() {
+        Some(true) => fault.into(),
+        _ => Finding::from(fault).with_precaution(wait),
+    })
+}
+
 fn check_metadata(dir: &Directory, found: &mut Found) {
+    if let Some(cut) = cut_metadata(dir) {
+        found.add(cut, &[]);
+    }
     for file in &dir.bad_metadata {
         let expected =
             "32 bytes: version 1, and a counter that differs from 0 and from the other file's";

@@ -3,19 +3,14 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::api::{
-    Entries, Format, StoreError, StoreFile, fault_with_message, io_error, leftover_fault, place_of,
-};
-use crate::formats::dqlite::directory::Directory;
+use crate::api::{Entries, Format, StoreError, StoreFile, io_error, leftover_fault};
 use crate::formats::dqlite::entries::{Flipped, by_segment, entries, mended_bytes};
-use crate::formats::dqlite::format::{
-    Checksum, METADATA_BYTES, METADATA_FILES, Metadata, SegmentName, VERSION,
-};
+use crate::formats::dqlite::format::{Checksum, METADATA_FILES, Metadata, SegmentName, VERSION};
 use crate::formats::dqlite::layout::{Layout, Spot};
 use crate::formats::dqlite::read::DqliteStore;
 use crate::salvage::{Salvage, Salvaged, StateOrigin};
 use crate::target::{PartialTarget, Sealed, Target};
-use raftlog_model::{Code, Fault, GroupId, IndexRange, LogIndex, LogState, Place, Severity};
+use raftlog_model::{Code, Fault, GroupId, IndexRange, LogIndex, LogState, Place};
 use raftlog_vfs::{FileKind, Fs, OpenMode, VfsFile, have_same_bytes};
 
 /// The server pads an open segment to whole blocks.
@@ -84,7 +79,6 @@ impl DqliteSalvage {
         {
             left_out.push(leftover_fault(other, 0, "a directory, which is not copied"));
         }
-        renewed.extend(cut_metadata(dir));
         let mut metadata = dir.metadata;
         if !renewed.is_empty() {
             metadata = Some(dir.best_metadata());
@@ -106,18 +100,6 @@ fn first_sound_run(layout: &Layout) -> Vec<Spot> {
     let first = layout.spots.iter().find(|spot| spot.batch().checksum != Checksum::Wrong);
     let first = first.filter(|spot| spot.segment.range().is_some());
     first.map_or(Vec::new(), |spot| layout.usable(spot.first.saturating_sub(1)))
-}
-
-/// The server silently deletes a metadata file that is too short, although it may be the newer one.
-fn cut_metadata(dir: &Directory) -> Option<Fault> {
-    let is_cut = |file: &&StoreFile| {
-        file.size_bytes < METADATA_BYTES as u64
-            && METADATA_FILES.iter().any(|name| file.path.ends_with(name))
-    };
-    let file = dir.files.iter().find(is_cut).filter(|_| dir.metadata.is_some())?;
-    let found = "this file with term and vote is too short, and may have been the newer of the two";
-    let fault = fault_with_message(Code::IMPOSSIBLE_STATE, found).at(place_of(&file.path));
-    Some(fault.as_severity(Severity::Warning))
 }
 
 /// Whether every batch of the segment in `file` is among `spots`.
