@@ -34,7 +34,10 @@ impl Comparison {
         let mut obstacles =
             self.obstacles.iter().filter(|it| Rule::from(it.1.code) != Rule::DOUBTFUL_MEMBERS);
         if let Some(((path, _), fault)) = obstacles.next() {
-            return Err(Refusal::DoesNotStart { path: path.clone(), why: fault.to_string() });
+            // A fault has only the nearest of the released codes.
+            let finding = self.outcome.findings.iter().find(|it| it.is_shown_by(fault));
+            let why = finding.map_or_else(|| fault.to_string(), ToString::to_string);
+            return Err(Refusal::DoesNotStart { path: path.clone(), why });
         }
         let best = cluster.nodes.iter().filter(|node| verdict.most_complete.contains(&node.path));
         let best = best.min_by_key(|node| !node.votes).ok_or(Refusal::NoLog)?;
