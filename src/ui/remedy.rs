@@ -117,7 +117,10 @@ fn in_paragraphs(advice: &Advice, flags: &str) -> Told {
             let command = format!("raftlog migrate {old} {new} --to boltdb {flag}");
             let ending = format!("; `raftlog migrate` writes the other form with {flag}");
             {
-                let swap = format!("mv {old} {} && mv {new} {old}", new_path(log, ".old"));
+                let swap = format!(
+                    "test -e {new} && mv {old} {} && mv {new} {old}",
+                    new_path(log, ".old")
+                );
                 let swap = Step::both("stop the server, and put the copy in place", swap);
                 ("rewrite-times", ending, vec![Step::both("write the other form", command), swap])
             }
@@ -127,7 +130,11 @@ fn in_paragraphs(advice: &Advice, flags: &str) -> Told {
             let command =
                 format!("mv {log} {aside} && raftlog migrate {aside} {new} --to {format}");
             let step = Step::both("Move it away first, then convert it", command);
-            ("convert", format!(". {step}"), vec![step])
+            let back = Step::both(
+                "if that failed, put the log back, or the server would begin an empty one",
+                format!("test -e {new} || mv -n {aside} {log}"),
+            );
+            ("convert", format!(". {step}"), vec![step, back])
         }
         Remedy::Compare => {
             let say = format!("compare it with another node: raftlog compare {path} OTHER_NODE");
@@ -533,7 +540,7 @@ fn saving_open_files(pid: u32, file: Option<&(PathBuf, PathBuf)>) -> (String, Ve
         Step::both("go on only if the copy has no error", "raftlog verify saved.db"),
         Step::both(
             "Ending the process destroys the deleted log, and leaves only your copy. End it, and put the copy in place",
-            format!("{kill} && {back}"),
+            format!("cmp {} saved.db && {kill} && {back}", open.display()),
         ),
     ];
     (text, steps)

@@ -103,7 +103,15 @@ pub(crate) fn only_member(
         _ if peer.is_empty() => String::new(),
         url => format!(" --initial-cluster default={url} --initial-advertise-peer-urls {url}"),
     };
-    let away = [Word::Shell(format!("mv {member} ")), old.clone()];
+    // A failed restore leaves half a member. The exit code would also refuse one with an alarm.
+    let if_it_starts = Word::shell(r#" --json | grep -q '"starts": "yes"'"#);
+    let away = [
+        Word::shell("raftlog verify "),
+        new.clone(),
+        if_it_starts,
+        Word::Shell(format!(" && mv {member} ")),
+        old.clone(),
+    ];
     let back = [Word::shell(" && mv "), new.clone(), Word::Shell(format!("/member {member}"))];
     let logs = wal_dir.map(|dir| quoted_path(&dir)).map_or(Vec::new(), |dir| {
         let new_log = Word::Shell(format!("/ && mv {member}/wal/* {dir}/ && rmdir {member}/wal"));
@@ -118,7 +126,7 @@ pub(crate) fn only_member(
         .step(if_older, [Word::Shell(begin), new.clone(), Word::Shell(urls)])
         .step("", [Word::Shell(owner), new.clone()])
         .step("", [Word::shell("raftlog verify "), new])
-        .step("", [&away[..], &back, &logs].concat())
+        .step("if etcd starts on the new member, this puts it in the place of the old one, which is kept", [&away[..], &back, &logs].concat())
         .losing(Lost::After(applied))
         .because(STORE_IS_AHEAD)
         .local()
