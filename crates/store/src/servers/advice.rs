@@ -12,7 +12,7 @@ use crate::servers::{Log, Recognised};
 use raftlog_model::remedy::{
     Advice, Loss, Lost, Obstacle, Procedure, Rejoin, Remedy, RepairEffect, Word,
 };
-use raftlog_model::{Finding, Findings, IndexRange, LogIndex, Rule, Severity};
+use raftlog_model::{FaultKind, Finding, Findings, IndexRange, LogIndex, Rule, Severity};
 
 /// Errors after which a log that cannot be repaired is of no use to its node.
 const NEEDS_NEW_LOG: [Rule; 10] = [
@@ -72,6 +72,17 @@ impl<'a> Advisor<'a> {
                 .usual(finding)
                 .map(|(it, need)| Advice::usual(self.own(it, need, log), subject)),
         };
+        self.name_state_file(finding);
+    }
+
+    /// The reader of a log does not know that a state file has the entries of a lost segment.
+    fn name_state_file(&self, finding: &mut Finding) {
+        if let Some(Remedy::Start(last)) = self.for_missing_entries(finding)
+            && let Some(file) = self.description.server().and_then(|it| it.files.state_file)
+            && let FaultKind::Note { found } = &mut finding.facts
+        {
+            found.push_str(&format!(". But {} has every write up to entry {last}", file.name));
+        }
     }
 
     /// The advice for the whole node, given the `general` remedy.

@@ -128,8 +128,8 @@ impl Segment {
             }
             (None, false) => {
                 let found = format!(
-                    "the last segment {name} is missing or empty. Entries from {first} on are \
-                     lost, unless the server crashed just before it created the file. raft-wal \
+                    "the last segment {name} is missing or empty. The log has lost its entries from {first} \
+                     on, unless the server crashed just before it created the file. raft-wal \
                      would begin an empty segment and report nothing"
                 );
                 fault_with_message(Code::MISSING_FILES, found)
