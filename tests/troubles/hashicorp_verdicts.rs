@@ -151,11 +151,8 @@ fn what_a_repair_makes_whole_is_not_sent_to_a_backup() {
 fn a_copy_with_a_hole_starts_on_its_state_file() {
     let case = beside("rsync-bolt");
     let remedy = case.start("rsync-bolt")["remedy"].take();
-    assert_eq!(
-        json!([remedy["name"], remedy["lost"][0]["first"]]),
-        json!(["restore-or-continue", 359])
-    );
-    follow(&case, &remedy["steps"]);
+    assert_eq!(json!([remedy["name"], remedy["lost"][0]["first"]]), json!(["rebuild", 380]));
+    case.rebuild("rsync-bolt", remedy["steps"][1]["command"].as_str().unwrap(), "");
     assert_eq!(case.start("rsync-bolt")["answer"], "yes");
 }
 
