@@ -1,15 +1,16 @@
 //! `repair`: copies the readable parts of a damaged log to a new store, and suggests the next
 //! steps.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 
 use crate::compact::resolve_link;
 use crate::model::GroupId;
-use crate::model::remedy::{Advice, Remedy};
+use crate::model::remedy::{Advice, Lost, Remedy};
 use crate::node::watching;
 use crate::repair::{Repair, Repaired, Request, Wholeness};
+use crate::rewind::Rescue;
 use crate::store::codec::ValueCodec;
 use crate::store::open::{can_salvage, reads, recognise};
 use crate::store::redb::schemas;
@@ -19,6 +20,7 @@ use crate::store::{
 };
 use crate::ui::errors;
 use crate::ui::failure::{Kind, Result};
+use crate::ui::finding_parts::remedy_in_full;
 use crate::ui::flags::*;
 use crate::ui::opening::{source_found, source_of};
 use crate::ui::quote::{group_flag, new_path, quoted_path, redb_flags};
@@ -30,6 +32,7 @@ use crate::ui::report::{Exit, Sources, repaired, words};
 use crate::ui::rescue::{self, Rebuild};
 use crate::ui::session::{Answer, Session};
 use crate::ui::step::Step;
+use crate::verify;
 use crate::vfs::parent_of;
 
 #[derive(Debug, Args)]
@@ -85,19 +88,25 @@ fn repair(session: &Session, arguments: &Arguments, answer: &mut Answer<Outcome>
     })?;
     let usual_steps = next_steps(session, arguments, &damaged, &request, &repaired);
     let Repaired { repair, findings, advice, account, .. } = repaired;
-    // The report has the sentences.
-    let commands =
-        |steps: Vec<Step>| steps.into_iter().filter_map(|it| it.command).map(Step::run).collect();
-    let restore = advice.as_ref().and_then(steps_without_log).map(commands);
-    (answer.findings, answer.advice) = (findings, advice);
+    let inherited = advice.is_none().then(|| advice_of_verify(session, path, &repair)).flatten();
+    let without_new_log = match &inherited {
+        Some(advice) => Some(remedy_in_full(advice, &session.context(path).redb_flags())),
+        None => advice.as_ref().and_then(steps_without_log),
+    };
+    (answer.findings, answer.advice) = (findings, inherited.or(advice.clone()));
     let (from, to) = (path.to_string_lossy(), arguments.out.to_string_lossy());
     // After a swap, `verify` has the advice for the files beside the log.
     let beside = rescue::costly_advice(&answer.findings).filter(|_| !repair.is_needed());
-    let rebuild = answer.advice.as_ref().or(beside).and_then(|it| Rebuild::instead_of(session, it));
-    let outcome = (&repair, &account, answer.advice.as_ref());
+    let costly = answer.advice.as_ref().or(beside);
+    let rebuild = costly.and_then(|it| best_rebuild(session, arguments, description, &repair, it));
+    let is_replaced = rebuild.as_ref().is_some_and(|it| it.surely_keeps().is_some());
+    // The report no longer has the last resort, so the steps must.
+    let last_resort = advice.as_ref().filter(|_| is_replaced && repair.rejoin);
+    let without_new_log = without_new_log.or(last_resort.map(|it| remedy_in_full(it, "")));
+    let outcome = (&repair, &account, advice.as_ref().filter(|_| !is_replaced));
     answer.text = repaired::text_with_advice(&from, &to, outcome, &answer.findings, session.out);
-    if let Some((verdict, rest)) = answer.text.split_once('\n').filter(|_| rebuild.is_some()) {
-        answer.text = format!("{verdict}\n{}{rest}", detail("first", rescue::POINTER));
+    if let Some(((verdict, rest), rebuild)) = answer.text.split_once('\n').zip(rebuild.as_ref()) {
+        answer.text = format!("{verdict}\n{}{rest}", detail("first", rebuild.pointer()));
     }
     answer.text.push_str(&uncopied_files_line(session, description, snapshots.as_ref()));
     answer.is_plan = dry_run;
@@ -110,7 +119,7 @@ fn repair(session: &Session, arguments: &Arguments, answer: &mut Answer<Outcome>
         answer.next.extend(repair.is_needed().then(|| session.context(path).without_dry_run()));
     } else {
         answer.next.extend(command_for_lost_entries(session, arguments, &repair));
-        answer.next.steps(restore.unwrap_or(usual_steps));
+        answer.next.steps(without_new_log.unwrap_or(usual_steps));
         answer.chown = session.chown_hint(&description.store, &arguments.out);
     }
     if let Some(rebuild) = rebuild {
@@ -119,6 +128,65 @@ fn repair(session: &Session, arguments: &Arguments, answer: &mut Answer<Outcome>
     }
     answer.result = Some(Outcome { repair, account });
     Ok(())
+}
+
+/// The remedy for an intact log that breaks a rule of Raft. Its copy breaks the same rule, and only
+/// the whole directory shows the way out.
+fn advice_of_verify(session: &Session, path: &Path, repair: &Repair) -> Option<Advice> {
+    if repair.wholeness() != Wholeness::Unsound {
+        return None;
+    }
+    let mut request = verify::Request::default();
+    request.open = session.open_options();
+    let start = request.run(&session.fs, &session.clock, path, &mut session.watch()).start?;
+    start.advice.filter(|it| !matches!(it.remedy, Remedy::Repair(_)))
+}
+
+/// The rewind of the source, or that of the new log if it keeps more.
+fn best_rebuild(
+    session: &Session,
+    arguments: &Arguments,
+    description: &Recognised,
+    repair: &Repair,
+    advice: &Advice,
+) -> Option<Rebuild> {
+    let (fs, of_source) = (session.fs.as_ref(), Rebuild::instead_of(session, advice));
+    let better = Rescue::after_repair(description, repair, advice)
+        .filter(|new| of_source.as_ref().is_none_or(|old| !old.keeps_as_much_as(new)));
+    let (Some(rescue), Ok(store)) = (better, resolve_link(fs, &description.store)) else {
+        return of_source;
+    };
+    let out = arguments.out.as_path();
+    // A later step may move the new log away, under the usual suffix.
+    let swap = replacement_commands(fs, (&store, out), parent_of(out), ".unrepaired");
+    let preparation = match arguments.target_args.dry_run {
+        true => {
+            Step::say("the `rewind` needs the new log in place: repair without --dry-run first")
+        }
+        false => Step::both(
+            "with the server stopped, put the new log in place for `rewind` to read, and start no server on it",
+            format!("test -e {} && {swap}", quoted_path(out)),
+        ),
+    };
+    Some(Rebuild::new(session, advice, rescue, vec![preparation]))
+}
+
+/// What a node lacks once the new log is in place. `None` if it has every entry, or a snapshot of it.
+fn loss_of_swap(repair: &Repair, advice: Option<&Advice>) -> Option<Step> {
+    let from = |lost: &Lost| match lost {
+        Lost::Range(range) => Some(range.first()),
+        Lost::After(last) => last.next(),
+        _ => None,
+    };
+    let first = advice.and_then(|it| it.lost.iter().filter_map(from).min());
+    let loss = match first {
+        Some(first) => format!(
+            "The swap gives up any missing entry from {first} on, so only a backup that reaches this entry has more"
+        ),
+        None if repair.covered_by_snapshot => return None,
+        None => "After the swap, this node lacks the missing entries".to_owned(),
+    };
+    repair.misses_entries().then(|| Step::say(loss))
 }
 
 /// The steps of a remedy that does without the new log, and has commands of its own.
@@ -294,8 +362,8 @@ fn next_steps(
         return vec![verify(&arguments.out)];
     };
     let logs = (store.as_path(), arguments.out.as_path());
-    let replace =
-        || Step::run(replacement_commands(fs, logs, parent_of(&arguments.out), ".damaged"));
+    let replace = replacement_commands(fs, logs, parent_of(&arguments.out), ".damaged");
+    let loss = loss_of_swap(repair, advice.as_ref());
     let starts_after_leader = matches!(
         advice.as_ref().map(|it| &it.remedy),
         Some(Remedy::StartAfterLeader { has_other_voters: true })
@@ -307,21 +375,24 @@ fn next_steps(
     {
         let mut next = vec![verify(&arguments.out)];
         if request.is_last_resort(repair) {
+            next.extend(loss);
             // Only the whole directory shows whether the server needs more than its log.
-            next.extend([giving_up, replace(), verify(&arguments.source)]);
+            next.extend([giving_up, Step::run(replace), verify(&arguments.source)]);
         }
         return next;
     }
     let gives_up = advice.as_ref().is_some_and(|it| it.remedy == Remedy::RestoreOrContinue);
-    let mut next = Vec::from_iter(gives_up.then_some(giving_up));
-    next.push(replace());
+    let mut next: Vec<Step> = loss.into_iter().chain(gives_up.then_some(giving_up)).collect();
+    // The old log needs these snapshots, so they stay if the swap fails.
+    let mut commands = vec![replace];
     if let Some(snapshots) = snapshots {
         let dir = parent_of(snapshots.dir());
-        next.extend(repair.set_aside.iter().map(|name| {
+        commands.extend(repair.set_aside.iter().map(|name| {
             let old = new_path(&dir.join(name), ".damaged");
-            Step::run(format!("mv {} {old}", quoted_path(&snapshots.dir().join(name))))
+            format!("mv {} {old}", quoted_path(&snapshots.dir().join(name)))
         }));
     }
+    next.push(Step::run(commands.join(" && ")));
     next.extend(steps_to_move_back(description));
     next.push(verify(&arguments.source));
     next

@@ -1,19 +1,15 @@
-//! Puts a rewind before a remedy by which an only voter would lose more than it must.
+//! Puts a rewind in the place of a remedy by which an only voter would lose more than it must.
 
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::model::remedy::Advice;
+use crate::model::remedy::{Advice, Loss};
 use crate::model::{Findings, LogIndex};
 use crate::rewind::Rescue;
 use crate::ui::quote::{new_path, quoted_path};
-use crate::ui::remedy::{Told, beside};
+use crate::ui::remedy::{LostEntries, Told, beside};
 use crate::ui::session::Session;
 use crate::ui::step::Step;
-
-/// For a report that names the remedy above the steps.
-pub const POINTER: &str =
-    "an only voter keeps more with the `raftlog rewind` below: try it before any other advice";
 
 /// The advice of the first error by which an only voter loses writes.
 pub fn costly_advice(findings: &Findings) -> Option<&Advice> {
@@ -24,7 +20,11 @@ pub fn costly_advice(findings: &Findings) -> Option<&Advice> {
 /// The rewinds that keep more of one node than its remedies do.
 pub struct Rebuild {
     subject: Arc<Path>,
+    rescue: Rescue,
+    /// The directory that a rewind writes, quoted.
+    out: String,
     steps: Vec<Step>,
+    is_only_voter: bool,
 }
 
 impl Rebuild {
@@ -36,49 +36,114 @@ impl Rebuild {
         let (world, watch) = ((&session.fs, &session.clock as _), &mut session.watch());
         let options = (session.open_options(), session.live_options());
         let rescue = Rescue::instead_of(advice, world, options, watch)?;
-        Some(Rebuild { subject: Arc::clone(&advice.subject), steps: steps(session, rescue) })
+        Some(Rebuild::new(session, advice, rescue, Vec::new()))
     }
 
-    /// The rewinds, and then the `usual` steps.
+    /// The `rescue` is possible after the steps of `preparation`.
+    pub fn new(
+        session: &Session,
+        advice: &Advice,
+        rescue: Rescue,
+        preparation: Vec<Step>,
+    ) -> Rebuild {
+        let out = new_path(&beside(&rescue.node), ".rebuilt");
+        let flags = session.context(&rescue.node).redb_flags();
+        Rebuild {
+            subject: Arc::clone(&advice.subject),
+            steps: [preparation, steps(&rescue, &flags, &out)].concat(),
+            is_only_voter: advice.remedy.loses() == Loss::LaterWrites,
+            rescue,
+            out,
+        }
+    }
+
+    pub fn keeps_as_much_as(&self, other: &Rescue) -> bool {
+        self.rescue.last_alone >= other.last_alone && self.rescue.last >= other.last
+    }
+
+    /// The last entry that is kept, if a rewind is the best way even without a backup.
+    pub fn surely_keeps(&self) -> Option<LogIndex> {
+        self.rescue.best_without_backup().filter(|_| self.is_only_voter)
+    }
+
+    /// For a report that stands above the steps.
+    pub fn pointer(&self) -> &'static str {
+        match self.rescue.best_without_backup() {
+            Some(_) => "an only voter keeps most with the `raftlog rewind` below",
+            None => "an only voter that has a backup keeps more with the `raftlog rewind` below",
+        }
+    }
+
+    /// The rewinds, and then the `usual` steps in a form in which they cannot spoil a rebuilt node.
     pub fn before(&self, usual: Vec<Step>) -> Vec<Step> {
-        [self.steps.clone(), usual].concat()
+        let fallback = |step: Step| match &step.command {
+            Some(_) if self.surely_keeps().is_some() => Step::say(step.to_string()),
+            // raftlog itself changes no node.
+            Some(command) if !command.starts_with("raftlog ") || command.contains(" && ") => {
+                Step { command: Some(format!("test ! -e {} && {command}", self.out)), ..step }
+            }
+            _ => step,
+        };
+        self.steps.iter().cloned().chain(usual.into_iter().map(fallback)).collect()
     }
 
-    /// Begins the words of `advice` with the rewinds, if it is about this node and loses writes.
-    /// They are no commands for a script, because only the operator knows which backups there are.
+    /// Whether `advice` is about this node, and loses writes.
+    pub fn improves(&self, advice: &Advice) -> bool {
+        advice.subject == self.subject && Rescue::may_improve(advice)
+    }
+
+    /// Gives the remedy of `advice` the same way that the text has.
     pub fn improve(&self, advice: &Advice, told: &mut Told) {
-        if advice.subject == self.subject && Rescue::may_improve(advice) {
-            told.steps.splice(..0, self.steps.iter().map(|step| Step::say(step.to_string())));
+        if !self.improves(advice) {
+            return;
+        }
+        told.steps = self.before(std::mem::take(&mut told.steps));
+        if let Some(last) = self.surely_keeps() {
+            (told.name, told.loses) = ("rebuild", "later-writes");
+            told.lost = Vec::from_iter(last.next().map(|first| LostEntries { first, last: None }));
         }
     }
 }
 
-fn steps(session: &Session, rescue: Rescue) -> Vec<Step> {
-    let Rescue { node, last, backup_reaches, last_alone, last_by_remedy, .. } = rescue;
-    let (flags, out) = (session.context(&node).redb_flags(), new_path(&beside(&node), ".rebuilt"));
-    let step = |condition: &str, last: LogIndex, base: &str| {
-        let (node, cut) = (quoted_path(&node), last.0.saturating_add(1));
+fn steps(rescue: &Rescue, flags: &str, out: &str) -> Vec<Step> {
+    let rewind = |condition: &str, last: LogIndex, base: &str| {
+        let (node, cut) = (quoted_path(&rescue.node), last.0.saturating_add(1));
         Step::both(
             format!("if this is the only voter{condition}, this keeps every entry up to {last}"),
             format!("raftlog rewind {node}{flags} --before {cut}{base} --out {out}"),
         )
     };
-    let joined = backup_reaches.map(|needed| {
+    let joined = rescue.backup_reaches.map(|needed| {
         let reach =
             if needed.0 > 0 { format!(" that reaches entry {needed}") } else { String::new() };
         let condition =
             format!(", and BACKUP is a backup or a saved snapshot{reach}, taken since any restore");
-        step(&condition, last, " --base BACKUP")
+        rewind(&condition, rescue.last, " --base BACKUP")
     });
-    let condition = if joined.is_some() { ", and there is no such backup" } else { "" };
-    let alone = last_alone.map(|last| step(condition, last, ""));
+    let loss =
+        |last: LogIndex| Step::say(format!("The next command leaves out the entries after {last}"));
+    let mut steps = match (rescue.best_without_backup(), joined) {
+        (Some(last), None) => vec![rewind("", last, "")],
+        // Such a copy usually is the newest backup.
+        (Some(last), Some(joined)) if rescue.is_live_copy => {
+            vec![loss(last), rewind("", last, ""), Step::say(format!("or instead, {joined}"))]
+        }
+        (Some(last), Some(joined)) => {
+            vec![joined, loss(last), rewind(", and there is no such backup", last, "")]
+        }
+        (None, joined) => Vec::from_iter(joined),
+    };
+    let otherwise = match rescue.best_without_backup() {
+        Some(_) => {
+            "Follow the other advice only if no `rewind` works, or if a backup reaches further"
+        }
+        None => "Without such a backup, or if one reaches further, go on here",
+    };
     let then = [
         "then run the step that `rewind` prints, which puts the result in place, and stop there",
         "To restore a backup instead destroys every write after it",
-        "Follow the other advice only if no `rewind` works, or if a backup reaches further",
+        otherwise,
     ];
-    // A repair can correct an entry that a rewind cannot read.
-    let further = last_by_remedy.filter(|kept| last_alone.is_some_and(|alone| alone < *kept));
-    let further = further.map(|kept| Step::say(format!("without a backup, pass over the `rewind` steps: those after them reach further, to entry {kept}, if you also do what their last `verify` says")));
-    further.into_iter().chain(joined).chain(alone).chain(then.map(Step::say)).collect()
+    steps.extend(then.map(Step::say));
+    steps
 }

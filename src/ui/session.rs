@@ -297,7 +297,15 @@ impl Session {
         }
         let flags = &self.context(Path::new("")).redb_flags();
         let show = |finding: &Finding| {
-            Advised::new(Shown::from(finding), finding.advice.as_ref(), flags, &answer.rebuilds)
+            let (mut shown, advice) = (Shown::from(finding), finding.advice.as_ref());
+            let rebuild =
+                advice.and_then(|advice| answer.rebuilds.iter().find(|it| it.improves(advice)));
+            if let Some(rebuild) =
+                rebuild.filter(|_| shown.next.iter().any(|it| it.command.is_some()))
+            {
+                shown.next = rebuild.before(shown.next);
+            }
+            Advised::new(shown, advice, flags, &answer.rebuilds)
         };
         let (sources, failure) = (answer.sources.clone(), answer.failure.as_ref());
         let envelope = Envelope {
@@ -307,11 +315,13 @@ impl Session {
             ..Envelope::showing(command, sources, findings, show, answer.exit, self.elapsed_ms())
         };
         let advice = answer.advice.as_ref().or(failure.and_then(|it| it.advice.as_ref()));
+        let has_steps =
+            |it: &Failure| matches!(it.kind, Kind::Refused | Kind::Damaged | Kind::NotFound);
         document(&AdvisedEnvelope {
             envelope: Advised::new(envelope, advice, flags, &answer.rebuilds),
             next: match failure {
                 // `error.hint` has room only for the first step.
-                Some(failure) if failure.kind == Kind::Refused && answer.next.0.is_empty() => {
+                Some(failure) if has_steps(failure) && answer.next.0.is_empty() => {
                     failure.hints.clone()
                 }
                 _ => answer.next.0.clone(),

@@ -48,6 +48,8 @@ class Operator:
         self.done.append(remedy["name"])
         if remedy["name"] == "repair":
             remedy = self.repair(remedy)
+        if remedy["name"] == "rebuild":
+            remedy = self.rebuild(remedy)
         self.note_lost(remedy.get("lost", []))
         name = remedy["name"]
         if name in GIVING_UP or name == "new-member" and not scene.is_alone:
@@ -74,6 +76,20 @@ class Operator:
         remedy = report.get("remedy", {"name": "repaired"})
         self.done.append(remedy["name"])
         return {**remedy, "steps": report.get("next") or remedy.get("steps", [])}
+
+    def rebuild(self, remedy: dict) -> dict:
+        """Runs the commands up to the first `rewind` that works, and returns the steps that put its result in place."""
+        for command in filter(None, (it["command"] for it in remedy["steps"])):
+            if not command.startswith("raftlog rewind "):
+                self.shell(command)
+                continue
+            report = json.loads(self.shell(command.replace("BACKUP", "../backup.tar.gz") + " --json"))
+            if report["result"]:
+                last = report["result"]["last_index"]
+                if last < self.scene.backup_end:
+                    return {"name": "restore-backup"}
+                return {"name": "rebuilt", "lost": [{"first": last + 1, "last": None}], "steps": report["next"]}
+        raise Broken("no printed rewind works")
 
     def start(self) -> None:
         cluster = self.cluster
@@ -145,6 +161,8 @@ class Operator:
         if result["missing_voters"]:
             self.lost.append((result["last_index"] + 1, math.inf))
         if self.scene.shape.server == "dqlite":
-            self.shell(next(step.split(": ", 1)[1] for step in result["steps"] if ".reconfigure " in step))
+            for step in result["steps"]:
+                if command := re.search(r": ((printf|dqlite) .*)", step):
+                    self.shell(command[1])
         if result["peers"]:
             self.ask(*command, "--write")

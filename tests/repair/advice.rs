@@ -142,8 +142,9 @@ fn repair_lists_the_missing_entries_that_the_tikv_database_needs() {
     // the suggested commands first move the new log next to the database, and then verify the node.
     fs::remove_dir_all(&out).expect("removed");
     let output = printed_by(4, &["repair", text(&node), "--out", text(&out)]);
-    let steps =
-        output.split_once("next: ").and_then(|(_, steps)| steps.split_once("raftlog verify "));
+    let steps = output
+        .split_once("this node lacks the missing entries\n")
+        .and_then(|(_, steps)| steps.split_once("raftlog verify "));
     let (moves, verified_path) = steps.unwrap_or_else(|| panic!("{output}"));
     let moved = Command::new("sh").args(["-ec", moves]).current_dir(dir.path()).status();
     assert!(moved.expect("sh").success() && verified_path.trim() == text(&node), "{output}");

@@ -373,7 +373,7 @@ fn an_etcd_member_that_lost_the_end_of_its_log_is_restored_from_its_key_value_st
     assert_eq!(code, 4, "{report}");
     assert!(report.contains("280 … 354") && report.contains("this is the only member"), "{report}");
     let restore = format!(
-        "next: ETCDCTL_API=3 etcdctl snapshot restore {}/member/snap/db --skip-hash-check \
+        "after 354\n      ETCDCTL_API=3 etcdctl snapshot restore {}/member/snap/db --skip-hash-check \
          --data-dir {0}.restored --initial-cluster default=http://127.0.0.1:",
         text(&root)
     );

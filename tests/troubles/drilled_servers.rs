@@ -115,7 +115,7 @@ fn etcds_entries_behind_damage_are_listed_and_shown() {
     let case = Case::of("etcd-only-member-intact-tail");
     let report = case.json("repair n1 --out r");
     assert_eq!(report["result"]["left_in_source"], json!([{"first": 614, "last": 650}]));
-    assert_eq!(report["remedy"]["lost"], json!([{"first": 614, "last": null}]));
+    assert_eq!(report["remedy"]["lost"], json!([{"first": 651, "last": null}]));
     case.says("inspect n1 --entries --key k644", 1, &["k644.k644"]);
 }
 

@@ -65,7 +65,8 @@ fn a_plan_takes_both_troubles_into_account() {
     let case = Case::of("etcd-6a-log-and-store-3.6");
     let out = tempfile::tempdir().unwrap();
     let repair = case.json(&format!("repair . --out {}/new", out.path().display()));
-    assert_eq!(repair["remedy"]["name"], "restore-backup");
+    assert_eq!(repair["remedy"]["name"], "rebuild");
+    assert!(repair["remedy"]["steps"].to_string().contains("store is damaged too"), "{repair}");
     let case = Case::of("etcd-6b-torn-and-old-store-3.7");
     assert_eq!(case.verdict("."), "no no restore-file later-writes");
 }

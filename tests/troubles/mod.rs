@@ -8,6 +8,7 @@ mod files_beside;
 mod guesses;
 mod hashicorp_verdicts;
 mod kept_backups;
+mod least_loss;
 mod lost_commits;
 mod messages;
 mod only_voters;

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::troubles::Case;
 
-fn commands(report: &Value) -> Vec<&str> {
+pub(super) fn commands(report: &Value) -> Vec<&str> {
     report["next"].as_array().unwrap().iter().filter_map(|it| it["command"].as_str()).collect()
 }
 
@@ -20,7 +20,7 @@ impl Case {
 
     /// Runs a printed rewind, and the steps that it prints. Returns the last entry that is kept.
     #[track_caller]
-    fn rebuild(&self, node: &str, rewind: &str, backup: &str) -> Value {
+    pub(super) fn rebuild(&self, node: &str, rewind: &str, backup: &str) -> Value {
         let done = self.shell(&format!("{} --json", rewind.replace("BACKUP", backup)));
         let report: Value = serde_json::from_slice(&done.stdout).unwrap();
         let swap = commands(&report).pop().unwrap();
@@ -34,7 +34,7 @@ impl Case {
 fn an_older_backup_fills_a_hole() {
     let case = Case::of("only-voters");
     let report = case.json("repair consul --out new");
-    assert_eq!(report["remedy"]["name"], "start");
+    assert_eq!(report["remedy"]["name"], "rebuild");
     assert_eq!(case.rebuild("consul", commands(&report)[0], "consul.tar.gz"), 66);
 }
 
@@ -191,9 +191,10 @@ fn a_store_from_before_the_cut_has_no_revision_for_it() {
 fn a_log_with_a_hole_does_not_stand_in_for_a_broken_snapshot() {
     let case = Case::of("only-voters");
     case.zero("consul/raft/snapshots/2-16-1798448239464/state.bin", 0, 64);
-    for report in ["verify consul", "repair consul --out new"].map(|it| case.json(it)) {
+    for (command, name) in [("verify consul", "rejoin"), ("repair consul --out new", "rebuild")] {
+        let report = case.json(command);
         let broken = report["findings"].as_array().unwrap().iter().find(|it| it["code"] == "R109");
-        assert_eq!(broken.unwrap()["remedy"]["name"], "rejoin");
+        assert_eq!(broken.unwrap()["remedy"]["name"], name);
     }
 }
 

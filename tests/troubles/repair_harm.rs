@@ -9,7 +9,7 @@ use crate::troubles::Case;
 
 impl Case {
     /// Unpacks a fixture from any folder.
-    fn at(archive: &str) -> Case {
+    pub(super) fn at(archive: &str) -> Case {
         let temp = tempfile::tempdir().unwrap();
         let file = fs::File::open(fixtures().join(format!("{archive}.tar.gz"))).unwrap();
         tar::Archive::new(flate2::read::GzDecoder::new(file)).unpack(temp.path()).unwrap();

@@ -135,15 +135,13 @@ impl<'l> Listing<'l> {
             None => rescue::costly_advice(findings),
         };
         let rebuild = advice.and_then(|advice| Rebuild::instead_of(session, advice));
-        let mut plan = next_steps(&session.context(path), report, verdict);
-        if let Some(rebuild) = &rebuild {
-            lines += &detail("first", rescue::POINTER);
-            plan = rebuild.before(plan);
-        }
-        let plan = finding_parts::after_precautions(findings, plan);
+        let usual = next_steps(&session.context(path), report, verdict);
+        lines.extend(rebuild.as_ref().map(|it| detail("first", it.pointer())));
+        let plan = rebuild.as_ref().map_or(usual.clone(), |it| it.before(usual.clone()));
+        let [plan, usual] = [plan, usual].map(|it| finding_parts::after_precautions(findings, it));
         // Of several stores, only the worst gets its steps at the end.
         let is_at_end = self.arguments.paths.len() == 1 && !session.flags.messages.quiet;
-        let listed = finding_parts::without_planned(findings, if is_at_end { &plan } else { &[] });
+        let listed = finding_parts::without_planned(findings, if is_at_end { &usual } else { &[] });
         let length = match session.flags.messages.verbose {
             true => Length::Full { elapsed_ms },
             false => Length::Brief(SOUND_LINES_MAX - usize::from(self.compact.is_some())),

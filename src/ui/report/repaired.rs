@@ -7,6 +7,7 @@ use crate::model::remedy::{Advice, Remedy};
 use crate::model::{Code, Findings, GroupId};
 use crate::repair::{Account, GroupRepair, Repair, Wholeness};
 use crate::store::Format;
+use crate::store::snapshots::is_hashicorp_format;
 use crate::ui::remedy::last_sentence;
 use crate::ui::report::table::detail;
 use crate::ui::report::{Paint, findings, words};
@@ -88,6 +89,12 @@ pub(crate) fn text_with_advice(
     for state in state_lines(repair).into_iter().filter(|_| !has_lost_all) {
         line("state", &state);
     }
+    if is_cut {
+        line(
+            "",
+            "if the file was cut, and not left by a crash, later entries or a later vote may be missing",
+        );
+    }
     if let Some(term) = account.raised_term {
         line("", &format!("the new log gets term {term}, the highest that the node's files show"));
     }
@@ -131,6 +138,13 @@ pub(crate) fn text_with_advice(
             line("", "until it has them, `verify` may report them as missing");
         }
     }
+    if advice.is_none() && repair.rejoin {
+        let why = match format.is_some_and(is_hashicorp_format) {
+            true => ": hashicorp/raft fails with \"log not found\"",
+            false => "",
+        };
+        line("unusable", &format!("no server can use this log{why}"));
+    }
     if advice.is_none() && repair.wholeness() == Wholeness::Unproven {
         line(
             "next",
@@ -140,7 +154,9 @@ pub(crate) fn text_with_advice(
     if !repair.is_needed() && account.is_settled() {
         let next = match repair.beside.is_empty() {
             true => "the log needs no repair",
-            false => "the log needs no repair: follow the error's advice, and verify again",
+            false => {
+                "the log needs no repair: follow the error's advice if it has any; `verify` says whether the server starts"
+            }
         };
         line("next", next);
     }
@@ -178,7 +194,7 @@ pub(crate) fn text_with_advice(
 fn verdict(repair: &Repair, paint: Paint) -> String {
     match repair.wholeness() {
         Wholeness::Whole | Wholeness::Noted if !repair.beside.is_empty() => {
-            paint.bad("the log is complete, but the server will not start: see the error")
+            paint.bad("the log is complete, but there is an error beside it")
         }
         Wholeness::Whole => paint.good("whole"),
         Wholeness::Noted if !repair.other_contents.is_empty() => {

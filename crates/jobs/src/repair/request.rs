@@ -4,8 +4,8 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use crate::event::Observer;
-use crate::model::remedy::{Advice, Lost, Rejoin, Remedy};
-use crate::model::{Finding, Findings};
+use crate::model::remedy::{Advice, Loss, Lost, Procedure, Rejoin, Remedy};
+use crate::model::{Finding, Findings, IndexRange, LogIndex};
 use crate::repair::account::is_placeholder;
 use crate::repair::{
     Account, Error, Job, Repair, Seen, Wholeness, findings_in_log, is_state_to_move_away,
@@ -88,7 +88,8 @@ impl<'d> Request<'d> {
         if is_alone.is_some_and(|is_alone| is_alone(fs.as_ref(), description)) {
             repair.voters = Some(1);
         }
-        repair.covered_by_snapshot |= self.is_all_in_state_file(&repair, in_source.iter());
+        let in_state_file = self.covered_by_state_file(&repair, in_source.iter());
+        repair.covered_by_snapshot |= in_state_file.is_some();
         repair.other_logs.clone_from(&description.other_logs);
         let mut findings = findings_in_log(salvage, &repair, &in_source);
         findings.extend(beside);
@@ -104,6 +105,7 @@ impl<'d> Request<'d> {
         let lacks_only_vote = account.is_settled() && !repair.misses_entries();
         let gentler = in_source.iter().find(|it| lacks_only_vote && is_state_to_move_away(it));
         let advice = advice.map(|usual| gentler.and_then(|it| it.advice.clone()).unwrap_or(usual));
+        let advice = advice.or(in_state_file.map(|last| self.use_new_log(last)));
         let needs_new_log = repair.rejoin
             || match problem {
                 // A server that can fetch the missing entries has a procedure for that.
@@ -123,28 +125,45 @@ impl<'d> Request<'d> {
         let general = is_alone.then(|| self.start_on_snapshot()).flatten().unwrap_or(general);
         let mut advice = Advisor::of(self.description).for_node(general, need);
         if advice.remedy == Remedy::RestoreOrContinue {
-            advice.lost = repair.lost();
+            advice.lost = repair.lost(self.snapshot_of_only_voter());
         }
         advice
     }
 
-    /// Whether an only voter has lost just the entries of its log. It acknowledges a write only when its
-    /// state file has it, so that file covers them, unless the `damage` lies beyond it.
-    fn is_all_in_state_file<'f>(
+    /// The last entry in the state file of an only voter, if that has all that the new log lacks. The
+    /// server acknowledges a write only when this file has it. But the file may be an older copy, so
+    /// neither the log nor its `damage` may reach beyond it.
+    fn covered_by_state_file<'f>(
         &self,
         repair: &Repair,
         mut damage: impl Iterator<Item = &'f Finding>,
-    ) -> bool {
+    ) -> Option<LogIndex> {
         let has_state_file =
             self.description.server().is_some_and(|it| it.files.state_file.is_some());
-        let has_only_vote = repair.entries == 0
-            && repair.holes_total == 0
-            && repair.state == "newest"
-            && !repair.rejoin;
-        if !(has_state_file && has_only_vote && repair.misses_entries()) {
-            return false;
+        let is_usable = !repair.rejoin && repair.broken_rules == 0 && repair.beside.is_empty();
+        let needs_cover = repair.misses_entries() && !repair.covered_by_snapshot;
+        if !(has_state_file && is_usable && needs_cover) || repair.voters > Some(1) {
+            return None;
         }
-        matches!(self.start_on_snapshot(), Some(Remedy::StartOnSnapshot(_, last)) if damage.all(|it| it.index <= last.next()))
+        let last = self.snapshot_of_only_voter()?;
+        let is_within = repair.last_index <= Some(last)
+            && repair.holes_total == repair.holes.len() as u64
+            && repair.holes.iter().all(|hole| hole.last() <= last)
+            && damage.all(|it| it.index <= last.next());
+        is_within.then_some(last)
+    }
+
+    /// For an only voter whose state file reaches the entry `last`.
+    fn use_new_log(&self, last: LogIndex) -> Advice {
+        let text = format!(
+            "This node is the only voter, and its state file has every write up to entry {last}: use the new log. \
+             Unless that file is an older copy, no acknowledged write is lost"
+        );
+        let remedy = Procedure::sentence("use-new-log", Loss::UnprovenEntries, &text);
+        Advice::usual(
+            remedy.losing(Lost::After(last)).into(),
+            self.description.path.as_path().into(),
+        )
     }
 
     /// How the node goes on if nothing of its log can be saved.
@@ -157,6 +176,14 @@ impl<'d> Request<'d> {
 
     /// An only voter on hashicorp/raft needs no log beside its snapshot.
     fn start_on_snapshot(&self) -> Option<Remedy> {
+        Some(Remedy::StartOnSnapshot(
+            self.description.store.clone(),
+            self.snapshot_of_only_voter()?,
+        ))
+    }
+
+    /// The last entry in the newest sound snapshot of hashicorp/raft, if that has one member.
+    fn snapshot_of_only_voter(&self) -> Option<LogIndex> {
         let Request { description, snapshots, .. } = self;
         let server = description.server()?;
         let is_plain = description.other_logs.is_empty() && description.server_place.is_none();
@@ -164,8 +191,7 @@ impl<'d> Request<'d> {
             snapshots.filter(|_| is_plain && server.is_known && server.files.peers.is_some())?;
         let newest =
             snapshots.prove(Level::Quick, &mut |_| ControlFlow::Continue(())).ok()?.newest?;
-        (newest.servers.len() == 1)
-            .then(|| Remedy::StartOnSnapshot(description.store.clone(), newest.index))
+        (newest.servers.len() == 1).then_some(newest.index)
     }
 
     /// Whether the new log should take the place of the source: if it is complete, or if only the
@@ -204,11 +230,14 @@ impl Repair {
         names.filter(|name| is_placeholder(name)).collect()
     }
 
-    /// The entries that a node lacks if it goes on with the new log.
-    fn lost(&self) -> Vec<Lost> {
-        let holes = self.holes.iter().filter(|hole| Some(hole.last()) > self.holes_covered_to);
-        let end = self.last_index.max(self.holes_covered_to).unwrap_or_default();
-        holes.copied().map(Lost::Range).chain(self.open_end.then_some(Lost::After(end))).collect()
+    /// The entries that a node lacks if it goes on with the new log and its `snapshot`.
+    fn lost(&self, snapshot: Option<LogIndex>) -> Vec<Lost> {
+        let covered = self.holes_covered_to.max(snapshot);
+        let first = covered.and_then(LogIndex::next).unwrap_or_default();
+        let holes =
+            self.holes.iter().filter_map(|it| IndexRange::new(it.first().max(first), it.last()));
+        let end = self.last_index.max(covered).unwrap_or_default();
+        holes.map(Lost::Range).chain(self.open_end.then_some(Lost::After(end))).collect()
     }
 
     /// What the node needs besides the new log, and the remedy for any server. `None` if it needs

@@ -8,8 +8,9 @@ use std::sync::Arc;
 
 use crate::event::Observer;
 use crate::live;
-use crate::model::LogIndex;
-use crate::model::remedy::{Advice, Loss, Lost, Remedy};
+use crate::model::remedy::{Advice, Loss, Lost, Rejoin, Remedy};
+use crate::model::{IndexRange, LogIndex};
+use crate::repair::Repair;
 use crate::rewind::Cut;
 use crate::rewind::Request;
 use crate::rewind::chain::Chain;
@@ -17,7 +18,8 @@ use crate::rewind::indexes::previous;
 use crate::rewind::input::{Input, State};
 use crate::store::etcd_wal::RESTORE_FILE;
 use crate::store::open::recognise;
-use crate::store::{Found, OpenOptions};
+use crate::store::snapshots::is_hashicorp_format;
+use crate::store::{Format, Found, OpenOptions, Recognised};
 use crate::vfs::{Clock, Fs};
 
 /// The rewinds that keep more than a remedy. There is at least one.
@@ -35,9 +37,50 @@ pub struct Rescue {
     pub last_alone: Option<LogIndex>,
     /// The last entry that the remedy keeps, if it names one.
     pub last_by_remedy: Option<LogIndex>,
+    /// Whether log and state file are each intact, as in a copy of a running server.
+    #[doc(hidden)]
+    pub is_live_copy: bool,
 }
 
 impl Rescue {
+    /// `last_alone`, unless the remedy keeps more: a repair can correct an entry that a rewind cannot read.
+    #[doc(hidden)]
+    pub fn best_without_backup(&self) -> Option<LogIndex> {
+        self.last_alone.filter(|last| Some(*last) >= self.last_by_remedy)
+    }
+
+    /// What a rewind keeps of an only voter once a repaired log with holes is in its directory. A
+    /// repair finds entries that a rewind cannot read in the source, such as those of a cut file.
+    #[doc(hidden)]
+    pub fn after_repair(node: &Recognised, repair: &Repair, advice: &Advice) -> Option<Rescue> {
+        let snapshot = match &advice.remedy {
+            Remedy::StartOnSnapshot(_, last) => *last,
+            Remedy::Rejoin(Rejoin { is_only_voter: Some(true), other_log: None, .. }) => {
+                LogIndex(0)
+            }
+            _ => return None,
+        };
+        let can_rewind = node.server().is_some_and(|it| it.operation.undo.is_some());
+        let is_plain = is_hashicorp_format(node.format) && node.server_place.is_none();
+        let are_holes_listed = repair.holes_total == repair.holes.len() as u64;
+        if !(can_rewind && is_plain && are_holes_listed) || repair.broken_rules > 0 {
+            return None;
+        }
+        let (first, last) = (repair.first_index?, repair.last_index?);
+        let before_log = IndexRange::new(LogIndex(1), previous(first));
+        let holes = before_log.iter().chain(&repair.holes);
+        let holes = holes.filter(|hole| hole.last() > snapshot && hole.last() < last);
+        let unbroken_to = previous(holes.clone().map(|hole| hole.first()).min()?);
+        Some(Rescue {
+            node: node.data_dir.clone()?,
+            last,
+            backup_reaches: holes.map(|hole| hole.last()).max(),
+            last_alone: (unbroken_to > snapshot).then_some(unbroken_to),
+            last_by_remedy: last_kept(advice),
+            is_live_copy: false,
+        })
+    }
+
     /// Whether an only voter loses writes by this advice, and the advice is no rewind itself.
     pub fn may_improve(advice: &Advice) -> bool {
         match &advice.remedy {
@@ -67,6 +110,10 @@ impl Rescue {
         if own.server()?.operation.undo.is_none() || !own.may_need_rebuild() || !has_more {
             return None;
         }
+        // Without checksums, the entry before the damage may be spoilt too. Only a repair leaves it out.
+        if found.format == Format::RaftFastlog && own.summary().is_some_and(|log| log.is_damaged) {
+            return None;
+        }
         let chain = Chain::of(&own, &[], observer).ok()?;
         let end = |state: &&State| {
             Some(previous(chain.first_missing_after(state.needs_after)))
@@ -80,7 +127,10 @@ impl Rescue {
         let last_alone = last_alone.filter(|end| Some(*end) > kept || lacks_database);
         let needed = chain.complete_after(last).max(LogIndex(own.reach.needs_state_at));
         let backup_reaches = (last_alone != Some(last)).then_some(needed);
-        Some(Rescue { node, last, backup_reaches, last_alone, last_by_remedy: kept })
+        let is_live_copy = own.server()?.files.state_file.is_some()
+            && own.states.iter().any(|state| state.files.is_some())
+            && own.summary().is_some_and(|log| !log.is_damaged);
+        Some(Rescue { node, last, backup_reaches, last_alone, last_by_remedy: kept, is_live_copy })
     }
 }
 
