@@ -68,7 +68,7 @@ fn a_plan_takes_both_troubles_into_account() {
     assert_eq!(repair["remedy"]["name"], "rebuild");
     assert!(repair["remedy"]["steps"].to_string().contains("store is damaged too"), "{repair}");
     let case = Case::of("etcd-6b-torn-and-old-store-3.7");
-    assert_eq!(case.verdict("."), "no no restore-file later-writes");
+    assert_eq!(case.verdict("."), "no no rebuild later-writes");
 }
 
 #[test]

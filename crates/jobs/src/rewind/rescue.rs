@@ -111,7 +111,9 @@ impl Rescue {
             return None;
         }
         // Without checksums, the entry before the damage may be spoilt too. Only a repair leaves it out.
-        if found.format == Format::RaftFastlog && own.summary().is_some_and(|log| log.is_damaged) {
+        let is_repaired = advice.remedy == Remedy::RestoreOrContinue;
+        let is_damaged = is_repaired || own.summary().is_some_and(|log| log.is_damaged);
+        if found.format == Format::RaftFastlog && is_damaged {
             return None;
         }
         let chain = Chain::of(&own, &[], observer).ok()?;
