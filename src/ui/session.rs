@@ -315,8 +315,10 @@ impl Session {
             ..Envelope::showing(command, sources, findings, show, answer.exit, self.elapsed_ms())
         };
         let advice = answer.advice.as_ref().or(failure.and_then(|it| it.advice.as_ref()));
-        let has_steps =
-            |it: &Failure| matches!(it.kind, Kind::Refused | Kind::Damaged | Kind::NotFound);
+        let has_steps = |it: &Failure| {
+            matches!(it.kind, Kind::Refused | Kind::Damaged)
+                || (it.kind == Kind::NotFound && it.hints.len() > 1)
+        };
         document(&AdvisedEnvelope {
             envelope: Advised::new(envelope, advice, flags, &answer.rebuilds),
             next: match failure {

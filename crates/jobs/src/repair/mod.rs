@@ -130,6 +130,11 @@ struct Seen {
     account: Account,
 }
 
+/// Whether the usual reader can return an entry that damage has spoilt, and that a salvage leaves out.
+pub(crate) fn may_misread_near_damage(format: Format) -> bool {
+    format == Format::RaftFastlog
+}
+
 fn has_advice(finding: &Finding) -> bool {
     finding.advice.as_ref().is_some_and(|it| it.is_untold())
         || finding.precautions().next().is_some()
@@ -465,7 +470,7 @@ impl Job<'_> {
         let has_one_log = opened.store.groups().is_ok_and(|groups| groups.len() == 1);
         // Do not search a raft-fastlog for the missing entries. That format has no checksums, so
         // the entries that could be read from it may be damaged.
-        let can_find_missing = has_one_log && self.salvage.format() != Format::RaftFastlog;
+        let can_find_missing = has_one_log && !may_misread_near_damage(self.salvage.format());
         let each: Option<&mut HeadVisitor<'_>> =
             if can_find_missing && needs_other_voters { Some(&mut add_readable) } else { None };
         // Only a full check finds every broken snapshot, and damage in parts of the source that are

@@ -10,7 +10,7 @@ use crate::event::Observer;
 use crate::live;
 use crate::model::remedy::{Advice, Loss, Lost, Rejoin, Remedy};
 use crate::model::{IndexRange, LogIndex};
-use crate::repair::Repair;
+use crate::repair::{Repair, may_misread_near_damage};
 use crate::rewind::Cut;
 use crate::rewind::Request;
 use crate::rewind::chain::Chain;
@@ -19,7 +19,7 @@ use crate::rewind::input::{Input, State};
 use crate::store::etcd_wal::RESTORE_FILE;
 use crate::store::open::recognise;
 use crate::store::snapshots::is_hashicorp_format;
-use crate::store::{Format, Found, OpenOptions, Recognised};
+use crate::store::{Found, OpenOptions, Recognised};
 use crate::vfs::{Clock, Fs};
 
 /// The rewinds that keep more than a remedy. There is at least one.
@@ -113,7 +113,7 @@ impl Rescue {
         // Without checksums, the entry before the damage may be spoilt too. Only a repair leaves it out.
         let is_repaired = advice.remedy == Remedy::RestoreOrContinue;
         let is_damaged = is_repaired || own.summary().is_some_and(|log| log.is_damaged);
-        if found.format == Format::RaftFastlog && is_damaged {
+        if may_misread_near_damage(found.format) && is_damaged {
             return None;
         }
         let chain = Chain::of(&own, &[], observer).ok()?;
