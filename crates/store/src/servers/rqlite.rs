@@ -30,7 +30,7 @@ static FACTS: Facts = Facts {
         ..Facts::NONE.files
     },
     startup: StartupFacts {
-        unread: &["its SQLite database, and any snapshots from before rqlite 10"],
+        unread: &["its SQLite database, and any snapshots without checksums"],
         ..Facts::NONE.startup
     },
     operation: OperationFacts { recovers: Recovers::BySteps, ..Facts::NONE.operation },

@@ -7,10 +7,9 @@ use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
-use serde::Deserialize;
-
 use crate::api::{Level, StoreError, io_error, place_of};
 use crate::io::files::bytes_at;
+use crate::servers::snapshots::meta::Fields;
 use crate::servers::snapshots::state::{CheckResult, PIECE_BYTES};
 use crate::servers::snapshots::{JSON_BYTES_MAX, META, Snapshots, VerifyMethod};
 use raftlog_model::bytes::crc32c_resumed;
@@ -28,16 +27,6 @@ const CLEAN_MARK: &str = "clean_snapshot";
 const DATABASE_MAGIC: &[u8] = b"SQLite format";
 /// Without its last byte, which gives the byte order.
 const WAL_MAGIC: &[u8] = &[0x37, 0x7f, 0x06];
-
-#[derive(Deserialize)]
-struct ChecksumFile {
-    #[serde(default)]
-    crc: String,
-    #[serde(default, rename = "type")]
-    algorithm: String,
-    #[serde(default)]
-    disabled: bool,
-}
 
 /// The folder of one snapshot.
 #[derive(Clone, Debug)]
@@ -135,8 +124,8 @@ fn data_files(fs: &dyn Fs, folder: &Path) -> Result<BTreeSet<PathBuf>, StoreErro
     Ok(names.filter(|path| path.ends_with(DATABASE) || has_extension(path, "wal")).collect())
 }
 
-/// `None` if the checksum is turned off, or of a kind that raftlog does not know. The inner error is
-/// one that rqlite meets whenever it lists its snapshots.
+/// `None` if the checksum is turned off. The inner error is one that rqlite meets
+/// whenever it lists its snapshots.
 fn recorded_crc(fs: &dyn Fs, path: &Path) -> Result<Result<Option<u32>, Box<Finding>>, StoreError> {
     let refuse = |file: &Path, found: &str| {
         Ok(Err(Box::new(broken(file, FaultKind::Note { found: found.to_owned() }))))
@@ -151,14 +140,20 @@ fn recorded_crc(fs: &dyn Fs, path: &Path) -> Result<Result<Option<u32>, Box<Find
     }
     let beside = path.with_added_extension("crc32");
     let bytes = bytes_at(fs, &beside, 0, JSON_BYTES_MAX)?.unwrap_or_default();
-    match serde_json::from_slice::<ChecksumFile>(&bytes) {
-        Ok(file) if file.disabled || file.algorithm != "castagnoli" => Ok(Ok(None)),
-        Ok(file) if let Ok(crc) = u32::from_str_radix(&file.crc, 16) => Ok(Ok(Some(crc))),
+    match serde_json::from_slice(&bytes).map(Fields::of) {
+        Ok(file) if file.flag("disabled") == Ok(true) => Ok(Ok(None)),
+        Ok(file) if let Some(crc) = crc_in(&file) => Ok(Ok(Some(crc))),
         _ => refuse(
             &beside,
             "a checksum file of the snapshot is missing, or is not JSON with a CRC-32C",
         ),
     }
+}
+
+/// rqlite refuses any other type or length (`snapshot/sidecar/sidecar.go`).
+fn crc_in(file: &Fields) -> Option<u32> {
+    let digits = file.text("crc").ok().filter(|it| it.len() == 8 && !it.starts_with('+'))?;
+    u32::from_str_radix(digits, 16).ok().filter(|_| file.text("type") == Ok("castagnoli"))
 }
 
 fn broken(file: &Path, facts: FaultKind) -> Finding {
