@@ -23,6 +23,8 @@ use raftlog_vfs::{FileKind, Fs, OpenMode};
 pub(crate) const STATE: &str = "vault.db";
 /// The bucket that holds the Raft metadata.
 pub(super) const CONFIG: &[u8] = b"config";
+/// The bucket with the values.
+pub(crate) const DATA: &[u8] = b"data";
 /// The key for the index and term of the last applied entry.
 pub(super) const INDEXES: &[u8] = b"latest_indexes";
 /// The key for the last applied membership.
@@ -119,11 +121,17 @@ fn unreadable(path: &Path, fault: &Fault) -> Fault {
 /// `None` if no entry was applied.
 fn applied_snapshot(pages: &Pages, root: Root) -> Result<Option<Snapshot>, StoreError> {
     let (list, faults) = buckets(pages, root)?;
+    let lacks_data = faults.is_empty() && list.iter().all(|bucket| bucket.name != DATA);
     let Some(config) = list.into_iter().find(|bucket| bucket.name == CONFIG) else {
         // The bucket may be missing because of damage.
         return faults.into_iter().next().map_or(Ok(None), |fault| Err(fault.into()));
     };
     let Some(indexes) = value(pages, &config.root, INDEXES)? else { return Ok(None) };
+    // The server would make an empty one, and so have no keys.
+    if lacks_data {
+        let kind = FaultKind::Missing { what: "bucket", name: DATA.escape_ascii().to_string() };
+        return Err(Fault::new(Code::BROKEN_SNAPSHOT, kind).into());
+    }
     let invalid = |what: &'static str| {
         let kind = FaultKind::Field {
             what,

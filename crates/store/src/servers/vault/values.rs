@@ -6,13 +6,11 @@ use crate::api::{Format, Store, StoreError, place_of};
 use crate::containers::bolt::{Leaf, Pages, Root, Visit, Walk, buckets};
 use crate::servers::Log;
 use crate::servers::snapshots::Snapshots;
-use crate::servers::snapshots::vault::{STATE, open, snapshot};
+use crate::servers::snapshots::vault::{DATA, STATE, open, snapshot};
 use crate::servers::vault::writes::{Write, Writes};
 use raftlog_model::remedy::{Loss, Lost, Procedure, Rejoin, Remedy};
 use raftlog_model::{Finding, IndexRange, LogId, Place, Rule};
 
-/// The bucket with the values.
-const DATA: &[u8] = b"data";
 /// How much of a key a message shows.
 const KEY_BYTES_SHOWN: usize = 200;
 
@@ -49,15 +47,18 @@ pub(in crate::servers) fn changed_values(
     let writes = newest_writes(store, log, applied, progress)?;
     let (pages, metas) = open(fs, &path)?;
     let (all, _) = buckets(&pages, Root::Page(metas.used.root))?;
+    // A file without this bucket is reported as damaged.
     let Some(data) = all.iter().find(|bucket| bucket.name == DATA) else { return Ok(None) };
     let mut found = differences(&pages, &data.root, &writes, &mut || progress(log.payload_bytes))?;
     found.sort_by_key(|it| it.write.index);
     let Some(first) = found.first().filter(|_| is_at_applied()) else { return Ok(None) };
     let finding = Finding::note(Rule::CHANGED_VALUE, message(first, found.len(), store.format()));
     let finding = finding.at(first.stored_at.clone().unwrap_or_else(|| place_of(&path)));
-    Ok(Some(
-        finding.in_group(&log.group).at_index(first.write.index).with_remedy(remedy(log, &found)),
-    ))
+    Ok(Some(finding.in_group(&log.group).at_index(first.write.index).with_remedy(remedy(
+        log,
+        &found,
+        store.format(),
+    ))))
 }
 
 /// Empty unless the log holds the very entry that was `applied` last.
@@ -148,16 +149,28 @@ fn message(first: &Difference<'_>, count: usize, format: Format) -> String {
     format!("{STATE} {what}{all}{doubt}")
 }
 
-fn remedy(log: &Log, found: &[Difference<'_>]) -> Remedy {
+fn remedy(log: &Log, found: &[Difference<'_>], format: Format) -> Remedy {
     if log.is_only_voter() != Some(true) {
         return Remedy::Rejoin(Rejoin::new(log.is_only_voter(), &[]));
     }
     let text = "This node is the only voter, so start it as it is, and write the secret again if it cannot be read. \
                 A backup is needed only if the server does not become active. Restoring one destroys every later write";
-    let mut procedure =
-        Procedure::sentence("restore-or-continue", Loss::LaterWrites, text).after_backup();
+    let mut procedure = match is_log_proven(format) {
+        true => Procedure::sentence("restore-or-continue", Loss::LaterWrites, text).after_backup(),
+        false => start_first(),
+    };
     procedure.lost =
         found.iter().map(|it| Lost::Range(IndexRange::single(it.write.index))).collect();
     procedure.lost.dedup();
     procedure.into()
+}
+
+/// Only the server can decrypt a value, and so tell which copy is true. Until then, nothing may rebuild
+/// `vault.db` from the log.
+fn start_first() -> Procedure {
+    let text = "This node is the only voter, so start it as it is, and read the secret. \
+                If that works, the log has the changed copy, and a rewind would destroy the sound one. \
+                If it cannot be read, write it again. \
+                If you cannot, or the server does not become active, the explanation of R135 says how to take it from the log";
+    Procedure::sentence("restore-or-continue", Loss::UnprovenEntries, text).after_backup()
 }
