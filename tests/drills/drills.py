@@ -120,6 +120,7 @@ def main() -> bool:
         for shape, played in zip(chosen, plays, strict=True):
             counts[shape.server] += played.result()
     print("| server | " + " | ".join(COLUMNS) + " |")
+    print("|---" * (1 + len(COLUMNS)) + "|")
     for name, count in counts.items():
         print(f"| {name} | " + " | ".join(str(count[column]) for column in COLUMNS) + " |")
     return any(count["broken"] for count in counts.values())
