@@ -92,13 +92,13 @@ fn a_node_that_lost_its_vote_is_not_started() {
 }
 
 #[test]
-fn a_lost_node_id_leaves_the_start_unknown() {
+fn an_only_nomad_needs_its_node_id() {
     let case = Case::of("nomad-unknown-request");
     fs::remove_file(case.dir.join("nomad/server/node-id")).unwrap();
     let start = case.start("nomad");
     assert_eq!(
         (&start["answer"], &start["remedy"]["name"]),
-        (&json!("unknown"), &json!("write-node-id"))
+        (&json!("no"), &json!("write-node-id"))
     );
 }
 

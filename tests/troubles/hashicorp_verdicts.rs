@@ -1,6 +1,7 @@
 //! The answer for servers on hashicorp/raft uses all that their files show.
 
 use std::fs;
+use std::os::unix::fs::MetadataExt;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde_json::{Value, json};
@@ -63,7 +64,10 @@ fn a_removed_vault_must_join_again_and_is_not_recovered() {
 fn a_changed_secret_is_found_and_its_entry_is_listed() {
     let case = Case::of("value-vault");
     let index = error(&case, ".", "R135")["index"].clone();
-    assert_eq!(case.verdict("."), "unknown unknown restore-or-continue later-writes");
+    assert_eq!(case.verdict("."), "unknown unknown restore-or-continue unproven-entries");
+    // The log may have the changed copy, so the first step is no rewind.
+    let first = case.start(".")["remedy"]["steps"][0]["command"].take();
+    assert!(first.as_str().unwrap().starts_with("raftlog backup"), "{first}");
     assert_eq!(case.start(".")["remedy"]["lost"][0]["first"], index);
 }
 
@@ -239,4 +243,126 @@ fn rqlite_needs_every_file_of_its_snapshots_unless_it_is_merging_them() {
         write(&case, "good/wsnapshots/REAP_PLAN", "{}");
         assert_ne!(case.json("verify good")["exit_code"], 1);
     }
+}
+
+#[test]
+fn rqlite_knows_one_type_of_checksum() {
+    let (case, file) = (Case::of("rqlite-snapshots"), format!("{FULL}/data.db.crc32"));
+    let good = fs::read_to_string(case.dir.join(&file)).unwrap();
+    for (from, to) in [("castagnoli", "ieee"), ("type", "typd")] {
+        write(&case, &file, &good.replace(from, to));
+        error(&case, "good", "R109");
+    }
+    write(&case, &file, &good.replace("crc", "CRC"));
+    case.says("verify good", 0, &[]);
+}
+
+const META: &str = "value-nomad/server/raft/snapshots/2-120-1798375089136/meta.json";
+
+#[test]
+fn a_changed_meta_json_is_corrected() {
+    let case = beside("value-nomad");
+    let read = || fs::read_to_string(case.dir.join(META)).unwrap();
+    let good = read();
+    for (from, to, answer) in [
+        ("Version", "Vdrsion", "no"),
+        ("Servers", "Servdrs", "no"),
+        ("Suffrage\":0", "Suffrage\":1", "no"),
+        ("581a", "581b", "no"),
+        ("ConfigurationIndex\":1", "ConfigurationIndex\":0", "no"),
+        (":120", ":121", "no"),
+        (":120", ":100", "unknown"),
+        ("Term\":2", "Term\":3", "unknown"),
+        ("2-120-", "2-121-", "no"),
+        ("CRC", "CRB", "no"),
+        ("39285", "39284", "yes"),
+    ] {
+        write(&case, META, &good.replace(from, to));
+        let report = case.json("verify value-nomad");
+        assert_eq!(report["result"]["stores"][0]["start"]["answer"], answer, "{to}: {report}");
+        let findings = report["findings"].as_array().unwrap().iter();
+        let problems: Vec<_> = findings.filter(|it| it["severity"] != "info").collect();
+        assert!(problems.iter().all(|it| it["remedy"]["name"] == "correct-meta"), "{to}: {report}");
+        follow(&case, &problems[0]["remedy"]["steps"]);
+        assert_eq!(read().parse::<Value>().unwrap(), good.parse::<Value>().unwrap(), "{to}");
+    }
+}
+
+#[test]
+fn meta_json_is_decoded_as_in_go() {
+    let case = beside("value-nomad");
+    let good = fs::read_to_string(case.dir.join(META)).unwrap();
+    for (from, to, code) in [("m3g=", "m3h=", 0), ("Index", "index", 0), ("ka8x", "k`8x", 1)] {
+        write(&case, META, &good.replace(from, to));
+        case.says("verify value-nomad", code, &[]);
+    }
+}
+
+#[test]
+fn vault_needs_its_bucket_of_values_and_its_members() {
+    let case = Case::of("vault-writes");
+    spoil(&case, "good/vault.db", b"data");
+    error(&case, "good", "R109");
+    assert_eq!(case.start("good")["starts"], "no");
+    let case = Case::of("vault-writes");
+    spoil(&case, "good/vault.db", b"_config\x08");
+    assert_eq!(case.verdict("good"), "no unknown write-peers nothing");
+    follow(&case, &error(&case, "good", "R110")["remedy"]["steps"]);
+    case.says("verify good", 0, &[]);
+}
+
+#[test]
+fn damage_to_applied_entries_stops_vault_only_if_it_takes_the_end_of_the_log() {
+    let case = Case::of("vault-writes");
+    spoil(&case, "good/raft/raft.db", b"\xa5Index\x14");
+    error(&case, "good", "R122");
+    assert_eq!(case.verdict("good"), "yes yes repair unproven-entries");
+    let last = case.json("inspect good")["result"]["groups"][0]["last_index"].as_u64().unwrap();
+    spoil(
+        &case,
+        "good/raft/raft.db",
+        &[&b"\xa5Index"[..], &[u8::try_from(last).unwrap()]].concat(),
+    );
+    assert_eq!(case.start("good")["answer"], "no");
+    let case = Case::of("vault-wal");
+    let segment = "raft/wal/00000000000000000001-0000000000000000.wal";
+    // Inside the value of entry 55, and then over the frames of the entries from 64 on.
+    case.zero(segment, 50_000, 8);
+    assert_eq!(case.verdict("."), "yes yes repair unproven-entries");
+    case.zero(segment, 73_728, 4096);
+    assert_eq!(case.verdict("."), "no unknown repair unproven-entries");
+}
+
+#[test]
+fn an_only_member_without_its_id_is_never_elected() {
+    for (name, file, without_file) in
+        [("value-nomad", "server/node-id", "no"), ("vault-wal", "node-id", "unknown")]
+    {
+        let case = Case::of(name);
+        case.edit(file, |id| id[0] = b'0');
+        assert_eq!(case.verdict("."), "no unknown write-node-id nothing");
+        case.remove(file);
+        let start = case.start(".");
+        assert_eq!(start["answer"], without_file);
+        follow(&case, &start["remedy"]["steps"]);
+        assert_eq!(case.verdict("."), "yes yes");
+    }
+}
+
+#[test]
+fn a_vault_without_its_log_must_still_open_its_other_files() {
+    let case = Case::of("vault-writes");
+    if case.dir.metadata().unwrap().uid() != 0 {
+        return skipped_tests::skip("only root can give files away");
+    }
+    case.remove("good/raft/raft.db");
+    assert_eq!(case.start("good")["answer"], "yes");
+    assert!(
+        case.shell("chown -R 4711:4711 good && chown 0:0 good/vault.db && chmod 600 good/vault.db")
+            .status
+            .success()
+    );
+    assert_eq!(case.verdict("good"), "unknown unknown chown nothing");
+    follow(&case, &case.start("good")["remedy"]["steps"]);
+    assert_eq!(case.start("good")["answer"], "yes");
 }

@@ -53,7 +53,12 @@ fn membership_fault(message: String, expected: String, found: &str) -> Finding {
 /// The finding that the node is not a member of its own cluster.
 fn not_a_member(node: &NodeState, members: &Membership) -> Option<Finding> {
     let Identity { id, evidence, .. } = node.identity.as_ref()?;
-    let is_member = members.servers.iter().any(|server| server.id == *id);
+    let lists_node = |it: &Membership| it.servers.iter().any(|server| server.id == *id);
+    // hashicorp/raft takes the snapshot's copy of an entry, whatever has become of that in the log.
+    let has_id_file = node.server.is_some_and(|server| server.members.id_file.is_some());
+    let earlier = node.logs.iter().flat_map(|log| &log.earlier);
+    let mut copies = earlier.filter(|it| has_id_file && it.since.index == members.since.index);
+    let is_member = lists_node(members) || copies.any(lists_node);
     // If `node.cluster` is set, the log is in etcd's format, because no other format records the
     // cluster. etcd itself always writes the addresses of the members. So if no member has an
     // address, another program wrote this log, and that program may use different ids for the

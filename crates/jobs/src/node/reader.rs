@@ -360,6 +360,10 @@ impl<'s> Reader<'s> {
         let about_peers = snapshots.and_then(Snapshots::peers_finding);
         let of_snapshots = self.snapshots.findings.into_iter().filter(|it| Some(it) != about_peers);
         node.broken.extend(of_snapshots.chain(contradictions));
+        if let Some((snapshots, log)) = snapshots.zip(node.logs.first()) {
+            let own_id = description.ownership.as_ref().and_then(|it| it.node.as_deref());
+            snapshots.check_descriptions(log, own_id, &mut node.broken);
+        }
         let removal = node.server.and_then(|server| server.files.removal);
         node.broken.extend(node.logs.iter().filter_map(|log| removal?(log)));
         let advisor = advisor(self.source, &node.logs);

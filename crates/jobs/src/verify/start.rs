@@ -1,6 +1,7 @@
 //! Answers the operator's question about a data directory: will the server start, and with all its
 //! data?
 
+use std::io::ErrorKind;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -11,8 +12,8 @@ use serde::Serialize;
 use crate::model::remedy::{Advice, Loss, Procedure, Remedy};
 use crate::model::{Finding, Findings, Rule, Severity};
 use crate::node::{Log, NodeState};
-use crate::store::servers::is_uuid;
 use crate::store::servers::questions::{Case, Checkup, Effect};
+use crate::store::servers::{differ_in_one_byte, is_uuid};
 use crate::store::{Format, Level, OpenError, Owner, Recognised, Snapshots};
 use crate::verify::access;
 use crate::vfs::{Fs, parent_of};
@@ -146,6 +147,7 @@ impl Start {
                     .first()
                     .and_then(|log| unfinished_snapshot(fs, description, log, findings)),
             );
+            doubts.extend(lost_id(fs, server, description, node));
             doubts.extend(unknown_id(fs, server, description, node));
         }
         let unprovable = outlook
@@ -166,6 +168,14 @@ impl Start {
         if start.answer == Answer::Yes && server.files.state_file.is_some() {
             let mut advice = findings.iter().filter_map(|it| it.advice.as_ref());
             start.advice = advice.find(|it| matches!(it.remedy, Remedy::Start(_))).cloned();
+        }
+        // Damage that a start does not meet can still reach a follower.
+        if start.answer == Answer::Yes
+            && start.advice.is_none()
+            && node.logs.iter().any(|log| log.is_damaged)
+        {
+            let mut advice = findings.iter().filter_map(|it| it.advice.as_ref());
+            start.advice = advice.find(|it| matches!(it.remedy, Remedy::Repair(_))).cloned();
         }
         if now_unix_s.is_none()
             && server.startup.valid_until.is_some_and(|until| until(fs, description).is_some())
@@ -484,6 +494,34 @@ fn unfinished_snapshot(
             reason_of(case.finding)
         ),
         advice: Some(start_as_it_is(description, log)),
+    })
+}
+
+/// The doubt about an only member whose id surely came from a file that no longer has it.
+fn lost_id(
+    fs: &dyn Fs,
+    server: Owner,
+    description: &Recognised,
+    node: &NodeState,
+) -> Option<Doubt> {
+    let (file, log) = (server.id_path(&description.store)?, node.logs.first()?);
+    let members = log.membership.as_ref()?;
+    let [only] = members.servers.as_slice() else { return None };
+    let mut earlier = log.earlier.iter().flat_map(|it| &it.servers);
+    let is_lost = match (&description.ownership.as_ref()?.node, fs.metadata(&file)) {
+        // A wholly different id may be that of a node that is joining, or was removed.
+        (Some(own), _) => differ_in_one_byte(own, &only.id) && earlier.all(|it| it.id != *own),
+        // A server with a configured id makes no such file.
+        (None, Ok(found)) => found.size_bytes == 0,
+        (None, Err(error)) => {
+            error.kind() == ErrorKind::NotFound && !server.members.id_file?.can_be_configured
+        }
+    };
+    let remedy = Remedy::WriteNodeId(file, vec![only.id.clone()]);
+    (is_lost && is_uuid(&only.id) && !log.is_damaged && node.recovery.is_none()).then(|| Doubt {
+        effect: Effect::Fails,
+        reason: "node-id lacks the id of the only member, so it is never elected".to_owned(),
+        advice: Some(Advice::usual(remedy, description.path.as_path().into())),
     })
 }
 

@@ -17,7 +17,7 @@ use crate::servers::releases::{
     EVERY_PATCH, LogStore, PeersFile, Refusal, Release, Releases, Trouble, refuses_times,
 };
 use crate::servers::{Facts, IdFile, Owner, Questions, Recovers, decoders};
-use crate::servers::{Saved, SavedForm};
+use crate::servers::{Saved, SavedForm, applied_damage};
 use raftlog_model::TimeForm;
 
 static FACTS: Facts = Facts {
@@ -146,6 +146,6 @@ impl Questions for Consul {
     }
 
     fn start(&self, node: &Checkup<'_>) -> Outlook {
-        node.outlook(on_serf)
+        applied_damage::outlook(node, on_serf)
     }
 }

@@ -6,6 +6,8 @@ use crate::api::Format;
 use crate::containers::bolt::is_no_freelist;
 use crate::formats::raft_wal::losses::LostTail;
 use crate::servers::questions::{Case, Claim, Effect, Need, Problem};
+use crate::servers::snapshots::correction::is_corrected;
+use crate::servers::snapshots::{META, vault};
 use crate::servers::{Owner, Site, UNKNOWN_PROGRAM};
 use raftlog_model::Rule;
 use raftlog_model::remedy::{Obstacle, Remedy};
@@ -24,6 +26,7 @@ pub(super) fn on_hashicorp_raft(case: Case<'_>) -> Effect {
         _ if case.lost_tail() == Some(LostTail::Gone) => Effect::Loses,
         _ if case.lost_tail() == Some(LostTail::Outdated) => Effect::Refuses,
         (Rule::DAMAGED_DATABASE, true) if is_no_freelist(&case.finding.facts) => Effect::Refuses,
+        _ if let Some(effect) = of_changed_description(case) => effect,
         (Rule::STRAY_FILES, _) if case.is_only_voter && case.is_snapshot_ahead() => Effect::Loses,
         (Rule::BROKEN_SNAPSHOT, _)
             if case.has_snapshot && case.is_only_voter && case.is_snapshot_ahead() =>
@@ -45,6 +48,20 @@ pub(super) fn on_hashicorp_raft(case: Case<'_>) -> Effect {
         (Rule::STRAY_FILES, false) if case.is_below("snapshots") => Effect::Harmless,
         (Rule::TORN_WRITE | Rule::OLDER_COMMIT, false) => Effect::Torn,
         _ => case.effect_of_leftover(),
+    }
+}
+
+/// The effect of a wrong position or wrong members in a snapshot that the server loads.
+fn of_changed_description(case: Case<'_>) -> Option<Effect> {
+    let is_in_snapshot = [META, vault::STATE].contains(&case.file_name());
+    match case.code() {
+        (Rule::DOUBTFUL_MEMBERS, true) if is_in_snapshot => Some(Effect::Fails),
+        _ if !is_corrected(case.finding) => None,
+        (Rule::DOUBTFUL_MEMBERS | Rule::TERM_MISMATCH | Rule::LOW_TERM, _) => Some(Effect::Limited),
+        // It applies entries twice, or skips them.
+        (Rule::BROKEN_SNAPSHOT, _) if case.is_replayed => Some(Effect::Limited),
+        (Rule::BROKEN_SNAPSHOT, _) if case.finding.index.is_some() => Some(Effect::Fails),
+        _ => None,
     }
 }
 

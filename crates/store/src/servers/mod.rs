@@ -6,6 +6,7 @@
 
 #[allow(missing_docs)]
 mod advice;
+mod applied_damage;
 mod beside;
 mod commands;
 pub(crate) mod content;
@@ -45,7 +46,7 @@ pub use identity::MemberAndCluster;
 #[doc(hidden)]
 pub use logs::{Log, Membership, joint_majority, same_servers};
 #[doc(hidden)]
-pub use node_id::is_uuid;
+pub use node_id::{differ_in_one_byte, is_uuid};
 pub use owner::Owner;
 #[doc(hidden)]
 pub use owner::{

@@ -21,6 +21,13 @@ pub fn is_uuid(id: &str) -> bool {
         && id.bytes().all(|byte| byte == b'-' || byte.is_ascii_hexdigit())
 }
 
+/// Whether one changed byte turns one text into the other. An invalid byte was read as one character.
+#[doc(hidden)]
+pub fn differ_in_one_byte(one: &str, other: &str) -> bool {
+    one.chars().count() == other.chars().count()
+        && one.chars().zip(other.chars()).filter(|(a, b)| a != b).count() == 1
+}
+
 /// The file's path and bytes, for the `server` whose log is `store`.
 fn read(fs: &dyn Fs, store: &Path, server: &Facts) -> Option<(PathBuf, Vec<u8>)> {
     let path = server.id_path(store)?;

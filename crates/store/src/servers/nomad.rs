@@ -15,7 +15,7 @@ use crate::servers::node_id::{node_id, refused_id};
 use crate::servers::questions::{Checkup, Claim, Observation, Outlook};
 use crate::servers::releases::{LogStore, PeersFile, Release, Releases};
 use crate::servers::{Facts, IdFile, Owner, Questions, Recovers, decoders};
-use crate::servers::{Saved, SavedForm};
+use crate::servers::{Saved, SavedForm, applied_damage};
 
 pub(super) const WAL_BESIDE_OTHER: (Format, &str) =
     (Format::RaftWal, "only opened when raft.db is gone; Nomad's tools look here first");
@@ -147,6 +147,6 @@ impl Questions for Nomad {
     }
 
     fn start(&self, node: &Checkup<'_>) -> Outlook {
-        node.outlook(on_serf)
+        applied_damage::outlook(node, on_serf)
     }
 }

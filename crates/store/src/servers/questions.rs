@@ -154,6 +154,10 @@ pub struct Case<'c> {
     pub is_replayed: bool,
     /// Whether it is about entries that the snapshot holds, and all later ones are there.
     pub is_covered: bool,
+    /// Whether the log has readable entries before the one that it is about.
+    pub follows_entries: bool,
+    /// Whether it is about an entry after the last readable one.
+    pub is_at_end: bool,
     /// The last entry in the log or its snapshot, if the log was read.
     pub last: Option<LogIndex>,
 }
@@ -190,6 +194,8 @@ impl<'c> Case<'c> {
             is_only_voter,
             is_replayed,
             is_covered,
+            follows_entries: false,
+            is_at_end: false,
             is_log_empty: false,
             last: None,
         }
@@ -199,9 +205,12 @@ impl<'c> Case<'c> {
     pub fn in_log(finding: &'c Finding, log: &Log) -> Case<'c> {
         let snapshot = log.state.snapshot.as_ref().map(|snapshot| snapshot.index);
         let has_snapshot = snapshot.is_some();
-        let is_continued = log.gaps().is_empty() && log.last.map(|last| last.index) > snapshot;
+        let last = log.last.map(|last| last.index);
+        let is_continued = log.gaps().is_empty() && last >= snapshot && last > finding.index;
         Case {
             last: Some(log.recency().unwrap_or_default().1),
+            follows_entries: log.first.is_some_and(|first| Some(first.index) < finding.index),
+            is_at_end: finding.index > last,
             is_replayed: finding.index > snapshot,
             is_covered: finding.index.is_some() && finding.index <= snapshot && is_continued,
             finding,

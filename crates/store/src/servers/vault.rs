@@ -19,7 +19,7 @@ use crate::servers::snapshots::vault::{STATE, snapshot};
 use crate::servers::{
     Commands, Facts, IdFile, Log, Owner, Questions, Recognised, Recovers, decoders,
 };
-use crate::servers::{Saved, SavedForm};
+use crate::servers::{Saved, SavedForm, applied_damage};
 use raftlog_model::bytes::{Field, fields};
 use raftlog_model::remedy::{Precaution, Rejoin, Remedy};
 use raftlog_model::{Finding, Rule, TimeForm};
@@ -160,7 +160,7 @@ impl Questions for Vault {
     }
 
     fn start(&self, node: &Checkup<'_>) -> Outlook {
-        node.outlook(|case| match (case.finding.code, case.finding.remedy()) {
+        applied_damage::outlook(node, |case| match (case.finding.code, case.finding.remedy()) {
             (Rule::REMOVED_NODE, _) => Effect::Refuses,
             (Rule::CHANGED_VALUE, _) if values::is_log_proven(node.description.format) => {
                 Effect::Fails

@@ -35,6 +35,14 @@ pub fn first_in_files(files: &[StoreFile]) -> Option<LogIndex> {
     files.iter().filter_map(|file| name_of(&file.path)).map(|name| LogIndex(name.base)).min()
 }
 
+/// Whether `finding` is about unreadable frames in the last segment among `files`. raft-wal drops all
+/// that follows them.
+pub fn cuts_tail(finding: &Finding, files: &[StoreFile]) -> bool {
+    let tail = files.iter().filter_map(|file| name_of(&file.path)).max();
+    matches!(finding.facts, FaultKind::Broken { .. })
+        && finding.file().and_then(name_of).is_some_and(|name| Some(name) == tail)
+}
+
 fn name_of(file: &Path) -> Option<SegmentName> {
     SegmentName::parse(file.file_name()?.to_str()?)
 }

@@ -16,7 +16,7 @@
 //! case-insensitive, unknown fields and anything after the object are ignored, missing numbers are
 //! zero, and invalid UTF-8 becomes U+FFFD.
 
-use data_encoding::BASE64;
+use data_encoding::BASE64_MIME_PERMISSIVE;
 use serde_json::{Map, Value};
 
 use crate::codec::peer_list;
@@ -49,18 +49,19 @@ pub struct Meta {
 /// # Errors
 /// The reason why hashicorp/raft would ignore the snapshot.
 pub fn read(bytes: &[u8]) -> Result<Meta, String> {
-    let text = String::from_utf8_lossy(bytes);
-    let first = serde_json::Deserializer::from_str(&text).into_iter::<Map<String, Value>>().next();
-    let object = first.ok_or("it is empty")?.map_err(|error| error.to_string())?;
-    let fields = Fields::of(object);
+    let fields = Fields::of(object(bytes)?);
+    // Go decodes the fields of both versions.
+    let peers = base64("Peers", fields.text("peers")?)?;
+    let configuration =
+        (servers_in_configuration(&fields)?, LogIndex(fields.number("configurationindex")?));
     let version = fields.number("version")?;
     if version > VERSION_MAX {
         return Err(format!("version {version} is not known"));
     }
     let index = LogIndex(fields.number("index")?);
     let (servers, membership_index) = match version {
-        0 => (servers_in_peers(&fields)?, index),
-        _ => (servers_in_configuration(&fields)?, LogIndex(fields.number("configurationindex")?)),
+        0 => (servers_in_peers(&peers)?, index),
+        _ => configuration,
     };
     Ok(Meta {
         id: fields.text("id")?.to_owned(),
@@ -73,32 +74,47 @@ pub fn read(bytes: &[u8]) -> Result<Meta, String> {
     })
 }
 
+pub(super) fn object(bytes: &[u8]) -> Result<Map<String, Value>, String> {
+    let text = String::from_utf8_lossy(bytes);
+    let first = serde_json::Deserializer::from_str(&text).into_iter::<Map<String, Value>>().next();
+    first.ok_or("it is empty")?.map_err(|error| error.to_string())
+}
+
+/// The addresses of the voters in `Peers`, which hashicorp/raft also writes in version 1.
+pub(super) fn peers(bytes: &[u8]) -> Option<Vec<String>> {
+    let list = base64("Peers", Fields::of(object(bytes).ok()?).text("peers").ok()?).ok()?;
+    peer_list(&list)
+}
+
 /// Parses the checksum; `None` if it is missing or has the wrong length.
 fn crc(text: &str) -> Result<Option<u64>, String> {
     let bytes = base64("CRC", text)?;
     Ok(<[u8; 8]>::try_from(bytes.as_slice()).ok().map(u64::from_be_bytes))
 }
 
+/// Like Go, this ignores line ends and the unused bits of the last digit.
 fn base64(name: &str, text: &str) -> Result<Vec<u8>, String> {
-    BASE64.decode(text.as_bytes()).map_err(|error| format!("{name} is not base64: {error}"))
+    BASE64_MIME_PERMISSIVE
+        .decode(text.as_bytes())
+        .map_err(|error| format!("{name} is not base64: {error}"))
 }
 
-fn servers_in_peers(fields: &Fields) -> Result<Vec<Server>, String> {
-    let bytes = base64("Peers", fields.text("peers")?)?;
+fn servers_in_peers(bytes: &[u8]) -> Result<Vec<Server>, String> {
     if bytes.is_empty() {
         return Ok(Vec::new());
     }
-    let addresses = peer_list(&bytes).ok_or("Peers is not a list of addresses")?;
+    let addresses = peer_list(bytes).ok_or("Peers is not a list of addresses")?;
     let voter =
         |address: String| Server { id: address.clone(), address, suffrage: Suffrage::Voter };
     Ok(addresses.into_iter().map(voter).collect())
 }
 
 fn servers_in_configuration(fields: &Fields) -> Result<Vec<Server>, String> {
-    let Some(Value::Object(configuration)) = fields.get("configuration") else {
-        return Ok(Vec::new());
+    let configuration = match fields.get("configuration") {
+        None | Some(Value::Null) => return Ok(Vec::new()),
+        Some(Value::Object(configuration)) => Fields::of(configuration.clone()),
+        Some(_) => return Err("Configuration is not an object".to_owned()),
     };
-    let configuration = Fields::of(configuration.clone());
     match configuration.get("servers") {
         None | Some(Value::Null) => Ok(Vec::new()),
         Some(Value::Array(servers)) => servers.iter().map(server).collect(),

@@ -18,7 +18,9 @@
 //! the CRC-64 of `state.bin` differs from the one in `meta.json`. The state is read in chunks, so
 //! memory use does not depend on its size.
 
+pub(super) mod correction;
 pub mod etcd;
+mod members;
 mod meta;
 mod peers;
 mod procedures;

@@ -46,8 +46,8 @@ pub(super) struct CheckResult {
 }
 
 impl StateDescription {
-    /// Compares the state with `meta.json`. `Level::Quick` does not read a large state. `progress`
-    /// is called with the number of bytes read so far, and can stop the check.
+    /// Compares the state with `meta.json`. `Level::Quick` does not read a large state of the right
+    /// size. `progress` is called with the number of bytes read so far, and can stop the check.
     ///
     /// # Errors
     /// When the state exists but cannot be read.
@@ -87,14 +87,9 @@ impl StateDescription {
             let fault = Some(Finding::note(Rule::BROKEN_SNAPSHOT, found).at(self.meta.clone()));
             return Ok(CheckResult { fault, ..CheckResult::default() });
         };
-        if size_bytes != self.size_bytes {
-            return Ok(failed(FaultKind::Count {
-                what: "bytes of a snapshot's state",
-                expected: self.size_bytes,
-                found: size_bytes,
-            }));
-        }
-        if !level.reads_whole(size_bytes) {
+        // A start ignores the size. Only the checksum shows which of the two files has changed.
+        let has_its_size = size_bytes == self.size_bytes;
+        if has_its_size && !level.reads_whole(size_bytes) {
             return Ok(CheckResult::default());
         }
         let mut crc = Crc64::new();
@@ -110,6 +105,13 @@ impl StateDescription {
             }
         }
         let found = crc.value();
+        if found != expected && !has_its_size {
+            return Ok(failed(FaultKind::Count {
+                what: "bytes of a snapshot's state",
+                expected: self.size_bytes,
+                found: size_bytes,
+            }));
+        }
         let fault = (found != expected).then(|| {
             self.fault(FaultKind::Checksum {
                 what: "the snapshot state",
