@@ -82,6 +82,8 @@ pub(crate) use spool::{Spooled, spool};
 pub use unpacked_backup::check_unpacked;
 pub(crate) use verdict::verdict_on;
 pub(crate) use wrapped::Innermost;
+#[doc(hidden)]
+pub use wrapped::wrapped_database;
 
 #[doc(hidden)]
 pub use crate::compat::backup::*;
