@@ -12,6 +12,7 @@ use jiff::Timestamp;
 
 use clap::{ArgGroup, Args};
 
+use crate::backup::wrapped_database;
 use crate::commands::compact;
 use crate::inspect::{
     self, Contents, EntryItem, EntryQuery, Filter, FollowCallbacks, PayloadMode, RecordOptions,
@@ -271,7 +272,14 @@ fn show_saved_snapshot(
             Failure::new(Kind::Locked, message).hint("name its data directory, and add --live")
         );
     }
-    let found = inspect::statistics_of_saved(session.fs.as_ref(), path, &mut session.watch());
+    let wrapped = wrapped_database(&session.fs, path, &session.scratch_dir(), &mut session.watch());
+    // The attempt to open it as a log has already said what is wrong with an archive.
+    let (fs, file) =
+        wrapped.ok().flatten().unwrap_or_else(|| (session.fs.clone(), path.to_owned()));
+    if let Some(exit) = session.interruption.exit() {
+        return Err(Failure::cancelled(Some(exit)));
+    }
+    let found = inspect::statistics_of_saved(fs.as_ref(), &file, &mut session.watch());
     let found = found.map_err(|error| errors::for_inspect(error, &context))?;
     let Some((inspect::Outcome { overview, findings, .. }, contents)) = found else {
         return Ok(None);
