@@ -54,7 +54,7 @@ fn the_snap_files_newer_than_the_key_value_store_have_to_be_moved_away() {
     let dir = tempfile::tempdir().expect("directory");
     let root = copy_member("older-than-snap", dir.path().join("data"));
     let problem = expect_problem(&root, 1, STATE_MACHINE_DIFFERS, "error");
-    // A step lists three files. Without them, the member is sound.
+    // A step lists three files. Without them, the member starts.
     let (_, advice) = problem.split_once("The .snap files to move are ").expect("advice");
     let advice = advice.split('"').next().expect("a step");
     let mut files = contents(&root.join("member/snap"));
@@ -64,6 +64,11 @@ fn the_snap_files_newer_than_the_key_value_store_have_to_be_moved_away() {
     });
     assert_eq!(files.len(), 3, "{problem}");
     files.iter().for_each(|(path, _)| fs::remove_file(path).expect("moved"));
+    // This older store was taken from another run, whose keys the log never wrote.
+    let (_, report) = run_json(&["verify", text(&root)]);
+    assert_eq!(report["result"]["stores"][0]["start"]["starts"], "yes");
+    assert!(problems(&report).iter().all(|it| it["code"] == "R135"), "{report:#}");
+    fs::remove_file(root.join("member/snap/db")).expect("moved");
     let (code, report) = run_json(&["verify", text(&root)]);
     assert_eq!((code, problems(&report)), (0, vec![]), "{report:#}");
     assert_eq!(report["result"]["stores"][0]["entries"], 354);

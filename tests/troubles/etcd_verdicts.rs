@@ -63,7 +63,6 @@ fn an_only_member_gets_the_true_bytes_from_its_log() {
         // This becomes an earlier value of the same key.
         ("puts", "count-3", "no yes"),
         ("puts", "name-", "no yes"),
-        ("puts", "earlier-write", "unknown unknown"),
         ("swaps", "newer-swap-18", "no yes"),
         ("auth", "root-write", "no yes"),
     ] {
@@ -80,6 +79,64 @@ fn an_only_member_gets_the_true_bytes_from_its_log() {
         assert_eq!(mark(), digest, "{text}");
         fs::write(store, sound).unwrap();
     }
+}
+
+#[test]
+fn a_changed_old_revision_stops_no_start() {
+    let case = Case::of("etcd-values");
+    flip(&case, "puts", "earlier-write");
+    let report = case.json("verify puts");
+    assert_eq!(problem_codes(&report), ["R135"]);
+    assert_eq!(case.verdict("puts"), "yes yes");
+    let remedy = &report["findings"][0]["remedy"];
+    assert_eq!(remedy["name"], "copy-from-log");
+    let steps = remedy["steps"].as_array().unwrap();
+    case.shell(steps.iter().find_map(|step| step["command"].as_str()).unwrap());
+    case.says("verify puts", 0, &[]);
+}
+
+#[test]
+fn a_changed_key_is_found_also_with_a_changed_value_or_in_a_deletion() {
+    let case = Case::of("etcd-members");
+    for node in ["key-and-value", "deleted-key"] {
+        assert_eq!(problem_codes(&case.json(&format!("verify {node}"))), ["R135"]);
+        assert_eq!(case.verdict(node), "no yes move-away nothing");
+        follow_remedy(&case, node);
+    }
+}
+
+#[test]
+fn leases_permissions_compactions_and_alarms_hide_no_changed_value() {
+    let case = Case::of("etcd-members");
+    for node in ["auth", "compacted", "alarm"] {
+        case.says(&format!("verify {node}"), 0, &[]);
+        let value = fs::read_to_string(case.dir.join(format!("{node}.value"))).unwrap();
+        flip(&case, node, &value);
+        assert_eq!(problem_codes(&case.json(&format!("verify {node}"))), ["R135"], "{node}");
+    }
+}
+
+#[test]
+fn a_removed_member_must_join_again() {
+    let case = Case::of("etcd-members");
+    for node in ["removed-3.4", "removed-3.6"] {
+        assert!(problem_codes(&case.json(&format!("verify {node}"))).contains(&"R134"));
+        assert!(case.verdict(node).starts_with("no unknown add-member-again"), "{node}");
+    }
+}
+
+#[test]
+fn a_whole_log_keeps_the_writes_that_a_restored_store_lacks() {
+    let case = Case::of("etcd-members");
+    assert_eq!(case.verdict("restored-store"), "no unknown move-away nothing");
+    follow_remedy(&case, "restored-store");
+    case.says("inspect restored-store --key keyb21", 0, &["VALkeyb21"]);
+    // This log begins with an earlier restore, so it needs the snapshot.
+    assert_eq!(problem_codes(&case.json("verify restored-twice")), ["R130"]);
+    assert_eq!(case.start("restored-twice")["remedy"]["name"], "restore-file");
+    // This log lacks the restored keys.
+    assert!(case.shell("cp restored-store.aside/db alarm/member/snap/").status.success());
+    assert_eq!(case.verdict("alarm"), "no unknown use-restored-log later-writes");
 }
 
 #[test]

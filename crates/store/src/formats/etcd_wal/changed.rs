@@ -1,26 +1,30 @@
 //! Compares the values in the key-value store, which have no checksums, with their writes in the log,
 //! which have (R135).
 //!
-//! `prints` reduces the newest rows and puts to fingerprints, and `matching` finds the rows that no
-//! put explains. Only for those are the bytes read again, here.
+//! `prints` reduces the newest rows and puts to fingerprints, `alignment` finds the rows that no put
+//! explains, and `matching` those of them that have changed. Only for these are the bytes read again, here.
 
+mod alignment;
 mod matching;
 mod prints;
+mod success;
 
 use std::ops::ControlFlow;
 
 use crate::api::StoreError;
 use crate::formats::etcd_wal::db::Database;
-use crate::formats::etcd_wal::frames::EntryFrames;
+use crate::formats::etcd_wal::format::{ENTRY, EntryParts};
+use crate::formats::etcd_wal::frames::{EntryFrames, Frames};
 use crate::formats::etcd_wal::log::Log;
 use crate::formats::etcd_wal::procedures::{Patch, copy_from_log};
 use crate::formats::etcd_wal::replay::EntryFacts;
 use crate::formats::etcd_wal::request::{Operation, operations};
 use crate::formats::etcd_wal::values::Change;
 use crate::io::sparse_index::{Pieces, Walk};
-use matching::{Coverage, Suspect, suspects};
+use alignment::MISMATCHES_MAX;
+use matching::{Coverage, Evidence, Suspect, suspects};
 pub(super) use prints::Rows;
-use prints::{PRINTS_MAX, Print, Put, read_puts};
+use prints::{PROGRESS_ENTRIES, Print, Put, read_puts};
 use raftlog_model::{Finding, IndexRange, LogIndex, Place, Remedy, Rule, Severity};
 
 /// Of several writes that may have made a row, the nearest is the true one only if all others differ
@@ -28,6 +32,10 @@ use raftlog_model::{Finding, IndexRange, LogIndex, Place, Remedy, Rule, Severity
 const MARGIN: u64 = 4;
 /// A message shows so much of a key.
 const KEY_BYTES_SHOWN: usize = 200;
+
+const UNWRITTEN: &str = "has a name or a value that no write in the log has. If the store comes from another cluster, a rebuilt one lacks its keys";
+const OUT_OF_ORDER: &str =
+    "does not fit the order of the writes in the log, so it or a later row has changed";
 
 /// A store, and the entries in the segments that it has applied.
 pub(super) struct ValueCheck<'c> {
@@ -68,12 +76,27 @@ impl<'c> ValueCheck<'c> {
     ) -> Result<Vec<Finding>, StoreError> {
         let Some(puts) = read_puts(self, progress)? else { return Ok(Vec::new()) };
         let coverage = Coverage {
-            has_every_put: self.applied.first() == LogIndex(1) && puts.len() < PRINTS_MAX,
+            has_every_put: self.applied.first() == LogIndex(1) && !puts.is_cut,
             has_replaced_entries: self.log.replay.counts.entries > self.entries.entry_count(),
         };
+        let mut suspects = suspects(rows.list.make_contiguous(), &puts.list, coverage);
+        // The comparison has ended early, so current values may have changed too.
+        let is_widespread = suspects.len() == MISMATCHES_MAX;
+        let may_lack_puts = coverage.has_replaced_entries && !suspects.is_empty();
+        if may_lack_puts && self.excuse_replaced(&mut suspects, progress)?.is_break() {
+            return Ok(Vec::new());
+        }
         let mut changed = Vec::new();
-        for suspect in suspects(rows.list.make_contiguous(), &puts, coverage) {
+        for mut suspect in suspects {
+            suspect.is_current |= is_widespread;
             changed.extend(self.confirm(&suspect, rows.revision_of(suspect.row))?);
+        }
+        if let Some((revision, print)) = rows.orphan
+            && let Some((row, place)) = self.find_row(revision, print)?
+            && !changed.iter().any(|(finding, _)| finding.is_error())
+        {
+            let what = "replaces or deletes a key that the store never had, so the name of a key has changed";
+            changed.push((about_row(&row, revision, what).at(place), None));
         }
         let (findings, patches): (Vec<Finding>, Vec<Option<Patch>>) = changed.into_iter().unzip();
         // A store that etcd builds again from the log is also rid of damage that nothing shows.
@@ -85,6 +108,41 @@ impl<'c> ValueCheck<'c> {
         Ok(findings.into_iter().map(|finding| finding.with_remedy(remedy.clone())).collect())
     }
 
+    /// Drops the suspects that a replaced entry has written.
+    fn excuse_replaced(
+        &self,
+        suspects: &mut Vec<Suspect>,
+        progress: &mut dyn FnMut() -> ControlFlow<()>,
+    ) -> Result<ControlFlow<()>, StoreError> {
+        for segment in &self.log.segments {
+            let mut frames = Frames::new(&segment.source, 0);
+            while let Ok(frame) = frames.step()? {
+                let record = frames.bytes(&frame.data)?;
+                let (ENTRY, Ok(entry)) = (frame.kind, EntryParts::read(record)) else { continue };
+                if entry.index.is_multiple_of(PROGRESS_ENTRIES) && progress().is_break() {
+                    return Ok(ControlFlow::Break(()));
+                }
+                let request = entry.payload.and_then(|it| record.get(it)).unwrap_or_default();
+                for operation in operations(request) {
+                    let Operation::Put { key, value, .. } = operation else { continue };
+                    let print = Print::of(key, value.unwrap_or_default());
+                    let fits =
+                        |row: Print| row == print || (value.is_none() && row.key == print.key);
+                    suspects.retain(|it| !fits(it.row.print));
+                }
+            }
+        }
+        Ok(ControlFlow::Continue(()))
+    }
+
+    fn find_row(
+        &self,
+        revision: u64,
+        print: Print,
+    ) -> Result<Option<(Vec<u8>, Place)>, StoreError> {
+        self.database.find_row(revision, |it| Print::of(it.key, it.value) == print)
+    }
+
     /// The finding for a suspect, with a patch if its true bytes are beyond doubt. `None` if
     /// fingerprints were equal only by chance.
     fn confirm(
@@ -92,8 +150,7 @@ impl<'c> ValueCheck<'c> {
         suspect: &Suspect,
         revision: u64,
     ) -> Result<Option<(Finding, Option<Patch>)>, StoreError> {
-        let is_wanted = |it: &Change<'_>| Print::of(it.key, it.value) == suspect.row.print;
-        let Some((row, place)) = self.database.find_row(revision, is_wanted)? else {
+        let Some((row, place)) = self.find_row(revision, suspect.row.print)? else {
             return Ok(None);
         };
         let mut originals = Vec::new();
@@ -102,15 +159,23 @@ impl<'c> ValueCheck<'c> {
         }
         originals.sort_by_key(|original| original.wrong_bits);
         let mut originals = originals.into_iter();
-        let Some(nearest) = originals.next() else { return Ok(None) };
-        let is_clear = originals
-            .all(|it| it.print == nearest.print || it.wrong_bits / MARGIN >= nearest.wrong_bits);
+        let without_patch = |what| Some((about_row(&row, revision, what).at(place.clone()), None));
+        let nearest = match (suspect.evidence, originals.next()) {
+            (Evidence::OutOfOrder, _) => return Ok(without_patch(OUT_OF_ORDER)),
+            (Evidence::Unwritten, None) => return Ok(without_patch(UNWRITTEN)),
+            (Evidence::Contradicted, None) => return Ok(None),
+            (_, Some(nearest)) => nearest,
+        };
+        let is_clear = suspect.has_all_candidates
+            && originals.all(|it| {
+                it.print == nearest.print || it.wrong_bits / MARGIN >= nearest.wrong_bits
+            });
         let (part, severity) = match suspect.is_current {
             _ if nearest.print.key != suspect.row.print.key => ("the name", Severity::Error),
             true => ("the value", Severity::Error),
             false => ("an earlier value", Severity::Warning),
         };
-        let key = nearest.key.get(..KEY_BYTES_SHOWN).unwrap_or(&nearest.key).escape_ascii();
+        let key = shown(&nearest.key);
         let found = format!(
             "{part} of the key \"{key}\" at revision {revision} differs from its write in the log, and \
              etcd does not notice that"
@@ -157,6 +222,19 @@ impl<'c> ValueCheck<'c> {
         };
         Ok(compare())
     }
+}
+
+fn shown(key: &[u8]) -> String {
+    key.get(..KEY_BYTES_SHOWN).unwrap_or(key).escape_ascii().to_string()
+}
+
+/// The error for a `row` whose true bytes are not known.
+fn about_row(row: &[u8], revision: u64, what: &str) -> Finding {
+    let key = shown(Change::read(row).map(|it| it.key).unwrap_or_default());
+    Finding::note(
+        Rule::CHANGED_VALUE,
+        format!("the row of the key \"{key}\" at revision {revision} {what}"),
+    )
 }
 
 /// Where `field`, which is a slice of `message`, begins in it.

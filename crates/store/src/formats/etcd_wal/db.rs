@@ -48,6 +48,8 @@ const FIRST_ENTRIES: u64 = 64;
 const REMOVED_MEMBERS_BUCKET: &str = "members_removed";
 /// How many pages are searched for etcd's keys if the root bucket is damaged.
 const PAGES_SEARCHED: u64 = 64;
+/// The length of a key in the bucket `key`, unless its row is a deletion.
+const PUT_KEY_BYTES: usize = 17;
 
 /// A key and its value.
 type Row = (Vec<u8>, Vec<u8>);
@@ -337,10 +339,15 @@ impl Database {
     /// The newest row that is no deletion, if the last page has one, and no compaction can have removed
     /// a newer one.
     pub fn newest_put(&self) -> Result<Option<Row>, StoreError> {
-        const PUT_KEY_BYTES: usize = 17;
         let compacted = self.buckets().value("meta", "scheduledCompactRev")?;
         let compacted = compacted.as_deref().and_then(revision_of);
         self.newest_with(|key| key.len() == PUT_KEY_BYTES && revision_of(key) >= compacted)
+    }
+
+    /// The newest row on the last page that is neither a deletion nor the mark of `--bump-revision`.
+    pub fn newest_remaining_put(&self) -> Result<Option<Row>, StoreError> {
+        let mark = self.newest_row()?.filter(|(_, value)| value.is_empty()).unwrap_or_default().0;
+        self.newest_with(|key| key.len() == PUT_KEY_BYTES && key != mark)
     }
 
     fn newest_with(&self, has_key: impl Fn(&[u8]) -> bool) -> Result<Option<Row>, StoreError> {
@@ -413,6 +420,10 @@ impl Database {
         let own = own.map(|id| format!("{id:x}"));
         let is_voter = self.members.iter().filter(votes).any(|it| Some(&it.id) == own.as_ref());
         self.members.iter().filter(|member| !is_voter || votes(member)).collect()
+    }
+
+    pub fn has_removed(&self, node: u64) -> bool {
+        self.removed.contains(&format!("{node:x}"))
     }
 
     /// Whether the node is or was a member.

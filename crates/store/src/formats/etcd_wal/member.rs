@@ -16,7 +16,9 @@ use crate::formats::etcd_wal::db::{self, Database};
 use crate::formats::etcd_wal::format::{ENTRY, FIELD_1_VARINT, FIELD_2_VARINT};
 use crate::formats::etcd_wal::frames::{Frame, Frames, Stop};
 use crate::formats::etcd_wal::log::Log;
-use crate::formats::etcd_wal::outdated::{log_from_before_restore, snapshots_beyond_log};
+use crate::formats::etcd_wal::outdated::{
+    log_from_before_restore, remedy_for_old_log, snapshots_beyond_log,
+};
 use crate::formats::etcd_wal::procedures::from_backup_and_log;
 use crate::formats::etcd_wal::replay::is_damage;
 use crate::formats::etcd_wal::saved::contradicts;
@@ -134,9 +136,20 @@ impl MemberFiles {
         let is_in_member = parent_of(dir).ends_with("member");
         let is_from_server =
             (start.is_from_server || is_in_member) && log.replay.counts.padding_bytes > 0;
-        if old_log.is_some() {
-            // Every other remedy would make the store fit the log, and so undo the restore.
-            faults.extend(old_log);
+        let without_store = Member { database: None, is_damaged: true, ..member };
+        let for_damaged_store =
+            match member.newest_marker() == 0 && without_store.can_replay_after(0)? {
+                _ if applied > Some(member.last_index()) => without_store.restoring(&start),
+                true => Remedy::MoveAway(Obstacle::EtcdStore, vec![member.snap.join(db::NAME)]),
+                false => without_store.remedy(&start)?,
+            };
+        if let Some((finding, database)) = old_log.zip(database.as_ref()) {
+            faults.push(finding.with_remedy(remedy_for_old_log(
+                fs,
+                database,
+                log,
+                &for_damaged_store,
+            )?));
         } else if with_database && !is_foreign && (is_from_server || database.is_some()) {
             let refusal = member.refusal(&start)?;
             let is_refused = refusal.as_ref().is_some_and(Finding::is_error);
@@ -157,13 +170,6 @@ impl MemberFiles {
             start.is_state_lost = is_examined && !member.has_state(start.index())?;
             faults.extend((!is_examined).then(|| start.unseen_snapshot_fault().into()));
         }
-        let without_store = Member { database: None, is_damaged: true, ..member };
-        let for_damaged_store =
-            match member.newest_marker() == 0 && without_store.can_replay_after(0)? {
-                _ if applied > Some(member.last_index()) => without_store.restoring(&start),
-                true => Remedy::MoveAway(Obstacle::EtcdStore, vec![member.snap.join(db::NAME)]),
-                false => without_store.remedy(&start)?,
-            };
         let applied_entries = member.applied_entries()?;
         Ok(MemberFiles { database, start, findings: faults, for_damaged_store, applied_entries })
     }

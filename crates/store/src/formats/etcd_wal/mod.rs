@@ -18,6 +18,7 @@ mod outdated;
 mod past;
 mod procedures;
 mod read;
+mod removed;
 mod renamed;
 mod replay;
 pub(crate) mod request;

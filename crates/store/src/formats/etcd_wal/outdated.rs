@@ -8,7 +8,9 @@ use crate::api::{StoreError, indexes, place_of};
 use crate::containers::etcd_snap as etcd;
 use crate::formats::etcd_wal::db::{self, Database};
 use crate::formats::etcd_wal::log::Log;
-use crate::formats::etcd_wal::procedures::{restore_or_continue, use_restored_log};
+use crate::formats::etcd_wal::procedures::{
+    rebuild_from_log, restore_or_continue, unless_restore_was_meant, use_restored_log,
+};
 use crate::formats::etcd_wal::replay::is_damage;
 use crate::formats::etcd_wal::request::{Operation, operations};
 use crate::formats::etcd_wal::values::Change;
@@ -20,6 +22,7 @@ use raftlog_vfs::{Fs, parent_of};
 const FOUNDING_TERM: u64 = 1;
 
 /// The error (R130) for a store that was just restored, beside the log from before the restore.
+/// [`remedy_for_old_log`] has its remedy.
 pub fn log_from_before_restore(
     fs: &dyn Fs,
     database: &Database,
@@ -31,13 +34,16 @@ pub fn log_from_before_restore(
     if log.replay.faults.iter().any(is_damage) {
         return Ok(None);
     }
-    let snapshots = etcd::list(fs, parent_of(&store))?;
-    let is_as_restored = matches!(snapshots.as_slice(), [only] if (only.term, only.index) == (FOUNDING_TERM, applied));
+    let is_as_restored = has_snapshot_of_restore(fs, database)?;
     let is_old = if log.replay.past.restored_at == Some(applied) {
         // The log begins with a restore, which may be an earlier one.
         // Before 3.5, a store does not record that it has applied a put which it refused.
         let is_recent = log.replay.past.version() >= Some(Release(3, 5, 0));
-        is_as_restored && is_recent && writes_newest_value(log, database)?
+        let newest = log.committed_snapshot_markers().next_back().map_or(0, |it| it.index);
+        let is_behind_snapshot =
+            newest > applied && !db::was_received(fs, parent_of(&store), newest)?;
+        (is_behind_snapshot || (is_as_restored && is_recent))
+            && has_write(log, &database.newest_put()?.unwrap_or_default().1, log.commit_index())?
     } else {
         // The founding entries write no keys.
         let is_at_founding = log.term_of(applied)? == Some(Term(FOUNDING_TERM));
@@ -55,14 +61,47 @@ pub fn log_from_before_restore(
         replayed.words()
     );
     let finding = Finding::note(Rule::HARMFUL_START, found).as_severity(Severity::Error);
-    let remedy = use_restored_log(parent_of(parent_of(&store)), wal);
-    Ok(Some(finding.at(place_of(&store)).with_remedy(Remedy::from(remedy))))
+    Ok(Some(finding.at(place_of(&store))))
 }
 
-/// Whether a committed entry has the newest put of the store.
-fn writes_newest_value(log: &Log, database: &Database) -> Result<bool, StoreError> {
-    let row = database.newest_put()?.unwrap_or_default().1;
-    let Some((newest, range)) = Change::read(&row).zip(indexes(1, log.commit_index())) else {
+/// Keeps the writes that only the old log has, unless the restore was clearly meant to undo them.
+/// `for_damaged_store` is the way to get a store that fits this log.
+pub fn remedy_for_old_log(
+    fs: &dyn Fs,
+    database: &Database,
+    log: &Log,
+    for_damaged_store: &Remedy,
+) -> Result<Option<Remedy>, StoreError> {
+    let (store, Some(segment)) = (database.path(), log.segments.first()) else { return Ok(None) };
+    let (member, wal) = (parent_of(parent_of(&store)), parent_of(&segment.source.path));
+    let last = log.entries.bounds().map_or(0, |bounds| bounds.last().0);
+    // The snapshot may be newer than the log, or from another cluster.
+    let is_in_log =
+        database.newest_remaining_put()?.map_or(Ok(true), |(_, row)| has_write(log, &row, last))?;
+    let keeping = match for_damaged_store {
+        _ if !is_in_log => None,
+        Remedy::MoveAway(_, files) => Some(rebuild_from_log(files)),
+        Remedy::Procedure(with_backup) => Some((**with_backup).clone()),
+        _ => None,
+    };
+    // The whole directory was restored, and only `--wal-dir` was forgotten.
+    let is_deliberate = wal != member.join("wal") && has_snapshot_of_restore(fs, database)?;
+    Ok(Some(match keeping {
+        Some(keeping) if !is_deliberate => unless_restore_was_meant(keeping).into(),
+        _ => use_restored_log(member, wal, last).into(),
+    }))
+}
+
+/// Whether the only `.snap` file is the one that a restore writes.
+fn has_snapshot_of_restore(fs: &dyn Fs, database: &Database) -> Result<bool, StoreError> {
+    let snapshots = etcd::list(fs, parent_of(&database.path()))?;
+    let wanted = (FOUNDING_TERM, database.applied.unwrap_or_default());
+    Ok(matches!(snapshots.as_slice(), [only] if (only.term, only.index) == wanted))
+}
+
+/// Whether an entry up to `last` has the put of this `row` of the store.
+fn has_write(log: &Log, row: &[u8], last: u64) -> Result<bool, StoreError> {
+    let Some((newest, range)) = Change::read(row).zip(indexes(1, last)) else {
         return Ok(false);
     };
     let is_newest = |operation: Operation<'_>| matches!(operation, Operation::Put { key, value, .. } if key == newest.key && value == Some(newest.value));

@@ -1,6 +1,6 @@
 //! The remedies for a member whose key-value store and log do not fit together.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use crate::formats::etcd_wal::db::Database;
 use crate::io::shell::quoted_path;
@@ -10,6 +10,8 @@ use raftlog_vfs::parent_of;
 
 /// The name of the procedure that joins a backup with the log.
 pub const RESTORE_FILE: &str = "restore-file";
+const RESTORE_AGAIN: &str =
+    "restore the snapshot again into a new directory, and use its log as well as its store";
 
 /// Joins an older backup with the log in `wal`. `enough` has the entries at which that backup may end.
 pub(super) fn from_backup_and_log(
@@ -82,14 +84,39 @@ pub(super) fn copy_from_log(database: &Database, patches: &[Patch]) -> Procedure
     Procedure::new("copy-from-log", Loss::Nothing).step(text, command).local()
 }
 
-/// Replaces the log in `wal` by the one that a restore has written into `member`.
-pub(super) fn use_restored_log(member: &Path, wal: &Path) -> Procedure {
-    let procedure = Procedure::new("use-restored-log", Loss::LaterWrites).local();
-    let again =
-        "restore the snapshot again into a new directory, and use its log as well as its store";
-    let loss = "The writes after the snapshot are then only in the old log";
-    if wal == member.join("wal") {
-        return procedure.step(&format!("{again}. {loss}"), []);
+/// Moves a restored store and the `.snap` files away, so that etcd applies its whole log again.
+pub(super) fn rebuild_from_log(files: &[PathBuf]) -> Procedure {
+    let files: Vec<String> = files.iter().map(|file| quoted_path(file)).collect();
+    let files = Word::Shell(format!(" && mv {} ", files.join(" ")));
+    let command = [Word::shell("mkdir -p "), Word::Aside, files, Word::Aside, Word::shell("/")];
+    let text = "the log has every entry, also the writes and deletions after the snapshot. To keep them, move \
+                these files away, and etcd builds its store again";
+    Procedure::new("move-away", Loss::Nothing).step(text, command).local()
+}
+
+/// Adds the other way to a procedure that undoes a restore.
+pub(super) fn unless_restore_was_meant(keeping: Procedure) -> Procedure {
+    let text = format!(
+        "going back to the snapshot instead loses every later write. If you want that, {RESTORE_AGAIN}"
+    );
+    keeping.step(&text, [])
+}
+
+/// Replaces the log in `wal`, which ends at `last`, by the one that a restore has written into `member`.
+pub(super) fn use_restored_log(member: &Path, wal: &Path, last: u64) -> Procedure {
+    let is_in_member = wal == member.join("wal");
+    let wal_dir =
+        if is_in_member { String::new() } else { format!(" --wal-dir {}", quoted_path(wal)) };
+    let choice = format!(
+        "going back to the snapshot loses every later write. If other members still run with these writes, remove \
+         this one and add it again instead. If only the old log has them, `raftlog rewind {}{wal_dir} --before {} \
+         --base SNAPSHOT --out NEW` keeps them",
+        quoted_path(parent_of(member)),
+        last.saturating_add(1)
+    );
+    let procedure = Procedure::new("use-restored-log", Loss::LaterWrites).step(&choice, []).local();
+    if is_in_member {
+        return procedure.step(&format!("to go back, {RESTORE_AGAIN}"), []);
     }
     let (new, old) = (quoted_path(&member.join("wal")), quoted_path(wal));
     let command = [
@@ -99,9 +126,25 @@ pub(super) fn use_restored_log(member: &Path, wal: &Path) -> Procedure {
         Word::Aside,
         Word::Shell(format!("/ && mv {new}/*.wal {old}/")),
     ];
-    let swap =
-        format!("move the old log away, and the restored one from {new} into its place. {loss}");
-    procedure.step(&swap, command).step(&format!("if {new} had no log, {again}"), [])
+    let swap = format!(
+        "to go back, move the old log away, and the restored one from {new} into its place"
+    );
+    procedure.step(&swap, command).step(&format!("if {new} had no log, {RESTORE_AGAIN}"), [])
+}
+
+/// For the removed member `id`.
+pub(super) fn join_after_removal(id: u64) -> Procedure {
+    let check = format!(
+        "check with `etcdctl member list` that the other members run, and do not list {id:x}"
+    );
+    let join = "then move this directory away, run `etcdctl member add`, and start etcd with an empty \
+                directory and --initial-cluster-state existing";
+    let alone = "if the other members are lost, `etcdutl snapshot restore member/snap/db --skip-hash-check` \
+                 makes a new cluster, without the writes that this store has not applied";
+    Procedure::new("add-member-again", Loss::OwnCopyOrLaterWrites)
+        .step(&check, [])
+        .step(join, [])
+        .step(alone, [])
 }
 
 /// For an only member that has `lost` entries, of which only its `snapshots` still tell.

@@ -17,6 +17,7 @@ use crate::formats::etcd_wal::follow::{EtcdWalFollower, Position};
 use crate::formats::etcd_wal::format::{SEGMENT_BYTES, State};
 use crate::formats::etcd_wal::log::Log;
 use crate::formats::etcd_wal::member::{MemberFiles, torn_record_warning};
+use crate::formats::etcd_wal::removed::removal;
 use crate::formats::etcd_wal::replay::{SegmentTail, is_damage};
 use crate::formats::etcd_wal::scan::scan;
 use crate::formats::etcd_wal::segments::{
@@ -555,7 +556,7 @@ impl Store for EtcdWalStore {
         if let Some(database) = database.filter(|one| level.reads_whole(one.size_bytes())) {
             let mut reached = |bytes: u64| progress(counts.frame_bytes.saturating_add(bytes));
             let entry_count = self.applied_entries.map_or(0, IndexRange::count);
-            let mut rows = Rows::new(database.newest_revision()?, entry_count);
+            let mut rows = Rows::new(database, entry_count)?;
             let (read, mark) = database
                 .check_and_collect(&mut rows, &mut faults, &mut reached)?
                 .unwrap_or_default();
@@ -571,6 +572,7 @@ impl Store for EtcdWalStore {
         let mut findings: Vec<Finding> =
             self.findings.iter().cloned().chain(later).chain(changed).collect();
         self.without_damaged_store(&mut findings);
+        findings.extend(database.map(|it| removal(it, &self.log)).transpose()?.flatten());
         Ok(Examined {
             findings,
             checked_bytes,

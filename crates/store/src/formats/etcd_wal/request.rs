@@ -3,8 +3,8 @@
 
 use raftlog_model::bytes::{Field, fields};
 
-/// Transactions may be nested. No known client goes this deep.
-const DEPTH_MAX: usize = 8;
+/// Transactions may be nested. Each level counts against `--max-txn-ops`, whose default this is.
+const DEPTH_MAX: usize = 128;
 
 // The fields of a `RequestOp`.
 const RANGE: u64 = 1;
@@ -105,20 +105,37 @@ pub(crate) fn operations(request: &[u8]) -> Vec<Operation<'_>> {
     found
 }
 
+/// Whether `request` is a transaction without conditions that only puts.
+pub(super) fn is_batch_of_puts(request: &[u8]) -> bool {
+    let is_put = |operation: &[u8]| matches!(fields(operation).next(), Some(Ok((PUT, _))));
+    bytes_in(request, 6).is_some_and(|transaction| {
+        fields(transaction).all(|field| matches!(field, Ok((2, Field::Bytes(it))) if is_put(it)))
+    })
+}
+
+/// Reads the fields in one pass, because `verify` does this for every put in the log.
+fn put(message: &[u8]) -> Operation<'_> {
+    let (mut key, mut value): (&[u8], &[u8]) = (&[], &[]);
+    let (mut lease, mut keeps_value, mut keeps_lease) = (0, false, false);
+    for field in fields(message).map_while(Result::ok) {
+        match field {
+            (1, Field::Bytes(bytes)) => key = bytes,
+            (2, Field::Bytes(bytes)) => value = bytes,
+            (3, Field::Number(id)) => lease = id,
+            (5, Field::Number(flag)) => keeps_value = flag != 0,
+            (6, Field::Number(flag)) => keeps_lease = flag != 0,
+            _ => {}
+        }
+    }
+    let value = (!keeps_value).then_some(value);
+    Operation::Put { key, value, lease, needs_key: keeps_value || keeps_lease }
+}
+
 /// `kind` is the number of the field in a `RequestOp`.
 fn add<'r>(kind: u64, message: &'r [u8], depth: usize, found: &mut Vec<Operation<'r>>) {
     match kind {
         RANGE => found.push(Operation::Read(number_in(message, 4))),
-        PUT => {
-            let (keeps_value, keeps_lease) =
-                (number_in(message, 5) != 0, number_in(message, 6) != 0);
-            found.push(Operation::Put {
-                key: bytes_in(message, 1).unwrap_or_default(),
-                value: (!keeps_value).then(|| bytes_in(message, 2).unwrap_or_default()),
-                lease: number_in(message, 3),
-                needs_key: keeps_value || keeps_lease,
-            });
-        }
+        PUT => found.push(put(message)),
         DELETE => found.push(Operation::Delete(Keys::of(message, [1, 2]))),
         TRANSACTION if depth < DEPTH_MAX => {
             for field in fields(message).map_while(Result::ok) {

@@ -98,17 +98,20 @@ pub struct Change<'v> {
     pub value: &'v [u8],
     /// 0 in a deletion.
     pub revision: u64,
+    /// 1 if it creates the key, and 0 in a deletion.
+    pub version: u64,
 }
 
 impl Change<'_> {
     pub fn read(value: &[u8]) -> Option<Change<'_>> {
-        let mut change = Change { key: &[], value: &[], revision: 0 };
+        let mut change = Change { key: &[], value: &[], revision: 0, version: 0 };
         for field in fields(value) {
             match field.ok()? {
                 (1, Field::Bytes(key)) => change.key = key,
                 (3, Field::Number(revision)) => change.revision = revision,
                 (5, Field::Bytes(value)) => change.value = value,
-                (2 | 4 | 6, Field::Number(_)) | (7.., _) => {}
+                (4, Field::Number(version)) => change.version = version,
+                (2 | 6, Field::Number(_)) | (7.., _) => {}
                 _ => return None,
             }
         }

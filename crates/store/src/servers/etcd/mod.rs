@@ -215,6 +215,9 @@ fn effect(case: Case<'_>) -> Effect {
         // It sets a damaged file aside, and takes an older one or the whole log.
         (Rule::BROKEN_SNAPSHOT, _) => Effect::Harmless,
         (Rule::CHANGED_VALUE, true) => Effect::Loses,
+        // Only a read of an old revision meets it.
+        (Rule::CHANGED_VALUE, false) => Effect::Harmless,
+        (Rule::REMOVED_NODE, true) => Effect::Fails,
         // It ignores a snapshot that its log does not name.
         (Rule::STATE_MISMATCH, true) if case.file_name().ends_with(".snap") => Effect::Loses,
         (Rule::DAMAGED_DATABASE, true) if case.file_name() == "db" => Effect::Fails,

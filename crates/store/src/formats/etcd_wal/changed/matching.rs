@@ -1,30 +1,25 @@
-//! Finds the rows of the store that no put in the log explains.
+//! Decides which rows without a put have changed.
 //!
-//! The rows that the log has written are a subsequence of its puts: the other puts were refused, or
-//! their rows compacted. So both are walked back side by side. A row without an equal put has either
-//! changed, or is older than the log, and no file records at which revision the log begins. Such a row
+//! Such a row may also be older than the log, and no file records at which revision the log begins. It
 //! therefore counts only if one of these shows that the log has written it:
 //!
 //! - The log holds every put since the store was empty.
+//! - The log has certainly made so many revisions that this one is among them.
 //! - It is the newest row of a key that the log has certainly written.
 //! - The log has written older rows.
 
-use std::ops::Range;
+use crate::formats::etcd_wal::changed::alignment::{Alignment, MISMATCHES_MAX, Mismatch};
+use crate::formats::etcd_wal::changed::prints::{Put, Row};
+use crate::formats::etcd_wal::changed::success::Success;
 
-use crate::containers::btree::PageSet;
-use crate::formats::etcd_wal::changed::prints::{Put, Row, Success};
-
-/// Each mismatch costs a search through all puts.
-const MISMATCHES_MAX: usize = 64;
-/// So does each of the oldest matches that is weighed.
+/// Each match that is weighed costs a search through the puts.
 const WEIGHED_MAX: usize = 256;
 /// So many of the puts that may have written a row are read again.
 const CANDIDATES_MAX: usize = 16;
-/// The weight of matches in a row that shows that the log has written them. One match does not: a
-/// refused put may repeat a stored value, as when a program creates its keys at every start.
-const PROOF: u32 = 64;
-/// Keys are remembered by 24 bits of their hash, in 2 MiB. A collision only forgoes a proof.
-const KEY_BITS_DROPPED: u32 = 8;
+/// So many matches show that the log has written their rows, if the puts are not certain. One does not:
+/// a refused put may repeat a stored value, as when a program creates its keys at every start.
+const LIKELY_MATCHES: usize = 16;
+const UNKNOWN_MATCHES: usize = 64;
 
 /// How much of the store's past the puts cover.
 #[derive(Clone, Copy)]
@@ -34,125 +29,138 @@ pub struct Coverage {
     pub has_replaced_entries: bool,
 }
 
-/// A row that the log has written, but with other bytes.
+/// What speaks against a row.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Evidence {
+    /// The log has written it, but no put has its bytes.
+    Unwritten,
+    /// A certain put of its key has another value.
+    Contradicted,
+    /// The log has written it, but its put is out of order. So it has changed, or a newer row has.
+    OutOfOrder,
+}
+
 pub struct Suspect {
     pub row: Row,
+    pub evidence: Evidence,
     /// Whether no later row replaces or deletes its key.
     pub is_current: bool,
-    /// The puts that may have written it, newest first.
+    /// The puts with its key or its value that may have written it, newest first.
     pub candidates: Vec<Put>,
+    pub has_all_candidates: bool,
 }
 
-/// A row without an equal put. The numbers are positions in the two lists.
-struct Mismatch {
-    row: usize,
-    /// The newest put that resembles it.
-    put: usize,
-    /// The certain put that it contradicts.
-    contradicted: Option<usize>,
-}
-
-/// Which puts have written the rows.
-struct Alignment {
-    /// For each put, whether it was matched with an equal row.
-    is_matched: Vec<bool>,
-    mismatches: Vec<Mismatch>,
-    has_all_rows: bool,
-}
-
-fn explains(put: &Put, row: &Row) -> bool {
-    put.print.key == row.print.key && (put.keeps_value || put.print.value == row.print.value)
-}
-
-fn resembles(put: &Put, row: &Row) -> bool {
-    put.print.key == row.print.key || put.print.value == row.print.value
+struct Matching<'m> {
+    rows: &'m [Row],
+    puts: &'m [Put],
+    alignment: Alignment,
 }
 
 /// Both lists are in the order of writing.
 pub fn suspects(rows: &[Row], puts: &[Put], coverage: Coverage) -> Vec<Suspect> {
-    let alignment = Alignment::of(rows, puts);
-    if alignment.mismatches.is_empty() {
-        return Vec::new();
-    }
-    let proven_from = match coverage.has_every_put && alignment.has_all_rows {
-        true => Some(0),
-        false => alignment.first_proven_put(puts),
-    };
-    let is_written_by_log = |mismatch: &&Mismatch| {
-        let is_contradiction = mismatch.contradicted.is_some() && !coverage.has_replaced_entries;
-        is_contradiction || proven_from.is_some_and(|first| first <= mismatch.put)
-    };
+    let matching = Matching { rows, puts, alignment: Alignment::of(rows, puts) };
+    let mismatches = &matching.alignment.mismatches;
+    let Some(newest) = mismatches.first() else { return Vec::new() };
+    let is_all_written = coverage.has_every_put && !matching.has_rows_from_elsewhere();
+    let revisions = if coverage.has_replaced_entries { 0 } else { certain_revisions(puts) };
+    let proven_from = matching.first_proven_put(newest.end);
     let suspect = |mismatch: &Mismatch| {
         let (row, later) = rows.get(mismatch.row..)?.split_first()?;
-        let candidates = puts.get(alignment.candidates(mismatch))?.iter().rev();
-        let candidates = candidates.filter(|put| resembles(put, row)).take(CANDIDATES_MAX);
+        let is_written = is_all_written
+            || (rows.get(mismatch.witness)?.age as usize) < revisions
+            || proven_from.is_some_and(|first| first < mismatch.end);
+        let evidence = match mismatch.contradicted {
+            _ if is_written && !matching.has_put(row) => Evidence::Unwritten,
+            _ if coverage.has_replaced_entries => return None,
+            Some(_) => Evidence::Contradicted,
+            None if is_written => Evidence::OutOfOrder,
+            None => return None,
+        };
+        let candidates = matching.candidates(mismatch);
+        let has_all_candidates = candidates.len() < CANDIDATES_MAX;
         let is_current = later.iter().all(|other| other.print.key != row.print.key);
-        Some(Suspect { row: *row, is_current, candidates: candidates.copied().collect() })
+        Some(Suspect { row: *row, evidence, is_current, candidates, has_all_candidates })
     };
-    alignment.mismatches.iter().filter(is_written_by_log).filter_map(suspect).collect()
+    mismatches.iter().filter_map(suspect).collect()
 }
 
-impl Alignment {
-    /// Gives each row the newest put that fits, which leaves the most for the older rows.
-    fn of(rows: &[Row], puts: &[Put]) -> Alignment {
-        let (mut is_matched, mut mismatches) = (vec![false; puts.len()], Vec::new());
-        let (mut unused, mut seen_keys) = (puts, PageSet::default());
-        for (at, row) in rows.iter().enumerate().rev().filter(|(_, row)| !row.is_deletion) {
-            let is_newest = seen_keys.add((row.print.key >> KEY_BITS_DROPPED).into());
-            let is_binding = |put: &Put| {
-                is_newest && put.success == Success::Certain && put.print.key == row.print.key
-            };
-            let found =
-                unused.iter().enumerate().rfind(|(_, it)| explains(it, row) || is_binding(it));
-            // A changed row may equal an older put of its key, and so lead past the puts of sound rows.
-            let was_passed = || puts.iter().skip(unused.len()).any(|put| explains(put, row));
-            let put = if let Some((put, _)) = found.filter(|(_, put)| explains(put, row)) {
-                is_matched.get_mut(put).into_iter().for_each(|it| *it = true);
-                put
-            } else if mismatches.len() < MISMATCHES_MAX
-                && !was_passed()
-                && let Some(put) = unused.iter().rposition(|put| resembles(put, row))
-            {
-                mismatches.push(Mismatch { row: at, put, contradicted: found.map(|(at, _)| at) });
-                put
-            } else {
-                return Alignment { is_matched, mismatches, has_all_rows: false };
-            };
-            unused = unused.get(..put).unwrap_or_default();
-        }
-        Alignment { is_matched, mismatches, has_all_rows: true }
+/// Each entry with a certain put has made a revision.
+fn certain_revisions(puts: &[Put]) -> usize {
+    let entries = puts.chunk_by(|a, b| a.age == b.age).filter_map(<[Put]>::first);
+    entries.filter(|put| put.success == Success::Certain).count()
+}
+
+impl Matching<'_> {
+    fn has_put(&self, row: &Row) -> bool {
+        self.puts.iter().any(|put| put.explains(row))
     }
 
-    /// The put from which on all rows were written by the log.
-    fn first_proven_put(&self, puts: &[Put]) -> Option<usize> {
-        let matched = puts.iter().enumerate().zip(&self.is_matched).filter(|(_, is)| **is);
-        let (mut weight, mut previous) = (0, 0);
-        for ((at, put), _) in matched.take(WEIGHED_MAX) {
-            if self.mismatches.iter().any(|it| (previous..at).contains(&it.put)) {
-                weight = 0;
-            }
-            // Of equal puts, the wrong one may have been matched.
-            let is_rival = |other: &&Put| {
-                other.print == put.print || (other.keeps_value && other.print.key == put.print.key)
-            };
-            weight += match put.success {
-                _ if put.keeps_value || puts.iter().filter(is_rival).count() > 1 => 0,
-                Success::Certain => PROOF,
-                Success::Likely => PROOF / 16,
-                Success::Unknown => 1,
-            };
-            if weight >= PROOF {
-                return Some(at);
-            }
-            previous = at;
-        }
-        None
+    /// Whether the store was not empty at the first entry, as when etcd has started on a copied one.
+    fn has_rows_from_elsewhere(&self) -> bool {
+        let mismatches = &self.alignment.mismatches;
+        let first_match = self.alignment.matched_before(self.puts.len()).next();
+        let spare_puts = first_match.unwrap_or(self.puts.len());
+        let oldest_rows = mismatches.iter().filter(|it| it.end <= spare_puts);
+        let strangers = oldest_rows.filter(|it| self.candidates(it).is_empty()).count();
+        strangers > spare_puts.min(1) || mismatches.len() == MISMATCHES_MAX
     }
 
-    /// The puts among which the one is that wrote this row.
-    fn candidates(&self, mismatch: &Mismatch) -> Range<usize> {
-        let of_older_row = || self.is_matched.iter().take(mismatch.put).rposition(|is| *is);
-        let first = mismatch.contradicted.or_else(|| Some(of_older_row()? + 1));
-        first.unwrap_or_default()..mismatch.put + 1
+    /// The oldest put before `end` from whose row on the log has written all rows.
+    fn first_proven_put(&self, end: usize) -> Option<usize> {
+        let matches = |is_wanted: fn(Success) -> bool| {
+            let has_success =
+                move |at: &usize| self.puts.get(*at).is_some_and(|it| is_wanted(it.success));
+            let matched = self.alignment.matched_before(end).filter(has_success);
+            matched.take(WEIGHED_MAX).filter(|at| self.is_unambiguous(*at))
+        };
+        let by_certain = matches(|it| it == Success::Certain).next();
+        let by_likely = matches(|it| it == Success::Likely).nth(LIKELY_MATCHES - 1);
+        // Refused puts may repeat many old rows. Other old rows then follow, which resemble no put.
+        let is_followed_by_near_misses = |first: &usize| {
+            let mut later = self.alignment.mismatches.iter().filter(|it| it.end > *first);
+            later.all(|it| self.is_near_miss(it))
+        };
+        let by_any = matches(|_| true).nth(UNKNOWN_MATCHES - 1).filter(is_followed_by_near_misses);
+        [by_certain, by_likely, by_any].into_iter().flatten().min()
+    }
+
+    fn is_near_miss(&self, mismatch: &Mismatch) -> bool {
+        self.rows.get(mismatch.row).is_some_and(|row| !self.has_put(row))
+            && !self.candidates(mismatch).is_empty()
+    }
+
+    /// Whether the put at `at` cannot have written a newer row than its match.
+    fn is_unambiguous(&self, at: usize) -> bool {
+        let Some([put, later @ ..]) = self.puts.get(at..) else { return false };
+        // Certain puts have a row each, so they take none from each other.
+        let is_rival = |other: &Put| {
+            other.may_equal(put)
+                && (other.success, put.success) != (Success::Certain, Success::Certain)
+        };
+        let may_be_its_row = |it: &Mismatch| {
+            self.rows.get(it.row).is_some_and(|row| put.resembles(row))
+                && self.alignment.matched_before(it.end).next_back() == Some(at)
+        };
+        !put.keeps_value
+            && !later.iter().any(is_rival)
+            && !self.alignment.mismatches.iter().any(may_be_its_row)
+    }
+
+    fn candidates(&self, mismatch: &Mismatch) -> Vec<Put> {
+        // An older row bounds the search only if no earlier put can have written it.
+        let is_first_of_its_kind = |at: &usize| match self.puts.get(..=*at) {
+            Some([earlier @ .., put]) => !earlier.iter().rev().any(|other| other.may_equal(put)),
+            _ => false,
+        };
+        let mut older = self.alignment.matched_before(mismatch.end).rev().take(CANDIDATES_MAX);
+        let first = older.find(is_first_of_its_kind).map_or(0, |at| at + 1);
+        let Some(row) = self.rows.get(mismatch.row) else { return Vec::new() };
+        let puts = self.puts.get(first..mismatch.end).unwrap_or_default().iter().rev();
+        let is_overwritten = |put: &Put| {
+            let certain = mismatch.contradicted.and_then(|at| self.puts.get(at));
+            certain.is_some_and(|it| it.print.key == put.print.key && it.age < put.age)
+        };
+        let candidates = puts.filter(|put| put.resembles(row) && !is_overwritten(put));
+        candidates.take(CANDIDATES_MAX).copied().collect()
     }
 }

@@ -7,26 +7,40 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::api::{StoreError, indexes};
 use crate::formats::etcd_wal::changed::ValueCheck;
+use crate::formats::etcd_wal::changed::success::{Restrictions, Success};
 use crate::formats::etcd_wal::db::Database;
-use crate::formats::etcd_wal::past::is_put;
-use crate::formats::etcd_wal::request::{Operation, bytes_in, number_in, operations};
+use crate::formats::etcd_wal::request::{Operation, operations};
 use crate::formats::etcd_wal::values::Change;
 use raftlog_model::EntryKind;
 
 /// So many rows are kept, and as many puts. Each list then takes 16 MiB.
-pub const PRINTS_MAX: usize = 1 << 20;
+const PRINTS_MAX: usize = 1 << 20;
 /// Entries between two chances to cancel.
-const PROGRESS_ENTRIES: u32 = 256;
+pub const PROGRESS_ENTRIES: u64 = 256;
+/// A [`KeySet`] uses so many bits of a hash, and takes 2 MiB.
+const KEY_BITS: u32 = 24;
 
-// Fields of `InternalRaftRequest`, of its header and of an `AlarmRequest`.
-const ALARM: u64 = 10;
-const HEADER: u64 = 100;
-const AUTH_DISABLE: u64 = 1011;
-const USER: u64 = 2;
-const AUTH_REVISION: u64 = 3;
-const ACTION: u64 = 1;
-/// The action that clears an alarm.
-const DEACTIVATE: u64 = 2;
+fn hash(bytes: &[u8]) -> u32 {
+    (xxh3_64(bytes) >> 32) as u32
+}
+
+/// Hashes of keys. A new one may pass for known, which only forgoes a proof.
+#[derive(Default)]
+pub struct KeySet(Vec<u8>);
+
+impl KeySet {
+    /// Returns whether it is new.
+    pub fn add(&mut self, hash: u32) -> bool {
+        if self.0.is_empty() {
+            self.0 = vec![0; (1 << KEY_BITS) / 8];
+        }
+        let position = (hash >> (u32::BITS - KEY_BITS)) as usize;
+        let Some(byte) = self.0.get_mut(position / 8) else { return false };
+        let before = *byte;
+        *byte |= 1 << (position % 8);
+        *byte != before
+    }
+}
 
 /// The hashes of a key and of its value.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -37,7 +51,6 @@ pub struct Print {
 
 impl Print {
     pub fn of(key: &[u8], value: &[u8]) -> Print {
-        let hash = |bytes| (xxh3_64(bytes) >> 32) as u32;
         Print { key: hash(key), value: hash(value) }
     }
 }
@@ -46,8 +59,10 @@ impl Print {
 pub struct Row {
     pub print: Print,
     /// How many revisions follow it.
-    age: u32,
+    pub age: u32,
     pub is_deletion: bool,
+    /// Whether a put with `ignore_value` may have written it.
+    may_repeat: bool,
 }
 
 /// The newest rows, collected while the pages of the store are checked.
@@ -57,34 +72,42 @@ pub struct Rows {
     newest_revision: u64,
     /// An entry makes at most one revision, so older rows are from before the log.
     entry_count: u64,
+    compacted: u64,
+    keys: KeySet,
+    /// The first row that replaces or deletes a key which no earlier row has, with its revision.
+    pub(super) orphan: Option<(u64, Print)>,
 }
 
 impl Rows {
-    pub fn new(newest_revision: u64, entry_count: u64) -> Rows {
-        Rows { list: VecDeque::new(), newest_revision, entry_count }
+    pub fn new(database: &Database, entry_count: u64) -> Result<Rows, StoreError> {
+        let finished = database.number("meta", "finishedCompactRev")?.unwrap_or_default();
+        let compacted = database.compacted_revision()?.max(finished);
+        // A compaction may have removed the newest rows, if they were deletions.
+        let newest_revision = database.newest_revision()?.max(compacted);
+        Ok(Rows { newest_revision, entry_count, compacted, ..Rows::default() })
     }
 
     pub fn see(&mut self, revision: u64, change: &Change<'_>) {
+        if self.entry_count == 0 {
+            return;
+        }
+        let (key, is_deletion) = (hash(change.key), change.revision == 0);
+        let print = || Print { key, value: hash(change.value) };
+        let may_repeat = change.version > 1;
+        // A compaction keeps the row that was current at its revision.
+        let needs_earlier_row = revision > self.compacted && (is_deletion || change.version > 1);
+        if self.keys.add(key) && needs_earlier_row && self.orphan.is_none() {
+            self.orphan = Some((revision, print()));
+        }
         let age = self.newest_revision.checked_sub(revision).filter(|age| *age < self.entry_count);
         if let Some(age) = age.and_then(|age| u32::try_from(age).ok()) {
-            let print = Print::of(change.key, change.value);
-            push_bounded(&mut self.list, Row { print, age, is_deletion: change.revision == 0 });
+            push_bounded(&mut self.list, Row { print: print(), age, is_deletion, may_repeat });
         }
     }
 
     pub(super) fn revision_of(&self, row: Row) -> u64 {
         self.newest_revision.saturating_sub(row.age.into())
     }
-}
-
-/// Whether etcd has carried out a put. The log holds refused ones too, and does not mark them.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Success {
-    /// No condition, lease, alarm or permission can have stopped it.
-    Certain,
-    /// It swaps a value that the client has just read, as Kubernetes does.
-    Likely,
-    Unknown,
 }
 
 #[derive(Clone, Copy)]
@@ -97,81 +120,78 @@ pub struct Put {
     pub keeps_value: bool,
 }
 
-fn push_bounded<T>(list: &mut VecDeque<T>, item: T) {
-    if list.len() == PRINTS_MAX {
-        list.pop_front();
+impl Put {
+    pub fn explains(&self, row: &Row) -> bool {
+        let has_value =
+            if self.keeps_value { row.may_repeat } else { self.print.value == row.print.value };
+        self.print.key == row.print.key && has_value
     }
+
+    pub fn resembles(&self, row: &Row) -> bool {
+        self.print.key == row.print.key || self.print.value == row.print.value
+    }
+
+    /// Whether one row can fit both.
+    pub fn may_equal(&self, other: &Put) -> bool {
+        self.print.key == other.print.key
+            && (self.keeps_value || other.keeps_value || self.print.value == other.print.value)
+    }
+}
+
+/// Returns the item that had to make room.
+fn push_bounded<T>(list: &mut VecDeque<T>, item: T) -> Option<T> {
+    let dropped = if list.len() == PRINTS_MAX { list.pop_front() } else { None };
     list.push_back(item);
+    dropped
 }
 
-/// What makes etcd refuse writes after the last applied entry.
-struct Restrictions {
-    has_alarm: bool,
-    /// The revision of the users and roles, if authentication is enabled.
-    auth_revision: Option<u64>,
+/// The puts of the newest applied entries, oldest first.
+pub struct Puts {
+    pub list: Vec<Put>,
+    /// Whether the log has older ones.
+    pub is_cut: bool,
 }
 
-impl Restrictions {
-    fn of(database: &Database) -> Result<Restrictions, StoreError> {
-        let has_auth = database.rows_of("auth")?.contains(&(b"authEnabled".to_vec(), vec![1]));
-        let revision = database.number("auth", "authRevision")?.unwrap_or(u64::MAX);
-        let has_alarm = !database.rows_of("alarm")?.is_empty();
-        Ok(Restrictions { has_alarm, auth_revision: has_auth.then_some(revision) })
-    }
-
-    fn success_of(&self, request: &[u8], operations: &[Operation<'_>]) -> Success {
-        // Even root is refused with a token from before the last change of a user or role.
-        let is_permitted = self.auth_revision.is_none_or(|revision| {
-            let header = bytes_in(request, HEADER).unwrap_or_default();
-            bytes_in(header, USER) == Some(b"root".as_slice())
-                && number_in(header, AUTH_REVISION) == revision
-        });
-        match operations {
-            _ if self.has_alarm || !is_permitted => Success::Unknown,
-            [Operation::Put { lease: 0, needs_key: false, .. }] if is_put(request) => {
-                Success::Certain
-            }
-            [Operation::Compare(_, 1..), ..] => Success::Likely,
-            _ => Success::Unknown,
-        }
-    }
-}
-
-fn lifts_restriction(request: &[u8]) -> bool {
-    bytes_in(request, AUTH_DISABLE).is_some()
-        || bytes_in(request, ALARM).is_some_and(|alarm| number_in(alarm, ACTION) == DEACTIVATE)
-}
-
-/// The newest applied puts, oldest first. `None` if `progress` has stopped the reading.
+/// `None` if `progress` has stopped the reading.
 pub(super) fn read_puts(
     check: &ValueCheck<'_>,
     progress: &mut dyn FnMut() -> ControlFlow<()>,
-) -> Result<Option<Vec<Put>>, StoreError> {
-    let restrictions = Restrictions::of(check.database)?;
-    let (mut puts, mut lifted_age) = (VecDeque::new(), u32::MAX);
+) -> Result<Option<Puts>, StoreError> {
+    let mut restrictions = Restrictions::of(check.database)?;
+    let (mut puts, mut dropped) = (VecDeque::new(), None);
     let last = check.applied.last().0;
     let first = check.applied.first().0.max(last.saturating_sub(u32::MAX.into()));
-    for located in indexes(first, last).into_iter().flat_map(|range| check.walk(range).entries()) {
+    // Before 3.5 only a write of a key records the applied index, so later entries may have lifted a
+    // restriction in the store.
+    let end = check.entries.bounds().map_or(last, |bounds| bounds.last().0);
+    for located in indexes(first, end).into_iter().flat_map(|range| check.walk(range).entries()) {
         let entry = located?.entry;
         let age = u32::try_from(last.saturating_sub(entry.index.0)).unwrap_or(u32::MAX);
-        if age.is_multiple_of(PROGRESS_ENTRIES) && progress().is_break() {
+        if entry.index.0.is_multiple_of(PROGRESS_ENTRIES) && progress().is_break() {
             return Ok(None);
         }
         let request = if entry.kind == EntryKind::Command { entry.payload_bytes() } else { &[] };
-        let operations = operations(request);
-        if operations.is_empty() && lifts_restriction(request) {
-            lifted_age = age;
+        let operations = if entry.index.0 <= last { operations(request) } else { Vec::new() };
+        if !operations.iter().any(|it| matches!(it, Operation::Put { .. })) {
+            restrictions.see(request, age);
+            continue;
         }
         let success = restrictions.success_of(request, &operations);
         for operation in operations {
             if let Operation::Put { key: key @ [_, ..], value, .. } = operation {
                 let print = Print::of(key, value.unwrap_or_default());
-                push_bounded(&mut puts, Put { print, age, success, keeps_value: value.is_none() });
+                dropped = push_bounded(
+                    &mut puts,
+                    Put { print, age, success, keeps_value: value.is_none() },
+                );
             }
         }
     }
-    for put in puts.iter_mut().take_while(|put| put.age > lifted_age) {
-        put.success = Success::Unknown;
+    // Half of an entry would not explain all rows of its revision.
+    let rest = puts.iter().take_while(|put| dropped.is_some_and(|it| it.age == put.age)).count();
+    puts.drain(..rest);
+    for put in &mut puts {
+        put.success = restrictions.in_hindsight(put.success, put.age);
     }
-    Ok(Some(puts.into()))
+    Ok(Some(Puts { list: puts.into(), is_cut: dropped.is_some() }))
 }
