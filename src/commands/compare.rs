@@ -1,14 +1,13 @@
 //! `compare`: opens the stopped nodes of a cluster, compares their logs, and suggests what to run
 //! next.
 
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 
-use crate::compare::nodes::{Comparison, Standing};
+use crate::compare::nodes::{Comparison, START_IN_ORDER, Standing};
 use crate::compare::nodes::{Conflict, ConflictKind};
-use crate::model::Remedy;
+use crate::model::{Finding, Remedy};
 use crate::store::servers::Recovers;
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
@@ -36,7 +35,9 @@ pub struct Compare {
 
 pub fn run(session: &Session, arguments: &Compare) -> Result<Exit> {
     session.run("compare", |answer| {
-        let (mut comparison, nodes) = open_and_compare(session, arguments, &mut answer.sources)?;
+        let (mut comparison, mut nodes) =
+            open_and_compare(session, arguments, &mut answer.sources)?;
+        nodes.sort_by(|a, b| a.name.cmp(&b.name));
         answer.exit = match comparison.standing() {
             Standing::Sound => Exit::Ok,
             Standing::Doubtful => Exit::Warnings,
@@ -91,8 +92,12 @@ pub fn open_and_compare(
     if let Some(exit) = session.interruption.exit() {
         return Err(Failure::cancelled(Some(exit)));
     }
+    // A mistyped path is reported first, wherever it stands.
+    let rank = |node: &Given| {
+        (node.read.as_ref().is_err_and(|it| it.kind != Kind::NotFound), node.name.clone())
+    };
     if nodes.iter().all(|node| node.read.is_err())
-        && let Some(Err(failure)) = nodes.drain(..).next().map(|node| node.read)
+        && let Some(Err(failure)) = nodes.drain(..).min_by_key(rank).map(|node| node.read)
     {
         return Err(failure);
     }
@@ -139,6 +144,7 @@ fn next_steps(
 ) -> Next {
     let (mut next, flags) = (Next::default(), session.flags.redb.as_flags());
     next.steps(order_of_starts(comparison));
+    next.steps(cautious_order_of_starts(comparison));
     match comparison.serious_conflict() {
         Some(conflict) => {
             next.steps(inspect_steps(conflict, nodes, &flags));
@@ -175,7 +181,19 @@ fn next_steps(
 
 /// The steps that save committed entries which a majority lacks.
 pub fn order_of_starts(comparison: &Comparison) -> Vec<Step> {
-    let advice = comparison.lost_commit().and_then(|finding| finding.advice.as_ref());
+    remedy_steps(comparison.lost_commit())
+}
+
+/// The same for entries of which no file says whether they were committed.
+fn cautious_order_of_starts(comparison: &Comparison) -> Vec<Step> {
+    let is_order =
+        |remedy: &Remedy| matches!(remedy, Remedy::Procedure(it) if it.name == START_IN_ORDER);
+    let mut findings = comparison.outcome.findings.iter();
+    remedy_steps(findings.find(|it| !it.is_error() && it.remedy().is_some_and(is_order)))
+}
+
+fn remedy_steps(finding: Option<&Finding>) -> Vec<Step> {
+    let advice = finding.and_then(|finding| finding.advice.as_ref());
     advice.map(|advice| remedy::told(advice, "").steps).unwrap_or_default()
 }
 
@@ -189,8 +207,8 @@ fn why_not_opened(node: &Given) -> String {
 
 /// One `verify` command for the nodes on this machine, and one for each other node.
 fn verify_steps(mut nodes: Vec<&Given>, flags: &str) -> Vec<Step> {
-    let mut seen = BTreeSet::new();
-    nodes.retain(|node| seen.insert(&node.name));
+    nodes.sort_by(|a, b| a.name.cmp(&b.name));
+    nodes.dedup_by(|a, b| a.name == b.name);
     let (far, near): (Vec<_>, Vec<_>) =
         nodes.into_iter().partition(|node| matches!(node.read, Ok(Stored::Summary(_))));
     let paths: Vec<String> = near.iter().map(|node| quoted_path(&node.name)).collect();
@@ -208,7 +226,7 @@ fn recover_step(
     flags: &str,
 ) -> Option<Step> {
     let mut servers = nodes.iter().filter_map(|node| node.server()?);
-    let paths: Vec<String> = arguments.nodes.iter().map(|path| quoted_path(path)).collect();
+    let paths: Vec<String> = nodes.iter().map(|node| quoted_path(&node.name)).collect();
     let (paths, group) = (paths.join(" "), group_flag(arguments.group.chosen().as_ref()));
     let is_nameless = comparison.node_to_keep().is_ok_and(|(_, node)| node.member.is_none());
     let member = if is_nameless { " --member ID" } else { "" };

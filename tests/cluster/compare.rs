@@ -212,7 +212,7 @@ fn an_unreadable_node_is_listed_and_the_others_are_still_compared() {
             "{shown}"
         );
     }
-    // If no node can be read, `compare` fails with the first node's error.
+    // If no node can be read, `compare` reports a missing one first.
     let (code, out, err) = result_of(&raftlog(["compare", text(&nothing), text(&n2)]));
     assert_eq!((code, out.as_str()), (10, ""));
     assert!(err.contains("nothing: no such file or directory"), "{err}");

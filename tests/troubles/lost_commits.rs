@@ -86,6 +86,22 @@ fn a_node_with_wrong_data_may_not_lead() {
     let report = case.json("compare n1 n2 n3");
     assert!(["R133", "R135"].iter().all(|code| problem_codes(&report).contains(code)));
     case.says("recover n1 n2 n3", 12, &["R133"]);
+    case.says("compare n1 n2 n3", 1, &["n3 cannot lead: see R135 below"]);
+}
+
+#[test]
+fn the_order_of_starts_counts_only_nodes_that_can_start() {
+    let case = Case::of("etcd-old-copy");
+    case.shell("truncate -s 9000 n1/member/snap/db");
+    case.says("compare n1 n2 n3", 1, &["start only n3 and n2"]);
+    case.shell("truncate -s 9000 n2/member/snap/db");
+    assert_eq!(loss(&case, "n1 n2 n3"), json!(["recover", 43]));
+}
+
+#[test]
+fn without_a_commit_index_a_short_majority_gets_a_caution() {
+    let case = Case::of("nomad-old-majority");
+    case.says("compare n1 n2 n3", 0, &["R128", "entries 31 to 62", "start only n3 and n1"]);
 }
 
 #[test]
@@ -124,12 +140,18 @@ fn the_order_of_the_arguments_decides_nothing() {
         let answer = |nodes: &[String]| {
             let done = case.shell(&format!("raftlog compare --json {}", nodes.join(" ")));
             let mut report: Value = serde_json::from_slice(&done.stdout).unwrap();
-            for rows in ["/result/nodes", "/result/homes"] {
+            for rows in ["/result/nodes", "/sources"] {
                 if let Some(Value::Array(rows)) = report.pointer_mut(rows) {
                     rows.sort_by_key(Value::to_string);
                 }
             }
-            (done.status.code(), report["result"].take(), report["findings"].take())
+            let text = case.shell(&format!("raftlog compare {} 2>&1", nodes.join(" "))).stdout;
+            let mut lines: Vec<_> =
+                String::from_utf8(text).unwrap().lines().map(str::to_owned).collect();
+            // The rows of the table, below its heading.
+            lines.get_mut(1..=nodes.len()).unwrap_or_default().sort();
+            let parts = ["sources", "result", "findings", "next", "remedy", "error"];
+            (done.status.code(), parts.map(|part| report[part].take()), lines)
         };
         let mut nodes = crate::support::names_in(&case.dir);
         random.shuffle(&mut nodes);

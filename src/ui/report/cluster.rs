@@ -33,7 +33,8 @@ pub(crate) fn full_text(
     let has_left_out = cluster.nodes.iter().any(|node| node.left_out.is_some());
     for verdict in &cluster.groups {
         let is_compared = |node: &&NodeView| node.group == verdict.group && node.left_out.is_none();
-        let nodes: Vec<&NodeView> = cluster.nodes.iter().filter(is_compared).collect();
+        let mut nodes: Vec<&NodeView> = cluster.nodes.iter().filter(is_compared).collect();
+        nodes.sort_by(|a, b| a.path.cmp(&b.path));
         if with_group {
             let heading = format!("group {}", words::group(&verdict.group));
             text.push_str(&format!("{}\n", paint.strong(heading)));
@@ -355,9 +356,11 @@ fn after_start(
             WhyNotKind::OtherMembers | WhyNotKind::LostVote => "",
             _ => " cannot lead",
         };
+        // A fault has only the nearest released code.
+        let listed = obstacle.filter(|fault| is_hindered && findings::is_listed(damage, fault));
         let reason =
-            match obstacle.filter(|fault| is_hindered && findings::is_listed(damage, fault)) {
-                Some(fault) => format!("see {} below", fault.code),
+            match listed.and_then(|fault| damage.iter().find(|it| Fault::from(*it) == *fault)) {
+                Some(finding) => format!("see {} below", finding.code),
                 None => words::escaped_except_backslashes(&why.reason),
             };
         text.push_str(&format!("{path}{cannot_lead}: {reason}\n"));

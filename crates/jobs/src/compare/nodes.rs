@@ -28,6 +28,8 @@ pub use comparison::Obstacles;
 pub use comparison::{Comparison, Standing};
 #[doc(hidden)]
 pub use outlines::{Untold, UntoldKind};
+#[doc(hidden)]
+pub use procedures::START_IN_ORDER;
 use schemars::JsonSchema;
 use serde::Serialize;
 pub use subject::Compared;

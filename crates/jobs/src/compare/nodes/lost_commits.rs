@@ -22,6 +22,8 @@ struct Holding<'n> {
     /// What an election compares.
     recency: Option<(Term, LogIndex)>,
     is_live: bool,
+    /// Whether its files record how far its entries are committed or applied.
+    records_commits: bool,
 }
 
 impl<'n> Holding<'n> {
@@ -43,7 +45,19 @@ impl<'n> Holding<'n> {
             committed: proven.min(end).filter(|_| is_witness),
             recency,
             is_live: node.is_live,
+            records_commits: log.is_some_and(|log| log.state.hard.commit.or(log.applied).is_some()),
         }
+    }
+
+    /// Whether it can start and vote. To lack entries is no obstacle to that.
+    fn can_vote(&self) -> bool {
+        use WhyNotKind::{Incomplete, Outdated};
+        self.view.votes
+            && self
+                .view
+                .why_not
+                .as_ref()
+                .is_none_or(|why| matches!(why.kind, Incomplete | Outdated))
     }
 
     fn ends_by(&self, index: LogIndex) -> bool {
@@ -65,6 +79,40 @@ pub(super) fn check(
         return None;
     }
     let all: Vec<_> = nodes.iter().zip(views).map(|(node, view)| Holding::of(node, view)).collect();
+    proven_loss(&all, &cluster, verdict).or_else(|| possible_loss(&all, &cluster, verdict))
+}
+
+/// The caution for entries that a majority lacks, where no file says whether they were committed. It is no
+/// warning, because a leader that outlives its followers leaves the same.
+fn possible_loss(
+    all: &[Holding<'_>],
+    cluster: &Cluster,
+    verdict: &GroupVerdict,
+) -> Option<Finding> {
+    let sound = all.iter().filter(|it| it.view.why_not.is_none() && it.view.differs_from.is_none());
+    let keeper = sound.min_by_key(|it| Reverse(it.recency)).filter(|it| !it.records_commits)?;
+    let last = keeper.end?;
+    let is_end =
+        |end: &LogIndex| cluster.is_majority(|at| all.get(at).is_some_and(|it| it.ends_by(*end)));
+    let end = all.iter().filter_map(|it| it.end).filter(is_end).min()?;
+    let (entries, before) = (IndexRange::new(end.next()?, last)?, last.previous()?);
+    let behind: Vec<_> = all.iter().filter(|it| it.view.votes && it.ends_by(before)).collect();
+    let (path, names) = (&keeper.view.path, paths(&behind));
+    let found = format!(
+        "{path} has {}, which a majority lacks, and no file records what was committed: if one of {names} is an \
+         old copy, they lose acknowledged writes when they run without {path}",
+        entries.words()
+    );
+    let finding =
+        Finding::note(Rule::UNCHECKED, found).with_remedy(order_of_starts(keeper, all, verdict));
+    Some(finding.at_index(entries.first()).in_group(&verdict.group))
+}
+
+fn proven_loss(
+    all: &[Holding<'_>],
+    cluster: &Cluster,
+    verdict: &mut GroupVerdict,
+) -> Option<Finding> {
     let witness = all.iter().min_by_key(|it| Reverse((it.committed, it.view.votes)))?;
     let committed = witness.committed?;
     let end_of_majority = |counts: fn(&Holding<'_>) -> bool| {
@@ -88,8 +136,9 @@ pub(super) fn check(
             "{path} has the committed {entries}, but the logs of a majority of the voters end earlier, so \
              {names} must not run without {path}: they would elect a leader and lose acknowledged writes"
         );
-        Finding::note(Rule::LOST_COMMIT, found)
-            .with_remedy(order_of_starts(keeper, behind, verdict))
+        Finding::note(Rule::LOST_COMMIT, found).with_remedy(
+            order_of_starts(keeper, all, verdict).unwrap_or_else(|| recover_from(path)),
+        )
     } else {
         let found = format!(
             "{path} has committed {entries}, which most voters lack, as is normal for copies of running \
@@ -101,22 +150,21 @@ pub(super) fn check(
 }
 
 /// While those that run are a bare majority, nobody is elected without the vote of the `keeper`.
+/// `None` if too few voters can start and would vote for it.
 fn order_of_starts(
     keeper: &Holding<'_>,
-    mut behind: Vec<&Holding<'_>>,
+    all: &[Holding<'_>],
     verdict: &GroupVerdict,
-) -> Remedy {
+) -> Option<Remedy> {
     let path = &keeper.view.path;
-    let would_win = keeper.view.votes && behind.iter().all(|it| it.recency < keeper.recency);
-    if !would_win {
-        return recover_from(path);
-    }
-    let is_only_behind = |it: &Holding<'_>| {
-        it.view.why_not.as_ref().is_none_or(|why| why.kind == WhyNotKind::Incomplete)
-    };
-    behind.sort_by_key(|it| Reverse((is_only_behind(it), it.end)));
-    behind.truncate(usize::try_from(verdict.majority.saturating_sub(1)).unwrap_or(usize::MAX));
-    start_in_order(path, &paths(&behind))
+    // A later term would replace its entries.
+    let is_outranked = all.iter().any(|it| it.can_vote() && it.recency > keeper.recency);
+    let mut others: Vec<_> =
+        all.iter().filter(|it| it.can_vote() && it.view.path != *path).collect();
+    // A log as new as its own could win too, which loses nothing.
+    others.sort_by_key(|it| (it.recency == keeper.recency, Reverse(it.end)));
+    let others = others.get(..usize::try_from(verdict.majority.saturating_sub(1)).ok()?)?;
+    (keeper.can_vote() && !is_outranked).then(|| start_in_order(path, &paths(others)))
 }
 
 fn paths(nodes: &[&Holding<'_>]) -> String {

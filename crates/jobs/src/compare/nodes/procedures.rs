@@ -8,6 +8,9 @@ use crate::model::{Finding, LogIndex, Rule, Severity};
 use crate::node::NodeState;
 use crate::store::quoted_path;
 
+/// The name of the procedure that lets the node with the longest log win the election.
+pub const START_IN_ORDER: &str = "start-in-order";
+
 /// The error for a node that still has the command which the node `skipper` has replaced by a no-op.
 pub(super) fn forgotten_skip(index: LogIndex, skipper: &str, forgotten: &str) -> Finding {
     let found =
@@ -42,12 +45,11 @@ pub(super) fn doubtful_skip(index: LogIndex, skipper: &str, ahead: &str) -> Find
 
 /// For committed entries that `keeper` has, and a majority lacks. With `others` it is a bare majority.
 pub(super) fn start_in_order(keeper: &str, others: &str) -> Remedy {
-    let rest =
-        format!("wait until {keeper} leads and a write succeeds, and only then start the rest");
-    Procedure::new("start-in-order", Loss::Nothing)
+    let rest = "wait until they have a leader and a write succeeds, and only then start the rest";
+    Procedure::new(START_IN_ORDER, Loss::Nothing)
         .step(&format!("keep all nodes stopped, and back up {keeper}"), [])
         .step(&format!("start only {keeper} and {others}"), [])
-        .step(&rest, [])
+        .step(rest, [])
         .into()
 }
 
