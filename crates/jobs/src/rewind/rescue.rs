@@ -106,7 +106,8 @@ impl Rescue {
         let request = Request { open, ..Request::new(Cut::Before(LogIndex(0))) };
         let own = Input::open(&fs, clock, &node, &request, observer).ok()?;
         let (last, kept) = (own.last(), last_kept(advice));
-        let has_more = !own.parts.is_empty() && Some(last) > kept;
+        let is_beyond_remedy = |index: LogIndex| kept.is_none_or(|kept| index > kept);
+        let has_more = !own.parts.is_empty() && is_beyond_remedy(last);
         if own.server()?.operation.undo.is_none() || !own.may_need_rebuild() || !has_more {
             return None;
         }
@@ -126,9 +127,10 @@ impl Rescue {
             && own.server()?.operation.undo?.own_layout.is_some()
             && own.states.iter().all(|state| state.files.is_none());
         let last_alone = chain.states.iter().filter_map(end).max();
-        let last_alone = last_alone.filter(|end| Some(*end) > kept || lacks_database);
+        let last_alone = last_alone.filter(|end| is_beyond_remedy(*end) || lacks_database);
+        let needs_backup = last_alone.is_none_or(|end| end != last);
         let needed = chain.complete_after(last).max(LogIndex(own.reach.needs_state_at));
-        let backup_reaches = (last_alone != Some(last)).then_some(needed);
+        let backup_reaches = needs_backup.then_some(needed);
         let is_live_copy = own.server()?.files.state_file.is_some()
             && own.states.iter().any(|state| state.files.is_some())
             && own.summary().is_some_and(|log| !log.is_damaged);
