@@ -8,9 +8,12 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 
 use raftlog::bench::LogShape;
-use raftlog::store::Format;
+use raftlog::model::{Entry, GroupId, IndexRange};
+use raftlog::store::open::create_sink;
+use raftlog::store::target::Target;
+use raftlog::store::{Format, OpenStore, unwatched};
 use raftlog::vfs::Fs;
-use raftlog::vfs::os::OsFs;
+use raftlog::vfs::os::{OsClock, OsFs};
 
 use crate::support::etcd::{BASIC, SNAP, frames, segment, unpack, wal, write_sparse};
 use crate::support::raft_wal::{TWO_SEGMENTS, shortened_copy, unpacked};
@@ -284,4 +287,47 @@ fn a_d_engine_log_that_repeats_an_entry_is_read_within_the_limit() {
     fs::write(dir.path().join("logs/log.data"), entry.repeat(400_000)).expect("written");
     let (code, peak) = measure(&["verify", support::text(dir.path())], &dir.path().join("none"));
     assert!(code == 3 && peak < RESIDENT_MAX_KIB, "exit code {code}, {peak} KiB");
+}
+
+/// Replaces the log of a Consul node by one that goes on with large values. Returns its last index.
+fn grow_consul_log(node: &Path) -> u64 {
+    const VALUE_BYTES: u16 = 60_000;
+    let (fs, group): (Arc<dyn Fs>, _) = (Arc::new(OsFs), GroupId::Unnamed);
+    let (log, grown) = (node.join("raft/raft.db"), node.with_file_name("grown.db"));
+    let old =
+        OpenStore::open(&fs, &OsClock, &log, &Default::default(), &mut unwatched).expect("opened");
+    let entries = old.store.entries(&group, IndexRange::ALL).expect("entries");
+    let entries: Vec<Entry> = entries.map(|it| it.expect("entry").entry).collect();
+    let target = Target::check(fs, &grown, false).expect("target");
+    let mut sink = create_sink(old.description.format, target, &Default::default()).expect("sink");
+    sink.begin_group(&group, &old.store.state(&group).expect("state")).expect("group");
+    sink.append(&entries).expect("written");
+    let mut set = b"\x02\x82\xa2Op\xa3set\xa6DirEnt\x82\xa3Key\xa1k\xa5Value\xda".to_vec();
+    set.extend(VALUE_BYTES.to_be_bytes());
+    set.resize(set.len() + usize::from(VALUE_BYTES), b'v');
+    let mut entry = entries.last().expect("a command").clone();
+    entry.payload = Some(set.into());
+    for _ in 0..ci_or_deep(80_u32 << 20, 1 << 30) / u32::from(VALUE_BYTES) {
+        entry.index.0 += 1;
+        sink.append(std::slice::from_ref(&entry)).expect("written");
+    }
+    sink.seal().expect("sealed").publish().expect("published");
+    fs::rename(grown, log).expect("renamed");
+    entry.index.0
+}
+
+#[test]
+fn a_log_larger_than_64_mib_is_rewound_within_that() {
+    if support::skip_if_quick() {
+        return;
+    }
+    let dir = tempfile::tempdir().expect("directory");
+    support::archives::unpack("skips", dir.path());
+    let [node, out] = ["c-tree", "out"].map(|name| dir.path().join(name));
+    let last = grow_consul_log(&node).to_string();
+    let (from, to) = (support::text(&node), support::text(&out));
+    for cut in [&["--before", last.as_str(), "--base", from][..], &["--skip", "20"][..]] {
+        let (code, peak) = measure(&[&["rewind", from, "--out", to][..], cut].concat(), &out);
+        assert!(code == 0 && peak < 64 << 10, "{cut:?}: exit code {code}, {peak} KiB");
+    }
 }

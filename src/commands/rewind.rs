@@ -176,7 +176,26 @@ fn failure(session: &Session, arguments: &Rewind, error: Error) -> Box<Failure> 
             return Failure::new(Kind::Unsupported, message).command(context.on_path("inspect"));
         }
         Error::Refused(Refusal::Missing { missing, .. }) => {
-            with_base(&format!("also a backup whose log has {}", missing.words()))
+            let fill = with_base(&format!("also a backup whose log has {}", missing.words()));
+            let shorter = Step::both(
+                "without one, cut at the gap, unless a backup alone reaches further. The copy then lacks every write from there on",
+                instead(
+                    session,
+                    arguments,
+                    &arguments.node,
+                    &format!("--before {}", missing.first()),
+                ),
+            );
+            let can_cut = arguments.skip.is_none()
+                && !arguments.base.is_empty()
+                && missing.first() > LogIndex(1);
+            return Failure::new(Kind::Refused, message)
+                .hints([fill])
+                .hints(can_cut.then_some(shorter));
+        }
+        Error::Refused(Refusal::MayPrecedeRestore { step, .. }) => {
+            let other = Step::say("otherwise give a backup from after the restore");
+            return Failure::new(Kind::Refused, message).hints([Step::say(step), other]);
         }
         Error::Refused(
             Refusal::NoState { .. } | Refusal::Applied { .. } | Refusal::TimeInGap(_),

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 
 use crate::event::Observer;
 use crate::model::{Entry, IndexRange, LogIndex};
+use crate::node::Log;
 use crate::rewind::indexes::{next, previous};
 use crate::rewind::input::{Input, State};
 use crate::rewind::{Error, history};
@@ -48,7 +49,7 @@ impl<'s> Chain<'s> {
             let overlap = history::compare_logs(&chain, base, observer)?;
             let proven = match overlap.last_common {
                 None => history::continued_end(&chain, base)?,
-                common => common,
+                Some(common) => history::end_in_hole(&chain, base, common)?.or(Some(common)),
             };
             proven.into_iter().for_each(|last| chain.add_entries(base, last));
             chain.replaced.extend(overlap.replaced.map(|range| Link { range, input: base }));
@@ -132,6 +133,12 @@ impl<'s> Chain<'s> {
 
     pub fn entry(&self, index: LogIndex) -> Result<Option<Entry>, StoreError> {
         self.entries(Some(IndexRange::single(index))).next().transpose()
+    }
+
+    /// What was read of the newest log that names members: the node's, unless damage has taken them.
+    pub fn log_with_members(&self) -> Option<&'s Log> {
+        let inputs = [self.node].into_iter().chain(self.links.iter().rev().map(|link| link.input));
+        inputs.filter_map(Input::summary).find(|log| log.last_known_membership().is_some())
     }
 
     /// The indexes of the entries that change the members.

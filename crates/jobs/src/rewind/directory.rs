@@ -69,10 +69,15 @@ impl Directory {
         let Some((_, node)) = plan.node().log.as_ref().filter(|_| plan.skipped.is_none()) else {
             return Ok(Directory::Plain(None, Members::Unchanged));
         };
-        let lists = node.logs.iter().flat_map(|log| log.membership.iter().chain(&log.earlier));
+        let named_by = plan.chain.log_with_members();
+        let lists = node
+            .logs
+            .iter()
+            .chain(named_by)
+            .flat_map(|log| log.membership.iter().chain(&log.earlier));
         let known: Vec<&Server> =
             lists.flat_map(|it| &it.servers).chain(&plan.state.members).collect();
-        let current = node.logs.first().and_then(|log| log.last_known_membership());
+        let current = named_by.and_then(|log| log.last_known_membership());
         let ids = || current.iter().flat_map(|it| &it.servers).map(|it| it.id.clone()).collect();
         let is_fixed = plan.server.members.id_file.is_some_and(|file| !file.can_be_configured);
         let fixed = node.identity.as_ref().filter(|it| is_fixed && it.evidence == Evidence::Files);

@@ -36,6 +36,21 @@ fn foreign(base: &Input, why: String) -> Error {
     Refusal::Foreign { base: base.name.clone(), why }.into()
 }
 
+/// The file from which a node was restored counts its entries differently, and so is refused as foreign.
+/// This adds the way to use it.
+pub(super) fn explain_restore(error: Error, node: &Input, bases: &[Input]) -> Error {
+    let layout = node.server().and_then(|server| server.operation.undo?.own_layout);
+    let may_be_restored = node.reach.needs_state_at > 0;
+    match (error, layout) {
+        (Error::Refused(Refusal::Foreign { base, why }), Some(layout))
+            if may_be_restored && bases.iter().any(|it| it.name == base && it.saved.is_some()) =>
+        {
+            Refusal::MayPrecedeRestore { base, why, step: layout.restore_again }.into()
+        }
+        (error, _) => error,
+    }
+}
+
 /// Refuses a base by what it says of itself.
 pub(super) fn refuse_stranger(node: &Input, base: &Input) -> Result<(), Error> {
     let family =
@@ -161,6 +176,29 @@ pub(super) fn continued_end(chain: &Chain<'_>, base: &Input) -> Result<Option<Lo
     let last = base.entries(Some(IndexRange::single(end))).next().transpose()?;
     let neighbours = last.zip(chain.entry(next(end))?);
     Ok(neighbours.is_some_and(|(last, following)| last.term == following.term).then_some(end))
+}
+
+/// The last entry of `base`, if it lies in the hole that the chain has after their `common` entry, and the
+/// leader that wrote it also wrote the entry after the hole. A leader never replaces its own entries.
+pub(super) fn end_in_hole(
+    chain: &Chain<'_>,
+    base: &Input,
+    common: LogIndex,
+) -> Result<Option<LogIndex>, Error> {
+    let end = base.parts.iter().find(|part| part.contains(common)).map_or(common, |it| it.last());
+    let beyond = chain.links.iter().map(|link| link.range).find(|range| range.last() > common);
+    let Some(resumes) = beyond.map(|it| it.first()).filter(|first| *first > end) else {
+        return Ok(None);
+    };
+    let last = base.entries(Some(IndexRange::single(end))).next().transpose()?;
+    let (Some(before), Some(last), Some(following)) =
+        (chain.entry(common)?, last, chain.entry(resumes)?)
+    else {
+        return Ok(None);
+    };
+    // A copy that was started counts its terms as the original does, so a new term alone proves less.
+    let is_tied = before.term == last.term || next(end) == resumes;
+    Ok((last.term == following.term && is_tied).then_some(end))
 }
 
 /// Refuses a state without a log of its own, if the entries around its end contradict it.

@@ -126,7 +126,8 @@ impl Request {
         let top = own.data_dir().ok_or_else(|| Refusal::NoNode(node.to_owned()))?;
         let bases = self.bases.iter().map(|base| Input::open(fs, clock, base, self, observer));
         let bases = bases.collect::<Result<Vec<_>, _>>()?;
-        let chain = Chain::of(&own, &bases, observer)?;
+        let chain = Chain::of(&own, &bases, observer)
+            .map_err(|error| history::explain_restore(error, &own, &bases))?;
         let plan = Plan::of(self.cut, server, &chain, observer)?;
         let mut rewound = Rewound::of(&plan, observer)?;
         let directory = Directory::of(&plan, self.member.as_deref())?;

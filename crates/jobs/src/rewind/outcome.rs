@@ -224,8 +224,8 @@ pub enum Refusal {
     )]
     TimeBeforeLog { time: UtcTime, first: UtcTime },
     #[error(
-        "without entry {index}, later writes may fail although they were acknowledged, because they compare a revision \
-         or need what it wrote: {} ({count} in all)",
+        "raftlog cannot prove that these later entries do the same without entry {index}, so a skip could destroy \
+         other data: {} ({count} in all)",
         later.iter().map(|it| format!("entry {it}")).collect::<Vec<_>>().join(", ")
     )]
     Dependents { index: LogIndex, later: Vec<LogIndex>, count: u64 },
@@ -240,4 +240,6 @@ pub enum Refusal {
         earliest: Option<LogIndex>,
         steps: Vec<ProcedureStep>,
     },
+    #[error("{} is not of this log's history: {why}", base.display())]
+    MayPrecedeRestore { base: PathBuf, why: String, step: &'static str },
 }

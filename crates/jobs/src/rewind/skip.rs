@@ -11,7 +11,7 @@ use crate::rewind::{Error, Refusal};
 use crate::store::Owner;
 use crate::store::servers::undo::Skipped;
 
-/// So many of the entries that depend on a skipped one are named.
+/// So many of the entries that may depend on a skipped one are named.
 const NAMED_MAX: usize = 10;
 
 /// The request that is skipped.
@@ -55,7 +55,7 @@ pub(super) fn request_at(
     }
 }
 
-/// Refuses if a later command may end otherwise than it did, when the server replays it from `state`.
+/// Refuses unless every later command is proven to end as it did, when the server replays it from `state`.
 pub(super) fn refuse_dependents(
     chain: &Chain<'_>,
     server: Owner,
@@ -63,27 +63,30 @@ pub(super) fn refuse_dependents(
     state: &State,
     observer: &mut dyn Observer,
 ) -> Result<(), Error> {
-    let Some((undo, decoder)) = server.operation.undo.zip(server.entries.decoder) else {
-        return Ok(());
-    };
-    let depends =
-        (undo.dependents)(&Skipped { payload: &request.payload, earlier_revision: state.revision });
+    let (undo, decoder) =
+        server.operation.undo.zip(server.entries.decoder).ok_or(Error::OtherServer)?;
     let (mut joiner, read) = (Joiner::new(JOINED_BYTES_MAX), |index| chain.entry(index).ok()?);
+    let is_independent = (undo.independent_of)(&Skipped {
+        index: request.index,
+        payload: &request.payload,
+        read: &read,
+        earlier_revision: state.revision,
+    });
     let mut meter = Meter::start(Phase::Reading, None, None, observer)?;
     let (mut later, mut count) = (Vec::new(), 0);
     let end = request.indexes.last().copied().unwrap_or(request.index);
     for entry in chain.entries(after(end, chain.node.last())) {
         let entry = entry?;
         meter.entry(entry.payload_bytes().len() as u64, observer)?;
-        let is_dependent = match joiner.join(&entry, decoder, &read) {
+        let may_depend = match joiner.join(&entry, decoder, &read) {
             // Of a request that is too large to decode, it is not known.
             Some((chunk, joined)) => {
-                chunk.is_last() && joined.payload.as_deref().is_none_or(&depends)
+                chunk.is_last() && !joined.payload.as_deref().is_some_and(&is_independent)
             }
-            None => entry.kind == EntryKind::Command && depends(entry.payload_bytes()),
+            None => entry.kind == EntryKind::Command && !is_independent(entry.payload_bytes()),
         };
-        count += u64::from(is_dependent);
-        if is_dependent && later.len() < NAMED_MAX {
+        count += u64::from(may_depend);
+        if may_depend && later.len() < NAMED_MAX {
             later.push(entry.index);
         }
     }

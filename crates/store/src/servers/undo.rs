@@ -22,8 +22,8 @@ pub struct Undo {
     pub warning_about_copy: Option<&'static str>,
     /// How single keys come back, and how the whole cluster does.
     pub take_back: fn(&Occasion<'_>) -> Vec<ProcedureStep>,
-    /// Finds the later commands whose effect may change if this one is skipped.
-    pub dependents: fn(&Skipped<'_>) -> Dependents,
+    /// Finds the later commands that are proven to do the same if this one is skipped.
+    pub independent_of: fn(&Skipped<'_>) -> IsIndependent,
     /// Finds the deletions of many entries that have not ended before this index.
     pub deletions: Option<FindDeletions>,
     /// Whether a snapshot may hold writes that came after its index.
@@ -42,28 +42,17 @@ pub struct Occasion<'o> {
 
 /// A command that is to be skipped.
 pub struct Skipped<'s> {
+    pub index: LogIndex,
+    /// Empty if it is too large to decode.
     pub payload: &'s [u8],
+    pub read: &'s ReadEntry<'s>,
     /// The revision of an earlier state, if the server counts revisions; otherwise 0.
     pub earlier_revision: u64,
 }
 
-/// Says of a later command whether it may depend on the skipped one.
-pub type Dependents = Box<dyn Fn(&[u8]) -> bool>;
-
-/// Whether two types of request begin with the same word, as `ConfigEntry` twice or `ACLPolicySet` and
-/// `ACLTokenSet` do. A server checks such a request against the earlier ones, in ways that raftlog does
-/// not follow. The words in `understood` do not count.
-pub(super) fn are_related(one: &str, other: &str, understood: &[&str]) -> bool {
-    const FAMILIES: [&str; 2] = ["ACL", "CSI"];
-    let first_word = |name: &str| -> String {
-        let family = FAMILIES.into_iter().find(|family| name.starts_with(family));
-        let rest = name.chars().skip(1).take_while(char::is_ascii_lowercase);
-        family.map_or_else(|| name.chars().take(1).chain(rest).collect(), str::to_owned)
-    };
-    !one.is_empty()
-        && first_word(one) == first_word(other)
-        && !understood.iter().any(|word| one.starts_with(word))
-}
+/// Whether a later command does the same without the skipped one. False for all that is not understood.
+/// The log does not say how a command ended, so this must also hold for one that has failed.
+pub type IsIndependent = Box<dyn Fn(&[u8]) -> bool>;
 
 /// See [`Undo::deletions`].
 pub type FindDeletions = fn(&mut dyn Iterator<Item = Entry>, LogIndex) -> Vec<Deletion>;
@@ -90,6 +79,8 @@ pub(super) fn steps(pairs: &[(&str, &str)]) -> Vec<ProcedureStep> {
 pub struct OwnLayout {
     /// That database, from the folder above the log on.
     pub database: &'static str,
+    /// How the saved file from which a node was restored becomes a base, as a step.
+    pub restore_again: &'static str,
     pub new_node: fn(&Draft<'_>) -> Result<Box<dyn NewNode>, Unfit>,
     /// The revision in the history of the database at this path that shows it as it was before this entry.
     pub revision_before: fn(&dyn Fs, &Path, LogIndex, &ReadEntry<'_>) -> Option<u64>,
@@ -169,15 +160,3 @@ pub trait NewNode {
 pub(super) const GOSSIP_APART: &str = "THE CLUSTER CAN LOSE DATA if the copy joins it, or answers at the address of a \
      member. Give the copy other ports. It has a gossip key of its own, so retry_join cannot join it, unless its \
      configuration ignores key files or allows gossip without a key";
-
-#[cfg(test)]
-mod tests {
-    use super::are_related;
-
-    #[test]
-    fn requests_are_related_by_their_first_word() {
-        let related = |one, other| are_related(one, other, &["KVS"]);
-        assert!(related("ConfigEntry", "ConfigEntry") && related("ACLPolicySet", "ACLTokenSet"));
-        assert!(!related("ConfigEntry", "ConnectCA") && !related("KVS", "KVS") && !related("", ""));
-    }
-}

@@ -75,8 +75,10 @@ pub(crate) enum Operation<'r> {
     Compare(Keys<'r>, u64),
     /// A read of this revision, or of the newest if that is 0.
     Read(u64),
-    GrantLease(u64),
+    GrantLease,
     RevokeLease,
+    /// A transaction that is nested too deeply to be read.
+    TooDeep,
 }
 
 impl<'r> Operation<'r> {
@@ -97,7 +99,7 @@ pub(crate) fn operations(request: &[u8]) -> Vec<Operation<'_>> {
             (4, Field::Bytes(message)) => add(PUT, message, 0, &mut found),
             (5, Field::Bytes(message)) => add(DELETE, message, 0, &mut found),
             (6, Field::Bytes(message)) => add(TRANSACTION, message, 0, &mut found),
-            (8, Field::Bytes(message)) => found.push(Operation::GrantLease(number_in(message, 2))),
+            (8, Field::Bytes(_)) => found.push(Operation::GrantLease),
             (9, Field::Bytes(_)) => found.push(Operation::RevokeLease),
             _ => {}
         }
@@ -137,7 +139,8 @@ fn add<'r>(kind: u64, message: &'r [u8], depth: usize, found: &mut Vec<Operation
         RANGE => found.push(Operation::Read(number_in(message, 4))),
         PUT => found.push(put(message)),
         DELETE => found.push(Operation::Delete(Keys::of(message, [1, 2]))),
-        TRANSACTION if depth < DEPTH_MAX => {
+        TRANSACTION if depth >= DEPTH_MAX => found.push(Operation::TooDeep),
+        TRANSACTION => {
             for field in fields(message).map_while(Result::ok) {
                 match field {
                     (1, Field::Bytes(test)) => {

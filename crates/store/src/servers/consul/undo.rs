@@ -1,11 +1,6 @@
 //! How a node of Consul is taken back.
 
-#![expect(clippy::indexing_slicing, reason = "a missing field of a JSON value reads as null")]
-
-use serde_json::Value;
-
-use crate::servers::decoders::{CONSUL, Values, keys_at};
-use crate::servers::undo::{Dependents, GOSSIP_APART, Skipped, Undo, are_related, steps};
+use crate::servers::undo::{GOSSIP_APART, Undo, steps};
 
 pub(super) static UNDO: Undo = Undo {
     carried: &["node-id", "raft/peers.info", "acl-tokens.json"],
@@ -17,7 +12,7 @@ pub(super) static UNDO: Undo = Undo {
          ends their sessions, frees their locks, and deletes the keys of sessions with the behavior delete",
     ),
     take_back: |_| steps(&TAKE_BACK),
-    dependents,
+    independent_of: super::skip::independent_of,
     deletions: None,
     has_loose_snapshots: false,
     own_layout: None,
@@ -59,98 +54,3 @@ const TAKE_BACK: [(&str, &str); 3] = [
         r#"consul snapshot save -http-addr="${COPY:?}" back.snap && consul snapshot restore -http-addr="${CLUSTER:?}" back.snap"#,
     ),
 ];
-
-/// The operations on a key that fail unless it is as the client saw it.
-const CONDITIONAL: [&str; 8] = [
-    "cas",
-    "delete-cas",
-    "lock",
-    "unlock",
-    "get",
-    "check-index",
-    "check-session",
-    "check-not-exists",
-];
-/// The requests that depend on others of their kind only through the names below.
-const UNDERSTOOD: [&str; 6] = ["KVS", "Txn", "Register", "Deregister", "Session", "Coordinate"];
-/// What a command refers to, and fails without.
-const REFERENCES: [&str; 7] = [
-    "Session.Node",
-    "Query.Session",
-    "Check.ServiceID",
-    "Checks.ServiceID",
-    "Tokens.Policies.ID",
-    "Tokens.Roles.ID",
-    "Roles.Policies.ID",
-];
-
-fn dependents(skipped: &Skipped<'_>) -> Dependents {
-    let decoded = |payload: &[u8]| (CONSUL.command)(payload, Values::Sizes).unwrap_or_default();
-    let skipped = decoded(skipped.payload);
-    Box::new(move |later| {
-        let later = decoded(later);
-        let tested = tested_names(&later["body"]);
-        let mut needed = keys_at(&later["body"], &REFERENCES);
-        needed.extend(tested.iter().cloned());
-        let [one, other] = [&skipped, &later].map(|it| it["message"].as_str().unwrap_or_default());
-        are_related(one, other, &UNDERSTOOD)
-            || (may_end_sessions(&skipped) && !tested.is_empty())
-            || depends_through_session(&skipped, &later)
-            || depends_through_catalog(&skipped, &later)
-            || needed.iter().any(|name| CONSUL.writes(&skipped, name))
-    })
-}
-
-/// Without the `skipped` command a session may still hold a key. A later write leaves it held, and the
-/// end of the session then deletes it, even if that comes after the end of the log.
-fn depends_through_session(skipped: &Value, later: &Value) -> bool {
-    let verbs = keys_at(&skipped["body"], &["Op", "Ops.KV.Verb"]);
-    let unlocks = verbs.iter().any(|verb| verb == "unlock");
-    let frees = unlocks || verbs.iter().any(|verb| verb.starts_with("delete"));
-    let may_stay_held =
-        |key: &String| may_end_sessions(skipped) || (frees && CONSUL.writes(skipped, key));
-    let keys = keys_at(&later["body"], &["DirEnt.Key", "Ops.KV.DirEnt.Key"]);
-    keys.iter().any(may_stay_held) || (unlocks && may_end_sessions(later))
-}
-
-/// Such a command frees or deletes keys that it does not name. A session ends with its node, and when
-/// one of its checks fails or is removed.
-fn may_end_sessions(command: &Value) -> bool {
-    let body = &command["body"];
-    let mut checks = body["Checks"].as_array().into_iter().flatten().chain([&body["Check"]]);
-    let fails =
-        |it: &Value| it.is_object() && it["Status"] != "passing" && it["Status"] != "warning";
-    command["message"] == "Deregister"
-        || body["Op"] == "destroy"
-        || checks.any(fails)
-        || is_transaction_beyond_keys(command)
-}
-
-/// A new session, or a transaction with all its keys, fails unless the nodes, checks and sessions that it
-/// names are as it expects.
-fn depends_through_catalog(skipped: &Value, later: &Value) -> bool {
-    let changes_catalog =
-        matches!(skipped["message"].as_str(), Some("Register" | "Deregister" | "Session"));
-    let creates_session = later["message"] == "Session" && later["body"]["Op"] == "create";
-    match is_transaction_beyond_keys(skipped) {
-        true => creates_session || is_transaction_beyond_keys(later),
-        false => changes_catalog && is_transaction_beyond_keys(later),
-    }
-}
-
-fn is_transaction_beyond_keys(command: &Value) -> bool {
-    command["body"]["Ops"].as_array().into_iter().flatten().any(|it| it["KV"].is_null())
-}
-
-/// The keys, sessions and other names in the conditions of a command.
-fn tested_names(body: &Value) -> Vec<String> {
-    let in_transaction = body["Ops"].as_array().into_iter().flatten().filter_map(Value::as_object);
-    let operations = in_transaction.flat_map(|it| it.values()).map(|it| (&it["Verb"], it));
-    let is_conditional = |verb: &Value| {
-        verb.as_str().is_some_and(|it| CONDITIONAL.contains(&it) || it.ends_with("-cas"))
-    };
-    let conditional =
-        operations.chain([(&body["Op"], body)]).filter(|(verb, _)| is_conditional(verb));
-    let paths = ["DirEnt.Key", "DirEnt.Session", "Entry.Name", "Node.Node", "Service.ID"];
-    conditional.flat_map(|(_, operation)| keys_at(operation, &paths)).collect()
-}

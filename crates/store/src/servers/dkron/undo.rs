@@ -1,9 +1,6 @@
 //! How a node of Dkron is taken back.
 
-#![expect(clippy::indexing_slicing, reason = "a missing field of a JSON value reads as null")]
-
-use crate::servers::decoders::{DKRON, Values};
-use crate::servers::undo::{Dependents, Skipped, Undo, steps};
+use crate::servers::undo::{Undo, steps};
 
 pub(super) static UNDO: Undo = Undo {
     carried: &[],
@@ -16,7 +13,7 @@ pub(super) static UNDO: Undo = Undo {
         "The copy begins to run its jobs at once. An export of the jobs needs no server, and is safer",
     ),
     take_back: |_| steps(&TAKE_BACK),
-    dependents,
+    independent_of: super::skip::independent_of,
     deletions: None,
     has_loose_snapshots: true,
     own_layout: None,
@@ -34,10 +31,3 @@ const TAKE_BACK: [(&str, &str); 2] = [
         "",
     ),
 ];
-
-/// Dkron refuses a job whose parent it lacks.
-fn dependents(skipped: &Skipped<'_>) -> Dependents {
-    let decoded = |payload: &[u8]| (DKRON.command)(payload, Values::Sizes).unwrap_or_default();
-    let name = decoded(skipped.payload)["job"]["name"].clone();
-    Box::new(move |later| name.is_string() && decoded(later)["job"]["parent_job"] == name)
-}

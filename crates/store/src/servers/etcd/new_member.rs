@@ -11,8 +11,18 @@ use crate::servers::undo::{Content, Database, Draft, NewNode, OwnLayout, Unfit};
 use raftlog_model::{Candidate, Entry, LogId, LogIndex, SnapshotNote, Suffrage, Term};
 use raftlog_vfs::Fs;
 
-pub(super) static LAYOUT: OwnLayout =
-    OwnLayout { database: "snap/db", new_node, revision_before: super::history::revision_before };
+pub(super) static LAYOUT: OwnLayout = OwnLayout {
+    database: "snap/db",
+    restore_again: RESTORE_AGAIN,
+    new_node,
+    revision_before: super::history::revision_before,
+};
+
+/// A restore rewrites the members and the index in the store, and may raise its revision by an amount that no
+/// entry records. The same flags give the same ids.
+const RESTORE_AGAIN: &str = "if this member was restored from exactly that file, which raftlog cannot check, run the same \
+    `etcdutl snapshot restore` again (etcd 3.4: etcdctl), with all its flags but a new --data-dir. Start no server \
+    there, and give that directory as --base";
 
 struct Member {
     metadata: Metadata,

@@ -4,7 +4,7 @@
 //! as `etcdctl get -w fields` quotes them, which is how `etcdctl txn` reads them. The endpoint is
 //! given in the environment, because etcdctl refuses a flag beside a variable that an operator has exported.
 
-use crate::servers::etcd::{dependents, kubernetes, new_member};
+use crate::servers::etcd::{kubernetes, new_member, skip};
 use crate::servers::undo::{Occasion, Undo, steps};
 use raftlog_model::remedy::ProcedureStep;
 
@@ -17,7 +17,7 @@ pub(super) static UNDO: Undo = Undo {
               http://127.0.0.1:23790 --advertise-client-urls http://127.0.0.1:23790 --listen-peer-urls http://127.0.0.1:23800",
     warning_about_copy: Some("Leases run out on the copy, and take their keys with them"),
     take_back,
-    dependents: dependents::of,
+    independent_of: skip::independent_of,
     deletions: Some(kubernetes::deletions),
     has_loose_snapshots: false,
     own_layout: Some(&new_member::LAYOUT),

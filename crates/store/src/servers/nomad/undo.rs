@@ -1,9 +1,6 @@
 //! How a server of Nomad is taken back.
 
-#![expect(clippy::indexing_slicing, reason = "a missing field of a JSON value reads as null")]
-
-use crate::servers::decoders::{NOMAD, Values, keys_at};
-use crate::servers::undo::{Dependents, GOSSIP_APART, Skipped, Undo, are_related, steps};
+use crate::servers::undo::{GOSSIP_APART, Undo, steps};
 
 pub(super) static UNDO: Undo = Undo {
     carried: &["node-id", "raft/peers.info", "raft/version", "keystore"],
@@ -15,7 +12,7 @@ pub(super) static UNDO: Undo = Undo {
          from advertising itself in Consul",
     ),
     take_back: |_| steps(&TAKE_BACK),
-    dependents,
+    independent_of: super::skip::independent_of,
     deletions: None,
     has_loose_snapshots: false,
     own_layout: None,
@@ -43,34 +40,3 @@ const TAKE_BACK: [(&str, &str); 4] = [
         r#"nomad operator snapshot save -address="${COPY:?}" back.snap && nomad operator snapshot restore -address="${CLUSTER:?}" back.snap"#,
     ),
 ];
-
-/// The requests that hold all that they write, or depend on others only through the names below.
-const UNDERSTOOD: [&str; 7] = ["Job", "Var", "Eval", "Alloc", "Apply", "Namespace", "Node"];
-
-fn dependents(skipped: &Skipped<'_>) -> Dependents {
-    let decoded = |payload: &[u8]| (NOMAD.command)(payload, Values::Sizes).unwrap_or_default();
-    let skipped = decoded(skipped.payload);
-    Box::new(move |later| {
-        let later = decoded(later);
-        let [one, other] = [&skipped, &later].map(|it| it["message"].as_str().unwrap_or_default());
-        // Variables are encrypted with a root key, and the identities of allocations are signed with it.
-        let needs_key =
-            one.contains("RootKey") && matches!(other, "VarApplyState" | "ApplyPlanResults");
-        if needs_key || are_related(one, other, &UNDERSTOOD) {
-            return true;
-        }
-        let body = &later["body"];
-        let is_conditional = body["Op"] != "set" && body["Op"] != "delete";
-        // A variable that is locked refuses even a plain write.
-        let changes_lock = skipped["body"]["Op"].as_str().is_some_and(|it| it.starts_with("lock"))
-            || skipped["body"]["Var"]["Lock"].is_object();
-        let needed: &[&str] = match skipped["message"].as_str() {
-            Some("VarApplyState") if is_conditional || changes_lock => &["Var.Path"],
-            Some("NamespaceUpsert") => &["Job.Namespace", "Var.Namespace"],
-            Some("NodePoolUpsert") => &["Job.NodePool"],
-            Some("ACLPolicyUpsert") => &["ACLRoles.Policies.Name"],
-            _ => &[],
-        };
-        keys_at(body, needed).iter().any(|name| NOMAD.writes(&skipped, name))
-    })
-}

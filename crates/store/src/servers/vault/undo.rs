@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use crate::servers::decoders::{OPENBAO, Values};
-use crate::servers::undo::{Deletion, Dependents, Skipped, Undo, steps};
+use super::skip::{independent_of, operations};
+use crate::servers::undo::{Deletion, Undo, steps};
 use raftlog_model::remedy::ProcedureStep;
 use raftlog_model::{Entry, EntryKind, LogIndex};
 
@@ -23,7 +23,7 @@ pub(super) const UNDO: Undo = Undo {
          away from databases and clouds too",
     ),
     take_back: |_| take_back("vault"),
-    dependents,
+    independent_of,
     deletions: Some(disabled_mounts),
     has_loose_snapshots: false,
     own_layout: None,
@@ -64,35 +64,8 @@ fn take_back(program: &str) -> Vec<ProcedureStep> {
     ])
 }
 
-/// OpenBao's decoder knows Vault's operations too.
-fn operations(payload: &[u8]) -> Vec<Value> {
-    let command = (OPENBAO.command)(payload, Values::Sizes).unwrap_or_default();
-    command["operations"].as_array().cloned().unwrap_or_default()
-}
-
 fn key_of(operation: &Value) -> &str {
     operation["key"].as_str().unwrap_or_default()
-}
-
-fn dependents(skipped: &Skipped<'_>) -> Dependents {
-    let written: Vec<String> =
-        operations(skipped.payload).iter().map(|it| key_of(it).to_owned()).collect();
-    // Later values are encrypted with such a key, or are reached through such a list of mounts.
-    let is_foundation = |key: &String| {
-        key.starts_with("core/")
-            || key.contains("/policy/")
-            || key.contains("/archive/")
-            || key.ends_with("salt")
-    };
-    let changes_foundation = written.iter().any(is_foundation);
-    Box::new(move |later| {
-        operations(later).iter().any(|operation| match operation["op"].as_str() {
-            Some("put") => changes_foundation,
-            Some("verify-read") => written.iter().any(|key| key == key_of(operation)),
-            Some("verify-list") => !written.is_empty(),
-            _ => false,
-        })
-    })
 }
 
 /// A mount is disabled in three steps: its list is written with the mount marked as tainted, its keys are
@@ -104,7 +77,7 @@ fn disabled_mounts(entries: &mut dyn Iterator<Item = Entry>, cut: LogIndex) -> V
         if entry.index >= cut && before_cut.is_empty() {
             break;
         }
-        for operation in operations(entry.payload_bytes()) {
+        for operation in operations(entry.payload_bytes()).unwrap_or_default() {
             let key = key_of(&operation);
             if operation["op"] == "delete"
                 && (key.starts_with("logical/") || key.starts_with("auth/"))
