@@ -16,6 +16,7 @@ mod other_servers;
 mod repair_harm;
 mod undo;
 mod undo_harm;
+mod undo_proofs;
 mod whole_directory;
 
 use std::path::PathBuf;

@@ -1,6 +1,7 @@
 //! A Consul server. It keeps its log in `raft`, beside `serf`.
 
 mod metadata;
+mod skip;
 mod undo;
 
 use std::ops::RangeInclusive;

@@ -1,6 +1,7 @@
 //! A Nomad server. It keeps its log in `server/raft`.
 
 mod files;
+mod skip;
 mod undo;
 
 use std::ops::RangeInclusive;

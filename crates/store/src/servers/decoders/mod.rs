@@ -116,11 +116,6 @@ impl Decoder {
         Some(self.headline?(command))
     }
 
-    /// Whether a decoded command writes or deletes `key`.
-    pub(super) fn writes(&self, command: &Value, key: &str) -> bool {
-        self.writes_key.is_some_and(|writes| writes(command, key))
-    }
-
     /// Follows one key through the commands, if some change it without naming it.
     pub fn trail(&self) -> Option<Trail> {
         self.has_sessions.then(Trail::default)

@@ -4,6 +4,7 @@
 mod cluster;
 pub mod jobs;
 mod procedures;
+mod skip;
 mod undo;
 
 use std::path::PathBuf;

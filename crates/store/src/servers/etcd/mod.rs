@@ -2,11 +2,11 @@
 //! format's reader checks `member/snap` too.
 
 mod cluster;
-mod dependents;
 mod history;
 mod kubernetes;
 mod new_member;
 pub(crate) mod procedures;
+mod skip;
 mod undo;
 
 use std::ops::RangeInclusive;
