@@ -27,7 +27,10 @@ pub(super) fn independent_of(skipped: &Skipped<'_>) -> IsIndependent {
     };
     let mut parents = BTreeSet::from_iter(new_parent);
     let are_parents_known = add_earlier_parents(skipped, &job, &mut parents);
+    let has_no_parent = are_parents_known && parents.is_empty();
     Box::new(move |later| match command(later) {
+        // This replaces all its settings. Dkron writes it before each run.
+        Some(Command::Set { name, parent: None }) if name == job => has_no_parent,
         Some(Command::Set { name, parent }) => {
             name != job && parent.as_ref() != Some(&job) && !parents.contains(&name)
         }
