@@ -12,7 +12,7 @@ use crate::backup::{
 use crate::model::Findings;
 use crate::store::open::recognise;
 use crate::store::{Found, OpenOptions, Recognised, StoreError};
-use crate::ui::destination::{dated_name_in, refuse_false_promise};
+use crate::ui::destination::{dated_name_in, is_new_archive, refuse_false_promise};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{TargetArgs, *};
@@ -20,7 +20,7 @@ use crate::ui::opening::{is_stream, source_at, source_of};
 use crate::ui::quote::{new_path, quoted_path};
 use crate::ui::remedy;
 use crate::ui::report::output::{Watched, tell};
-use crate::ui::report::{Exit, Sources, archive};
+use crate::ui::report::{Exit, Sources, archive, words};
 use crate::ui::session::{Answer, Session, exit_for_severity};
 use crate::vfs::os::host_name;
 use crate::vfs::{Clock, parent_of};
@@ -71,11 +71,16 @@ impl Backup {
         let given: Vec<&PathBuf> = given.into_iter().flatten().collect();
         let message = match given[..] {
             [path, dest] => return Ok((path, dest)),
-            [_] => "backup needs a name for the archive, or a directory for it",
+            [one] if !is_new_archive(one) => {
+                "backup needs a name for the archive, or a directory for it"
+            }
             _ => "backup takes one source and one archive",
         };
-        let path = given.first().map_or("PATH".to_owned(), |path| quoted_path(path));
-        let archive = new_path(Path::new("backup"), ".tar.gz");
+        let (archives, sources): (Vec<&PathBuf>, Vec<_>) =
+            given.into_iter().partition(|path| is_new_archive(path));
+        let path = sources.first().map_or("PATH".to_owned(), |path| quoted_path(path));
+        let archive = archives.first().map(|path| quoted_path(path));
+        let archive = archive.unwrap_or_else(|| new_path(Path::new("backup"), ".tar.gz"));
         let live = if self.live.live { " --live" } else { "" };
         Err(Failure::new(Kind::Usage, message)
             .command(format!("raftlog backup {path} {archive}{live}")))
@@ -92,8 +97,8 @@ struct Resolved<'r> {
 pub fn run(session: &Session, flags: &Backup) -> Result<Exit> {
     let (path, dest) = flags.paths()?;
     let dated = dated_name_in(session.fs.as_ref(), path, dest, session.clock.wall());
-    let dest = dated.unwrap_or_else(|| dest.clone());
-    let arguments = &Resolved { path: path.clone(), dest, flags };
+    let archive = dated.unwrap_or_else(|| dest.clone());
+    let arguments = &Resolved { path: path.clone(), dest: archive, flags };
     if is_stream(&arguments.dest) && session.flags.output.is_json() {
         let message = "the archive goes to standard output, so JSON cannot go there too";
         let hint = "leave out --json; the SHA-256 is printed on standard error";
@@ -101,6 +106,7 @@ pub fn run(session: &Session, flags: &Backup) -> Result<Exit> {
     }
     session.run("backup", |answer| {
         answer.sources = Sources::One(source_at(&arguments.path));
+        refuse_mistaken_paths(session, path, dest)?;
         refuse_false_promise(session.fs.as_ref(), &arguments.path, &arguments.dest)?;
         let (result, description, findings) = match arguments.flags.target_args.dry_run {
             true => plan_backup(session, arguments, answer)?,
@@ -120,6 +126,34 @@ pub fn run(session: &Session, flags: &Backup) -> Result<Exit> {
         }
         Ok(())
     })
+}
+
+/// Refuses the order of tar, which names the archive first, and a second node in place of the archive.
+fn refuse_mistaken_paths(session: &Session, path: &Path, dest: &Path) -> Result<()> {
+    let command = |source: &Path, archive: String| {
+        format!("{} {archive}", session.context(source).on_path("backup"))
+    };
+    let resolved = |path: &Path| session.fs.canonicalize(path).ok();
+    let Some(there) = resolved(dest).filter(|_| !is_stream(dest)) else { return Ok(()) };
+    if is_new_archive(path) {
+        let message = format!("{}: no such file or directory", words::path(path));
+        let failure = Failure::new(Kind::NotFound, message).hint("the source comes first:");
+        return Err(failure.command(command(dest, quoted_path(path))));
+    }
+    let is_apart = resolved(path).is_some_and(|source| !source.starts_with(&there));
+    if is_apart
+        && there.is_dir()
+        && let Ok(Found::Store(found)) = recognise(&session.fs, &there, &OpenOptions::default())
+        && (found.store == there || found.ownership.is_some() && found.data_dir == Some(there))
+    {
+        let message = format!(
+            "{}: this directory belongs to a node, and is no place for an archive",
+            words::path(dest)
+        );
+        let failure = Failure::new(Kind::Refused, message).hint("back up one node at a time:");
+        return Err(failure.command(command(path, new_path(&remedy::beside(path), ".tar.gz"))));
+    }
+    Ok(())
 }
 
 fn backup_options(session: &Session, arguments: &Resolved<'_>) -> Result<BackupOptions> {
@@ -216,8 +250,12 @@ fn make_backup(
     if verdict.is_damaged() {
         answer.exit = Exit::Warnings;
     }
-    answer.text = archive::packed_text(&path.to_string_lossy(), &done, &done.findings, session.out);
-    Ok((done.result, done.description, done.findings))
+    if verdict.sound != Some(true) {
+        answer.next.push(session.context(path).on_path("verify"));
+    }
+    let findings = done.all_findings();
+    answer.text = archive::packed_text(&path.to_string_lossy(), &done, &findings, session.out);
+    Ok((done.result, done.description, findings))
 }
 
 fn plan_backup(

@@ -4,7 +4,8 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::ui::failure::{Failure, Kind, Result};
+use crate::store::unused_name;
+use crate::ui::failure::{Context, Failure, Kind, Result};
 use crate::ui::quote::quoted_path;
 use crate::ui::report::words;
 use crate::vfs::os::Pipe;
@@ -51,6 +52,29 @@ pub fn dated_name_in(fs: &dyn Fs, source: &Path, dest: &Path, now: Duration) -> 
         _ => dest.join(format!("{name}-{time}_{number}.tar.gz")),
     };
     (1..u32::MAX).map(numbered).find(|path| fs.symlink_metadata(path).is_err())
+}
+
+/// Whether `path` does not exist, and is named like a backup.
+pub fn is_new_archive(path: &Path) -> bool {
+    const ENDINGS: [&str; 7] = ["tar", "gz", "tgz", "zst", "tzst", "snap", "snapshot"];
+    path.extension().is_some_and(|own| ENDINGS.iter().any(|it| own == *it)) && !path.exists()
+}
+
+/// Refuses `-` as the name of a log, a directory or a report. `context` is that of this target.
+pub fn refuse_standard_output(mut context: Context) -> Result<()> {
+    if context.path.as_os_str() != "-" {
+        return Ok(());
+    }
+    let new = unused_name(context.fs.as_ref(), Path::new("new"), "");
+    for word in context.arguments.iter_mut().rev() {
+        let flag = word.to_str().and_then(|word| word.strip_suffix('-'));
+        if let Some(flag) = flag.filter(|flag| flag.is_empty() || flag.ends_with('=')) {
+            *word = format!("{flag}{}", new.display()).into();
+            break;
+        }
+    }
+    let message = "- stands for standard output, but this target needs a name on a disk";
+    Err(Failure::new(Kind::Refused, message).command(context.command_line()))
 }
 
 pub fn refuse_false_promise(fs: &dyn Fs, source: &Path, dest: &Path) -> Result<()> {

@@ -376,7 +376,7 @@ fn a_link_to_a_data_directory_is_followed() {
 }
 
 #[test]
-fn names_that_an_archive_cannot_hold_are_replaced() {
+fn names_that_an_archive_cannot_hold_are_restored() {
     use std::ffi::OsStr;
     use std::os::unix::ffi::OsStrExt;
     for name in [b"\xff\xfe".as_slice(), b"a\\b", b"a\nb"] {
@@ -384,10 +384,9 @@ fn names_that_an_archive_cannot_hold_are_replaced() {
         let data = data_dir(dir.path());
         fs::write(data.join(OsStr::from_bytes(name)), b"x").unwrap();
         let (archive, new) = (dir.path().join("a.tar.gz"), dir.path().join("new"));
-        assert_eq!(back_up(&data, &archive).unwrap().findings.warnings(), 1);
-        assert_eq!(restore(&archive, &new).unwrap().manifest.not_packed[0].kind, "renamed");
-        let substitute = names_in(&new).into_iter().find(|name| name.contains('~')).unwrap();
-        assert_eq!(fs::read(new.join(substitute)).unwrap(), b"x");
+        assert_eq!(back_up(&data, &archive).unwrap().findings.infos(), 1);
+        assert_eq!(restore(&archive, &new).unwrap().findings.total(), 0);
+        assert_eq!(fs::read(new.join(OsStr::from_bytes(name))).unwrap(), b"x");
     }
 }
 

@@ -626,3 +626,16 @@ fn an_archive_with_a_flipped_bit_is_refused_or_has_the_same_contents() {
     let tried = good.len() * 8 / step;
     assert!(noticed * 100 > tried * 98, "{noticed} of {tried}");
 }
+
+#[test]
+fn an_original_path_stays_in_the_target_and_replaces_nothing() {
+    for path in ["../a", "/a", "", ".", "b", "b/a", "c/a", "a\0"] {
+        let files = vec![listed_file("data/a", b"a"), listed_file("data/b", b"b")];
+        let mut manifest = manifest_json(vec![listed_dir("data")], files);
+        let digits: Vec<String> = path.bytes().map(|byte| format!("{byte:02x}")).collect();
+        manifest["original_paths"] = json!({ "data/a": digits.concat() });
+        let manifest = file("MANIFEST.json", &manifest_bytes(&manifest));
+        let members = [manifest, directory("data/"), file("data/a", b"a"), file("data/b", b"b")];
+        assert_refused(path, &archive_of(&members), "original path");
+    }
+}

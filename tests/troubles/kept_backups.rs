@@ -64,16 +64,35 @@ fn no_file_name_stops_a_backup_or_costs_its_bytes() {
     }
     for command in ["backup n1 b.tgz", "verify b.tgz", "restore b.tgz back"] {
         let report = case.json(command);
-        assert_eq!(report["exit_code"], 3, "{report}");
-        assert!(problem_codes(&report).iter().all(|code| *code == "R117"), "{report}");
+        assert_eq!(report["exit_code"], 0, "{report}");
     }
-    let contents = "cmp {n1,back}/raft.db; find back -type f ! -name raft.db -exec cat {} + | sort";
-    assert_eq!(shell(&case, 0, contents), "0\n1\n2\n3\n4\n5\n6\n");
-    // The odd name comes back beside its substitute.
-    fs::write(case.dir.join("back/out\r"), "7").unwrap();
-    assert_eq!(case.json("backup back again.tgz")["result"]["files"], 9);
-    shell(&case, 3, r"cp n1/raft.db $'\xff.db'; raftlog backup $'\xff.db' one.tgz");
-    shell(&case, 0, "tar -xf one.tgz; cmp data/_.db~* n1/raft.db");
+    let listing = r"list() { find $1 -printf '%P %m %T@\0' | sort -z; }";
+    shell(&case, 0, &format!("diff -r n1 back; {listing}; cmp <(list n1) <(list back)"));
+    shell(&case, 0, "raftlog backup n1 - | raftlog restore - piped; diff -r n1 piped");
+    // The odd name comes back beside the substitute that tar has unpacked.
+    shell(&case, 0, r"tar -xf b.tgz; echo 7 > data/$'out\r'; raftlog backup data again.tgz");
+    shell(&case, 0, "raftlog restore again.tgz again; diff -r data again");
+    shell(&case, 0, r"cp n1/raft.db $'\xff.db'; raftlog backup $'\xff.db' one.tgz");
+    shell(&case, 0, "tar -xf one.tgz; cmp data/_.db~* n1/raft.db; raftlog diff one.tgz n1");
+    shell(&case, 0, r"raftlog restore one.tgz one; cmp one/$'\xff.db' n1/raft.db");
+}
+
+#[test]
+fn an_odd_name_without_raft_state_comes_back_too() {
+    let case = Case::of("nomad-entry-panics");
+    shell(&case, 0, r"mkdir -p nomad/alloc/$'\xff'; echo 1 > nomad/alloc/$'\xff/a\\b'");
+    shell(&case, 0, "raftlog backup nomad b.tar; raftlog restore b.tar back; diff -r nomad back");
+}
+
+#[test]
+fn the_backup_of_a_damaged_store_names_the_error_and_the_next_step() {
+    let case = node();
+    shell(&case, 0, "truncate -s 8192 n1/raft.db");
+    let report = case.json("backup n1 a.tgz");
+    assert_eq!(report["exit_code"], 3);
+    assert_eq!(problem_codes(&report), ["R119"]);
+    case.says("backup n1 b.tgz", 3, &["R119", "next: raftlog verify n1\n"]);
+    case.says("verify b.tgz", 1, &["raftlog restore b.tgz restored && raftlog verify restored"]);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Lists what a backup packs: every regular file and directory of its source.
 
 use std::cmp::Ordering;
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -9,7 +9,7 @@ use crate::backup::codec::compare_names;
 use crate::backup::manifest::NAMES_MAX;
 use crate::backup::names::{MemberName, member_name};
 use crate::backup::state::belongs_to_server;
-use crate::backup::{Error, io_error};
+use crate::backup::{Error, io_error, own_paths};
 use crate::model::IoError;
 use crate::vfs::{FileKind, Fs, Metadata, parent_of};
 
@@ -19,8 +19,8 @@ pub(super) struct ListedFile {
     pub path: PathBuf,
     /// The member name in the archive.
     pub name: String,
-    /// Whether the archive cannot hold its own name.
-    pub is_renamed: bool,
+    /// The path below the source, if `name` ends with a substitute.
+    pub own_path: Option<PathBuf>,
     pub metadata: Metadata,
 }
 
@@ -81,7 +81,15 @@ impl FileList {
 
     /// The files and directories that are packed under a substitute for their name.
     pub fn renamed(&self) -> impl Iterator<Item = &ListedFile> {
-        self.directories.iter().chain(&self.files).filter(|file| file.is_renamed)
+        self.directories.iter().chain(&self.files).filter(|file| file.own_path.is_some())
+    }
+
+    /// Their own paths, as the manifest records them.
+    pub fn original_paths(&self) -> BTreeMap<String, String> {
+        let line = |file: &ListedFile| {
+            Some((file.name.clone(), own_paths::encode(file.own_path.as_deref()?)))
+        };
+        self.renamed().filter_map(line).collect()
     }
 
     /// Total size of all files.
@@ -134,12 +142,7 @@ impl FileList {
                 return;
             }
         };
-        list.push(ListedFile {
-            path,
-            name: member.name,
-            is_renamed: member.is_substitute,
-            metadata,
-        });
+        list.push(ListedFile { path, name: member.name, own_path: member.own_path, metadata });
     }
 
     /// Sorts directories and files by name, and fails if there are too many.

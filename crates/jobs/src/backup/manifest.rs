@@ -1,5 +1,7 @@
 //! `MANIFEST.json`, the first member of an archive. `MANIFEST.md` in this directory describes it.
 
+use std::collections::BTreeMap;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -88,6 +90,9 @@ pub(super) struct Additions {
     /// The patterns of `--exclude`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub excluded: Vec<String>,
+    /// For each member whose name ends with a substitute, its path below the source in hexadecimal.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub original_paths: BTreeMap<String, String>,
 }
 
 /// The program that wrote an archive.
@@ -108,15 +113,12 @@ pub struct LayoutNote {
     pub node: Option<String>,
 }
 
-/// The [`NotPacked::kind`] of a name that an archive cannot hold.
-pub(super) const RENAMED: &str = "renamed";
-
 /// A path of the source that the archive lacks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct NotPacked {
     /// The path below the source, escaped if it is not UTF-8.
     pub path: String,
-    /// `link`; `other` for a socket, pipe or device; `renamed` if it is packed under another name.
+    /// `link`; `other` for a socket, pipe or device.
     pub kind: String,
 }
 

@@ -35,6 +35,7 @@ mod foreign;
 pub mod manifest;
 mod mounted;
 mod names;
+mod own_paths;
 mod pack;
 mod progress;
 mod read;

@@ -91,9 +91,7 @@ pub(crate) fn mount_innermost(
     let copy: Arc<dyn VfsFile> = fs.scratch_file(scratch).map_err(failed())?.into();
     let name = Path::new(&manifest.source).file_name().unwrap_or(DATA_NAME.as_ref());
     let top = if manifest.directories.is_empty() { path.to_owned() } else { path.join(name) };
-    let below = |name: &str| {
-        top.iter().chain(name.split('/').skip(1).map(AsRef::as_ref)).collect::<PathBuf>()
-    };
+    let below = |name: &str| read.own_paths.below(&top, name);
     // No other file has the archive's inode as its device.
     let (_, inode) = fs.metadata(path).map_err(io_error("access", path))?.identity;
     let mut identities = (0..).map(|number| (!inode, number));

@@ -1,7 +1,8 @@
 //! Gives each file of a source its name in the archive.
 //!
 //! An archive holds only names that every tar and every release of raftlog can read. A file with any
-//! other name may still be one that its server needs, so it is packed under a substitute.
+//! other name may still be one that its server needs, so it is packed under a substitute, and
+//! the manifest records its own path.
 
 use std::path::{Path, PathBuf};
 
@@ -16,20 +17,20 @@ const KEPT_CHARS_MAX: usize = 60;
 
 pub(super) struct MemberName {
     pub name: String,
-    /// Whether the last component is not the file's own.
-    pub is_substitute: bool,
+    /// The path below the source, if the last component of `name` is a substitute.
+    pub own_path: Option<PathBuf>,
 }
 
 /// The name of the file that lies at `below` in the directory `root`.
 pub(super) fn member_name(fs: &dyn Fs, root: &Path, below: &Path) -> MemberName {
-    let mut member = MemberName { name: DATA_NAME.to_owned(), is_substitute: false };
+    let mut member = MemberName { name: DATA_NAME.to_owned(), own_path: None };
     let mut reached = PathBuf::new();
     for part in below {
         reached.push(part);
         let own = part.to_str().map(|part| format!("{}/{part}", member.name));
         let own = own.filter(|name| check_name(name).is_ok());
         member = MemberName {
-            is_substitute: own.is_none(),
+            own_path: own.is_none().then(|| reached.clone()),
             name: own.unwrap_or_else(|| substitute(fs, root, &reached, &member.name)),
         };
     }
@@ -47,7 +48,7 @@ fn substitute(fs: &dyn Fs, root: &Path, below: &Path, parent: &str) -> String {
         let inside = |dir: &str| format!("{dir}/{kept}~{digest:016x}");
         inside(if check_name(&inside(parent)).is_ok() { parent } else { DATA_NAME })
     };
-    // A restored directory has the substitutes of its backup.
+    // A directory that tar has unpacked has the substitutes of its backup.
     let is_free = |name: &String| {
         let below = Path::new(name).strip_prefix(DATA_NAME);
         below.is_ok_and(|below| fs.symlink_metadata(&root.join(below)).is_err())

@@ -19,7 +19,7 @@ use crate::backup::digests::{Extents, digest_beside, read_file};
 use crate::backup::file_list::{FileList, ListedFile};
 use crate::backup::manifest::{
     Additions, DirectoryLine, END_NAME, FileLine, LayoutNote, MANIFEST_BYTES_MAX, MANIFEST_NAME,
-    MANIFEST_VERSION, Manifest, NotPacked, Origin, PLAIN_VERSION, RENAMED, Tool,
+    MANIFEST_VERSION, Manifest, NotPacked, Origin, PLAIN_VERSION, Tool,
 };
 use crate::backup::progress::Progress;
 use crate::backup::read::{Input, read_through};
@@ -157,6 +157,7 @@ fn pack(
         origin: selection.host.clone().map(origin),
         live: selection.live.is_some(),
         excluded: selection.patterns(),
+        original_paths: job.source.list.original_paths(),
     };
     let manifest_bytes = encode(&mut manifest, &additions, path)?;
     let second_pass_level = if target.is_some() { Level::Quick } else { Level::Full };
@@ -469,7 +470,7 @@ impl Job<'_> {
         let progress = Progress::new(self.observer, Phase::ReadingBack);
         let mut read = read_through(input, Level::Full, progress)?;
         if read.manifest.as_ref().is_some_and(|found| !found.not_packed.is_empty()) {
-            // Links that were left out and files that were renamed are no difference.
+            // Links that were left out are no difference.
             let mut others = Findings::default();
             others.extend(
                 read.findings.iter().filter(|it| it.code != Code::STRAY_FILES.into()).cloned(),
@@ -532,8 +533,7 @@ fn not_packed(root: &Path, list: &FileList) -> Vec<NotPacked> {
         }
     };
     let word = |kind| if kind == FileKind::Link { "link" } else { "other" };
-    let others = list.others.iter().map(|(path, kind)| line(path, word(*kind)));
-    others.chain(list.renamed().map(|file| line(&file.path, RENAMED))).collect()
+    list.others.iter().map(|(path, kind)| line(path, word(*kind))).collect()
 }
 
 fn rfc3339(unix_s: u64) -> String {

@@ -21,8 +21,9 @@ use crate::backup::foreign::{
 };
 use crate::backup::manifest::{
     Additions, DATA_NAME, END_NAME, FileLine, MANIFEST_BYTES_MAX, MANIFEST_NAME, MANIFEST_VERSION,
-    Manifest, NAMES_MAX, Origin, RENAMED,
+    Manifest, NAMES_MAX, Origin,
 };
+use crate::backup::own_paths::OwnPaths;
 use crate::backup::progress::Progress;
 use crate::backup::{Error, etcd, findings_of};
 use crate::model::bytes::{Crc64, first_nonzero};
@@ -65,6 +66,7 @@ pub(super) struct ReadResult {
     /// Where the backup was made, if the manifest says it.
     pub origin: Option<Origin>,
     pub is_live: bool,
+    pub own_paths: OwnPaths,
     /// The directory in the archive that holds the manifest. Listed paths are relative to it.
     pub prefix: String,
     /// What the archive is, if it is not a raftlog backup.
@@ -259,6 +261,7 @@ struct ValidManifest {
     manifest: Manifest,
     origin: Option<Origin>,
     live: bool,
+    own_paths: OwnPaths,
     /// The expected content of `END.json`.
     end_bytes: Vec<u8>,
     /// Names of the members that are stored without their holes.
@@ -430,13 +433,11 @@ impl ArchiveReader<'_, '_> {
         let sparse = manifest.files.iter().filter(|line| line.stored_bytes.is_some());
         let sparse_names = sparse.map(|line| format!("{prefix}{}", line.path)).collect();
         let end_bytes = codec::encode_end(bytes, &manifest);
-        let Additions { origin, live, .. } = serde_json::from_slice(bytes).unwrap_or_default();
-        Ok(end_bytes.map(|end_bytes| ValidManifest {
-            manifest,
-            origin,
-            live,
-            end_bytes,
-            sparse_names,
+        let Additions { origin, live, original_paths, .. } =
+            serde_json::from_slice(bytes).unwrap_or_default();
+        Ok(end_bytes.and_then(|end_bytes| {
+            let own_paths = OwnPaths::read(&manifest, &original_paths)?;
+            Ok(ValidManifest { manifest, origin, live, own_paths, end_bytes, sparse_names })
         }))
     }
 
@@ -491,7 +492,7 @@ impl ArchiveReader<'_, '_> {
                 }
                 result.compare(path, &valid, &members, fault);
                 result.findings.extend(links_fault(path, &valid.manifest));
-                result.findings.extend(renamed_fault(path, &valid.manifest));
+                result.own_paths = valid.own_paths;
                 (result.manifest, result.origin) = (Some(valid.manifest), valid.origin);
                 result.is_live = valid.live;
             }
@@ -579,19 +580,6 @@ fn links_fault(path: &Path, manifest: &Manifest) -> Option<Fault> {
         }
     };
     Some(Fault::new(Code::STRAY_FILES, FaultKind::Note { found }).at(member_place(path, first, 0)))
-}
-
-/// The warning for files that are not restored under their own names.
-fn renamed_fault(path: &Path, manifest: &Manifest) -> Option<Fault> {
-    let mut renamed = manifest.not_packed.iter().filter(|one| one.kind == RENAMED);
-    let first = &renamed.next()?.path;
-    let which = match renamed.count() {
-        0 => format!("{first:?} is"),
-        more => format!("{first:?} and {more} more are each"),
-    };
-    let found =
-        format!("{which} in the archive under another name, which ends with ~ and a digest");
-    Some(Fault::new(Code::STRAY_FILES, FaultKind::Note { found }).at(member_place(path, "", 0)))
 }
 
 fn add_zeros(crc64: &mut Crc64, mut len_bytes: u64) {

@@ -10,7 +10,8 @@ use crate::archive::{BLOCK_BYTES, Content, ContentDigester, Digester, Piece, mem
 use crate::backup::check::file_input;
 use crate::backup::codec::Attributes;
 use crate::backup::content::read_parts;
-use crate::backup::manifest::{DATA_NAME, FileLine, Manifest};
+use crate::backup::manifest::{DATA_NAME, DirectoryLine, FileLine, Manifest};
+use crate::backup::own_paths::OwnPaths;
 use crate::backup::progress::Progress;
 use crate::backup::read::{
     Halt, Input, ReadResult, becomes_hole, damaged, read_through, visit_files,
@@ -26,8 +27,8 @@ use crate::store::{Level, StoreError};
 use crate::vfs::{FileKind, Fs, OpenMode, Owner, VfsFile};
 
 /// A streamed archive is spooled to this file in the partial target, so that it can be verified
-/// before it is unpacked. No file in an archive can have a backslash in its name, so this name
-/// cannot collide with a restored file.
+/// before it is unpacked. If the archive has a file of this name, the restore fails and
+/// overwrites nothing.
 const SPOOL_NAME: &str = ".raftlog\\spool";
 
 /// The mode bits restored on files. Setuid bits do not belong in a data directory.
@@ -102,19 +103,28 @@ pub fn restore(
         files: manifest.files.len() as u64,
         bytes: manifest.total_bytes(),
     };
-    let owner = if options.dry_run { None } else { missing_owner(fs.as_ref(), target, &manifest)? };
+    let owner = if options.dry_run {
+        None
+    } else {
+        missing_owner(fs.as_ref(), target, &manifest, &read.own_paths)?
+    };
     Ok(Restored { result, manifest, dry: options.dry_run, findings: read.findings, owner })
 }
 
 /// If any restored file lacks its recorded owner, returns the most common owner in the manifest.
-fn missing_owner(fs: &dyn Fs, target: &Path, manifest: &Manifest) -> Result<Option<Owner>, Error> {
+fn missing_owner(
+    fs: &dyn Fs,
+    target: &Path,
+    manifest: &Manifest,
+    paths: &OwnPaths,
+) -> Result<Option<Owner>, Error> {
     let mut owners: BTreeMap<Owner, usize> = BTreeMap::new();
     let mut has_all_owners = true;
     let directories = manifest.directories.iter().map(|line| (&line.path, line.attributes()));
     let files = manifest.files.iter().map(|line| (&line.path, line.attributes()));
     for (name, attributes) in directories.chain(files) {
         let Ok(Attributes { owner: Some(owner), .. }) = attributes else { continue };
-        let path = path_below(target, name);
+        let path = paths.below(target, name);
         has_all_owners &=
             fs.symlink_metadata(&path).map_err(io_error("access", &path))?.owner == owner;
         *owners.entry(owner).or_default() += 1;
@@ -225,8 +235,13 @@ impl Job<'_> {
         observer: &mut dyn Observer,
     ) -> Result<(), Error> {
         let (fs, root) = (self.fs.as_ref(), sealed.partial());
-        let mut writer =
-            FileWriter { fs, archive: &self.name, root: &root, buffer: vec![0; BLOCK_BYTES] };
+        let mut writer = FileWriter {
+            fs,
+            archive: &self.name,
+            root: &root,
+            paths: &read.own_paths,
+            buffer: vec![0; BLOCK_BYTES],
+        };
         let input = Input { path: &self.name, ..file_input(fs, archive)? };
         let mut progress = Progress::new(observer, Phase::Unpacking);
         progress.begin(Some(manifest.stored_bytes()))?;
@@ -263,17 +278,25 @@ struct FileWriter<'w> {
     fs: &'w dyn Fs,
     archive: &'w Path,
     root: &'w Path,
+    paths: &'w OwnPaths,
     buffer: Vec<u8>,
 }
 
 impl FileWriter<'_> {
+    /// In the manifest, the substitute for a very deep directory may come before its parent.
+    fn parents_first<'m>(&self, manifest: &'m Manifest) -> Vec<&'m DirectoryLine> {
+        let mut lines = Vec::from_iter(&manifest.directories);
+        lines.sort_by(|a, b| self.paths.of(&a.path).cmp(self.paths.of(&b.path)));
+        lines
+    }
+
     fn create_directories(
         &self,
         manifest: &Manifest,
         progress: &mut Progress<'_>,
     ) -> Result<(), Error> {
-        for line in manifest.directories.iter().filter(|line| line.path != DATA_NAME) {
-            let path = path_below(self.root, &line.path);
+        for line in self.parents_first(manifest).into_iter().filter(|line| line.path != DATA_NAME) {
+            let path = self.paths.below(self.root, &line.path);
             self.fs.create_dir(&path).map_err(io_error("create", &path))?;
             progress.advance(0)?;
         }
@@ -287,7 +310,7 @@ impl FileWriter<'_> {
         content: &mut Content<'_>,
         progress: &mut Progress<'_>,
     ) -> Result<(), Halt> {
-        let path = path_below(self.root, &line.path);
+        let path = self.paths.below(self.root, &line.path);
         let file = self.fs.open(&path, OpenMode::CreateNew).map_err(io_error("create", &path))?;
         let (mut offset, mut written_end) = (0u64, 0u64);
         loop {
@@ -343,8 +366,8 @@ impl FileWriter<'_> {
 
     /// Sets the attributes of every directory, children first, and syncs them.
     fn finish_directories(&self, manifest: &Manifest, default_mode: u32) -> Result<(), Error> {
-        for line in manifest.directories.iter().rev() {
-            let path = path_below(self.root, &line.path);
+        for line in self.parents_first(manifest).into_iter().rev() {
+            let path = self.paths.below(self.root, &line.path);
             let line_error = |kind| damaged(self.archive, Fault::new(Code::DAMAGE, kind));
             let attributes = line.attributes().map_err(line_error)?;
             self.set_attributes(&path, &attributes, DIRECTORY_MODE_MASK)?;
@@ -390,13 +413,6 @@ impl FileWriter<'_> {
         let place = member_place(self.archive, &line.path, line.size_bytes);
         damaged(self.archive, Fault::new(Code::DAMAGE, kind).at(place))
     }
-}
-
-/// The path of a member below `root`. `name` has been validated and begins with `data`.
-fn path_below(root: &Path, name: &str) -> PathBuf {
-    let mut path = root.to_owned();
-    path.extend(name.split('/').skip(1));
-    path
 }
 
 fn set_attributes(

@@ -187,7 +187,7 @@ impl Copier<'_> {
             };
             match shown {
                 Ok(shown) => {
-                    names += 1;
+                    names += self.room_for(&path);
                     self.view.show(&path, shown);
                 }
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
@@ -198,6 +198,17 @@ impl Copier<'_> {
             }
         }
         Ok(())
+    }
+
+    /// How many plain names take as much room in the manifest as `path`.
+    fn room_for(&self, path: &Path) -> usize {
+        /// An original path is recorded in hexadecimal, and a line may have 512 bytes.
+        const BYTES_PER_NAME: usize = 256;
+        let below = path.strip_prefix(self.root).unwrap_or(path);
+        match below.to_str().map(|below| check_name(&format!("{DATA_NAME}/{below}"))) {
+            Some(Ok(())) => 1,
+            _ => 2 + below.as_os_str().len() / BYTES_PER_NAME,
+        }
     }
 
     fn note(&mut self, path: &Path, error: &io::Error) {
@@ -219,12 +230,6 @@ impl Copier<'_> {
         waiting: &mut Vec<PathBuf>,
         progress: &mut dyn FnMut(u64) -> io::Result<()>,
     ) -> io::Result<Shown> {
-        let below = path.strip_prefix(self.root).ok().and_then(Path::to_str);
-        let name = format!(
-            "{DATA_NAME}/{}",
-            below.ok_or_else(|| io::Error::other("the name is not valid UTF-8"))?
-        );
-        check_name(&name).map_err(|fault| io::Error::other(fault.to_string()))?;
         let found = self.fs.symlink_metadata(path)?;
         let is_top = path.parent().is_some_and(|dir| dir.components().eq(self.root.components()));
         match found.kind {

@@ -382,9 +382,9 @@ fn refuse_running_server(fs: &dyn Fs, list: &FileList) -> Result<(), Error> {
 }
 
 fn renamed(file: &ListedFile) -> Finding {
-    let found = format!("an archive cannot hold this name, so it is packed as {}", file.name);
+    let found = format!("a restore gives this name back, but tar unpacks it as {}", file.name);
     let place = Place { file: file.path.as_path().into(), offset_bytes: 0, len_bytes: 0 };
-    Finding::note(Rule::STRAY_FILES, found).at(place)
+    Finding::note(Rule::STRAY_FILES, found).at(place).as_severity(Severity::Info)
 }
 
 /// The finding about a link or special file that is not packed.

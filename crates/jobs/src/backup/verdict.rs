@@ -2,7 +2,7 @@
 
 use std::ops::ControlFlow;
 
-use crate::backup::{Checked, Verdict, VerdictFinding};
+use crate::backup::{Checked, Packed, Verdict, VerdictFinding};
 use crate::event::Observer;
 use crate::model::remedy::Wording;
 use crate::model::{Finding, Findings, Rule, Severity};
@@ -20,6 +20,22 @@ pub(crate) fn verdict_on(
         Err(StoreError::Stopped) => return ControlFlow::Break(()),
         Err(error) => Verdict::not_judged(&error.to_string()),
     })
+}
+
+impl Packed {
+    /// The findings about the archive, and the errors of its store. Those count as warnings, because
+    /// the archive was made.
+    #[doc(hidden)]
+    pub fn all_findings(&self) -> Findings {
+        let recorded = self.verdict.findings.iter().map(VerdictFinding::read);
+        let is_told = |error: &Finding| {
+            self.findings.iter().any(|it| it.code == error.code && it.severity != Severity::Info)
+        };
+        let errors = recorded.filter(|it| it.is_error() && !is_told(it));
+        let mut findings = self.findings.clone();
+        findings.extend(errors.map(|it| it.as_severity(Severity::Warning)));
+        findings
+    }
 }
 
 impl Checked {

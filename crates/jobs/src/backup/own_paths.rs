@@ -1,0 +1,100 @@
+//! The paths that the members of an archive had in their source, which differ from their names
+//! wherever [`names`](super::names) has made a substitute.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::ffi::OsString;
+use std::os::unix::ffi::OsStringExt;
+use std::path::{Path, PathBuf};
+
+use data_encoding::HEXLOWER;
+
+use crate::backup::codec::MemberOrder;
+use crate::backup::manifest::{MANIFEST_BYTES_MAX, Manifest};
+use crate::model::FaultKind;
+
+/// A directory's path is recorded once, but repeated for all that is in it.
+const TOTAL_BYTES_MAX: u64 = 4 * MANIFEST_BYTES_MAX;
+
+/// Paths below the source, by the name of the member. It has only those that differ.
+#[derive(Debug, Default)]
+pub(super) struct OwnPaths(HashMap<String, PathBuf>);
+
+/// A path as the manifest records it.
+pub(super) fn encode(below: &Path) -> String {
+    HEXLOWER.encode(below.as_os_str().as_encoded_bytes())
+}
+
+/// `None` unless the path stays below the directory that it is joined to.
+fn decode(digits: &str) -> Option<PathBuf> {
+    let bytes = HEXLOWER.decode(digits.as_bytes()).ok()?;
+    let is_name = |part: &[u8]| !matches!(part, b"" | b"." | b"..") && !part.contains(&0);
+    let is_below = bytes.split(|byte| *byte == b'/').all(is_name);
+    is_below.then(|| OsString::from_vec(bytes).into())
+}
+
+fn fault(member: &str) -> FaultKind {
+    FaultKind::Field {
+        what: "an original path in the manifest",
+        expected: "a relative path of its own in a listed directory".to_owned(),
+        found: format!("another for {member:?}"),
+    }
+}
+
+impl OwnPaths {
+    /// Checks the `recorded` paths of a manifest whose lines are valid.
+    pub fn read(
+        manifest: &Manifest,
+        recorded: &BTreeMap<String, String>,
+    ) -> Result<OwnPaths, FaultKind> {
+        let (mut paths, mut order, mut total) = (OwnPaths::default(), MemberOrder::default(), 0);
+        if recorded.is_empty() {
+            return Ok(paths);
+        }
+        while let Some(line) = order.next(manifest) {
+            let member = line.name();
+            let Some((parent, name)) = member.rsplit_once('/') else { continue };
+            let own = match (recorded.get(member), paths.0.get(parent)) {
+                (Some(digits), _) => decode(digits).ok_or_else(|| fault(member))?,
+                (None, Some(parent)) => parent.join(name),
+                (None, None) => continue,
+            };
+            total += own.as_os_str().len() as u64;
+            if total > TOTAL_BYTES_MAX {
+                let what = "the length of all original paths";
+                return Err(FaultKind::Bounds { what, value: total, limit: TOTAL_BYTES_MAX });
+            }
+            paths.0.insert(member.to_owned(), own);
+        }
+        paths.check_tree(manifest)?;
+        Ok(paths)
+    }
+
+    /// Checks that a restore could create every path.
+    fn check_tree(&self, manifest: &Manifest) -> Result<(), FaultKind> {
+        let directories = manifest.directories.iter().map(|line| line.path.as_str());
+        let parents: HashSet<&Path> =
+            directories.clone().map(|name| self.of(name)).chain([Path::new("")]).collect();
+        let mut taken = HashSet::new();
+        for member in directories.chain(manifest.files.iter().map(|line| line.path.as_str())) {
+            let own = self.of(member);
+            let has_parent = own.parent().is_none_or(|parent| parents.contains(parent));
+            if !has_parent || !taken.insert(own) {
+                return Err(fault(member));
+            }
+        }
+        Ok(())
+    }
+
+    /// The path below the source of a `member` that the manifest lists.
+    pub fn of<'p>(&'p self, member: &'p str) -> &'p Path {
+        let (_data, below) = member.split_once('/').unwrap_or_default();
+        self.0.get(member).map_or(Path::new(below), PathBuf::as_path)
+    }
+
+    /// The same below `root`.
+    pub fn below(&self, root: &Path, member: &str) -> PathBuf {
+        let mut path = root.to_owned();
+        path.extend(self.of(member));
+        path
+    }
+}
