@@ -44,8 +44,8 @@ fn local_advice(report: &Report) -> Option<&Advice> {
 /// or shows the part of the log that this finding is about. `None` if there is nothing to do, or if
 /// no command would help.
 fn next_step(context: &Context, report: &Report, verdict: &StoreVerdict) -> Option<String> {
-    // An archive without a verdict: `backup` could not judge the store that it packed.
-    if verdict.recorded.as_ref().is_some_and(|recorded| recorded.sound.is_none()) {
+    // A store that was packed damaged or unjudged gets its remedy only outside the archive.
+    if verdict.recorded.as_ref().is_some_and(|it| it.sound.is_none() || it.is_damaged()) {
         let (archive, new) = (quoted_path(&context.path), new_path(Path::new("restored"), ""));
         return Some(format!("raftlog restore {archive} {new} && raftlog verify {new}"));
     }
