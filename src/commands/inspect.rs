@@ -152,7 +152,10 @@ impl Inspect {
 
     fn prints_stream(&self) -> bool {
         let shapes_stream = self.follow || self.limit.is_some() || self.payload.is_some();
-        self.entries || self.records || shapes_stream || self.selects_entries()
+        let has_rows =
+            matches!(self.store.output.format, Some(OutputFormat::Csv | OutputFormat::Jsonl));
+        let wants_rows = has_rows && !self.state && !self.stats;
+        self.entries || self.records || shapes_stream || wants_rows || self.selects_entries()
     }
 }
 
@@ -173,7 +176,10 @@ pub fn run(session: &Session, arguments: &Inspect) -> Result<Exit> {
         }
         (_, Some(OutputFormat::Json)) => {
             let message = "entries and records are not printed as one JSON object";
-            return Err(Failure::new(Kind::Usage, message).hint("--output jsonl"));
+            let context = session.context(&arguments.path);
+            let flag = if context.has_flag("--format") { "--format" } else { "--output" };
+            let command = context.without(flag) + " --output jsonl";
+            return Err(Failure::new(Kind::Usage, message).command(command));
         }
     };
     stream(session, arguments, entry_options(session, arguments)?, form)

@@ -49,7 +49,7 @@ fn usage_errors_exit_with_2_and_print_nothing_on_stdout() {
         ("inspect {} --entries --index a..b", "one end is not a number"),
         ("inspect {} --entries --kind nonsense", "invalid value"),
         ("inspect {} --entries --payload all", "invalid value"),
-        ("inspect {} --entries --format json", "hint: --output jsonl"),
+        ("inspect {} --entries --format json", "--entries --output jsonl"),
         ("inspect {} --format jsonl", "hint: --output json"),
         ("inspect {} --format csv", "hint: --output json"),
         ("inspect {} --json --format text", "cannot be used with"),
