@@ -241,7 +241,7 @@ pub fn copy(
         };
         let (mut failure, outcome) = errors::for_migrate(error, &context);
         if let Some(mut outcome) = outcome {
-            table_names::add_lost(&mut outcome.migration.plan, opened);
+            table_names::add_lost(&mut outcome.migration.plan, session.fs.as_ref(), opened);
             if failure.kind == Kind::Loss {
                 let plan = &outcome.migration.plan;
                 failure.hints.splice(..0, other_tables::hints(&context, (opened, arguments), plan));
@@ -254,7 +254,7 @@ pub fn copy(
     let groups = outcome.migration.plan.groups.iter().map(|plan| plan.group.clone());
     let groups: Vec<GroupId> = groups.collect();
     let plan = &mut outcome.migration.plan;
-    table_names::add_lost(plan, opened);
+    table_names::add_lost(plan, session.fs.as_ref(), opened);
     table_names::add_written(plan, session.fs.as_ref(), (arguments.to, &options.sink), target_path);
     report(session, arguments, outcome, None, answer);
     if arguments.target_args.dry_run {

@@ -140,7 +140,7 @@ fn a_migration_names_its_tables_and_tells_its_infos_in_words() {
     writing.open_table(users).unwrap().insert("ann", "admin").unwrap();
     writing.commit().unwrap();
     drop(database);
-    case.says("migrate b.redb c --to fastlog", 12, &["a Raft log: users (1 row)"]);
+    case.says("migrate b.redb c --to fastlog", 12, &["a Raft log: users (1 row: \"ann\")"]);
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use crate::migrate::{LossName, Plan};
+use crate::store::redb::other_tables::first_keys;
 use crate::store::redb::{schemas, tables_of_file};
 use crate::store::{Format, OpenStore, SinkOptions};
 use crate::ui::report::words;
@@ -10,12 +11,23 @@ use crate::vfs::Fs;
 
 /// A file may have tables for each of thousands of groups.
 const NAMES_MAX: usize = 8;
+/// Enough to tell a term and a vote from the data of a state machine.
+const KEYS_MAX: usize = 5;
 
-pub(super) fn add_lost(plan: &mut Plan, source: &OpenStore) {
+pub(super) fn add_lost(plan: &mut Plan, fs: &dyn Fs, source: &OpenStore) {
     for loss in plan.losses.iter_mut().filter(|loss| loss.name == LossName::OtherTables) {
         let tables = source.store.other_contents().into_iter();
-        let tables =
-            tables.map(|(name, rows)| format!("{name} ({})", words::count(rows, "row", "rows")));
+        let tables = tables.enumerate().map(|(at, (name, rows))| {
+            let mut keys = match source.store.files() {
+                [file] if at < NAMES_MAX => first_keys(fs, &file.path, &name, KEYS_MAX),
+                _ => Vec::new(),
+            };
+            if keys.len() == KEYS_MAX && rows > KEYS_MAX as u64 {
+                keys.push("…".to_owned());
+            }
+            let colon = if keys.is_empty() { "" } else { ": " };
+            format!("{name} ({}{colon}{})", words::count(rows, "row", "rows"), keys.join(", "))
+        });
         loss.meaning.extend(listed(tables.collect()).map(|names| format!(": {names}")));
     }
 }

@@ -10,6 +10,7 @@
 mod applied;
 pub(crate) mod ends;
 mod file;
+mod first_keys;
 mod intact;
 mod join;
 mod keep;
@@ -19,6 +20,8 @@ mod view;
 
 use std::ops::ControlFlow;
 
+#[doc(hidden)]
+pub use first_keys::first_keys;
 pub use join::Join;
 #[doc(hidden)]
 pub use keep::Keep;
