@@ -54,25 +54,12 @@ fn is_on_disk(finding: &Finding, subject: &Path) -> bool {
     subject.is_dir() || (subject.exists() && !is_inside)
 }
 
-/// The steps of a remedy, one sentence each, with the reasons and warnings that only its ending has.
+/// The steps of a remedy, one sentence each, between its reasons and its warnings.
 pub fn remedy_in_full(advice: &Advice, flags: &str) -> Vec<Step> {
     let (told, subject) = (remedy::told(advice, flags), &*advice.subject);
-    let only_sums_up_steps = matches!(
-        advice.remedy,
-        Remedy::Repair(_)
-            | Remedy::RewriteTimes(..)
-            | Remedy::Compare
-            | Remedy::CutTail(..)
-            | Remedy::SaveAndStop
-            | Remedy::SaveOpenFiles { .. }
-    );
-    let ending = if only_sums_up_steps { Vec::new() } else { as_steps(&told.ending, subject) };
-    let said: Vec<String> = told.steps.iter().map(Step::to_string).collect();
-    let is_new = |step: &Step| !said.iter().any(|line| line.contains(&step.to_string()));
-    let before = ending.iter().take_while(|it| is_new(it)).cloned();
-    let after = ending.iter().skip_while(|it| is_new(it)).filter(|it| is_new(it)).cloned();
+    let remedy::Remarks { before, after } = remedy::remarks(&advice.remedy);
     let steps = told.steps.iter().flat_map(|step| step.by_sentence(subject));
-    before.chain(steps).chain(after).collect()
+    as_steps(&before, subject).into_iter().chain(steps).chain(as_steps(&after, subject)).collect()
 }
 
 /// `ending` was written to follow a message, so it begins with punctuation.
@@ -98,9 +85,8 @@ pub fn after_precautions(findings: &Findings, plan: Vec<Step>) -> Vec<Step> {
 /// `findings` for a report that ends with `plan`. Those whose steps are all there have none.
 pub fn without_planned(findings: &Findings, plan: &[Step]) -> Findings {
     let mut findings = findings.clone();
-    let plan: Vec<String> = plan.iter().map(Step::to_string).collect();
     findings.update(|finding| {
-        if steps(finding).iter().all(|step| plan.contains(&step.escaped().to_string())) {
+        if steps(finding).iter().all(|step| plan.contains(&step.escaped())) {
             let facts = finding.facts.clone();
             *finding = finding.clone().without_remedy();
             finding.facts = facts;

@@ -449,42 +449,71 @@ fn repair_words(effect: RepairEffect) -> (String, &'static str) {
     }
 }
 
+/// What a report says around the steps of a remedy, each with the punctuation before it.
+#[derive(Default)]
+pub struct Remarks {
+    pub before: String,
+    pub after: String,
+}
+
+/// A procedure has none, because its steps say everything.
+pub fn remarks(remedy: &Remedy) -> Remarks {
+    let current = procedure_of(remedy);
+    let before = match current.as_ref().unwrap_or(remedy) {
+        Remedy::Rearrange(disorder, changes) => return remarks_on(disorder, changes),
+        Remedy::MoveAway(obstacle, paths) => moving_away(*obstacle, paths),
+        Remedy::KeepAndRejoin { survivor: Some(it) } => {
+            format!(". Delete nothing: {it}, and {PACKS}")
+        }
+        Remedy::KeepAndRejoin { .. } | Remedy::KeepImport(_) | Remedy::Start(_) => {
+            format!(". Delete nothing: {PACKS}")
+        }
+        _ => return Remarks::default(),
+    };
+    Remarks { before, after: String::new() }
+}
+
+fn remarks_on(disorder: &Disorder, changes: &[FileChange]) -> Remarks {
+    let before = match (disorder, changes.first()) {
+        (Disorder::Newer(other), Some(FileChange::Move(log, _))) => {
+            let (log, other) = (quoted_path(log), quoted_path(other));
+            format!(". `raftlog diff {log} {other}` shows what the older log lacks")
+        }
+        _ => String::new(),
+    };
+    let after = match disorder {
+        Disorder::Moved => {
+            format!(". {NOT_A_COPY}. {BACKUP_LOSES}. {}", rejoining(&Rejoin::default()))
+        }
+        Disorder::Nested(folder) => {
+            format!(". If the data directory is {}, nothing is wrong", folder.display())
+        }
+        Disorder::Newer(_) | Disorder::Compressed => format!(". {NOT_A_COPY}"),
+        _ => String::new(),
+    };
+    Remarks { before, after }
+}
+
 fn rearranging(disorder: &Disorder, changes: &[FileChange], subject: &Path) -> (String, Vec<Step>) {
     let step = |say: &str| Step::both(say, shell_command(changes));
-    let (step, rest) = match disorder {
-        Disorder::Moved => (
-            step("If somebody moved the log there, move it back"),
-            format!(". {NOT_A_COPY}. {BACKUP_LOSES}. {}", rejoining(&Rejoin::default())),
-        ),
-        Disorder::Nested(folder) => (
-            step("In this case, move the folder up before you start the server"),
-            format!(". If the data directory is {}, nothing is wrong", folder.display()),
-        ),
-        Disorder::Newer(other) => (
-            step(&format!(
-                "If {} is this node's log, back up the directory and swap the two",
-                quoted_path(other)
-            )),
-            format!(". {NOT_A_COPY}"),
-        ),
-        Disorder::Compressed => {
-            (step("Unpack it before you start the server"), format!(". {NOT_A_COPY}"))
-        }
+    let step = match disorder {
+        Disorder::Moved => step("If somebody moved the log there, move it back"),
+        Disorder::Nested(_) => step("In this case, move the folder up before you start the server"),
+        Disorder::Newer(other) => step(&format!(
+            "If {} is this node's log, back up the directory and swap the two",
+            quoted_path(other)
+        )),
+        Disorder::Compressed => step("Unpack it before you start the server"),
         Disorder::CompressedPart => {
-            (step("It may be the cause of other findings, so unpack it first"), String::new())
+            step("It may be the cause of other findings, so unpack it first")
         }
-        Disorder::CompressedState => (step("Decompress it"), String::new()),
-        _ => (step("Put it back"), String::new()),
+        Disorder::CompressedState => step("Decompress it"),
+        _ => step("Put it back"),
     };
-    let (Disorder::Newer(other), Some(FileChange::Move(log, _))) = (disorder, changes.first())
-    else {
-        return (format!(". {step}{rest}"), vec![step]);
-    };
-    let diff = format!("raftlog diff {} {}", quoted_path(log), quoted_path(other));
-    (
-        format!(". `{diff}` shows what the older log lacks. {step}{rest}"),
-        vec![backup_step(subject), step],
-    )
+    let Remarks { before, after } = remarks_on(disorder, changes);
+    let swaps = matches!((disorder, changes), (Disorder::Newer(_), [FileChange::Move(..), ..]));
+    let backup = swaps.then(|| backup_step(subject));
+    (format!("{before}. {step}{after}"), backup.into_iter().chain([step]).collect())
 }
 
 fn moving_away(obstacle: Obstacle, paths: &[PathBuf]) -> String {

@@ -68,8 +68,8 @@ pub fn remedy(header: &Header, pages: &Pages, fault: &Fault) -> Option<Remedy> {
     }
     let command = format!("truncate -s {length} {}", quoted_path(pages.path()));
     let procedure = Procedure::new("set-length", Loss::Nothing)
-        .ending(". The file needs its length back, or redb 2 panics when it opens it")
-        .step(say, [Word::Shell(command)]);
+        .ending(", so redb 2 panics when it opens the file")
+        .step(&format!("redb 2 panics when it opens the file. {say}"), [Word::Shell(command)]);
     Some(procedure.after_backup().local().into())
 }
 

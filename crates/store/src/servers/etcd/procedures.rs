@@ -152,8 +152,8 @@ pub(super) fn without_log(LoneStore { store, release, .. }: &LoneStore) -> Proce
 /// Moves the key-value store or newer snapshots away, so that etcd builds its state from the log.
 /// `None` for any other obstacle.
 pub(crate) fn moving_away(obstacle: Obstacle, paths: &[PathBuf]) -> Option<Remedy> {
-    let ending = match obstacle {
-        Obstacle::EtcdStore => ". The log holds all entries from 1 on: move this file out of the \
+    let why = match obstacle {
+        Obstacle::EtcdStore => "The log holds all entries from 1 on: move this file out of the \
                                 directory, and etcd applies these entries again"
             .to_owned(),
         Obstacle::EtcdSnapshots { from, are_newer } => {
@@ -165,7 +165,7 @@ pub(crate) fn moving_away(obstacle: Obstacle, paths: &[PathBuf]) -> Option<Remed
                 names.splice(NAMES_MAX.., [format!("and {more} more").into()]);
             }
             format!(
-                "; the log holds all entries from {from} on: move {store}the {}.snap files out of the \
+                "the log holds all entries from {from} on: move {store}the {}.snap files out of the \
                  directory, and etcd applies these entries again. The .snap files to move are {}",
                 if are_newer { "newer " } else { "" },
                 names.join(", ")
@@ -176,8 +176,11 @@ pub(crate) fn moving_away(obstacle: Obstacle, paths: &[PathBuf]) -> Option<Remed
     let files: Vec<String> = paths.iter().map(|path| quoted_path(path)).collect();
     let files = Word::Shell(format!(" && mv {} ", files.join(" ")));
     let command = [Word::shell("mkdir -p "), Word::Aside, files, Word::Aside, Word::shell("/")];
-    let procedure = Procedure::new(MOVE_AWAY, Loss::Nothing).ending(ending).local();
-    let procedure = procedure.step("move these out of the data directory", command);
+    let joint = if matches!(obstacle, Obstacle::EtcdStore) { ". " } else { "; " };
+    let procedure =
+        Procedure::new(MOVE_AWAY, Loss::Nothing).ending(format!("{joint}{why}")).local();
+    let procedure =
+        procedure.step(&format!("{why}. Move these out of the data directory"), command);
     Some(procedure.released_as(Remedy::MoveAway(obstacle, paths.to_vec())))
 }
 
