@@ -157,8 +157,7 @@ impl DgraphStore {
         fs.metadata(&self.dir.join(KEY_REGISTRY)).ok().filter(|_| undecodable > 0)?;
         let message = format!(
             "{}, and their file no longer records the key. Dgraph causes this when a new leader \
-             replaces entries of an older file. These contents are lost; let this replica be \
-             rebuilt from the others",
+             replaces entries of an older file. These contents are lost",
             encrypted_contents(undecodable as u64)
         );
         let expected = "the id of the data key";

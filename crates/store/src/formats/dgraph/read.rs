@@ -121,7 +121,8 @@ impl DgraphStore {
         findings.extend(store.log.faults.drain(..).map(Finding::from));
         findings
             .extend(store.start_fault().map(|it| Finding::from(it).with_remedy(rebuild_replica())));
-        findings.extend(store.lost_key_fault(fs.as_ref()).map(Finding::from));
+        let lost_key = store.lost_key_fault(fs.as_ref());
+        findings.extend(lost_key.map(|it| Finding::from(it).with_remedy(rebuild_replica())));
         findings.extend(stray_file_findings(fs.as_ref(), dir));
         store.findings = findings.into_iter().map(|one| one.in_group(&GroupId::Unnamed)).collect();
         store.faults = store.findings.iter().map(Fault::from).collect();
