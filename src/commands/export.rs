@@ -14,6 +14,7 @@ use crate::ui::quote::quoted_path;
 use crate::ui::report::output::tell;
 use crate::ui::report::{Exit, document, words};
 use crate::ui::session::{Session, write_out};
+use crate::ui::step::Step;
 
 #[derive(Debug, Args)]
 pub struct Export {
@@ -55,11 +56,17 @@ pub fn run(session: &Session, arguments: &Export) -> Result<Exit> {
             }
             Error::TooEarly { before, .. } => Failure::new(Kind::Refused, message)
                 .command(rewind(format!("{before} --base BACKUP"))),
-            _ => Failure::new(
-                Kind::Unsupported,
-                message + ". Another server shows its own, on a copy of the node",
-            )
-            .command(rewind(before.map_or("INDEX".to_owned(), |it| it.to_string()))),
+            error => {
+                let can_rewind =
+                    matches!(error, Error::OtherServer(Some(it)) if it.operation.undo.is_some());
+                let copy = rewind(before.map_or("INDEX".to_owned(), |it| it.to_string()));
+                let copy = Step::both("the server shows its own state on a copy of the node", copy);
+                let entries =
+                    session.context(path).on_path("inspect") + " --entries --payload auto --json";
+                Failure::new(Kind::Unsupported, message)
+                    .hints(can_rewind.then_some(copy))
+                    .hints([Step::both("to print the entries of the log", entries)])
+            }
         }
     })?;
     let written = write_out(&document(&exported.jobs));

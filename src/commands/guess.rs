@@ -1,83 +1,29 @@
 //! Turns a command line in the words of other tools into one that raftlog takes. `clap` suggests by
 //! spelling; this module goes by meaning. A guess is only printed, never run, and only if it parses.
 
+mod format;
+mod vocabulary;
+
 use std::ffi::OsString;
 use std::path::Path;
 
 use clap::error::{ContextKind, ErrorKind};
 use clap::{Arg, Command};
 
+use self::vocabulary::*;
 use crate::store::unused_name;
+use crate::ui::destination::is_new_archive;
 use crate::ui::quote::{new_path, quoted};
 use crate::ui::step::Step;
 use crate::vfs::os::OsFs;
-
-/// What people type, separated by spaces, and what stands for it.
-type Synonyms = &'static [(&'static str, &'static str)];
-
-const COMMANDS: Synonyms = &[
-    ("dump entries cat list ls log logs read print", "inspect --entries"),
-    ("hardstate state", "inspect --state"),
-    ("info show status stat stats", "inspect"),
-    ("check fsck validate", "verify"),
-    ("convert", "migrate"),
-    ("save archive", "backup"),
-    ("unpack extract", "restore"),
-    ("fix salvage", "repair"),
-    ("defrag shrink", "compact"),
-    ("crash crash-test", "simulate"),
-    ("benchmark", "bench"),
-];
-const FLAGS: Synonyms = &[
-    ("dump logs", "entries"),
-    ("hardstate hard-state", "state"),
-    ("y", "yes"),
-    ("n dryrun plan", "dry-run"),
-    ("online hot running", "live"),
-    ("from-format source-format input-format", "from"),
-    ("to-format target-format", "to"),
-    ("format output-format write-out w", "output"),
-    ("nodes", "cluster"),
-    ("html", "report"),
-    ("raft-duration", "durability"),
-];
-/// In lower case and without punctuation.
-const VALUES: Synonyms = &[
-    ("bolt bbolt raftboltdb", "boltdb"),
-    ("wal", "raftwal"),
-    ("mem memory memoryfirst", "memfirst"),
-    ("disk", "diskfirst"),
-    ("medium", "mid"),
-    ("ndjson", "jsonl"),
-    ("table txt plain", "text"),
-];
-/// Commands, flags that they do not need, and why.
-const NEEDLESS: &[(&str, &str, &str)] = &[
-    ("verify", "checksums checksum crc", "verify always checks the checksums that a format has"),
-    ("verify", "all deep gaps terms integrity", "verify makes every check unless told otherwise"),
-    ("backup migrate restore", "verify check checksum checksums", "the result is always checked"),
-    ("backup", "gzip compress z", "a backup whose name ends in .tar.gz is compressed"),
-    ("inspect verify backup migrate simulate", "read-only readonly", "the source is only read"),
-    ("inspect verify", "force", "nothing can be forced; --live reads beside a running server"),
-    (
-        "backup migrate restore repair compact rewind",
-        "force f overwrite",
-        "raftlog never overwrites a target: if it exists, choose another name",
-    ),
-];
-const SOURCE_FLAGS: &str = "data-dir datadir data raft-dir dir d path db file f archive source src from input in i store log";
-const TARGET_FLAGS: &str =
-    "out o output out-dir output-dir output-file backup-dir target dest dst destination to";
-/// Flags whose value shows which of [`CHOICES`] was meant.
-const VAGUE_FLAGS: &str =
-    "durability strategy level mode sync fsync backend engine type output o out target t";
-const CHOICES: [&str; 6] = ["to", "strategy", "durability", "engine", "output", "level"];
 
 /// The lines to print below a usage error. Takes the tips that they replace out of `error`.
 pub(super) fn hints(error: &mut clap::Error, arguments: &[OsString]) -> Vec<Step> {
     let mut program = super::command();
     program.build();
-    if let Some(lines) = corrected(&program, arguments) {
+    let is_unknown = error.kind() == ErrorKind::InvalidSubcommand;
+    let help = || help_of_meant(&program, arguments).filter(|_| is_unknown);
+    if let Some(lines) = corrected(&program, arguments).or_else(help) {
         use ContextKind::{Suggested, SuggestedArg, SuggestedSubcommand, SuggestedValue, Usage};
         for tip in [Suggested, SuggestedArg, SuggestedSubcommand, SuggestedValue, Usage] {
             error.remove(tip);
@@ -100,13 +46,32 @@ pub(super) fn hints(error: &mut clap::Error, arguments: &[OsString]) -> Vec<Step
     ]
 }
 
+/// The help of the command that another tool's name stands for.
+fn help_of_meant(program: &Command, arguments: &[OsString]) -> Option<Vec<Step>> {
+    let typed = arguments.iter().find(|word| *word != "help")?.to_str()?;
+    let meant = synonym(COMMANDS, typed)?;
+    let name = program.find_subcommand(meant.split(' ').next()?)?.get_name();
+    let help = format!("raftlog {name} --help");
+    Some(vec![Step::say(format!("{typed} is called `{meant}` here")), Step::run(help)])
+}
+
 /// The reasons for the changes, and then the whole command.
 fn corrected(program: &Command, arguments: &[OsString]) -> Option<Vec<Step>> {
     let typed: Vec<&str> = arguments.iter().map(|word| word.to_str()).collect::<Option<_>>()?;
+    let is_command =
+        |word: &str| synonym(COMMANDS, word).is_some() || program.find_subcommand(word).is_some();
     let (name, rest) = match typed.as_slice() {
         ["version"] => return Some(vec![Step::run("raftlog --version")]),
         // As with the tools of etcd and HashiCorp.
-        ["snapshot", name, rest @ ..] | [name, rest @ ..] => (name.trim_start_matches('-'), rest),
+        ["operator", "raft", "snapshot", name, rest @ ..]
+        | ["operator", "raft" | "snapshot", name, rest @ ..]
+        | ["snapshot" | "raft", name, rest @ ..]
+            if is_command(name) =>
+        {
+            (*name, rest)
+        }
+        all @ [path, ..] if !is_command(path) && Path::new(path).exists() => ("inspect", all),
+        [name, rest @ ..] => (name.trim_start_matches('-'), rest),
         [] => return None,
     };
     let mut meant = synonym(COMMANDS, name).unwrap_or(name).split(' ');
@@ -123,6 +88,13 @@ fn corrected(program: &Command, arguments: &[OsString]) -> Option<Vec<Step>> {
         } else {
             guess.take_flag(flag, || words.next_if(|next| !next.starts_with("--")))?;
         }
+    }
+    // The only path of `snapshot save` is its target.
+    if typed.windows(2).any(|words| words == ["snapshot", "save"])
+        && matches!(guess.paths.as_slice(), [only] if !Path::new(only).exists())
+        && guess.target.is_none()
+    {
+        guess.target = guess.paths.pop();
     }
     guess.complete()?;
     // The filters of `inspect` need `--entries`.
@@ -209,6 +181,12 @@ impl<'c> Guess<'c> {
                 }
             }
             (None, Some(&(_, _, reason))) => self.reasons.push(reason.to_owned()),
+            (None, None) if lists(ADDRESS_FLAGS, &typed) => {
+                value()?;
+                let reason = "raftlog reads the node's files, so run it on the node's machine";
+                self.reasons.push(reason.to_owned());
+                self.flags.push("--live".to_owned());
+            }
             // The flag may be a value itself, as `--csv` is.
             (None, None) => match self.choice(&typed) {
                 Some(choice) => self.flags.extend(choice),
@@ -223,7 +201,7 @@ impl<'c> Guess<'c> {
         let is_target = lists(TARGET_FLAGS, flag)
             || match self.command.get_name() {
                 "backup" => lists("file archive", flag),
-                "restore" => lists("data-dir datadir dir d", flag),
+                "restore" => lists("data-dir datadir directory dir d C", flag),
                 _ => false,
             };
         // These may name the source or the target, and a wrong guess would write into the node.
@@ -255,6 +233,12 @@ impl<'c> Guess<'c> {
     /// Puts the target where this command takes it, and adds an example for what is missing.
     fn complete(&mut self) -> Option<()> {
         let command = self.command.get_name();
+        match command {
+            "backup" => self.find_archive(),
+            "inspect" => self.place_second_path(),
+            "runbook" => self.choose_runbook()?,
+            _ => {}
+        }
         if self.paths.is_empty() && lists("inspect verify backup migrate restore repair", command) {
             self.paths.push("PATH".to_owned());
         }
@@ -267,6 +251,12 @@ impl<'c> Guess<'c> {
                     "backup" => "tar.gz".to_owned(),
                     _ => "restored".to_owned(),
                 };
+                // A directory may be the place for an archive, or empty.
+                let is_taken =
+                    |path: &Path| path.is_file() || command == "migrate" && path.exists();
+                if matches!(self.paths.as_slice(), [_, target] if is_taken(target.as_ref())) {
+                    self.paths.pop();
+                }
                 if self.paths.len() == 1 {
                     self.paths.push(self.new_name(&ending));
                 }
@@ -286,18 +276,67 @@ impl<'c> Guess<'c> {
                     self.flags.extend(["--report".to_owned(), page])
                 }
                 Some(file) if file.contains(['.', '/']) => {
-                    if file.ends_with(".json") && !self.has("--json") && !self.has("--output") {
-                        self.flags.push("--json".to_owned());
+                    let ending = file.rsplit('.').next().unwrap_or_default();
+                    let shape = self.flag("output").and_then(|flag| choice_of(flag, ending));
+                    match shape.as_deref().filter(|_| !self.has("--json") && !self.has("--output"))
+                    {
+                        Some("json") => self.flags.push("--json".to_owned()),
+                        Some(rows @ ("csv" | "jsonl")) if command == "inspect" => {
+                            self.flags.extend(["--output", rows].map(str::to_owned));
+                        }
+                        _ => {}
                     }
                     self.redirect = Some(file);
                 }
                 Some(_) => return None,
             },
         }
+        // Only `--json` fits both an overview and entries.
+        let json = self.flags.windows(2).position(|words| words == ["--output", "json"]);
+        if let Some(at) = json.filter(|_| command == "inspect") {
+            self.flags.splice(at..at + 2, ["--json".to_owned()]);
+        }
         Some(())
     }
 
-    /// The value of `--to`. If it is missing, a third path or the target's ending may give it.
+    /// tar takes the archive first, and any number of sources.
+    fn find_archive(&mut self) {
+        let archive = self.paths.iter().position(|path| is_new_archive(path.as_ref()));
+        if let Some(at) = archive.filter(|_| self.target.is_none()) {
+            self.target = Some(self.paths.remove(at));
+        }
+        let has_several = self.paths.len() + usize::from(self.target.is_some()) > 2;
+        if has_several && self.paths.first().is_some_and(|first| Path::new(first).exists()) {
+            self.reasons.push("an archive holds one node, so do this for each:".to_owned());
+            self.paths.truncate(1);
+            self.target = None;
+        }
+    }
+
+    /// After the log may come an index, or a new file for the output.
+    fn place_second_path(&mut self) {
+        let [_, second] = self.paths.as_slice() else { return };
+        if second.chars().all(|it| it.is_ascii_digit() || ".-".contains(it)) {
+            self.flags.extend(["--index".to_owned(), self.paths.remove(1)]);
+        } else if self.target.is_none() && !Path::new(second).exists() {
+            self.target = self.paths.pop();
+        }
+    }
+
+    /// Lists the runbooks whose names have the words that were typed, and takes the first.
+    fn choose_runbook(&mut self) -> Option<()> {
+        let all = self.command.get_positionals().next()?.get_possible_values();
+        let typed = self.paths.join("-").to_lowercase();
+        let fits = |name: &&str| typed.split(['-', '_']).all(|word| name.contains(word));
+        let names: Vec<&str> = all.iter().map(|it| it.get_name()).filter(fits).collect();
+        if names.len() > 1 {
+            self.reasons.push(format!("choose one of {}; for example:", names.join(", ")));
+        }
+        self.paths = vec![(*names.first()?).to_owned()];
+        Some(())
+    }
+
+    /// The value of `--to`. If it is missing, the last path or the target's ending may give it.
     fn target_format(&mut self) -> Option<String> {
         if let Some(at) = self.flags.iter().position(|word| word == "--to") {
             return self.flags.get(at + 1).cloned();
@@ -306,12 +345,22 @@ impl<'c> Guess<'c> {
         let formats = to.get_possible_values();
         let names: Vec<&str> =
             formats.iter().filter(|it| !it.is_hide_set()).map(|it| it.get_name()).collect();
-        self.reasons.push(format!("--to takes one of {}; for example:", names.join(", ")));
-        let format = match self.paths.len() {
-            3 => Some(choice_of(to, &self.paths.pop()?)?),
-            _ => self.paths.get(1).and_then(|target| choice_of(to, target.rsplit_once('.')?.1)),
+        let last = self.paths.last().filter(|_| self.paths.len() > 1);
+        let named = last.and_then(|word| choice_of(to, word));
+        let by_ending = last.and_then(|target| choice_of(to, target.rsplit_once('.')?.1));
+        if named.is_some() {
+            self.paths.pop();
+            self.paths.pop_if(|word| word.as_str() == "to");
+        }
+        let format = match named.or(by_ending) {
+            Some(format) => format,
+            None => {
+                let (format, opened) = format::example_for(self.paths.first()?.as_ref(), &names);
+                self.reasons.extend(opened);
+                self.reasons.push(format!("--to takes one of {}; for example:", names.join(", ")));
+                format.to_string()
+            }
         };
-        let format = format.unwrap_or_else(|| "fastlog".to_owned());
         self.flags.extend(["--to".to_owned(), format.clone()]);
         Some(format)
     }
@@ -322,14 +371,6 @@ impl<'c> Guess<'c> {
         let source = source.map_or(Path::new("../raft"), Path::new);
         unused_name(&OsFs, source, &format!(".{ending}")).to_string_lossy().into_owned()
     }
-}
-
-fn lists(list: &str, word: &str) -> bool {
-    list.split(' ').any(|listed| listed == word)
-}
-
-fn synonym(table: Synonyms, word: &str) -> Option<&'static str> {
-    table.iter().find(|(typed, _)| lists(typed, word)).map(|(_, meant)| *meant)
 }
 
 /// `value` as `flag` takes it.

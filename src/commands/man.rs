@@ -3,6 +3,7 @@
 use std::io;
 use std::path::Path;
 
+use crate::ui::destination::refuse_standard_output;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::quote::quoted_path;
 use crate::ui::report::{Exit, words};
@@ -24,6 +25,7 @@ const PAGES: [(&str, &str); 22] = pages! {
 };
 
 pub fn run(session: &Session, dir: &Path) -> Result<Exit> {
+    refuse_standard_output(session.context(dir))?;
     let created = match session.fs.create_dir(dir) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
         created => created.and_then(|()| make_readable(session, dir, 0o755)),

@@ -33,6 +33,7 @@ use std::process::ExitCode;
 
 use clap::{ColorChoice, FromArgMatches, Parser, Subcommand, ValueEnum};
 
+use crate::ui::destination::refuse_standard_output;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{MessageArgs, OutputArgs, StoreArgs};
 use crate::ui::interruption::Interruption;
@@ -220,6 +221,7 @@ fn dispatch(session: &Session, command: Command) -> Result<Exit> {
             diff::run(&with_archive(&given.store, &[&given.a, &given.b])?, given)
         }
         Command::Simulate(given) => {
+            given.keep.iter().try_for_each(|dir| refuse_standard_output(session.context(dir)))?;
             simulate::run(&plain(&given.store, &Vec::from_iter(&given.path))?, given)
         }
         Command::Compare(given) => {

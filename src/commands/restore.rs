@@ -8,7 +8,7 @@ use clap::Args;
 use crate::backup::{self, RestoreOptions, RestoreResult};
 use crate::commands::backup::failure_of;
 use crate::store::open::recognise;
-use crate::ui::destination::refuse_false_promise_of_log;
+use crate::ui::destination::{refuse_false_promise_of_log, refuse_standard_output};
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{TargetArgs, *};
 use crate::ui::opening::{archive_source, is_stream};
@@ -16,6 +16,7 @@ use crate::ui::pipe::is_piped;
 use crate::ui::quote::quoted_path;
 use crate::ui::report::{Exit, SourceFile, Sources, archive};
 use crate::ui::session::{Answer, Session, chown_command, exit_for_severity};
+use crate::ui::step::Step;
 
 #[derive(Debug, Args)]
 pub struct Restore {
@@ -49,6 +50,7 @@ fn restore_archive(
         let hint = format!("raftlog restore - {} < archive.tar.gz", quoted_path(dest));
         return Err(failure.hint(hint));
     }
+    refuse_standard_output(session.context(dest))?;
     refuse_false_promise_of_log(session.fs.as_ref(), dest)?;
     let restore = |archive, replace_partial| {
         let options = RestoreOptions { dry_run, replace_partial };
@@ -66,7 +68,17 @@ fn restore_archive(
     {
         done = restore(file(), true);
     }
-    let restored = done.map_err(|error| failure_of(session, error, path, dest))?;
+    let restored = done.map_err(|error| {
+        let mut failure = failure_of(session, error, path, dest);
+        let has_archive = is_piped(path) || path.is_file();
+        if !has_archive && backup::begins_as_backup(session.fs.as_ref(), dest) {
+            let plan = if dry_run { " --dry-run" } else { "" };
+            let swapped =
+                format!("raftlog restore {} {}{plan}", quoted_path(dest), quoted_path(path));
+            failure.hints = vec![Step::both("the archive comes first", swapped)];
+        }
+        failure
+    })?;
     let name = path.to_string_lossy();
     if let Ok(found) = session.fs.metadata(path) {
         source.files = vec![SourceFile { path: name.to_string(), size_bytes: found.size_bytes }];

@@ -11,7 +11,7 @@ use crate::store::target::Target;
 use crate::store::{
     Format, Found, OpenError, OpenOptions, OpenStore, Recognised, StoreError, StoreFile,
 };
-use crate::ui::destination::refuse_false_promise_of_log;
+use crate::ui::destination::{refuse_false_promise_of_log, refuse_standard_output};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Result};
 use crate::ui::quote::{new_path, quoted_path};
@@ -102,6 +102,7 @@ impl Session {
         replace_partial: bool,
         check: impl Fn(Arc<dyn Fs>, &Path, bool) -> Result<Target, StoreError>,
     ) -> Result<Target> {
+        refuse_standard_output(self.context(path))?;
         refuse_false_promise_of_log(self.fs.as_ref(), path)?;
         let check = |replace_partial| check(Arc::clone(&self.fs), path, replace_partial);
         let checked = match check(replace_partial) {

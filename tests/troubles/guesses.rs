@@ -6,6 +6,7 @@ use raftlog::fastlog::{FastLog, Options};
 use raftlog::model::Durability;
 
 use super::Case;
+use crate::support::names_in;
 
 /// A directory with the node `n1`.
 fn with_node() -> Case {
@@ -18,8 +19,14 @@ fn with_node() -> Case {
 /// The arguments of the last command that a usage error prints.
 #[track_caller]
 fn hint(case: &Case, typed: &str) -> String {
-    let printed = case.says(typed, 2, &[]);
-    printed.rsplit_once(" raftlog ").unwrap().1.lines().next().unwrap().to_owned()
+    hint_of_failure(case, typed, 2)
+}
+
+#[track_caller]
+fn hint_of_failure(case: &Case, typed: &str, code: i32) -> String {
+    let printed = case.says(typed, code, &[]);
+    let last = printed.lines().rfind(|line| line.starts_with("hint:")).unwrap();
+    last.rsplit_once(" raftlog ").unwrap().1.to_owned()
 }
 
 #[track_caller]
@@ -40,8 +47,26 @@ fn a_guess_gets_a_whole_command_that_runs() {
         ("verify n1 --output report.json", "verify n1 --json > report.json"),
         ("dump --path n1 --csv", "inspect n1 --output csv --entries"),
         ("dump n1 --hardstate", "inspect n1 --state"),
-        ("migrate n1", "migrate n1 n1.fastlog --to fastlog"),
-        ("migrate n1 b", "migrate n1 b --to fastlog"),
+        ("migrate n1 fastlog", "migrate n1 n1.fastlog --to fastlog"),
+        ("migrate n1 boltdb", "migrate n1 n1.boltdb --to boltdb"),
+        ("migrate n1.fastlog a", "migrate n1.fastlog a --to redb"),
+        ("migrate a b", "migrate a b --to fastlog"),
+        ("convert a to fastlog", "migrate a a.fastlog --to fastlog"),
+        ("dump n1 --out e.csv", "inspect n1 --output csv --entries > e.csv"),
+        ("dump n1 e.json", "inspect n1 --json --entries > e.json"),
+        ("dump n1 --format json", "inspect n1 --json --entries"),
+        ("inspect n1 --entries --format json", "inspect n1 --entries --output jsonl"),
+        ("inspect n1 --csv", "inspect n1 --output csv"),
+        ("inspect n1 5", "inspect n1 --index 5"),
+        ("operator raft logs n1", "inspect n1 --entries"),
+        ("tail n1 -n 2", "inspect n1 --last 2"),
+        ("n1", "inspect n1"),
+        ("verify n1 --fix", "verify n1"),
+        ("backup -czf t.tgz n1", "backup n1 t.tgz"),
+        ("extract -xzf t.tgz -C t", "restore t.tgz t"),
+        ("backup t n1 all.tgz", "backup t t.tar.gz"),
+        ("script consul --format markdown", "runbook consul-wal --render md"),
+        ("runbook", "runbook dkron-fastlog"),
         ("convert --target c --source n1 --to bolt --force", "migrate n1 c --to boltdb"),
         ("save --data-dir n1", "backup n1 n1.tar.gz"),
         ("snapshot restore n1.tar.gz --data-dir n2", "restore n1.tar.gz n2"),
@@ -68,6 +93,15 @@ fn a_value_finds_its_flag_and_its_spelling() {
         ("migrate --from a --to b.redb", "migrate a b.redb --to redb"),
         ("migrate a --output b --to redb", "migrate a b --to redb"),
         ("migrate a b --to raft-fastlog --raft-duration -1", "migrate a b --to raft-fastlog"),
+        ("migrate n1", "migrate n1 n1.raft-fastlog --to raft-fastlog"),
+        ("migrate n1 b --fast", "migrate n1 b --to raft-fastlog"),
+        ("snapshot save s.db --endpoints=a:1", "backup PATH s.db --live"),
+        ("convert --help", "migrate --help"),
+        ("help convert", "migrate --help"),
+        ("dump --help", "inspect --help"),
+        // Either path may be the source.
+        ("backup --dir a n1", "backup --help"),
+        ("migrate n1 --path a --to redb", "migrate --help"),
         ("verify n1 --frobnicate", "verify --help"),
         ("migrate a b --to redb --y=false", "migrate --help"),
     ] {
@@ -89,4 +123,57 @@ fn raft_duration_is_another_name_for_durability() {
     case.says("migrate n1 new --to fastlog --raft-duration -1", 0, &[]);
     let log = FastLog::on_disk(case.dir.join("new"), &Options::default()).unwrap();
     assert_eq!(log.settings().level, Durability::Low);
+}
+
+#[test]
+fn spaces_around_an_address_are_no_part_of_the_id() {
+    let case = Case::of("dkron-3node");
+    follow(&case, "recover n1 n2 n3 --address 'n1 = 10.0.0.1:6868' --write");
+    let peers = std::fs::read(case.dir.join("n1/raft/peers.json")).unwrap();
+    let peers: Vec<serde_json::Value> = serde_json::from_slice(&peers).unwrap();
+    assert!(peers.iter().any(|it| it["id"] == "n1" && it["address"] == "10.0.0.1:6868"));
+}
+
+#[test]
+fn a_dash_is_no_name_for_a_target() {
+    let case = with_node();
+    case.says("backup n1 b.tar", 0, &[]);
+    let before = names_in(&case.dir);
+    for typed in [
+        "migrate n1 @ --to fastlog",
+        "migrate n1 a --to fastlog --other-tables-to @",
+        "restore b.tar @",
+        "repair n1 --out=@",
+        "compact n1 --out @",
+        "rewind n1 --before 5 --out @",
+        "simulate --points 1 --report @",
+        "man @",
+    ] {
+        assert_eq!(hint_of_failure(&case, &typed.replace('@', "-"), 12), typed.replace('@', "new"));
+    }
+    assert_eq!(names_in(&case.dir), before);
+    case.says("migrate n1 ./- --to fastlog", 0, &[]);
+}
+
+#[test]
+fn paths_in_the_wrong_places_get_the_right_command() {
+    let case = with_node();
+    for (typed, code, meant) in [
+        ("backup b.tgz n1", 10, "backup n1 b.tgz"),
+        ("restore n2 b.tgz", 12, "restore b.tgz n2"),
+        ("backup n1 n2", 12, "backup n1 n1.tar.gz"),
+        ("backup n2 b.tgz --force", 2, "backup n2 n2.tar.gz"),
+    ] {
+        assert_eq!(hint_of_failure(&case, typed, code), meant);
+        follow(&case, meant);
+    }
+    assert_eq!(names_in(&case.dir.join("n1")), names_in(&case.dir.join("n2")));
+}
+
+#[test]
+fn the_export_of_another_programs_log_leads_to_its_entries() {
+    let case = Case::of("redb-home-made");
+    let meant = hint_of_failure(&case, "export msgpack-go.redb", 15);
+    assert_eq!(meant, "inspect msgpack-go.redb --entries --payload auto --json");
+    follow(&case, &meant);
 }

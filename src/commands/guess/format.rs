@@ -1,0 +1,32 @@
+//! The format that an example of `migrate` converts to.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::store::open::{Opener, recognise};
+use crate::store::{Format, Found, OpenOptions, unwatched};
+use crate::vfs::Fs;
+use crate::vfs::os::{OsClock, OsFs};
+
+/// One of the `writable` formats for `source`, if possible another one that its server opens. Also
+/// returns what that server opens, in words.
+pub fn example_for(source: &Path, writable: &[&str]) -> (Format, Vec<String>) {
+    let fs: Arc<dyn Fs> = Arc::new(OsFs);
+    let options = &OpenOptions { lock_timeout: Duration::ZERO, ..OpenOptions::default() };
+    let Ok(Found::Store(mut found)) = recognise(&fs, source, options) else {
+        return (Format::FastLog, Vec::new());
+    };
+    // Some servers are known only by the commands in their log.
+    let is_nameless = found.server().is_some_and(|it| !it.is_known);
+    let opener = Opener { fs: &fs, clock: &OsClock, options, with_archive: false };
+    if is_nameless && let Ok(opened) = opener.open(source, &mut unwatched) {
+        *found = opened.description;
+    }
+    let server = found.server().filter(|it| it.is_known && it.store(found.format).is_some());
+    let stores = server.map(|it| it.log.stores).unwrap_or_default();
+    let opened = stores.iter().map(|it| it.format).filter(|it| writable.contains(&it.as_str()));
+    let usual = if found.format == Format::FastLog { Format::Redb } else { Format::FastLog };
+    let format = opened.min_by_key(|format| *format == found.format).unwrap_or(usual);
+    (format, stores.iter().map(|it| format!("{} is opened {}", it.format, it.opened)).collect())
+}

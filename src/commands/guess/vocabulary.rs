@@ -1,0 +1,92 @@
+//! The words of other tools, and what stands for them here.
+
+/// What people type, separated by spaces, and what stands for it.
+pub type Synonyms = &'static [(&'static str, &'static str)];
+
+pub const COMMANDS: Synonyms = &[
+    ("dump dump-logs entries cat list ls log logs read print", "inspect --entries"),
+    ("tail", "inspect --last=10"),
+    ("head", "inspect --limit=10"),
+    ("script maintenance playbook", "runbook"),
+    ("hardstate state", "inspect --state"),
+    ("info show status stat stats", "inspect"),
+    ("check fsck validate", "verify"),
+    ("convert", "migrate"),
+    ("save archive snapshot create pack", "backup"),
+    ("unpack extract", "restore"),
+    ("fix salvage", "repair"),
+    ("defrag shrink", "compact"),
+    ("crash crash-test", "simulate"),
+    ("benchmark", "bench"),
+];
+pub const FLAGS: Synonyms = &[
+    ("dump logs", "entries"),
+    ("hardstate hard-state", "state"),
+    ("y", "yes"),
+    ("n dryrun plan list", "dry-run"),
+    ("online hot running", "live"),
+    ("from-format source-format input-format", "from"),
+    ("to-format target-format", "to"),
+    ("format output-format write-out w", "output"),
+    ("nodes", "cluster"),
+    ("html", "report"),
+    ("raft-duration", "durability"),
+];
+/// In lower case and without punctuation.
+pub const VALUES: Synonyms = &[
+    ("bolt bbolt raftboltdb", "boltdb"),
+    ("wal", "raftwal"),
+    ("fast", "raftfastlog"),
+    ("markdown", "md"),
+    ("bash shell", "sh"),
+    ("mem memory memoryfirst", "memfirst"),
+    ("disk", "diskfirst"),
+    ("medium", "mid"),
+    ("ndjson", "jsonl"),
+    ("table txt plain", "text"),
+];
+/// Commands, flags that they do not need, and why.
+pub const NEEDLESS: &[(&str, &str, &str)] = &[
+    ("verify", "checksums checksum crc", "verify always checks the checksums that a format has"),
+    ("verify", "all deep gaps terms integrity", "verify makes every check unless told otherwise"),
+    ("backup migrate restore", "verify check checksum checksums", "the result is always checked"),
+    ("backup", "gzip zstd compress z", "a name that ends in .tar.gz or .tar.zst is compressed"),
+    ("backup", "f cf cvf czf zcf czvf cvzf zcvf", "the source comes first, and then a new archive"),
+    (
+        "restore",
+        "x xf xvf xzf zxf xzvf xvzf zxvf",
+        "the archive comes first, and then a new directory",
+    ),
+    ("backup verify", "r R recursive", "a node's directory is read with all that is in it"),
+    ("verify", "fix repair", "verify changes nothing, and prints the repair if one is needed"),
+    (
+        "migrate",
+        "in-place",
+        "migrate writes a new log; the scripts of runbook also put it in place",
+    ),
+    ("inspect verify backup migrate simulate", "read-only readonly", "the source is only read"),
+    ("inspect verify", "force", "nothing can be forced; --live reads beside a running server"),
+    (
+        "backup migrate restore repair compact rewind",
+        "force f overwrite",
+        "raftlog never overwrites a target: if it exists, choose another name",
+    ),
+];
+pub const SOURCE_FLAGS: &str = "data-dir datadir data raft-dir dir d path db file f archive source src from input in i store log";
+pub const TARGET_FLAGS: &str =
+    "out o output out-dir output-dir output-file backup-dir target dest dst destination to";
+/// Flags whose value shows which of [`CHOICES`] was meant.
+pub const VAGUE_FLAGS: &str =
+    "format durability strategy level mode sync fsync backend engine type output o out target t";
+pub const CHOICES: [&str; 7] =
+    ["to", "strategy", "durability", "engine", "output", "level", "render"];
+/// Flags with which other tools reach a running server.
+pub const ADDRESS_FLAGS: &str = "endpoints endpoint http-addr rpc-addr address addr";
+
+pub fn lists(list: &str, word: &str) -> bool {
+    list.split(' ').any(|listed| listed == word)
+}
+
+pub fn synonym(table: Synonyms, word: &str) -> Option<&'static str> {
+    table.iter().find(|(typed, _)| lists(typed, word)).map(|(_, meant)| *meant)
+}
