@@ -63,20 +63,24 @@ pub fn replacement_commands(
     let kept_in = |dir: &Path| new_path(&dir.join(store.file_name().unwrap_or_default()), suffix);
     let [log, copy] = [store, new].map(quoted_path);
     let is_mount_point = disk(store) != disk(parent_of(store));
-    // `&&` stops the sequence at the first failure.
+    let (old, swap);
     if disk(store) == disk(new) && !is_mount_point {
-        return format!("mv {log} {} && mv {copy} {log}", kept_in(old_dir));
-    }
-    if is_directory && !is_mount_point {
-        let old = kept_in(parent_of(store));
-        return format!("mv {log} {old} && cp -a {copy} {log} && sync -f {log}");
-    }
-    let old = kept_in(parent_of(new));
-    if is_directory {
-        return format!(
+        old = kept_in(old_dir);
+        swap = format!("mv {log} {old} && mv {copy} {log}");
+    } else if is_directory && !is_mount_point {
+        old = kept_in(parent_of(store));
+        swap = format!("mv {log} {old} && cp -a {copy} {log} && sync -f {log}");
+    } else if is_directory {
+        old = kept_in(parent_of(new));
+        swap = format!(
             "cp -a {log} {old} && sync -f {old} && find {log} -mindepth 1 -delete && \
              cp -a {copy}/. {log} && sync -f {log}"
         );
+    } else {
+        old = kept_in(parent_of(new));
+        swap = format!("cp -p {log} {old} && sync {old} && cp {copy} {log} && sync {log}");
     }
-    format!("cp -p {log} {old} && sync {old} && cp {copy} {log} && sync {log}")
+    // Run twice, or for two nodes, the line would overwrite the only copy of the old log. `&&` stops
+    // it at the first failure.
+    format!("test ! -e {old} && {swap}")
 }

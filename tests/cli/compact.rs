@@ -138,7 +138,7 @@ fn a_misplaced_log_is_replaced_at_the_path_the_server_expects() {
         let new = temp.path().join(command);
         let (_, out, err) = result_of(&raftlog([command, text(&dir), "--out", text(&new)]));
         let lines = err.lines().map(|line| line.trim_start_matches("next:").trim());
-        let script: Vec<&str> = lines.filter(|line| line.starts_with("mv ")).collect();
+        let script: Vec<&str> = lines.filter(|line| line.contains("mv ")).collect();
         let script = script.join("\n");
         let done = std::process::Command::new("sh").args(["-ec", &script]).status();
         assert!(done.expect("a shell").success() && !new.exists(), "{script}: {out}{err}");
@@ -187,7 +187,7 @@ fn a_symlinked_log_is_backed_up_before_it_is_overwritten() {
     fs::create_dir(&disk).expect("created");
     let script = format!(
         "\"$RAFTLOG\" compact {} --out \"$1/x.db\" 2> \"$1/stderr\" &&
-         sed -n 's/^ *cp /cp /p' \"$1/stderr\" | sh && cmp {} \"$1/real.db.old\"",
+         sed -n 's/^ *test /test /p' \"$1/stderr\" | sh && cmp {} \"$1/real.db.old\"",
         text(&dir),
         text(&before)
     );
@@ -232,7 +232,7 @@ fn the_printed_commands_move_a_log_safely_between_disks() {
     damage_meta_page(&damaged);
     let script = format!("\"$RAFTLOG\" repair {} --out \"$1/x.db\"", text(&damaged));
     let (code, out, err) = run_with_tmpfs(Path::new(disk), "64m", &script).expect("mounted");
-    assert!(code == 3 && err.contains("next: cp -p ") && !err.contains("mv "), "{out}{err}");
+    assert!(code == 3 && err.contains("&& cp -p ") && !err.contains("mv "), "{out}{err}");
     // If the log's disk is full, the new log must be written to another disk.
     for command in ["inspect", "verify"] {
         let raft = text(&dir).to_owned() + "/raft";

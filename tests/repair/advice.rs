@@ -243,8 +243,16 @@ fn repair_is_suggested_for_a_damaged_meta() {
     let output = printed_by(3, &["repair", text(&node), "--out", text(&out)]);
     let aside = dir.path().join("raft.db.damaged2");
     let [log, out, aside] = [&log, &out, &aside].map(|path| text(path));
-    let moves = format!("next: mv {log} {aside} && mv {out} {log}\n      raftlog verify ");
+    let moves = format!("mv {log} {aside} && mv {out} {log}\n      raftlog verify ");
     assert!(output.contains("613 entries") && output.contains(&moves), "{output}");
+    // A second run of the line touches neither log.
+    let swap = output.lines().find_map(|line| line.strip_prefix("next: ")).expect("a step");
+    let read = |paths: [&str; 2]| paths.map(|path| fs::read(path).expect("a log"));
+    let before = read([log, out]);
+    for is_first in [true, false] {
+        let status = Command::new("sh").args(["-c", swap]).status().expect("a shell");
+        assert!(status.success() == is_first && read([aside, log]) == before, "{swap}");
+    }
 }
 
 #[test]

@@ -107,7 +107,7 @@ fn repair_and_swap(case: &Case, node: &str) -> Value {
     let report = case.json(&format!("repair {node} --out new"));
     let steps = commands(&report);
     assert_eq!(steps.last(), Some(&format!("raftlog verify {node}").as_str()), "{report}");
-    for step in steps.iter().filter(|it| it.starts_with("mv ")) {
+    for step in steps.iter().filter(|it| it.contains("mv ")) {
         assert!(case.shell(step).status.success(), "{step}");
     }
     report["result"].clone()

@@ -50,7 +50,11 @@ fn a_file_of_format_2_gets_its_length_back() {
         assert_eq!(rows(&case.dir.join(name), 2), None);
         let report = case.json(&format!("verify --before-start {name}"));
         assert_eq!(report["exit_code"], 1);
-        case.says(&format!("verify {name}"), 1, &["next: The file needs its length back"]);
+        case.says(
+            &format!("verify {name}"),
+            1,
+            &["redb 2 panics when it opens the file", "truncate -s"],
+        );
         assert!(is_mended(&case, name, &report), "{report}");
     }
     shell(&case, 0, "echo data >> one-page-more.redb");
