@@ -145,6 +145,9 @@ fn packed_files_whose_paths_are_too_deep_or_too_long_are_skipped() {
 
 #[test]
 fn an_archive_with_too_many_files_is_refused_and_the_error_states_the_limit() {
+    if support::skip_if_quick() {
+        return;
+    }
     let dir = temp_with_node();
     pack_node_with(dir.path(), (0..20_001).map(|number| number.to_string()));
     let (code, _, err) = raftlog_in(dir.path(), &["verify", "a.tar"]);

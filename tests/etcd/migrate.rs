@@ -159,6 +159,9 @@ fn a_dry_run_and_the_migration_agree_on_entries_of_unknown_types() {
 
 #[test]
 fn many_members_become_groups_of_one_log() {
+    if support::skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     let target = dir.path().join("groups.fl");
     let bolt = support::bolt::file(&support::bolt::DUMPED[0], dir.path());

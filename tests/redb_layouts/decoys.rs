@@ -137,6 +137,9 @@ fn the_only_row_beside_the_term_is_offered_as_the_vote() {
 
 #[test]
 fn a_vote_is_found_among_the_many_keys_of_the_state_machine() {
+    if crate::support::skip_if_quick() {
+        return;
+    }
     let vote = ("kv", "raft/voted_for", numbers(&[3]));
     let mut contents = contents(1..=40, entry, &[meta("current_term", &[9]), vote]);
     for key in 0..21_000 {

@@ -530,6 +530,9 @@ fn a_refused_split_writes_neither_target() {
 
 #[test]
 fn a_split_stops_at_any_step_and_frees_the_space_of_the_log() {
+    if support::skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().unwrap();
     let (source, state) = (place(&dir, "source"), place(&dir, "state"));
     let long = |(index, entry): (u64, Vec<u8>)| {

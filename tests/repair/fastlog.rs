@@ -100,6 +100,9 @@ fn repair_and_read(
 
 #[test]
 fn a_single_wrong_byte_in_a_fastlog_is_corrected() {
+    if crate::support::skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     let path = write_log(dir.path());
     let all = ["large", "small"].map(|group| entries(&path, group));

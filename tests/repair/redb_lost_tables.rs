@@ -322,6 +322,9 @@ fn write_groups(path: &Path) {
 
 #[test]
 fn no_log_is_lost_whichever_page_of_a_long_table_list_is_damaged() {
+    if support::skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("many.redb");
     write_groups(&path);
@@ -374,6 +377,9 @@ fn logs_are_recovered_even_if_every_table_name_is_lost() {
 
 #[test]
 fn names_are_found_in_stale_table_lists() {
+    if support::skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     let path = dir.path().join("old.redb");
     write_groups(&path);

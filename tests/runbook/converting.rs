@@ -48,6 +48,9 @@ fn device(path: &Path) -> u64 {
 /// copy the file and delete the original without a sync.
 #[test]
 fn an_old_log_is_synced_on_another_disk_before_it_is_removed() {
+    if support::skip_if_quick() {
+        return;
+    }
     let cluster = Cluster::dkron();
     let temp = cluster.temp.path();
     let disk = match tempfile::tempdir_in("/dev/shm") {

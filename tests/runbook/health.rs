@@ -142,6 +142,9 @@ fn the_script_says_what_to_do_if_dkron_lists_no_jobs() {
 
 #[test]
 fn plan_checks_settings_and_running_servers() {
+    if crate::support::skip_if_quick() {
+        return;
+    }
     let cluster = Cluster::dkron();
     let plan = |variables: &[(&str, &str)]| cluster.run("dkron-fastlog", &["plan"], variables);
     let (code, _, err) = plan(&[("START_OLD", "true")]);

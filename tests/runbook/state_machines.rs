@@ -297,6 +297,9 @@ fn the_scripts_of_the_page_run_through_and_back() {
 
 #[test]
 fn the_scripts_of_the_page_go_on_after_warnings_and_reach_a_log_on_another_disk() {
+    if support::skip_if_quick() {
+        return;
+    }
     for variables in [[LOG, NEW_LOG], [LOG, ("NEW_LOG", "../other-disk.fastlog")]] {
         let nodes = Nodes::new(&variables);
         let data = nodes.cluster.data("n1");
@@ -317,6 +320,9 @@ fn the_scripts_of_the_page_go_on_after_warnings_and_reach_a_log_on_another_disk(
 
 #[test]
 fn the_page_takes_back_a_node_that_imported_its_log_or_never_had_one() {
+    if support::skip_if_quick() {
+        return;
+    }
     for prepare in [Nodes::import, Nodes::join_on_fastlog] {
         for variables in [&[LOG, NEW_LOG, ("SCHEMA", "zlayer")][..], &[LOG, NEW_LOG, STATE]] {
             let nodes = Nodes::new(variables);
