@@ -223,6 +223,7 @@ fn snapshots_of_rqlite_are_held_against_their_checksums() {
     {
         assert!(error(&case, node, "R109").to_string().contains(file));
         assert_eq!(case.start(node)["answer"], "no");
+        assert_eq!(error(&case, node, "R109")["remedy"]["name"], "copy-database");
     }
     case.says("backup snap-page saved.tar.gz", 3, &[]);
     error(&case, "saved.tar.gz", "R109");

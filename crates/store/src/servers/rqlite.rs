@@ -59,6 +59,9 @@ impl Questions for Rqlite {
     fn start(&self, node: &Checkup<'_>) -> Outlook {
         node.outlook(|case| match (case.finding.code, case.finding.remedy()) {
             (Rule::BROKEN_SNAPSHOT, Some(Remedy::Rejoin(_))) => Effect::Fails,
+            (_, Some(Remedy::Procedure(it))) if it.name == snapshots::rqlite::COPY_DATABASE => {
+                Effect::Fails
+            }
             _ => on_library(case),
         })
     }

@@ -24,6 +24,10 @@ const DATABASE: &str = "data.db";
 const MERGE_PLAN: &str = "REAP_PLAN";
 /// With this file beside the folder, rqlite may start on `db.sqlite` and compute no snapshot's checksum.
 const CLEAN_MARK: &str = "clean_snapshot";
+/// The database that rqlite serves. A start without [`CLEAN_MARK`] builds it again from the snapshots.
+const LIVE_DATABASE: &str = "db.sqlite";
+/// The remedy for a node that cannot start, but still has [`LIVE_DATABASE`].
+pub(in crate::servers) const COPY_DATABASE: &str = "copy-database";
 const DATABASE_MAGIC: &[u8] = b"SQLite format";
 /// Without its last byte, which gives the byte order.
 const WAL_MAGIC: &[u8] = &[0x37, 0x7f, 0x06];
@@ -48,7 +52,8 @@ pub(super) fn adopt(all: &mut Snapshots) {
         all.list.iter().any(|it| exists(all.dir.join(&it.id).join(DATABASE)));
     for finding in all.faults.iter_mut().filter(is_skipped) {
         let found = format!("the snapshot has no readable {META}");
-        *finding = broken(finding.file().unwrap_or(&all.dir), FaultKind::Note { found });
+        *finding =
+            broken(all.fs.as_ref(), finding.file().unwrap_or(&all.dir), FaultKind::Note { found });
         may_have_database = true;
     }
     for (age, snapshot) in all.list.iter_mut().rev().enumerate() {
@@ -100,6 +105,7 @@ impl Folder {
             if found != expected {
                 let [expected, found] = [expected, found].map(|crc| format!("crc32c {crc:08x}"));
                 let finding = broken(
+                    fs,
                     path,
                     FaultKind::Checksum { what: "the snapshot's file", expected, found },
                 );
@@ -128,7 +134,7 @@ fn data_files(fs: &dyn Fs, folder: &Path) -> Result<BTreeSet<PathBuf>, StoreErro
 /// whenever it lists its snapshots.
 fn recorded_crc(fs: &dyn Fs, path: &Path) -> Result<Result<Option<u32>, Box<Finding>>, StoreError> {
     let refuse = |file: &Path, found: &str| {
-        Ok(Err(Box::new(broken(file, FaultKind::Note { found: found.to_owned() }))))
+        Ok(Err(Box::new(broken(fs, file, FaultKind::Note { found: found.to_owned() }))))
     };
     let magic = if path.ends_with(DATABASE) { DATABASE_MAGIC } else { WAL_MAGIC };
     match bytes_at(fs, path, 0, magic.len())? {
@@ -156,10 +162,21 @@ fn crc_in(file: &Fields) -> Option<u32> {
     u32::from_str_radix(digits, 16).ok().filter(|_| file.text("type") == Ok("castagnoli"))
 }
 
-fn broken(file: &Path, facts: FaultKind) -> Finding {
-    Finding::new(Rule::BROKEN_SNAPSHOT, facts)
-        .at(place_of(file))
-        .with_remedy(Remedy::Rejoin(Rejoin::default()))
+fn broken(fs: &dyn Fs, file: &Path, facts: FaultKind) -> Finding {
+    let folder = file.ancestors().find(|it| it.ends_with(FOLDER));
+    let has_database =
+        folder.is_some_and(|it| fs.metadata(&it.with_file_name(LIVE_DATABASE)).is_ok());
+    let remedy = if has_database { copy_database() } else { Remedy::Rejoin(Rejoin::default()) };
+    Finding::new(Rule::BROKEN_SNAPSHOT, facts).at(place_of(file)).with_remedy(remedy)
+}
+
+fn copy_database() -> Remedy {
+    let text = "If other voters have a leader, let this node join again with an empty directory. Do not start an only \
+                voter, because that may delete db.sqlite, which is usually newer than any backup. Copy db.sqlite \
+                and db.sqlite-wal elsewhere, and run `PRAGMA integrity_check` on the copy with sqlite3. If that \
+                prints ok, load the copy into a new node with `.boot` in rqlite's shell; it may lack the last \
+                writes. Otherwise restore a backup, which loses every write since then";
+    Procedure::sentence(COPY_DATABASE, Loss::OwnCopyOrLaterWrites, text).after_backup().into()
 }
 
 /// For a node that may still start, and fails when it next reads its snapshots.
