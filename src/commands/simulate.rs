@@ -15,6 +15,7 @@ use std::path::Path;
 use std::path::PathBuf;
 use std::str::FromStr as _;
 
+use clap::builder::ArgPredicate::IsPresent;
 use clap::{Args, value_parser};
 
 use crate::event::{Event, Observer};
@@ -76,6 +77,11 @@ pub struct Simulate {
     /// WRITE_US,SYNC_US are the write and sync latencies in microseconds. `measured` runs every
     /// level on the disk that holds --dir, or the current directory if there is no --dir.
     #[arg(long, value_name = "DISK", default_value = "nvme", value_parser = disk)]
+    #[arg(default_value_ifs = [
+        ("process", IsPresent, "nvme"),
+        ("replay", IsPresent, "nvme"),
+        ("dir", IsPresent, "measured"),
+    ])]
     pub disk: Disk,
     /// Number of workload steps
     #[arg(long, value_name = "N", default_value_t = 200)]
@@ -118,8 +124,8 @@ pub struct Simulate {
     #[arg(conflicts_with_all = ["images", "no_psow", "without", "payload_max", "shape"])]
     #[arg(conflicts_with_all = ["no_faults", "jobs", "keep"], help_heading = ADVANCED)]
     pub process: Option<u64>,
-    /// Directory for --process (empty or new); for --disk measured, a directory on the disk to
-    /// measure
+    /// A directory on the disk to measure, which implies --disk measured; with --process, the
+    /// directory for the logs (empty or new)
     #[arg(long, value_name = "DIR", help_heading = ADVANCED)]
     pub dir: Option<PathBuf>,
     // `simulate --process` starts itself with this flag, and kills the new process.
@@ -375,8 +381,7 @@ fn simulate(
     let report = arguments.report.as_deref();
     let report = report.map(|path| session.target(path, replace_partial)).transpose()?;
     if arguments.disk.is_none() {
-        let dir = setting::disk_dir(arguments);
-        setting.measured = Some(setting::measure(session, options, setting, dir)?);
+        setting.measured = Some(setting::measure(session, arguments, options, setting)?);
     }
     let mut rows = simulation::Rows::new(options);
     let groups = options.shape.groups.len() as u64;

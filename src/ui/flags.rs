@@ -365,7 +365,8 @@ pub fn node_count(text: &str) -> Result<u32, String> {
 }
 
 pub fn disk(text: &str) -> Result<Disk, String> {
-    if text == "measured" { Ok(None) } else { text.parse().map(Some) }
+    let with_hint = |cause| format!("{cause}. To measure the disk of a directory, write --dir DIR");
+    if text == "measured" { Ok(None) } else { text.parse().map(Some).map_err(with_hint) }
 }
 
 pub fn points(text: &str) -> Result<Points, String> {

@@ -71,13 +71,14 @@ pub fn disk_dir(arguments: &Simulate) -> &Path {
     arguments.dir.as_deref().unwrap_or(Path::new("."))
 }
 
-/// Runs each mode of the table on the disk that holds `dir`.
+/// Runs each mode of the table on the disk of [`disk_dir`].
 pub fn measure(
     session: &Session,
+    arguments: &Simulate,
     options: &Options,
     setting: &Setting,
-    dir: &Path,
 ) -> Result<Measured> {
+    let dir = disk_dir(arguments);
     let fs = Arc::clone(&session.fs);
     let test = SpeedTest::new(fs, Arc::new(OsClock), setting.payload_bytes());
     let first = options.modes.first().map(|mode| mode.flushing);
@@ -97,5 +98,7 @@ pub fn measure(
         entries_per_s.push((*mode, speed));
     }
     let dir = session.fs.canonicalize(dir).unwrap_or_else(|_| dir.to_owned());
-    Ok(Measured { dir: words::path(&dir), entries_per_s })
+    let device = |path: &Path| session.fs.metadata(path).ok().map(|found| found.identity.0);
+    let is_log_elsewhere = arguments.path.as_ref().is_some_and(|log| device(log) != device(&dir));
+    Ok(Measured { dir: words::path(&dir), is_log_elsewhere, entries_per_s })
 }

@@ -125,3 +125,23 @@ fn the_table_alone_takes_a_short_run_and_says_so() {
     let crashes = out.split_whitespace().nth(1).and_then(|count| count.parse::<u64>().ok());
     assert!(code == 0 && matches!(crashes, Some(64..1000)) && out.contains("--details"), "{out}");
 }
+
+#[test]
+fn a_directory_is_measured_and_held_against_the_disk_of_the_log() {
+    let (temp, node) = unpacked("dkron-single");
+    let Ok(elsewhere) = tempfile::tempdir_in("/dev/shm") else {
+        return skipped_tests::skip("there is no /dev/shm here");
+    };
+    let [same, other] = [temp.path(), elsewhere.path()].map(|dir| {
+        let answer =
+            answer(&format!("{node} --durability 1 --strategy disk-first --dir {}", text(dir)));
+        assert!(answer["measured_in"].is_string(), "{answer}");
+        answer["notes"]
+            .as_array()
+            .expect("notes")
+            .iter()
+            .filter(|it| it["about"] == "warning")
+            .count()
+    });
+    assert_eq!(other, same + 1);
+}

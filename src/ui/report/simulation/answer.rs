@@ -173,11 +173,15 @@ fn notes(result: &Simulated, setting: &Setting, disk: &str) -> Vec<Note> {
     let short_run = "a sample of the power cuts; --details runs the full test";
     let risk = setting.raft_fastlog_command.as_ref().and(RISKS.first());
     let warning = setting.measured.as_ref().and(optimisation::warning());
+    let elsewhere = setting.measured.as_ref().filter(|it| it.is_log_elsewhere).map(
+        |_| "the log is on another file system; to measure that one, give --dir a directory on it",
+    );
     let notes = [
         ("tried", setting.is_short_run.then(|| short_run.to_owned())),
         ("log", Some(log_note(result, setting))),
         ("disk", Some(disk_note(result, setting, disk))),
         ("warning", warning.map(str::to_owned)),
+        ("warning", elsewhere.map(str::to_owned)),
         ("server", setting.server_note.clone()),
         ("risk", risk.map(|&risk| risk.to_owned())),
     ];

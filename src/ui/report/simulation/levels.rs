@@ -39,6 +39,8 @@ impl Setting {
 /// Speeds on a real disk.
 pub(crate) struct Measured {
     pub dir: String,
+    /// Whether the given log lies on another file system than `dir`.
+    pub is_log_elsewhere: bool,
     pub entries_per_s: Vec<(Mode, u64)>,
 }
 
