@@ -179,3 +179,15 @@ fn what_a_remedy_saves_lies_outside_the_node() {
     case.says("backup log log.tar.gz", 3, &["the log needs raft_meta"]);
     case.says("backup log db01:20261226.tgz", 12, &["another machine"]);
 }
+
+#[test]
+fn sofajraft_must_open_its_snapshots() {
+    let case = Case::of("nacos-address-changed");
+    let file = "nacos/data/protocol/raft/naming_instance_metadata/snapshot/snapshot_25/__raft_snapshot_meta";
+    let harm = format!("chown -R 4711:4711 nacos && chown 0:0 {file} && chmod 600 {file}");
+    if !case.shell(&harm).status.success() {
+        return skipped_tests::skip("only root can give files away");
+    }
+    let report = case.json("verify nacos").to_string();
+    assert!(report.contains(&format!("chown 4711:4711 {file}")), "{report}");
+}

@@ -1,6 +1,6 @@
 //! Finds the files that a server's user cannot open, as after a tool was run as root.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use crate::model::remedy::{Loss, Procedure, Remedy, Word};
@@ -87,6 +87,12 @@ fn needed(
         .chain(state)
         .chain(rewritten);
     let mut needed: BTreeMap<PathBuf, u32> = written.map(|path| (path, READ | WRITE)).collect();
+    if let Some(name) = server.files.read_beside_each_log {
+        let folders: BTreeSet<PathBuf> =
+            needed.keys().map(|file| parent_of(file).with_file_name(name)).collect();
+        let files = folders.iter().flat_map(|it| fs.walk(it, NAMES_MAX).unwrap_or_default());
+        needed.extend(files.map(|(path, _)| (path, READ)));
+    }
     needed.extend(server.id_path(&node.store).map(|path| (path, READ)));
     if let Some(dir) =
         source.and_then(|it| it.snapshots).map(|all| all.dir()).filter(|dir| *dir != top)

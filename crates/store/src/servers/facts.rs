@@ -99,6 +99,8 @@ pub struct FileFacts {
     pub is_alone: Option<Look<bool>>,
     /// Other files that it opens for writing when it starts, from the folder above that of the log on.
     pub written_at_start: &'static [&'static str],
+    /// A folder beside the log of each group, whose files it reads when it starts.
+    pub read_beside_each_log: Option<&'static str>,
     /// What a check of its usual log also covers, from the folder above the log on.
     pub checked_with_log: &'static [&'static str],
     /// The names that its folder of snapshots may have, if that is not `snapshots`.
@@ -333,6 +335,7 @@ impl Facts {
             two_files: None,
             is_alone: None,
             written_at_start: &[],
+            read_beside_each_log: None,
             checked_with_log: &[],
             snapshot_folders: &[],
             peers: None,

@@ -1,7 +1,7 @@
 //! Nacos. It keeps a SOFAJRaft directory for each group in `protocol/raft`.
 
 use crate::api::Format;
-use crate::servers::facts::{LogFacts, Spot, StartupFacts};
+use crate::servers::facts::{FileFacts, LogFacts, Spot, StartupFacts};
 use crate::servers::families::{for_sofa_jraft, on_sofa_jraft};
 use crate::servers::questions::{Checkup, Claim, Observation, Outlook, Problem};
 use crate::servers::releases::LogStore;
@@ -19,6 +19,7 @@ static FACTS: Facts = Facts {
         homes: LOGS,
         ..Facts::NONE.log
     },
+    files: FileFacts { read_beside_each_log: Some("snapshot"), ..Facts::NONE.files },
     startup: StartupFacts {
         unread: &[],
         harmless: &["everything of Nacos outside its Raft groups: the answer is that of SOFAJRaft"],
