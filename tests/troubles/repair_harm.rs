@@ -155,6 +155,15 @@ fn the_files_beside_the_segments_of_dqlite_count() {
 }
 
 #[test]
+fn a_missing_file_of_dqlite_counts_only_if_it_can_have_held_the_vote() {
+    for (file, state) in [("metadata1", "commit-before"), ("metadata2", "newest")] {
+        let case = Case::at("dqlite/compacted");
+        case.remove(&format!("compacted/n1/{file}"));
+        assert_eq!(case.json("repair compacted/n1 --out new")["result"]["state"], state);
+    }
+}
+
+#[test]
 fn a_last_batch_with_a_lost_sector_has_no_known_end() {
     let case = Case::at("raft-wal/wal-prefix");
     case.zero("wal-prefix/00000000000000000001-0000000000000000.wal", 49_152, 512);

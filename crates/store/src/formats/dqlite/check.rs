@@ -140,6 +140,9 @@ fn silent_loss(dir: &Directory, layout: &Layout, loaded: &Loaded) -> Option<Faul
     )
 }
 
+const WAIT_FOR_LEADER: Precaution =
+    Precaution::Refrain("start this node before the others have a leader: it may vote twice");
+
 /// The server silently deletes a metadata file that is too short, although it may be the newer one.
 fn cut_metadata(dir: &Directory) -> Option<Finding> {
     let is_cut = |file: &&StoreFile| {
@@ -149,17 +152,27 @@ fn cut_metadata(dir: &Directory) -> Option<Finding> {
     let file = dir.files.iter().find(is_cut).filter(|_| dir.metadata.is_some())?;
     let found = "this file with term and vote is too short, and may have been the newer of the two";
     let fault = at_file(Code::IMPOSSIBLE_STATE, &file.path, found).as_severity(Severity::Warning);
-    let wait =
-        Precaution::Refrain("start this node before the others have a leader: it may vote twice");
     Some(match dir.is_alone() {
         Some(true) => fault.into(),
-        _ => Finding::from(fault).with_precaution(wait),
+        _ => Finding::from(fault).with_precaution(WAIT_FOR_LEADER),
     })
 }
 
+/// The server writes the two files in turn, and a new term before the vote in it. So a missing file
+/// can only have held a newer vote if the other has none.
+fn missing_metadata(dir: &Directory) -> Option<Finding> {
+    let may_lack_vote = dir.metadata.is_some_and(|it| it.counter > 1 && it.vote == 0);
+    let is_missing = |name: &&str| !dir.files.iter().any(|file| file.path.ends_with(name));
+    let path = dir.path.join(METADATA_FILES.into_iter().find(is_missing)?);
+    let found = "this file is missing, and may have held the newest vote";
+    let fault = at_file(Code::IMPOSSIBLE_STATE, &path, found).as_severity(Severity::Warning);
+    (may_lack_vote && dir.is_alone() != Some(true))
+        .then(|| Finding::from(fault).with_precaution(WAIT_FOR_LEADER))
+}
+
 fn check_metadata(dir: &Directory, found: &mut Found) {
-    if let Some(cut) = cut_metadata(dir) {
-        found.add(cut, &[]);
+    if let Some(doubt) = cut_metadata(dir).or_else(|| missing_metadata(dir)) {
+        found.add(doubt, &[]);
     }
     for file in &dir.bad_metadata {
         let expected =
