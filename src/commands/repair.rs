@@ -159,16 +159,15 @@ fn best_rebuild(
     let out = arguments.out.as_path();
     // A later step may move the new log away, under the usual suffix.
     let swap = replacement_commands(fs, (&store, out), parent_of(out), ".unrepaired");
-    let preparation = match arguments.target_args.dry_run {
-        true => {
-            Step::say("the `rewind` needs the new log in place: repair without --dry-run first")
-        }
-        false => Step::both(
-            "with the server stopped, put the new log in place for `rewind` to read, and start no server on it",
-            format!("test -e {} && {swap}", quoted_path(out)),
-        ),
-    };
-    Some(Rebuild::new(session, advice, rescue, vec![preparation]))
+    let mut preparation = vec![backup_step(&arguments.source)];
+    if arguments.target_args.dry_run {
+        preparation.push(Step::run(session.context(&arguments.source).without_dry_run()));
+    }
+    preparation.push(Step::both(
+        "if this is the only voter and is stopped, put the new log in place for `rewind` to read, and start no server on it",
+        format!("test -e {} && {swap}", quoted_path(out)),
+    ));
+    Some(Rebuild::new(session, advice, rescue, preparation))
 }
 
 /// What a node lacks once the new log is in place. `None` if it has every entry, or a snapshot of it.

@@ -48,9 +48,13 @@ impl Rebuild {
     ) -> Rebuild {
         let out = new_path(&beside(&rescue.node), ".rebuilt");
         let flags = session.context(&rescue.node).redb_flags();
+        let newer_backup = Step::say(format!(
+            "If an only voter has a backup that reaches beyond entry {}, restore that instead of these steps",
+            rescue.last
+        ));
         Rebuild {
             subject: Arc::clone(&advice.subject),
-            steps: [preparation, steps(&rescue, &flags, &out)].concat(),
+            steps: [vec![newer_backup], preparation, steps(&rescue, &flags, &out)].concat(),
             is_only_voter: advice.remedy.loses() == Loss::LaterWrites,
             rescue,
             out,
@@ -84,7 +88,11 @@ impl Rebuild {
             }
             _ => step,
         };
-        self.steps.iter().cloned().chain(usual.into_iter().map(fallback)).collect()
+        let is_done = |step: &Step| {
+            step.command.is_some() && self.steps.iter().any(|own| own.command == step.command)
+        };
+        let rest = usual.into_iter().filter(|step| !is_done(step));
+        self.steps.iter().cloned().chain(rest.map(fallback)).collect()
     }
 
     /// Whether `advice` is about this node, and loses writes.
@@ -129,15 +137,17 @@ fn steps(rescue: &Rescue, flags: &str, out: &str) -> Vec<Step> {
             vec![loss(last), rewind("", last, ""), Step::say(format!("or instead, {joined}"))]
         }
         (Some(last), Some(joined)) => {
-            vec![joined, loss(last), rewind(", and there is no such backup", last, "")]
+            let shorter = format!(
+                "If your backup is refused although it reaches beyond entry {last}, follow the hints of that refusal"
+            );
+            let condition = format!(", and no backup reaches beyond entry {last}");
+            vec![joined, Step::say(shorter), loss(last), rewind(&condition, last, "")]
         }
         (None, joined) => Vec::from_iter(joined),
     };
     let otherwise = match rescue.best_without_backup() {
-        Some(_) => {
-            "Follow the other advice only if no `rewind` works, or if a backup reaches further"
-        }
-        None => "Without such a backup, or if one reaches further, go on here",
+        Some(_) => "Follow the advice below only if no `rewind` works",
+        None => "Follow the advice below only if you have no such backup",
     };
     let then = [
         "then run the step that `rewind` prints, which puts the result in place, and stop there",

@@ -43,6 +43,7 @@ def keep(directory: Path, name: str, options: argparse.Namespace) -> str:
         return ""
     target = options.keep / re.sub(r"[^\w.+]+", "-", f"{name} {options.seed}")[:200]
     shutil.rmtree(target, ignore_errors=True)
+    options.keep.mkdir(parents=True, exist_ok=True)
     copy(directory, target)
     return f" (kept in {target})"
 

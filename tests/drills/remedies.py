@@ -79,6 +79,7 @@ class Operator:
 
     def rebuild(self, remedy: dict) -> dict:
         """Runs the commands up to the first `rewind` that works, and returns the steps that put its result in place."""
+        report = {}
         for command in filter(None, (it["command"] for it in remedy["steps"])):
             if not command.startswith("raftlog rewind "):
                 self.shell(command)
@@ -89,7 +90,7 @@ class Operator:
                 if last < self.scene.backup_end:
                     return {"name": "restore-backup"}
                 return {"name": "rebuilt", "lost": [{"first": last + 1, "last": None}], "steps": report["next"]}
-        raise Broken("no printed rewind works")
+        raise Broken(f"no printed rewind works: {report.get('error')}")
 
     def start(self) -> None:
         cluster = self.cluster

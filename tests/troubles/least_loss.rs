@@ -24,7 +24,9 @@ fn the_remedy_has_only_the_commands_that_keep_most() {
     assert_eq!((rewinds.len(), &rewinds), (2, &commands(&report)));
     let text = case.says("repair nomad --out text", 4, &[]);
     let order = [
+        "restore that instead",
         rewinds[0],
+        "although it reaches beyond entry 37",
         "leaves out the entries after 37",
         rewinds[1],
         "stop there",
@@ -51,10 +53,11 @@ fn a_cut_log_with_a_hole_is_rebuilt_from_its_repair() {
     let case = Case::of("cut-logs");
     let report = case.json("repair nomad --out new");
     assert_eq!(cost(&report), json!(["rebuild", 14]));
-    let [swap, _with_backup, alone] = commands_of(&report["remedy"])[..] else {
+    let [save, swap, _with_backup, alone] = commands_of(&report["remedy"])[..] else {
         panic!("{report}")
     };
-    assert!(case.shell(swap).status.success());
+    case.shell(save);
+    assert!(case.dir.join("nomad.tar.gz").exists() && case.shell(swap).status.success());
     assert_eq!(case.rebuild("nomad", alone, ""), 13);
 }
 

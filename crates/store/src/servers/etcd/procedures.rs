@@ -104,7 +104,7 @@ pub(crate) fn only_member(
         url => format!(" --initial-cluster default={url} --initial-advertise-peer-urls {url}"),
     };
     // A failed restore leaves half a member. The exit code would also refuse one with an alarm.
-    let if_it_starts = Word::shell(r#" --json | grep -q '"starts": "yes"'"#);
+    let if_it_starts = Word::shell(r#" --json | grep -q '"starts": *"yes"'"#);
     let away = [
         Word::shell("raftlog verify "),
         new.clone(),
