@@ -11,7 +11,7 @@ use crate::backup::{
 };
 use crate::model::Findings;
 use crate::store::open::recognise;
-use crate::store::{Found, OpenOptions, Recognised, StoreError};
+use crate::store::{Found, OpenOptions, Recognised, StoreError, servers};
 use crate::ui::destination::{dated_name_in, is_new_archive, refuse_false_promise};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
@@ -140,12 +140,13 @@ fn refuse_mistaken_paths(session: &Session, path: &Path, dest: &Path) -> Result<
         let failure = Failure::new(Kind::NotFound, message).hint("the source comes first:");
         return Err(failure.command(command(dest, quoted_path(path))));
     }
-    let is_apart = resolved(path).is_some_and(|source| !source.starts_with(&there));
-    if is_apart
-        && there.is_dir()
-        && let Ok(Found::Store(found)) = recognise(&session.fs, &there, &OpenOptions::default())
-        && (found.store == there || found.ownership.is_some() && found.data_dir == Some(there))
-    {
+    let is_apart = |dir: &&Path| resolved(path).is_some_and(|source| !source.starts_with(dir));
+    // The job itself refuses a target inside its source.
+    let is_inside = resolved(path).is_some_and(|source| there.starts_with(source));
+    // Recognising a directory searches it, so of those above only the likely ones are tried.
+    let above = there.ancestors().skip(1).filter(|dir| is_named_like_home(dir));
+    let mut dirs = std::iter::once(there.as_path()).chain(above).filter(is_apart);
+    if there.is_dir() && !is_inside && dirs.any(|dir| belongs_to_node(session, dir)) {
         let message = format!(
             "{}: this directory belongs to a node, and is no place for an archive",
             words::path(dest)
@@ -154,6 +155,20 @@ fn refuse_mistaken_paths(session: &Session, path: &Path, dest: &Path) -> Result<
         return Err(failure.command(command(path, new_path(&remedy::beside(path), ".tar.gz"))));
     }
     Ok(())
+}
+
+/// Whether some server has a folder of this name on the way to its log.
+fn is_named_like_home(dir: &Path) -> bool {
+    let mut homes = servers::all().flat_map(|server| server.log.homes);
+    homes.any(|home| Path::new(home.path).iter().any(|name| dir.ends_with(name)))
+}
+
+fn belongs_to_node(session: &Session, dir: &Path) -> bool {
+    let Ok(Found::Store(found)) = recognise(&session.fs, dir, &OpenOptions::default()) else {
+        return false;
+    };
+    let is_in_node = found.data_dir.as_ref().is_some_and(|node| dir.starts_with(node));
+    found.store == dir || found.ownership.is_some() && is_in_node
 }
 
 fn backup_options(session: &Session, arguments: &Resolved<'_>) -> Result<BackupOptions> {

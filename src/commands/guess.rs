@@ -11,10 +11,11 @@ use clap::error::{ContextKind, ErrorKind};
 use clap::{Arg, Command};
 
 use self::vocabulary::*;
-use crate::store::unused_name;
+use crate::store::{Format, unused_name};
 use crate::ui::destination::is_new_archive;
 use crate::ui::quote::{new_path, quoted};
 use crate::ui::step::Step;
+use crate::vfs::Fs;
 use crate::vfs::os::OsFs;
 
 /// The lines to print below a usage error. Takes the tips that they replace out of `error`.
@@ -74,6 +75,10 @@ fn corrected(program: &Command, arguments: &[OsString]) -> Option<Vec<Step>> {
         [name, rest @ ..] => (name.trim_start_matches('-'), rest),
         [] => return None,
     };
+    // A conversion to JSON is a dump.
+    let is_dump = lists("migrate convert", name) && asks_for_text(rest);
+    let shape_flag = |flag| if is_dump && flag == "to" { "format" } else { flag };
+    let name = if is_dump { "dump" } else { name };
     let mut meant = synonym(COMMANDS, name).unwrap_or(name).split(' ');
     let mut guess = Guess::new(program.find_subcommand(meant.next()?)?);
     let mut words = rest.iter().copied().peekable();
@@ -84,9 +89,9 @@ fn corrected(program: &Command, arguments: &[OsString]) -> Option<Vec<Step>> {
         } else if let Some((flag, value)) = flag.split_once('=') {
             // Dropping the value of `--yes=false` would turn it into its opposite.
             let mut value = Some(value);
-            guess.take_flag(flag, || value.take()).filter(|()| value.is_none())?;
+            guess.take_flag(shape_flag(flag), || value.take()).filter(|()| value.is_none())?;
         } else {
-            guess.take_flag(flag, || words.next_if(|next| !next.starts_with("--")))?;
+            guess.take_flag(shape_flag(flag), || words.next_if(|next| !next.starts_with("--")))?;
         }
     }
     // The only path of `snapshot save` is its target.
@@ -97,14 +102,26 @@ fn corrected(program: &Command, arguments: &[OsString]) -> Option<Vec<Step>> {
         guess.target = guess.paths.pop();
     }
     guess.complete()?;
+    let view = meant.next();
+    if view == Some("--entries") {
+        guess.add_contents();
+    }
     // The filters of `inspect` need `--entries`.
-    let endings = [meant.next(), None, Some("--entries")];
+    let endings = [view, None, Some("--entries")];
     let parses = |words: &Vec<&str>| program.clone().try_get_matches_from(words).is_ok();
     let words = endings.into_iter().map(|ending| guess.words(ending)).find(parses)?;
     let mut line: Vec<String> = words.into_iter().map(|word| quoted(word.as_ref())).collect();
     // The shell would overwrite a file that exists.
     line.extend(guess.redirect.iter().map(|file| format!("> {}", new_path(Path::new(file), ""))));
     Some(guess.reasons.into_iter().map(Step::say).chain([Step::run(line.join(" "))]).collect())
+}
+
+/// Whether the format that `words` ask for is one that is printed, and not one of a log.
+fn asks_for_text(words: &[&str]) -> bool {
+    let words: Vec<&str> = words.iter().flat_map(|word| word.splitn(2, '=')).collect();
+    words.windows(2).any(|pair| {
+        matches!(pair, ["--to" | "--format", shape] if lists(PRINTED_SHAPES, &shape.to_lowercase()))
+    })
 }
 
 struct Guess<'c> {
@@ -198,6 +215,11 @@ impl<'c> Guess<'c> {
 
     /// Finds the place for a value whose flag does not exist, or does not take it.
     fn take_value(&mut self, flag: &str, value: &str) -> Option<()> {
+        if self.command.get_name() == "runbook" && lists("to from", flag) {
+            // The names of runbooks end in the format that they lead to.
+            self.paths.extend((flag == "to").then(|| value.replace("raft-", "")));
+            return Some(());
+        }
         let is_target = lists(TARGET_FLAGS, flag)
             || match self.command.get_name() {
                 "backup" => lists("file archive", flag),
@@ -235,7 +257,7 @@ impl<'c> Guess<'c> {
         let command = self.command.get_name();
         match command {
             "backup" => self.find_archive(),
-            "inspect" => self.place_second_path(),
+            "inspect" | "export" | "summary" => self.place_second_path(),
             "runbook" => self.choose_runbook()?,
             _ => {}
         }
@@ -252,8 +274,16 @@ impl<'c> Guess<'c> {
                     _ => "restored".to_owned(),
                 };
                 // A directory may be the place for an archive, or empty.
-                let is_taken =
-                    |path: &Path| path.is_file() || command == "migrate" && path.exists();
+                let is_taken = |path: &Path| match command {
+                    "migrate" => path.exists(),
+                    "restore" => {
+                        path.is_file()
+                            || (&OsFs as &dyn Fs).list(path).is_ok_and(|names| {
+                                names.iter().any(|it| !it.ends_with("lost+found"))
+                            })
+                    }
+                    _ => path.is_file(),
+                };
                 if matches!(self.paths.as_slice(), [_, target] if is_taken(target.as_ref())) {
                     self.paths.pop();
                 }
@@ -275,12 +305,14 @@ impl<'c> Guess<'c> {
                 Some(page) if page.ends_with(".html") => {
                     self.flags.extend(["--report".to_owned(), page])
                 }
-                Some(file) if file.contains(['.', '/']) => {
+                Some(file) if file.contains(['.', '/']) || self.has("--output") => {
                     let ending = file.rsplit('.').next().unwrap_or_default();
                     let shape = self.flag("output").and_then(|flag| choice_of(flag, ending));
                     match shape.as_deref().filter(|_| !self.has("--json") && !self.has("--output"))
                     {
-                        Some("json") => self.flags.push("--json".to_owned()),
+                        Some("json") if !lists("export summary", command) => {
+                            self.flags.push("--json".to_owned())
+                        }
                         Some(rows @ ("csv" | "jsonl")) if command == "inspect" => {
                             self.flags.extend(["--output", rows].map(str::to_owned));
                         }
@@ -297,6 +329,15 @@ impl<'c> Guess<'c> {
             self.flags.splice(at..at + 2, ["--json".to_owned()]);
         }
         Some(())
+    }
+
+    /// Entries in JSON say what they hold only with `--payload`.
+    fn add_contents(&mut self) {
+        let has_chosen =
+            ["--payload", "--state", "--stats", "--records"].iter().any(|it| self.has(it));
+        if (self.has("--json") || self.has("jsonl")) && !has_chosen {
+            self.flags.extend(["--payload", "auto"].map(str::to_owned));
+        }
     }
 
     /// tar takes the archive first, and any number of sources.
@@ -316,9 +357,10 @@ impl<'c> Guess<'c> {
     /// After the log may come an index, or a new file for the output.
     fn place_second_path(&mut self) {
         let [_, second] = self.paths.as_slice() else { return };
+        let is_for_text = second.rsplit_once('.').is_some_and(|it| lists(PRINTED_SHAPES, it.1));
         if second.chars().all(|it| it.is_ascii_digit() || ".-".contains(it)) {
             self.flags.extend(["--index".to_owned(), self.paths.remove(1)]);
-        } else if self.target.is_none() && !Path::new(second).exists() {
+        } else if self.target.is_none() && (is_for_text || !Path::new(second).exists()) {
             self.target = self.paths.pop();
         }
     }
@@ -326,7 +368,8 @@ impl<'c> Guess<'c> {
     /// Lists the runbooks whose names have the words that were typed, and takes the first.
     fn choose_runbook(&mut self) -> Option<()> {
         let all = self.command.get_positionals().next()?.get_possible_values();
-        let typed = self.paths.join("-").to_lowercase();
+        let word = |path: &String| format::runbook_word(path.as_ref()).unwrap_or(path.clone());
+        let typed = self.paths.iter().map(word).collect::<Vec<_>>().join("-").to_lowercase();
         let fits = |name: &&str| typed.split(['-', '_']).all(|word| name.contains(word));
         let names: Vec<&str> = all.iter().map(|it| it.get_name()).filter(fits).collect();
         if names.len() > 1 {
@@ -357,6 +400,11 @@ impl<'c> Guess<'c> {
             None => {
                 let (format, opened) = format::example_for(self.paths.first()?.as_ref(), &names);
                 self.reasons.extend(opened);
+                if format == Format::RaftFastlog && !self.has("--allow-loss") {
+                    let loss = "a copy in raft-fastlog lacks the times of the entries, which Raft does not need";
+                    self.reasons.push(loss.to_owned());
+                    self.flags.extend(["--allow-loss", "appended-at"].map(str::to_owned));
+                }
                 self.reasons.push(format!("--to takes one of {}; for example:", names.join(", ")));
                 format.to_string()
             }

@@ -16,8 +16,8 @@ use crate::store::detect::Packing;
 use crate::store::open::{Cause, recognise};
 use crate::store::redb::possible_logs;
 use crate::store::servers;
-use crate::store::target::INSIDE;
-use crate::store::{Choice, OpenError, OpenOptions, Recognised, StoreError, with_suffix};
+use crate::store::target::{INSIDE, partial_of};
+use crate::store::{Choice, Found, OpenError, OpenOptions, Recognised, StoreError};
 use crate::ui::failure::{Context, Failure, Kind};
 use crate::ui::finding_parts;
 use crate::ui::flags::time_form_word;
@@ -277,6 +277,8 @@ fn not_found(mut failure: Box<Failure>, path: &Path, context: &Context) -> Box<F
     let without_from = context.without("--from");
     if context.fs.metadata(path).is_err() {
         failure.command(format!("ls -la {}", quoted_path(parent_of(path))))
+    } else if let Some(step) = with_archives(path, context) {
+        failure.hints([step])
     } else if without_from == context.command_line() {
         failure.hints(with_each_table(path, context)).command("raftlog formats")
     } else if recognise(&context.fs, &context.path, &OpenOptions::default()).is_ok() {
@@ -285,6 +287,28 @@ fn not_found(mut failure: Box<Failure>, path: &Path, context: &Context) -> Box<F
     } else {
         failure.hint(NO_LOG_LEFT)
     }
+}
+
+/// The command that checks the archives in `dir`, if it has any.
+fn with_archives(dir: &Path, context: &Context) -> Option<Step> {
+    let mut names = context.fs.list(dir).ok()?;
+    // The shell's `*` leaves these out.
+    names.retain(|it| !it.file_name().unwrap_or_default().as_encoded_bytes().starts_with(b"."));
+    let is_archive = |path: &Path| {
+        context.fs.metadata(path).is_ok_and(|it| it.kind == FileKind::File)
+            && matches!(
+                recognise(&context.fs, path, &OpenOptions::default()),
+                Ok(Found::Archive(_))
+            )
+    };
+    let archives: Vec<_> =
+        names.iter().filter(|it| is_archive(it)).map(|it| quoted_path(it)).collect();
+    let paths = match archives.len() {
+        0 => return None,
+        count if count == names.len() => format!("{}/*", quoted_path(dir.components().as_path())),
+        _ => archives.join(" "),
+    };
+    Some(Step::both("name the archives themselves", format!("raftlog verify {paths}")))
 }
 
 /// The command again, with each of the tables in a redb file that may be a log.
@@ -335,7 +359,7 @@ pub fn for_target(error: StoreError, session: &Session, path: &Path) -> Box<Fail
 
 /// Whether `error` refused the target because an interrupted run left an unfinished one.
 pub fn is_unfinished(error: &StoreError, target: &Path) -> bool {
-    matches!(error, StoreError::Refused { path, .. } if *path == with_suffix(target, ".partial") || *path == target.join(INSIDE))
+    matches!(error, StoreError::Refused { path, .. } if *path == partial_of(target) || *path == target.join(INSIDE))
 }
 
 fn list_groups(groups: impl Iterator<Item = GroupId>) -> Vec<String> {

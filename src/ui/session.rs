@@ -13,7 +13,8 @@ use crate::event::{Event, Observer};
 use crate::model::remedy::Advice;
 use crate::model::{Finding, Findings, IoError, Severity};
 use crate::store::target::missing_owner;
-use crate::store::{OpenOptions, StoreError, with_suffix};
+use crate::store::target::partial_of;
+use crate::store::{OpenOptions, StoreError};
 use crate::ui::errors;
 use crate::ui::failure::{Context, Failure, Kind, Result};
 use crate::ui::flags::{LiveArgs, OutputArgs, OutputFormat, ReadingArgs, StoreArgs};
@@ -189,7 +190,7 @@ impl Session {
         if !has_terminal || !errors::is_unfinished(error, target) {
             return false;
         }
-        let unfinished = words::path(&with_suffix(target, ".partial"));
+        let unfinished = words::path(&partial_of(target));
         tell(&format!("An interrupted run left {unfinished}. Replace it? [y/N] "));
         let mut answer = String::new();
         stdin().read_line(&mut answer).is_ok() && matches!(answer.trim(), "y" | "Y" | "yes")

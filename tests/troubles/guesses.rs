@@ -9,7 +9,7 @@ use super::Case;
 use crate::support::names_in;
 
 /// A directory with the node `n1`.
-fn with_node() -> Case {
+pub(super) fn with_node() -> Case {
     let case = Case::of("dkron-single");
     let dir = case.dir.parent().unwrap().to_owned();
     std::fs::rename(&case.dir, dir.join("n1")).unwrap();
@@ -53,8 +53,15 @@ fn a_guess_gets_a_whole_command_that_runs() {
         ("migrate a b", "migrate a b --to fastlog"),
         ("convert a to fastlog", "migrate a a.fastlog --to fastlog"),
         ("dump n1 --out e.csv", "inspect n1 --output csv --entries > e.csv"),
-        ("dump n1 e.json", "inspect n1 --json --entries > e.json"),
-        ("dump n1 --format json", "inspect n1 --json --entries"),
+        ("dump n1 e.json", "inspect n1 --json --payload auto --entries > e.json"),
+        ("dump n1 e.json", "inspect n1 --json --payload auto --entries > e.json2"),
+        ("migrate n1 o --to json", "inspect n1 --json --payload auto --entries > o"),
+        ("export n1 jobs.json", "export n1 > jobs.json"),
+        ("inspect n1 --entries --payload text", "inspect n1 --entries --payload auto"),
+        ("runbook a --to fastlog", "runbook redb-to-fastlog"),
+        ("runbook n1 --to fastlog", "runbook dkron-fastlog"),
+        ("convert n1", "migrate n1 n1.raft-fastlog --allow-loss appended-at --to raft-fastlog"),
+        ("dump n1 --format json", "inspect n1 --json --payload auto --entries"),
         ("inspect n1 --entries --format json", "inspect n1 --entries --output jsonl"),
         ("inspect n1 --csv", "inspect n1 --output csv"),
         ("inspect n1 5", "inspect n1 --index 5"),
@@ -64,6 +71,7 @@ fn a_guess_gets_a_whole_command_that_runs() {
         ("verify n1 --fix", "verify n1"),
         ("backup -czf t.tgz n1", "backup n1 t.tgz"),
         ("extract -xzf t.tgz -C t", "restore t.tgz t"),
+        ("restore t.tgz n1 --force", "restore t.tgz t.tgz.restored"),
         ("backup t n1 all.tgz", "backup t t.tar.gz"),
         ("script consul --format markdown", "runbook consul-wal --render md"),
         ("runbook", "runbook dkron-fastlog"),
@@ -93,7 +101,7 @@ fn a_value_finds_its_flag_and_its_spelling() {
         ("migrate --from a --to b.redb", "migrate a b.redb --to redb"),
         ("migrate a --output b --to redb", "migrate a b --to redb"),
         ("migrate a b --to raft-fastlog --raft-duration -1", "migrate a b --to raft-fastlog"),
-        ("migrate n1", "migrate n1 n1.raft-fastlog --to raft-fastlog"),
+        ("migrate n1", "migrate n1 n1.raft-fastlog --allow-loss appended-at --to raft-fastlog"),
         ("migrate n1 b --fast", "migrate n1 b --to raft-fastlog"),
         ("snapshot save s.db --endpoints=a:1", "backup PATH s.db --live"),
         ("convert --help", "migrate --help"),
@@ -115,6 +123,17 @@ fn a_guess_never_redirects_into_a_file_that_exists() {
     std::fs::write(case.dir.join("kept.txt"), "kept").unwrap();
     follow(&case, &hint(&case, "verify n1 --out kept.txt"));
     assert_eq!(std::fs::read(case.dir.join("kept.txt")).unwrap(), b"kept");
+}
+
+#[test]
+fn a_directory_of_backups_leads_to_its_archives_whose_names_may_be_long() {
+    let case = with_node();
+    std::fs::create_dir(case.dir.join("bk")).unwrap();
+    let name = "é".repeat(125) + "x.tar";
+    case.says(&format!("backup n1 bk/{name}"), 0, &[]);
+    assert_eq!(names_in(&case.dir.join("bk")), [name]);
+    assert_eq!(hint_of_failure(&case, "verify bk", 10), "verify bk/*");
+    follow(&case, "verify bk/*");
 }
 
 #[test]
@@ -166,6 +185,10 @@ fn paths_in_the_wrong_places_get_the_right_command() {
     ] {
         assert_eq!(hint_of_failure(&case, typed, code), meant);
         follow(&case, meant);
+    }
+    std::fs::create_dir_all(case.dir.join("n2/raft/snapshots")).unwrap();
+    for folder in ["raft", "raft/snapshots"] {
+        case.says(&format!("backup n1 n2/{folder}"), 12, &["belongs to a node"]);
     }
     assert_eq!(names_in(&case.dir.join("n1")), names_in(&case.dir.join("n2")));
 }

@@ -42,6 +42,7 @@ pub const VALUES: Synonyms = &[
     ("mem memory memoryfirst", "memfirst"),
     ("disk", "diskfirst"),
     ("medium", "mid"),
+    ("text decoded decode pretty", "auto"),
     ("ndjson", "jsonl"),
     ("table txt plain", "text"),
 ];
@@ -72,6 +73,8 @@ pub const NEEDLESS: &[(&str, &str, &str)] = &[
         "raftlog never overwrites a target: if it exists, choose another name",
     ),
 ];
+/// What `inspect` prints, as a format or the ending of a file.
+pub const PRINTED_SHAPES: &str = "json jsonl ndjson csv txt text";
 pub const SOURCE_FLAGS: &str = "data-dir datadir data raft-dir dir d path db file f archive source src from input in i store log";
 pub const TARGET_FLAGS: &str =
     "out o output out-dir output-dir output-file backup-dir target dest dst destination to";

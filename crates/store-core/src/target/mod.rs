@@ -5,13 +5,13 @@
 //! the target with the source. If they are equal, [`Sealed::publish`] gives the target its final
 //! name. Otherwise the target is kept as `<name>.failed`.
 
+mod name;
 mod ownership;
 #[doc(hidden)]
 pub mod placeholder;
 mod sink;
 mod space_estimate;
 
-use std::ffi::OsString;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -22,6 +22,8 @@ use raftlog_vfs::{
     FileKind, Fs, Held, LockError, LockState, Metadata, OpenMode, VfsFile, parent_of,
 };
 
+#[doc(hidden)]
+pub use name::partial_of;
 #[doc(hidden)]
 pub use ownership::missing_owner;
 #[doc(hidden)]
@@ -193,8 +195,7 @@ impl Target {
             Some(name) => parent.join(name),
             None => parent,
         };
-        let mut partial = path.clone().into_os_string();
-        partial.push(PARTIAL_SUFFIX);
+        let partial = partial_of(&path);
         let what = if path == source {
             "target and source are the same"
         } else if source.starts_with(&partial) {
@@ -250,9 +251,7 @@ impl Target {
         if self.is_filled {
             return self.path.join(INSIDE.replace(PARTIAL_SUFFIX, suffix));
         }
-        let mut name = self.path.file_name().map_or_else(OsString::new, OsString::from);
-        name.push(suffix);
-        self.path.with_file_name(name)
+        name::beside(&self.path, suffix)
     }
 
     fn not_found(&self, parent: &Path, why: &str) -> StoreError {
