@@ -10,8 +10,9 @@ use crate::commands::migrate::{Migrate, copy};
 use crate::compact::{self, Error, InPlace, Saving, Unfit};
 use crate::migrate::Migration;
 use crate::model::IoError;
-use crate::store::{Format, OpenStore};
-use crate::ui::errors;
+use crate::node::NodeState;
+use crate::store::servers::original_of;
+use crate::store::{Format, Level, OpenStore, Recognised};
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::*;
 use crate::ui::quote::{new_path, quoted_path};
@@ -19,6 +20,7 @@ use crate::ui::replacement::steps_to_replace;
 use crate::ui::report::{Exit, migration, words};
 use crate::ui::session::{Answer, Session};
 use crate::ui::step::Step;
+use crate::ui::{errors, kept_copies};
 use crate::vfs::Fs;
 
 #[derive(Debug, Args)]
@@ -50,6 +52,11 @@ pub fn run(session: &Session, arguments: &Compact) -> Result<Exit> {
 fn compact(session: &Session, arguments: &Compact, answer: &mut Answer<Migration>) -> Result<()> {
     let path = arguments.source.as_path();
     let opened = session.open_source(path, &session.open_options(), &mut answer.sources)?;
+    // The steps after `--out` move a renamed folder back.
+    let Recognised { store, move_back, .. } = &opened.description;
+    if arguments.in_place || move_back.is_none() || original_of(store).is_some() {
+        session.refuse_set_aside(&opened)?;
+    }
     refuse_unfit(&opened)?;
     let size_bytes: u64 = opened.store.files().iter().map(|file| file.size_bytes).sum();
     let migrate = as_migrate(arguments, opened.store.format());
@@ -136,8 +143,10 @@ fn replace_in_place(
 ) -> Result<()> {
     let (fs, source) = (session.fs.as_ref(), &opened.description.path);
     let in_place = InPlace::new(fs, &opened.description.store);
-    let in_place = in_place
-        .map_err(|error| not_replaced(session, error, source, &opened.description.store))?;
+    let in_place = in_place.map_err(|error| match &error {
+        Error::OldFileExists(old) => name_taken(session, opened, old, error.to_string()),
+        _ => not_replaced(session, error, source, &opened.description.store),
+    })?;
     let InPlace { store, old, .. } = &in_place;
     if let Err(mut failure) = copy(session, migrate, opened, (source, old), answer) {
         // The name of such a copy suggests the old log.
@@ -177,6 +186,21 @@ fn replace_in_place(
     Ok(())
 }
 
+/// The refusal to overwrite the `old` log of an earlier run, which may be the only sound one.
+fn name_taken(session: &Session, opened: &OpenStore, old: &Path, message: String) -> Box<Failure> {
+    let (failure, path) = (Failure::new(Kind::Refused, message), &opened.description.path);
+    let context = session.context(path);
+    match NodeState::read(opened.into(), Level::Full, None, None, &mut session.watch()) {
+        Ok(node) if kept_copies::unneeded(&node.findings()).is_some() => {
+            failure.hints(kept_copies::steps_to_move(path, &[old])).command(context.command_line())
+        }
+        Ok(_) => failure
+            .hint("keep that file: the node is not sound, and may need it")
+            .command(context.on_path("verify")),
+        Err(error) => errors::for_store(error, &context),
+    }
+}
+
 /// `source` is the path that the operator gave, and `old` the old log if the swap has happened.
 fn not_replaced(session: &Session, error: Error, source: &Path, old: &Path) -> Box<Failure> {
     let for_io = |error: &IoError| errors::for_io(error, &session.context(source));
@@ -188,10 +212,6 @@ fn not_replaced(session: &Session, error: Error, source: &Path, old: &Path) -> B
     };
     match &error {
         Error::Unresolved(error) => for_io(error),
-        Error::OldFileExists(old) => Failure::new(Kind::Refused, error.to_string())
-            .hint("the next command destroys the log that an earlier compaction has kept")
-            .hint("if it is no longer needed:")
-            .command(format!("rm {}", quoted_path(old))),
         Error::NotSwapped(error) => {
             let mut failure = for_io(error);
             failure.hints.clear();

@@ -50,6 +50,8 @@ fn diff(session: &Session, arguments: &Diff, answer: &mut Answer<Difference>) ->
         open(&arguments.a, &mut source_a).and_then(|a| Ok((a, open(&arguments.b, &mut source_b)?)));
     answer.sources = Sources::Many(vec![source_a, source_b]);
     let (mut a, mut b) = stores?;
+    session.refuse_set_aside(&a)?;
+    session.refuse_set_aside(&b)?;
     // A copy in another format has no entries before the snapshot, and is no different for that.
     if arguments.index.is_some() && a.store.format() == b.store.format() {
         a.store.reach_back();

@@ -476,6 +476,7 @@ fn open(
             (reached.session, opened)
         }
     };
+    session.refuse_set_aside(&opened)?;
     let context = session.context(path).of(&opened.description);
     let groups = opened.store.groups().map_err(|error| errors::for_store(error, &context))?;
     if !arguments.follow {

@@ -128,6 +128,7 @@ pub fn run(session: &Session, arguments: &Migrate) -> Result<Exit> {
         let options = session.reading_options(arguments.reading);
         let options = OpenOptions { format: arguments.from, ..options };
         let opened = session.open_source(source, &options, &mut answer.sources)?;
+        session.refuse_set_aside(&opened)?;
         let opened = session.with_newest_commit(opened)?;
         copy(session, arguments, &opened, (source, target), answer)?;
         if !arguments.target_args.dry_run

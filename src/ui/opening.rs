@@ -76,6 +76,20 @@ impl Session {
         }
     }
 
+    /// See [`Recognised::refuse_set_aside`].
+    pub fn refuse_set_aside(&self, opened: &OpenStore) -> Result<()> {
+        let path = &opened.description.path;
+        // A file in an archive cannot be named.
+        match opened.description.refuse_set_aside() {
+            Err(error) if path.is_dir() => {
+                let context = self.context(path);
+                let verify = Step::both("to see what became of the log", context.on_path("verify"));
+                Err(errors::for_store(error, &context).hints([verify]))
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// See [`OpenStore::with_newest_commit`].
     pub fn with_newest_commit(&self, opened: OpenStore) -> Result<OpenStore> {
         let context = self.context(&opened.description.path).of(&opened.description);

@@ -168,7 +168,10 @@ fn a_start_on_the_snapshot_alone_comes_with_a_warning() {
     let case = Case::of("only-voters");
     case.says("repair consul --out new", 4, &["raises the term"]);
     case.remove("consul/raft/raft.db");
-    case.says("verify consul", 1, &["raises the term"]);
+    let text = case.says("verify consul", 1, &["raises the term"]);
+    let steps =
+        ["raftlog backup consul", "keep clients away", "Run `raftlog repair`", "Only then start"];
+    assert!(steps.map(|step| text.find(step).unwrap()).is_sorted(), "{text}");
 }
 
 #[test]

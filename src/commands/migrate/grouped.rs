@@ -107,6 +107,7 @@ fn open(
     let mut stores = Vec::new();
     for ((group, path), source) in inputs.iter().zip(sources) {
         let opened = session.open_and_describe((path, source), &options)?;
+        session.refuse_set_aside(&opened)?;
         let opened = session.with_newest_commit(opened)?;
         stores.push((group.clone(), opened));
     }

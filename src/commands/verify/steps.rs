@@ -8,8 +8,8 @@ use crate::ui::failure::Context;
 use crate::ui::quote::{group_flag, new_path, quoted_path};
 use crate::ui::report::StoreVerdict;
 use crate::ui::step::Step;
-use crate::ui::{finding_parts, remedy};
-use crate::verify::Report;
+use crate::ui::{finding_parts, kept_copies, remedy};
+use crate::verify::{Answer, Report};
 
 /// The steps of the remedy that gets the server started.
 pub fn next_steps(context: &Context, report: &Report, verdict: &StoreVerdict) -> Vec<Step> {
@@ -29,7 +29,27 @@ pub fn next_steps(context: &Context, report: &Report, verdict: &StoreVerdict) ->
     let then = report.start.iter().flat_map(|start| &start.then);
     let then = then.flat_map(|advice| finding_parts::remedy_in_full(advice, &context.redb_flags()));
     let first = next_step(context, report, verdict).map(Step::run);
-    first.into_iter().chain(steps.into_iter().flatten()).chain(then).collect()
+    let steps: Vec<_> = first.into_iter().chain(steps.into_iter().flatten()).chain(then).collect();
+    if steps.is_empty() && report.archive.is_none() { tidying(context, report) } else { steps }
+}
+
+/// The steps for findings that keep no server from starting.
+fn tidying(context: &Context, report: &Report) -> Vec<Step> {
+    if let Some(copies) = kept_copies::unneeded(&report.findings) {
+        return kept_copies::steps_to_move(&context.path, &copies);
+    }
+    let starts = report.start.as_ref().is_some_and(|start| start.answer == Answer::Yes);
+    let mut errors = report.findings.iter().filter(|it| it.is_error());
+    if !starts || !errors.any(|it| it.code == Rule::BROKEN_SNAPSHOT && it.advice.is_none()) {
+        return Vec::new();
+    }
+    vec![
+        remedy::backup_step(&context.path),
+        Step::say(
+            "delete no snapshot, and start the server: it has all its data despite this damage",
+        ),
+        Step::say("verify again after it has replaced the broken snapshot with newer ones"),
+    ]
 }
 
 /// For a store without a server: the first error that a procedure on its own files mends.

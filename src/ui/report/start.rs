@@ -91,7 +91,7 @@ impl VerdictWithStart {
         let told = |start: &Start| -> Option<Told> {
             let mut told = remedy::told(start.advice.as_ref()?, flags);
             let is_start = matches!(
-                start.advice.as_ref()?.remedy,
+                start.advice.as_ref()?.remedy.clone().released(),
                 Remedy::Start(_) | Remedy::StartOnSnapshot(..)
             );
             // A script must not take this for leave to start: a backup may have more.

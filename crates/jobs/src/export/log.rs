@@ -69,7 +69,9 @@ impl Log {
         };
         let damaged =
             watching(observer, |watch| DamagedStore::open(fs, clock, path, options, watch));
-        match (damaged, around_lost_log) {
+        // With neither a log nor a known server, the damage is all that can be said.
+        let is_known = |node: &Recognised| node.server().is_some_and(|it| it != UNKNOWN_PROGRAM);
+        match (damaged, around_lost_log.filter(is_known)) {
             (Ok(damaged), _) => {
                 let is_torn = health == Health::Torn;
                 Ok((Log::Salvaged { salvage: damaged.salvage, is_torn }, damaged.description))

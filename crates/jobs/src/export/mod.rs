@@ -65,6 +65,7 @@ pub fn export(
     observer: &mut dyn Observer,
 ) -> Result<Exported, Error> {
     let (log, description) = Log::open(fs, clock, path, options, observer)?;
+    description.refuse_set_aside()?;
     let first = log.entries()?.find_map(Result::ok).map(|it| it.entry.index);
     let mut replay = Replay::new(state_machine(description.server(), &log)?, before);
     if let Some(snapshots) = Snapshots::of(fs, &description)? {

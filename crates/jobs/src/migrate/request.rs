@@ -86,6 +86,7 @@ impl Request {
         let options = OpenOptions { redb: self.redb.clone(), ..OpenOptions::default() };
         let opened = OpenStore::open(fs, clock, source, &options, &mut unwatched)
             .map_err(StoreError::from)?;
+        opened.description.refuse_set_aside()?;
         let opened = opened.with_newest_commit(fs, clock)?;
         let check = if self.to == Format::Redb { Target::check_for_redb } else { Target::check };
         let replace_partial = false;

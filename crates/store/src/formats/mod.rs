@@ -72,6 +72,10 @@ pub(crate) fn format_of_remains(fs: &Arc<dyn Fs>, path: &Path) -> Option<Format>
     if boltdb::BoltDbSalvage::open(fs.as_ref(), path, None).is_ok_and(|it| it.has_entries()) {
         return Some(Format::BoltDb);
     }
+    // The pages of redb can pass for such records.
+    if path.extension().is_some_and(|ending| ending == "redb") {
+        return None;
+    }
     let salvage =
         raft_fastlog::RaftFastlogSalvage::open(fs, path, &Writers::Unknown, &mut unwatched);
     salvage.is_ok_and(|it| it.has_entries()).then_some(Format::RaftFastlog)

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use crate::api::{OpenOptions, OpeningStep, OpeningWatch, Store, StoreError};
 use crate::io::shell::unused_name;
 use crate::open::OpenStore;
-use crate::servers::has_usual_name;
-use raftlog_model::remedy::{Disorder, FileChange, Precaution, Rejoin, Remedy};
+use crate::servers::{has_usual_name, original_of};
+use raftlog_model::remedy::{Advice, Disorder, FileChange, Obstacle, Precaution, Rejoin, Remedy};
 use raftlog_model::{Finding, GroupId, IndexRange, LogId, LogIndex, Rule, Severity, Term};
 use raftlog_vfs::{Clock, Fs};
 
@@ -21,7 +21,7 @@ struct LogEnd {
 /// Opens the files that were reported as leftovers next to the `opened` log. If one of them is a
 /// log that ends later, the server was probably started without its log, or with an older copy of
 /// it. The finding for that file is then reworded to say so, and becomes an error if the `opened`
-/// log is empty. `watch` may stop the search.
+/// log is empty. An old copy that ends no later is marked as unneeded. `watch` may stop the search.
 ///
 /// # Errors
 /// `Stopped`.
@@ -82,9 +82,12 @@ pub(crate) fn report_newer_logs(
             Err(_) => continue,
         };
         read_bytes = read_bytes.saturating_add(place.len_bytes);
-        let newer_end =
-            log_end(leftover.store.as_ref()).filter(|newer_end| newer_end.is_after(own));
-        let Some(newer_end) = newer_end else { continue };
+        let end = log_end(leftover.store.as_ref());
+        if original_of(other).as_deref() == Some(path) && end.is_some_and(|end| own.reaches(end)) {
+            let remedy = Remedy::MoveAway(Obstacle::Unneeded, vec![other.into()]);
+            fault.advice = Some(Advice::usual(remedy, description.path.as_path().into()));
+        }
+        let Some(newer_end) = end.filter(|end| end.is_after(own)) else { continue };
         // If the older log has a higher term, the server may have voted in that term. It must not
         // forget the vote, so the logs cannot be swapped.
         let can_swap =
@@ -108,6 +111,11 @@ pub(crate) fn report_newer_logs(
 }
 
 impl LogEnd {
+    /// Whether `other` is ahead of this log in nothing.
+    fn reaches(self, other: LogEnd) -> bool {
+        self.term >= other.term && (self.last == other.last || self.is_after(other))
+    }
+
     /// Whether this log is newer than `other`: its last entry is ahead in index or term, and behind
     /// in neither.
     fn is_after(self, other: LogEnd) -> bool {

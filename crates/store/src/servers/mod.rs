@@ -27,6 +27,7 @@ mod recognised;
 pub mod releases;
 #[doc(hidden)]
 pub mod services;
+pub(crate) mod set_aside;
 #[doc(hidden)]
 pub mod snapshots;
 #[doc(hidden)]
@@ -55,6 +56,8 @@ pub use owner::{
 pub(crate) use owner::{check_also_covers, data_dir, has_usual_name};
 pub(crate) use recognised::{COPY_SUFFIXES, is_in_copied_folder, path_with_data_dir};
 pub use recognised::{Ownership, Recognised};
+#[doc(hidden)]
+pub use set_aside::original_of;
 pub(crate) use unknown::IN_RAFT_FOLDER;
 #[doc(hidden)]
 pub use unknown::UNKNOWN_PROGRAM;

@@ -140,7 +140,9 @@ pub(crate) fn has_usual_name(format: Format, store: &Path) -> bool {
 /// The format in which a server would open the missing `log`.
 pub fn usual_format_at(log: &Path) -> Format {
     let formats = [Format::RaftWal, Format::Dgraph, Format::EtcdWal];
-    formats.into_iter().find(|format| has_usual_name(*format, log)).unwrap_or(Format::BoltDb)
+    let is_redb = log.extension().is_some_and(|ending| ending == "redb");
+    let file = if is_redb { Format::Redb } else { Format::BoltDb };
+    formats.into_iter().find(|format| has_usual_name(*format, log)).unwrap_or(file)
 }
 
 /// Whether a check of `store` also covers `path`, a file outside the store.

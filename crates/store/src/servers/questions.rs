@@ -269,9 +269,14 @@ impl<'c> Case<'c> {
     pub(super) fn effect_of_leftover(self) -> Effect {
         let is_leftover = self.finding.file().is_some_and(is_leftover);
         match self.code() {
-            (Rule::STRAY_FILES, false) if is_leftover => Effect::Harmless,
+            (Rule::STRAY_FILES, false) if is_leftover || self.is_unneeded() => Effect::Harmless,
             _ => Effect::Unknown,
         }
+    }
+
+    /// Whether the file was found to hold nothing that the node lacks.
+    fn is_unneeded(self) -> bool {
+        matches!(self.finding.remedy(), Some(Remedy::MoveAway(Obstacle::Unneeded, _)))
     }
 
     /// Whether the server finds no log, and so begins an empty one.

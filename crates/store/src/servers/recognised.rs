@@ -14,7 +14,8 @@ use raftlog_vfs::{Fs, parent_of};
 /// Suffixes that people use for copies.
 pub(crate) const COPY_SUFFIXES: [&str; 7] = ["bak", "backup", "copy", "old", "orig", "save", "tmp"];
 /// Longer forms of these suffixes, which people use in folder names.
-const LONGER_COPY_SUFFIXES: [&str; 5] = ["backups", "older", "oldest", "original", "saved"];
+pub(super) const LONGER_COPY_SUFFIXES: [&str; 5] =
+    ["backups", "older", "oldest", "original", "saved"];
 
 /// Whose data directory a store is in.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -8,6 +8,7 @@ use crate::api::leftover;
 use crate::api::{Choice, Format, OpenOptions, RedbSchema, StoreError, StoreFile};
 use crate::formats::etcd_wal::{DERIVED_NAMES_MAX, needed_names};
 use crate::formats::format_of_remains;
+use crate::open::detect::destroyed::{destroyed_original, doubts};
 use crate::open::detect::missing::{
     empty_raft_db_fault, misplaced_log_fault, missing_log_fault, nested_folder_fault,
     place_before_rename, unpacking,
@@ -93,8 +94,15 @@ pub(super) fn detect_directory(
         unsupported.truncate(1);
         candidates = unsupported;
     }
-    let Chosen { log, mut other_logs, mut unrelated } =
-        choose_log(fs, path, candidates, &mut contents, options)?;
+    let chosen = choose_log(fs, path, candidates, &mut contents, options);
+    let logs = match &chosen {
+        Ok(chosen) => chosen.log.iter().map(|log| log.path.clone()).collect(),
+        Err(error) => error.candidates().to_vec(),
+    };
+    if let Some(damage) = destroyed_original(shared, path, &logs, &contents.other_files) {
+        return Err(damage.into());
+    }
+    let Chosen { log, mut other_logs, mut unrelated } = chosen?;
     // The program's own store may be one that raftlog cannot read.
     let may_be_fastlog = options.format.is_none_or(|format| format == Format::FastLog);
     let Some(mut log) = log.or_else(|| old_logs.exported.pop_if(|_| may_be_fastlog)) else {
@@ -124,9 +132,11 @@ pub(super) fn detect_directory(
             }
             None => nested_folder_fault(fs, path, &log),
         };
+        let doubts = server_place.is_none().then(|| doubts(fs, path, &log, &contents.other_files));
         let place_faults = empty_raft_db_fault(&log, &contents.other_files)
             .into_iter()
             .chain(place_fault)
+            .chain(doubts.into_iter().flatten())
             .chain(half_copies)
             .collect();
         faults = faults_beside(&log, place_faults, contents, other_logs, unrelated, &options.redb);

@@ -14,7 +14,7 @@ use crate::open::detect::is_named_like_log;
 use crate::open::detect::walk::{Candidate, OtherFile};
 use crate::servers::content::content;
 use crate::servers::questions::Observation;
-use crate::servers::snapshots::{Snapshots, TERM_BEGINS_ANEW};
+use crate::servers::snapshots::{Snapshots, start_without_log};
 use crate::servers::{self, Owner, Recognised, has_usual_name, is_in_copied_folder};
 use raftlog_model::remedy::{Disorder, FileChange, Obstacle, Precaution, Remedy, RepairEffect};
 use raftlog_model::{FaultKind, Finding, Place, Rule, Severity};
@@ -80,11 +80,10 @@ pub(super) fn missing_log_fault(fs: &Arc<dyn Fs>, log: &Path) -> Finding {
             let finding =
                 finding.with_precaution_or(state_file.is_none().then_some(Precaution::NotYet), ";");
             // A state file is the only snapshot, so no older one can be preferred to it.
-            let server = "it while clients can reach it";
-            let risk = Precaution::StayStopped { server, harm: TERM_BEGINS_ANEW };
-            let finding =
-                finding.and(&alone(survivor)).with_precaution(state_file.is_none().then_some(risk));
-            finding.with_remedy(Remedy::Start(newest.index))
+            finding.and(&alone(survivor)).with_remedy(match state_file {
+                Some(_) => Remedy::Start(newest.index),
+                None => start_without_log(newest.index),
+            })
         }
         (_, survivor) => finding
             .with_precaution(Precaution::StayStopped { server: "the server", harm: FORGETS_VOTE })

@@ -5,12 +5,14 @@
 //!
 //! `directory` finds the log in a directory. `missing` explains why a server finds no log, and
 //! `neighbours` reports other files and logs next to a store. `moved` follows a log from redb to
-//! FastLog.
+//! FastLog. `destroyed` keeps a copy from passing for the log.
 
+mod destroyed;
 mod directory;
 mod missing;
 mod moved;
 mod neighbours;
+mod procedures;
 mod redb_files;
 mod walk;
 

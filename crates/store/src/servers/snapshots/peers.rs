@@ -18,10 +18,12 @@ use serde_json::Value;
 
 use crate::api::{StoreError, io_error};
 use crate::io::files::bytes_at;
+use crate::io::shell::quoted_path;
 use crate::servers::releases::PeersFile;
 use crate::servers::snapshots::meta::Fields;
 use crate::servers::snapshots::{JSON_BYTES_MAX, is_absent};
 use crate::servers::{Owner, UNKNOWN_PROGRAM};
+use raftlog_model::remedy::{Loss, Procedure, Remedy, Word};
 use raftlog_model::{Finding, Place, Rule, Server, Severity, Suffrage};
 use raftlog_vfs::Fs;
 
@@ -110,7 +112,17 @@ pub(super) fn pending_recovery(
         None => format!("if this program reads peers.json at all, {found}"),
     };
     let fault = Finding::note(Rule::DOUBTFUL_MEMBERS, found).at(place).as_severity(severity);
-    Ok(Some(Recovery { fault, servers, is_refused }))
+    let remedy = (is_refused && known.is_some()).then(|| rewrite_or_move(&raft.join(PEERS)));
+    Ok(Some(Recovery { fault: fault.with_remedy(remedy), servers, is_refused }))
+}
+
+/// The remedy for a `file` with which the server does not start.
+fn rewrite_or_move(file: &Path) -> Remedy {
+    let rewrite = r#"To change the members, write [{"id": "...", "address": "..."}] into the file, the same on every node"#;
+    let moving = Word::Shell(format!(" && mv {} ", quoted_path(file)));
+    let command = [Word::shell("mkdir -p "), Word::Aside, moving, Word::Aside, Word::shell("/")];
+    let keep = "To keep the members of the log instead, if no other node has started with such a file, move it away";
+    Procedure::sentence("move-away", Loss::Nothing, rewrite).step(keep, command).local().into()
 }
 
 /// The warning for a `peers.json` one or two directories above `raft`, where the server never looks.
@@ -194,8 +206,7 @@ fn read(bytes: &[u8], rules: &PeersFile) -> Result<Vec<Server>, String> {
     let list = first.ok_or("it is empty")?.map_err(|error| error.to_string())?;
     let address_count = list.iter().filter(|one| one.is_string()).count();
     if let Some(why) = rules.refuses_addresses.filter(|_| address_count > 0) {
-        let wanted = r#"[{"id": "...", "address": "..."}]"#;
-        return Err(format!("it lists only addresses, and {why}; write {wanted}"));
+        return Err(format!("it lists only addresses, and {why}"));
     }
     if address_count > 0 && address_count < list.len() {
         return Err("it mixes addresses with objects".to_owned());

@@ -1,0 +1,102 @@
+//! Keeps a copy from passing for the log. A file that has lost its beginning has no format, so the
+//! search finds only what lies around it.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::api::{Format, leftover};
+use crate::io::files::has_bytes_at;
+use crate::open::detect::is_named_like_log;
+use crate::open::detect::missing::missing_log_fault;
+use crate::open::detect::procedures::search_as_redb;
+use crate::open::detect::redb_files::is_copy_beside;
+use crate::open::detect::walk::{Candidate, OtherFile};
+use crate::servers::set_aside::{has_word_for_copy, original_of};
+use crate::servers::usual_format_at;
+use raftlog_model::remedy::{Loss, Precaution, Procedure, Remedy};
+use raftlog_model::{Finding, Severity};
+use raftlog_vfs::Fs;
+
+/// Longer than the zeros with which a sound BoltDB file begins.
+const WIPED_HEAD: [u8; 64] = [0; 64];
+
+/// The damage of the log in `dir`, if all the `logs` that were found are copies of one of `others`.
+pub(super) fn destroyed_original(
+    fs: &Arc<dyn Fs>,
+    dir: &Path,
+    logs: &[PathBuf],
+    others: &[OtherFile],
+) -> Option<Finding> {
+    let first = logs.first()?;
+    let is_original =
+        |file: &&OtherFile| logs.iter().all(|log| is_copy_of(fs.as_ref(), dir, log, file));
+    let original = others.iter().find(is_original)?;
+    let copy = format!(
+        ". raftlog found {}, a copy from an earlier time, and reads it only if you name it. \
+         For an only voter that copy counts as a backup",
+        first.display()
+    );
+    let damage = missing_log_fault(fs, &original.path).and(&copy);
+    let may_have_pages = original.size_bytes > 0
+        && usual_format_at(&original.path) == Format::Redb
+        && matches!(damage.remedy(), Some(Remedy::KeepAndRejoin { .. }));
+    let search = may_have_pages.then(|| search_as_redb(dir, &original.path));
+    Some(damage.with_precaution(Precaution::OldCopy).with_remedy(search))
+}
+
+fn is_copy_of(fs: &dyn Fs, dir: &Path, log: &Path, file: &OtherFile) -> bool {
+    let path = &file.path;
+    // A program may have gone on with the conversion `NAME.fastlog`.
+    let is_named_after = is_copy_beside(path, log, &['.', '-', '_'])
+        && log.extension().is_none_or(|ending| ending != "fastlog");
+    let is_alike = log.extension() == path.extension() || log.file_stem() == path.file_stem();
+    let is_called_copy = is_alike && has_word_for_copy(dir, log) && !has_word_for_copy(dir, path);
+    original_of(log).as_ref() == Some(path)
+        || (is_named_after || is_called_copy) && was_database(fs, file)
+}
+
+/// Whether a file of no format is named like a database that may hold a log.
+fn was_database(fs: &dyn Fs, file: &OtherFile) -> bool {
+    let OtherFile { path, size_bytes } = file;
+    let is_wiped =
+        || *size_bytes == 0 || matches!(has_bytes_at(fs, path, 0, &WIPED_HEAD), Ok(true));
+    match path.extension().and_then(|ending| ending.to_str()) {
+        Some("redb") => true,
+        // Sound databases of many other kinds have these endings too.
+        Some("db" | "bolt") => path.ends_with("raft.db") || is_wiped(),
+        _ => is_named_like_log(path) && is_wiped(),
+    }
+}
+
+/// What speaks against `log` being the one in use, if no known server says where that is.
+pub(super) fn doubts(
+    fs: &dyn Fs,
+    dir: &Path,
+    log: &Candidate,
+    others: &[OtherFile],
+) -> Vec<Finding> {
+    if log.path == dir || log.has_usual_name() && log.data_dir().is_some() {
+        return Vec::new();
+    }
+    let shown = log.path.display();
+    let may_be_log = |file: &&OtherFile| {
+        file.path.extension() == log.path.extension()
+            && !has_word_for_copy(dir, &file.path)
+            && was_database(fs, file)
+    };
+    let destroyed = others.iter().filter(may_be_log).map(|file| {
+        let found =
+            format!("empty or unreadable, and it may have been the log rather than {shown}");
+        leftover(&file.path, file.size_bytes, &found)
+    });
+    let replaced = original_of(&log.path).map(|original| {
+        let found = format!("no log is here, and {shown} is named like a copy that was set aside");
+        // A directory without that name may be just a place for copies.
+        let is_there = fs.symlink_metadata(&original).is_ok();
+        let severity = if is_there { Severity::Error } else { Severity::Warning };
+        leftover(&original, 0, &found).as_severity(severity)
+    });
+    let text = "Before the program starts, look up which log it opens, and verify that by its name";
+    let remedy = Remedy::from(Procedure::sentence("find-log", Loss::Nothing, text));
+    destroyed.chain(replaced).map(|finding| finding.with_remedy(remedy.clone())).collect()
+}
