@@ -344,6 +344,7 @@ fn imitate_store(
     let opened = session
         .open(path, &session.open_options())
         .map_err(|error| session.opening_failure(path, error))?;
+    session.refuse_set_aside(&opened)?;
     let failed = |error| errors::for_store(error, &session.context(path));
     let log = opened.store.as_ref();
     let shape = simulate::shape_of(log, options.shape.steps).map_err(failed)?;
