@@ -3,6 +3,8 @@
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
+use xxhash_rust::xxh3::xxh3_64;
+
 use super::PARTIAL_SUFFIX;
 
 /// The longest file name that the file systems of Linux take.
@@ -18,17 +20,11 @@ pub fn partial_of(target: &Path) -> PathBuf {
 pub(super) fn beside(target: &Path, suffix: &str) -> PathBuf {
     let mut name = target.file_name().map_or_else(OsString::new, OsString::from);
     if name.len() + suffix.len() > NAME_BYTES_MAX {
-        let hash = format!("-{:016x}", fnv1a(name.as_encoded_bytes()));
+        let hash = format!("-{:016x}", xxh3_64(name.as_encoded_bytes()));
         let mut start = name.to_string_lossy().into_owned();
         while start.len() + hash.len() + suffix.len() > NAME_BYTES_MAX && start.pop().is_some() {}
         name = (start + &hash).into();
     }
     name.push(suffix);
     target.with_file_name(name)
-}
-
-fn fnv1a(bytes: &[u8]) -> u64 {
-    const OFFSET_BASIS: u64 = 0xcbf2_9ce4_8422_2325;
-    const PRIME: u64 = 0x0100_0000_01b3;
-    bytes.iter().fold(OFFSET_BASIS, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(PRIME))
 }

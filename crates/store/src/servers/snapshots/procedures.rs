@@ -1,7 +1,8 @@
 //! The steps around a start on a snapshot.
 
+use crate::servers::snapshots::rqlite::COPY_DATABASE;
 use raftlog_model::LogIndex;
-use raftlog_model::remedy::{Lost, Procedure, Remedy};
+use raftlog_model::remedy::{Loss, Lost, Procedure, Remedy};
 
 /// What an only voter on hashicorp/raft must do if it starts on its snapshot alone.
 pub const TERM_BEGINS_ANEW: &str = "Without its log it begins again in term 1, and CAN LOSE NEW WRITES at its next \
@@ -20,4 +21,22 @@ pub(crate) fn start_without_log(last: LogIndex) -> Remedy {
     let start = Remedy::Start(last);
     let procedure = Procedure::sentence("start", start.loses(), &text);
     procedure.losing(Lost::After(last)).after_backup().released_as(start)
+}
+
+/// For a node of rqlite that cannot load its snapshots.
+pub(super) fn copy_database() -> Remedy {
+    let text = "If other voters have a leader, let this node join again with an empty directory. Do not start an only \
+                voter, because that may delete db.sqlite, which is usually newer than any backup. Copy db.sqlite \
+                and db.sqlite-wal elsewhere, and run `PRAGMA integrity_check` on the copy with sqlite3. If that \
+                prints ok, load the copy into a new node with `.boot` in rqlite's shell; it may lack the last \
+                writes. Otherwise restore a backup, which loses every write since then";
+    Procedure::sentence(COPY_DATABASE, Loss::OwnCopyOrLaterWrites, text).after_backup().into()
+}
+
+/// For one that may still start, and fails when it next reads its snapshots.
+pub(super) fn save_database() -> Remedy {
+    let text = "If other voters have a leader, let this node join again with an empty directory. An only voter may \
+                still start on db.sqlite: save its data at once with `.backup` in rqlite's shell, and load that into \
+                a new node with `.boot`";
+    Procedure::sentence("save-database", Loss::OwnCopyOrLaterWrites, text).after_backup().into()
 }

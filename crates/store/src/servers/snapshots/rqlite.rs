@@ -10,10 +10,11 @@ use std::path::{Path, PathBuf};
 use crate::api::{Level, StoreError, io_error, place_of};
 use crate::io::files::bytes_at;
 use crate::servers::snapshots::meta::Fields;
+use crate::servers::snapshots::procedures::{copy_database, save_database};
 use crate::servers::snapshots::state::{CheckResult, PIECE_BYTES};
 use crate::servers::snapshots::{JSON_BYTES_MAX, META, Snapshots, VerifyMethod};
 use raftlog_model::bytes::crc32c_resumed;
-use raftlog_model::remedy::{Loss, Procedure, Rejoin, Remedy};
+use raftlog_model::remedy::{Rejoin, Remedy};
 use raftlog_model::{FaultKind, Finding, Rule, Severity};
 use raftlog_vfs::{Fs, OpenMode, parent_of};
 
@@ -168,21 +169,4 @@ fn broken(fs: &dyn Fs, file: &Path, facts: FaultKind) -> Finding {
         folder.is_some_and(|it| fs.metadata(&it.with_file_name(LIVE_DATABASE)).is_ok());
     let remedy = if has_database { copy_database() } else { Remedy::Rejoin(Rejoin::default()) };
     Finding::new(Rule::BROKEN_SNAPSHOT, facts).at(place_of(file)).with_remedy(remedy)
-}
-
-fn copy_database() -> Remedy {
-    let text = "If other voters have a leader, let this node join again with an empty directory. Do not start an only \
-                voter, because that may delete db.sqlite, which is usually newer than any backup. Copy db.sqlite \
-                and db.sqlite-wal elsewhere, and run `PRAGMA integrity_check` on the copy with sqlite3. If that \
-                prints ok, load the copy into a new node with `.boot` in rqlite's shell; it may lack the last \
-                writes. Otherwise restore a backup, which loses every write since then";
-    Procedure::sentence(COPY_DATABASE, Loss::OwnCopyOrLaterWrites, text).after_backup().into()
-}
-
-/// For a node that may still start, and fails when it next reads its snapshots.
-fn save_database() -> Remedy {
-    let text = "If other voters have a leader, let this node join again with an empty directory. An only voter may \
-                still start on db.sqlite: save its data at once with `.backup` in rqlite's shell, and load that into \
-                a new node with `.boot`";
-    Procedure::sentence("save-database", Loss::OwnCopyOrLaterWrites, text).after_backup().into()
 }
