@@ -297,7 +297,7 @@ impl Context {
             .collect()
     }
 
-    fn arguments_without(&self, flag: Option<&str>) -> Vec<OsString> {
+    pub fn arguments_without(&self, flag: Option<&str>) -> Vec<OsString> {
         let mut words = Vec::new();
         let mut arguments = self.arguments.iter();
         while let Some(argument) = arguments.next() {
