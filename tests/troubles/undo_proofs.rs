@@ -1,6 +1,9 @@
 //! What `rewind` must prove: that nothing depends on a skipped entry, and that a base fills a hole.
 
-use serde_json::json;
+use raftlog::model::LogIndex;
+use raftlog::store::servers::listed;
+use raftlog::store::servers::undo::Skipped;
+use serde_json::{Value, json};
 
 use crate::troubles::Case;
 
@@ -77,4 +80,60 @@ fn the_file_that_a_member_was_restored_from_serves_once_it_is_restored_again() {
         (&report["exit_code"], &report["result"]["state_from"]),
         (&json!(0), &json!("etcd-again"))
     );
+}
+
+fn is_independent(server: &str, payload: &[u8], later: &[u8]) -> bool {
+    let undo = listed(|it| it.id == server)[0].operation.undo.unwrap();
+    let skipped = Skipped { index: LogIndex(9), payload, read: &|_| None, earlier_revision: 0 };
+    (undo.independent_of)(&skipped)(later)
+}
+
+/// A short protobuf field with a length.
+fn field(number: u8, bytes: &[u8]) -> Vec<u8> {
+    [&[(number << 3) | 2, u8::try_from(bytes.len()).unwrap()], bytes].concat()
+}
+
+#[test]
+fn neither_the_key_of_an_engine_nor_a_secret_that_was_read_is_skipped() {
+    const PUT: u8 = 2;
+    const VERIFY_READ: u8 = 16;
+    let command = |operation: u8, key: &str| {
+        let key = field(3, format!("logical/mount/{key}").as_bytes());
+        field(1, &[vec![1 << 3, operation], key].concat())
+    };
+    for (skipped, operation, wanted) in [
+        ("config/db", PUT, true),
+        ("config/ca_private_key", PUT, false),
+        ("config/ca_bundle", PUT, false),
+        ("policy/transit", PUT, false),
+        ("store/versions/1", PUT, false),
+        ("other", VERIFY_READ, true),
+        ("app", VERIFY_READ, false),
+    ] {
+        let found = is_independent("openbao", &command(PUT, skipped), &command(operation, "app"));
+        assert_eq!(found, wanted, "{skipped}");
+    }
+}
+
+#[test]
+fn a_job_of_dkron_is_not_skipped_before_its_child() {
+    const SET_JOB: u8 = 0;
+    let set =
+        |name: &[u8], parent: &[u8]| [vec![SET_JOB], field(1, name), field(15, parent)].concat();
+    assert!(is_independent("dkron", &set(b"job", b"top"), &set(b"child", b"other")));
+    assert!(!is_independent("dkron", &set(b"job", b"top"), &set(b"child", b"job")));
+}
+
+#[test]
+fn a_job_of_nomad_is_not_skipped_before_a_preemption() {
+    const JOB_REGISTER: u8 = 4;
+    const APPLY_PLAN_RESULTS: u8 = 13;
+    let command = |kind: u8, body: Value| [vec![kind], rmp_serde::to_vec(&body).unwrap()].concat();
+    let job = command(JOB_REGISTER, json!({"Job": {"ID": "web"}}));
+    for (list, wanted) in
+        [("AllocsUpdated", true), ("AllocsPreempted", false), ("NodePreemptions", false)]
+    {
+        let plan = command(APPLY_PLAN_RESULTS, json!({list: [{"ID": "a"}]}));
+        assert_eq!(is_independent("nomad", &job, &plan), wanted, "{list}");
+    }
 }

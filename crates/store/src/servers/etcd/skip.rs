@@ -6,7 +6,21 @@ use crate::servers::etcd::request::{Keys, Operation, bytes_in, number_in, operat
 use crate::servers::undo::{IsIndependent, Skipped};
 
 // Fields of `raft_internal.proto` and `rpc.proto`.
+const V2: u64 = 2;
+const RANGE: u64 = 3;
+const PUT: u64 = 4;
+const DELETE_RANGE: u64 = 5;
+const TXN: u64 = 6;
 const COMPACTION: u64 = 7;
+const LEASE_GRANT: u64 = 8;
+const LEASE_REVOKE: u64 = 9;
+const ALARM: u64 = 10;
+const LEASE_CHECKPOINT: u64 = 11;
+const AUTH_FIRST: u64 = 1000;
+const AUTH_LAST: u64 = 1299;
+const CLUSTER_VERSION_SET: u64 = 1300;
+const MEMBER_ATTRIBUTES_SET: u64 = 1301;
+const DOWNGRADE_INFO_SET: u64 = 1302;
 const COMPACTED_REVISION: u64 = 1;
 const HEADER: u64 = 100;
 const USER: u64 = 2;
@@ -26,11 +40,13 @@ enum Subject {
 fn subject(request: &[u8]) -> Subject {
     let is_read_whole = !operations(request).iter().any(|it| matches!(it, Operation::TooDeep));
     match (ETCD.request_type)(request).and_then(|it| it.number) {
-        Some(3..=6) if is_read_whole => Subject::Keys,
+        Some(RANGE | PUT | DELETE_RANGE | TXN) if is_read_whole => Subject::Keys,
         Some(COMPACTION) => Subject::Compaction,
-        Some(8 | 9 | 11) => Subject::Leases,
-        Some(10 | 1000..=1299) => Subject::Rules,
-        Some(2 | 1300..=1302) => Subject::Cluster,
+        Some(LEASE_GRANT | LEASE_REVOKE | LEASE_CHECKPOINT) => Subject::Leases,
+        Some(ALARM | AUTH_FIRST..=AUTH_LAST) => Subject::Rules,
+        Some(V2 | CLUSTER_VERSION_SET | MEMBER_ATTRIBUTES_SET | DOWNGRADE_INFO_SET) => {
+            Subject::Cluster
+        }
         _ => Subject::Unknown,
     }
 }

@@ -9,13 +9,20 @@ use crate::servers::decoders::{OPENBAO, Values};
 use crate::servers::undo::{IsIndependent, Skipped};
 
 /// The names under which engines keep what their other values need: encryption keys, issuers,
-/// identities, and the versions to which the metadata of a secret points.
-const FOUNDATIONS: [&str; 7] = [
+/// identities, and the versions to which the metadata of a secret points. The list of mounts is
+/// encrypted, so nothing but the name tells them from a secret.
+const FOUNDATIONS: [&str; 13] = [
     "/policy/",
     "/archive/",
     "/salt/",
     "/config/key/",
     "/config/issuer/",
+    "/config/keys/",
+    "/config/issuers/",
+    "/config/ca_bundle/",
+    "/config/ca_private_key/",
+    "/config/ca_public_key/",
+    "/oidc_tokens/",
     "/packer/",
     "/versions/",
 ];
