@@ -90,7 +90,7 @@ pub fn run(session: &Session, arguments: &Rewind) -> Result<Exit> {
         if let Some(index) = rewound.warnings.iter().filter_map(|it| it.before).min() {
             answer.next.steps([Step::both("cut earlier", instead(session, arguments, node, &format!("--before {index}")))]);
         }
-        if let Some(range) = rewound.left_out_range.filter(|it| it.count() > SHOWN_MAX as u64) {
+        if let Some(range) = rewound.left_out_range.filter(|it| it.count() > SHOWN_MAX as u64 && !rewound.left_out.is_empty()) {
             let list = session.context(node).on_path("inspect");
             answer.next.push(format!("{list} --entries --index {}..", range.first()));
         }
@@ -98,6 +98,7 @@ pub fn run(session: &Session, arguments: &Rewind) -> Result<Exit> {
             Some(out) if !dry_run => {
                 let mut steps = remedy::steps_of(&rewound.steps, node);
                 match wal_dir {
+                    _ if rewound.needs_stop => steps.push(again_when_stopped(session, out)),
                     Some(dir) if rewound.replaces_node => steps.insert(steps.len().saturating_sub(1), log_back(session, node, dir)),
                     Some(_) => steps.insert(0, Step::say("Start the copy without --wal-dir, which names the original log. The copy has its own")),
                     None => {}
@@ -127,6 +128,32 @@ fn instead(session: &Session, arguments: &Rewind, node: &Path, cut: &str) -> Str
     let flags: String =
         bases.chain(member.map(|id| format!(" --member {}", quoted(id.as_ref())))).collect();
     format!("{} {cut}{flags} --dry-run", session.context(node).on_path("rewind"))
+}
+
+/// The same command without `--live`, and with a target beside `out`.
+fn again_when_stopped(session: &Session, out: &Path) -> Step {
+    let mut context = session.context(out);
+    for flag in ["--out", "--pause"] {
+        context.arguments = context.arguments_without(Some(flag));
+    }
+    context.arguments.retain(|word| word != "--live");
+    let out = format!("--out {}", new_path(&remedy::beside(out), ".stopped"));
+    Step::both("to replace the node, stop the server, and rewind again", context.rerun_with(&out))
+}
+
+/// The way to the later writes of `base`.
+fn use_base(node: &Path, base: &Path, is_backup: bool) -> [Step; 2] {
+    let (base, restored) = (quoted_path(base), new_path(&remedy::beside(node), ".restored"));
+    let instead = match is_backup {
+        true => Step::both(
+            "restore it instead, and go on with that directory as the node",
+            format!("raftlog restore {base} {restored}"),
+        ),
+        false => Step::say(format!(
+            "go on from {base} instead: take a directory as the node, or restore a snapshot with the server's own tool"
+        )),
+    };
+    [Step::say(format!("Do not rewind without {base}: that loses these writes too")), instead]
 }
 
 /// Moves the new log from its usual place in `node` to the directory of `--wal-dir`.
@@ -193,6 +220,13 @@ fn failure(session: &Session, arguments: &Rewind, error: Error) -> Box<Failure> 
                 .hints([fill])
                 .hints(can_cut.then_some(shorter));
         }
+        Error::Refused(Refusal::BaseAhead { base, is_backup, .. }) => {
+            return Failure::new(Kind::Refused, message).hints(use_base(
+                &arguments.node,
+                &base,
+                is_backup,
+            ));
+        }
         Error::Refused(Refusal::MayPrecedeRestore { step, .. }) => {
             let other = Step::say("otherwise give a backup from after the restore");
             return Failure::new(Kind::Refused, message).hints([Step::say(step), other]);
@@ -202,7 +236,8 @@ fn failure(session: &Session, arguments: &Rewind, error: Error) -> Box<Failure> 
         ) => with_base("a backup or a saved snapshot from before that"),
         Error::Refused(Refusal::Foreign { base, .. }) => Step::say(format!(
             "leave out --base {}. But if it is a newer state of this cluster, this node may end in entries that were \
-                 never committed: then rewind a node that was up to date",
+                 never committed: then rewind a node that was up to date. If this is the only voter, restore that newer \
+                 state instead, or its writes are lost",
             quoted_path(&base)
         )),
         Error::Refused(Refusal::Replaced { .. }) if arguments.skip.is_some() => Step::say(
@@ -241,7 +276,9 @@ fn failure(session: &Session, arguments: &Rewind, error: Error) -> Box<Failure> 
             arguments.before.map_or("INDEX".to_owned(), |it| it.to_string())
         )),
         Error::Refused(Refusal::IsState(_)) => Step::say("restore it with the server's own tool"),
-        Error::Refused(Refusal::Damaged(_)) => Step::run(context.on_path("verify")),
+        Error::Refused(Refusal::Damaged(_) | Refusal::NodeAhead(_)) => {
+            Step::run(context.on_path("verify"))
+        }
         Error::Refused(Refusal::OtherMember(_)) => Step::say("leave out --member"),
         Error::Refused(Refusal::NoMember) => Step::say("rewind another node"),
         Error::Refused(Refusal::NoNode(_)) => {

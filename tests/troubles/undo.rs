@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use crate::support::{inspect_entries, raftlog_in};
 use crate::troubles::Case;
+use crate::troubles::only_voters::commands;
 
 fn files(path: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     match std::fs::read_dir(path) {
@@ -225,12 +226,16 @@ fn the_steps_of_a_skip_put_the_log_into_the_wal_dir() {
     let node = "data --wal-dir wal";
     case.says(&format!("rewind {node} --before 64 --out copy"), 0, &["without --wal-dir"]);
     case.says(&format!("rewind {node} --before 64 --out wal/copy"), 12, &[]);
-    let printed = case.says(&format!("rewind {node} --skip 64 --out new"), 0, &[]);
-    for step in printed.lines().filter_map(|line| line.find("mkdir ").map(|at| &line[at..])) {
-        let ran =
-            std::process::Command::new("sh").args(["-c", step]).current_dir(&case.dir).status();
-        assert!(ran.unwrap().success(), "{step}");
-    }
+    let run_steps = |out: &str, meanwhile: &str| -> Vec<bool> {
+        let report = case.json(&format!("rewind {node} --skip 64 --out {out}"));
+        assert_eq!(report["exit_code"], 0);
+        assert!(case.shell(meanwhile).status.success());
+        commands(&report).iter().map(|step| case.shell(step).status.success()).collect()
+    };
+    let names = crate::support::names_in(&case.dir.join("wal"));
+    assert_eq!(run_steps("stale", "touch wal/*.wal"), [false, false]);
+    assert_eq!(crate::support::names_in(&case.dir.join("wal")), names);
+    assert_eq!(run_steps("new", "true"), [true, true]);
     case.says(&format!("inspect {node} --entries --index 64"), 0, &["noop"]);
 }
 

@@ -37,8 +37,12 @@ pub fn text(rewound: &Rewound, node: &Path, paint: Paint) -> String {
     text.extend(
         earliest_index.map(|index| detail("earliest", &format!("--before {index}{every}"))),
     );
+    let beyond = rewound.beyond_log.as_ref();
+    let beyond_count = beyond.map_or(0, |it| it.entries.count());
     let cut_off = rewound.left_out_range.filter(|_| skipped.is_none());
-    let count = cut_off.map_or(0, |range| range.count()) + rewound.emptied.len() as u64;
+    let count = cut_off
+        .map_or(beyond_count, |range| range.count())
+        .saturating_add(rewound.emptied.len() as u64);
     text += &detail("left out", &words::count(count, "entry", "entries"));
     for LeftOut { index, appended_at, request, keys, deleted, .. } in
         left_out.iter().take(SHOWN_MAX)
@@ -50,9 +54,14 @@ pub fn text(rewound: &Rewound, node: &Path, paint: Paint) -> String {
     }
     text.extend(
         count
+            .saturating_sub(beyond_count)
             .checked_sub(SHOWN_MAX as u64 + 1)
             .map(|more| detail("", &format!("and {} more", more + 1))),
     );
+    text.extend(beyond.map(|it| {
+        let source = words::escaped_except_backslashes(&it.source);
+        detail("", &format!("{}: not in this log, but known to {source}", it.entries.words()))
+    }));
     for warning in &rewound.warnings {
         text += &paint.folded(&format!(
             "{} {}\n",

@@ -20,6 +20,8 @@ pub(super) struct Link<'s> {
 pub(super) struct Chain<'s> {
     pub node: &'s Input,
     pub bases: &'s [Input],
+    /// The bases, without those whose end a later leader has replaced.
+    pub agreeing: Vec<&'s Input>,
     /// Ascending, and without overlap.
     pub links: Vec<Link<'s>>,
     /// The states that are known to be of this history.
@@ -38,8 +40,8 @@ impl<'s> Chain<'s> {
     ) -> Result<Chain<'s>, Error> {
         let links = node.parts.iter().map(|range| Link { range: *range, input: node }).collect();
         let states = node.states.iter().collect();
-        let mut chain =
-            Chain { node, bases, links, states, unlinked: Vec::new(), replaced: Vec::new() };
+        let (agreeing, unlinked, replaced) = Default::default();
+        let mut chain = Chain { node, bases, agreeing, links, states, unlinked, replaced };
         // An older base may reach the node only through a newer one.
         let mut newest_first: Vec<&Input> = bases.iter().collect();
         newest_first.sort_by_key(|base| Reverse(base.last()));
@@ -53,6 +55,7 @@ impl<'s> Chain<'s> {
             };
             proven.into_iter().for_each(|last| chain.add_entries(base, last));
             chain.replaced.extend(overlap.replaced.map(|range| Link { range, input: base }));
+            chain.agreeing.extend((!overlap.is_base_replaced).then_some(*base));
             overlaps.push(overlap);
         }
         for (base, overlap) in newest_first.into_iter().zip(overlaps) {

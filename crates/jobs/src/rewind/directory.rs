@@ -322,7 +322,10 @@ pub(super) fn hand_over(plan: &Plan<'_>, fs: &dyn Fs, top: &Path) -> Result<(), 
     Ok(())
 }
 
-fn walk(fs: &dyn Fs, dir: &Path) -> Result<Vec<(PathBuf, crate::vfs::Metadata)>, IoError> {
+pub(super) fn walk(
+    fs: &dyn Fs,
+    dir: &Path,
+) -> Result<Vec<(PathBuf, crate::vfs::Metadata)>, IoError> {
     fs.walk(dir, NAMES_MAX).map_err(|error| IoError::new("list", dir, error))
 }
 

@@ -23,6 +23,8 @@ pub(super) struct Overlap {
     pub last_common: Option<LogIndex>,
     /// The entries of the chain that a later leader has replaced, as the base shows.
     pub replaced: Option<IndexRange>,
+    /// Whether it is the end of the base that a later leader has replaced.
+    pub is_base_replaced: bool,
 }
 
 /// How two entries with one index compare.
@@ -103,7 +105,10 @@ pub(super) fn compare_logs(
                 break;
             }
             // A leader may have replaced the end of an older log.
-            Pair::OtherTerm if has_common_past && !is_committed_in_base => break,
+            Pair::OtherTerm if has_common_past && !is_committed_in_base => {
+                overlap.is_base_replaced = true;
+                break;
+            }
             Pair::OtherTerm | Pair::OtherContent => {
                 return Err(foreign(base, format!("its entry {} is another one", own.index)));
             }

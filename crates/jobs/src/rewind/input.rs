@@ -94,6 +94,8 @@ pub(super) struct Input {
     pub reach: Reach,
     /// The last entry in its newest state, sound or not.
     pub applied: Option<LogIndex>,
+    /// Whether that state has no fault, except that it may not fit the log.
+    is_state_intact: bool,
     /// The findings that say that its log may lack entries.
     pub damage: Vec<Finding>,
     /// The sound ones.
@@ -122,6 +124,7 @@ impl Input {
             changes,
             reach,
             applied,
+            is_state_intact: false,
             damage,
             states,
         };
@@ -284,7 +287,9 @@ impl Input {
         let needs_after = compacted.map_or(LogIndex(0), |id| id.index);
         self.applied = opened.store.applied();
         let is_doubted = |it: &Finding| it.severity > Severity::Info && it.code != Rule::ALARM;
-        let is_sound = !findings.iter().any(|it| it.file() == Some(&path) && is_doubted(it));
+        let doubts = || findings.iter().filter(|it| it.file() == Some(&path) && is_doubted(it));
+        let is_sound = doubts().next().is_none();
+        self.is_state_intact = doubts().all(|it| it.code == Rule::STATE_MISMATCH);
         if let Some(index) = self.applied.filter(|applied| is_sound && *applied >= needs_after) {
             let (members, files) =
                 (opened.store.applied_members(), Some(self.files(path, Kind::Store(snapshot))));
@@ -374,5 +379,16 @@ impl Input {
     pub fn last(&self) -> LogIndex {
         let of_states = self.states.iter().map(|state| state.index).max();
         self.parts.last().map(|part| part.last()).max(of_states).unwrap_or_default()
+    }
+
+    /// The last entry whose write can still be had from it, if only with the server's own tools.
+    pub fn last_held(&self) -> LogIndex {
+        self.last().max(self.applied.filter(|_| self.is_state_intact).unwrap_or_default())
+    }
+
+    /// The last entry that any of its files shows to have existed.
+    pub fn last_known(&self) -> LogIndex {
+        let committed = self.summary().and_then(|log| log.state.hard.commit);
+        self.last().max(self.applied.max(committed).unwrap_or_default())
     }
 }

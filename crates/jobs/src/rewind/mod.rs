@@ -1,6 +1,7 @@
 //! Writes a new data directory on which a node starts as it was before an entry, or without one entry.
 //! The server itself replays the log: this job only puts an earlier state and the right entries together.
 
+mod beyond;
 mod chain;
 mod chunks;
 mod directory;
@@ -15,6 +16,7 @@ mod rescue;
 mod saved;
 mod skip;
 mod states;
+mod swap;
 mod until;
 mod warnings;
 
@@ -32,7 +34,9 @@ use chain::Chain;
 use directory::Directory;
 use input::Input;
 use plan::Plan;
+use swap::Swap;
 
+pub use beyond::BeyondLog;
 pub use outcome::{Error, LeftOut, Refusal, Rewound};
 #[doc(hidden)]
 pub use rescue::Rescue;
@@ -129,17 +133,25 @@ impl Request {
         let chain = Chain::of(&own, &bases, observer)
             .map_err(|error| history::explain_restore(error, &own, &bases))?;
         let plan = Plan::of(self.cut, server, &chain, observer)?;
+        beyond::refuse_loss(&plan)?;
         let mut rewound = Rewound::of(&plan, observer)?;
+        rewound.needs_stop = plan.replaces_node() && self.live.is_some() && !own.is_backup;
+        rewound.replaces_node &= !rewound.needs_stop;
         let directory = Directory::of(&plan, self.member.as_deref())?;
         rewound.member = directory.member();
         let Some(target) = target else { return Ok(rewound) };
         let mut sources =
             self.bases.iter().map(PathBuf::as_path).chain([if own.is_backup { node } else { top }]);
         sources.try_for_each(|source| target.refuse_overlap(source))?;
-        rewound.steps = procedures::steps(&plan, target.path(), rewound.member.as_deref());
+        let swap = Swap::of(&plan).filter(|_| rewound.replaces_node);
+        let last_write = swap.as_ref().map(|it| it.last_write(fs.as_ref())).transpose()?;
+        rewound.steps = procedures::steps(&plan, &rewound, target.path(), swap.as_ref());
         let partial = PartialTarget::directory(target)?;
         directory.write(&plan, (fs, partial.path()), observer)?;
         rewound.findings.merge(directory.check(&plan, (fs, partial.path()), clock, observer)?);
+        if let Some(time) = last_write {
+            swap::write_stamp(fs.as_ref(), partial.path(), time)?;
+        }
         directory::hand_over(&plan, fs.as_ref(), partial.path())?;
         rewound.out = Some(partial.seal(0, 0)?.publish()?.to_string_lossy().into_owned());
         Ok(rewound)

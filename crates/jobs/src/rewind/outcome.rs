@@ -12,7 +12,7 @@ use crate::model::remedy::ProcedureStep;
 use crate::model::{EntryKind, Finding, Findings, IndexRange, IoError, LogIndex, Severity};
 use crate::rewind::chunks::JOINED_BYTES_MAX;
 use crate::rewind::indexes::after;
-use crate::rewind::{Plan, Warning, warnings};
+use crate::rewind::{BeyondLog, Plan, Warning, warnings};
 use crate::store::servers::decoders::Headline;
 use crate::store::servers::{listed, names};
 use crate::store::{OpenError, StoreError};
@@ -49,6 +49,9 @@ pub struct Rewound {
     pub left_out_range: Option<IndexRange>,
     /// The first 1,000 of them that can be read.
     pub left_out: Vec<LeftOut>,
+    /// The entries after the node's log that its state or a base shows; null if there are none. After a
+    /// cut they are part of `left_out_range`.
+    pub beyond_log: Option<BeyondLog>,
     /// The entries before the cut that are no-ops now: those of the skipped request, or the chunks of a
     /// request that the cut would split. They are the first in `left_out`.
     pub emptied: Vec<LogIndex>,
@@ -56,6 +59,8 @@ pub struct Rewound {
     pub warnings: Vec<Warning>,
     /// Whether the new files are meant to replace those of the node.
     pub replaces_node: bool,
+    /// Whether they must not, because the server may be running: stop it, and rewind again.
+    pub needs_stop: bool,
     /// Damage in the log of the node, and what `verify` finds in the new directory.
     #[serde(skip)]
     pub findings: Findings,
@@ -84,7 +89,9 @@ pub struct LeftOut {
 impl Rewound {
     pub(super) fn of(plan: &Plan<'_>, observer: &mut dyn Observer) -> Result<Rewound, Error> {
         let Plan { server, chain, state, last, skipped, .. } = *plan;
-        let cut_off = after(last, chain.node.last());
+        let beyond_log = BeyondLog::of(chain);
+        let end = beyond_log.as_ref().map_or(chain.node.last(), |it| it.entries.last());
+        let cut_off = after(last, end);
         let range = skipped.map(IndexRange::single).or(cut_off);
         let (mut meter, mut left_out) =
             (Meter::start(Phase::Reading, None, None, observer)?, Vec::new());
@@ -128,8 +135,10 @@ impl Rewound {
             left_out_range: range,
             left_out,
             emptied: plan.emptied.clone(),
-            warnings: warnings::of(plan),
-            replaces_node: skipped.is_some() || plan.is_rebuild(),
+            warnings: warnings::of(plan, beyond_log.as_ref()),
+            beyond_log,
+            replaces_node: plan.replaces_node(),
+            needs_stop: false,
             findings: chain.node.damage.iter().take(DAMAGE_MAX).map(inherited).collect(),
             steps: Vec::new(),
         })
@@ -242,4 +251,8 @@ pub enum Refusal {
     },
     #[error("{} is not of this log's history: {why}", base.display())]
     MayPrecedeRestore { base: PathBuf, why: String, step: &'static str },
+    #[error("the node has got further than its log, so a copy in its place would lose {}", .0.words())]
+    NodeAhead(IndexRange),
+    #[error("{} reaches further than this log, so a copy in the node's place would lose {}", base.display(), entries.words())]
+    BaseAhead { base: PathBuf, entries: IndexRange, is_backup: bool },
 }

@@ -112,10 +112,17 @@ impl<'p> Plan<'p> {
         let keeps_all = self.skipped.is_none() && self.last == node.last();
         let renews_database =
             self.undo.own_layout.is_some() && is_only_member && has_lost_state && keeps_all;
+        renews_database
+            || (self.keeps_what_it_can && node.may_need_rebuild() && !self.has_other_voters())
+    }
+
+    pub fn replaces_node(&self) -> bool {
+        self.skipped.is_some() || self.is_rebuild()
+    }
+
+    pub fn has_other_voters(&self) -> bool {
         let members = self.chain.log_with_members().and_then(|log| log.last_known_membership());
-        let has_other_voters =
-            members.is_some_and(|it| it.voter_sets().iter().any(|set| set.len() > 1));
-        renews_database || (self.keeps_what_it_can && node.may_need_rebuild() && !has_other_voters)
+        members.is_some_and(|it| it.voter_sets().iter().any(|set| set.len() > 1))
     }
 
     pub fn node(&self) -> &'p Input {

@@ -4,22 +4,43 @@ use std::path::Path;
 
 use crate::model::LogIndex;
 use crate::model::remedy::{Loss, Procedure, ProcedureStep, Word};
-use crate::rewind::Plan;
 use crate::rewind::input::Input;
+use crate::rewind::swap::Swap;
+use crate::rewind::{Plan, Rewound};
 use crate::store::quoted_path;
 use crate::store::servers::undo::{Deletion, Occasion, Undo};
 
-/// For the new directory `out`, in which the node is alone if it has this `id`.
-pub(super) fn steps(plan: &Plan<'_>, out: &Path, id: Option<&str>) -> Vec<ProcedureStep> {
+/// For the new directory `out`.
+pub(super) fn steps(
+    plan: &Plan<'_>,
+    rewound: &Rewound,
+    out: &Path,
+    swap: Option<&Swap>,
+) -> Vec<ProcedureStep> {
     let (steps, name) = (Procedure::new("rewind", Loss::LaterWrites), plan.server.name);
-    let undo = plan.undo;
+    let (undo, last) = (plan.undo, plan.last);
+    if rewound.needs_stop {
+        let stale = format!(
+            "This copy lacks every write after entry {last}, and the server may still be writing. Do not start it, or put it in the place of the node"
+        );
+        return steps.step(&stale, []).steps;
+    }
+    let swap = swap.map(|it| it.command(out)).unwrap_or_default();
+    let loss = format!("The node then lacks every write after entry {last}");
     if let Some(index) = plan.skipped {
         let all = format!(
             "start no node yet: skip entry {index} in the same way on every stopped node that has it. If one of them is refused, replace no files"
         );
+        let replace = "put the new files in the place of the old ones";
+        let replace = match plan.node().is_backup {
+            true => format!("only if the node has not run since this backup, {replace}. {loss}"),
+            false => format!(
+                "{replace}. This refuses if the node has run since, because its newer writes would be lost"
+            ),
+        };
         return steps
             .step(&all, [])
-            .step("put the new files in the place of the old ones", swap(plan, out))
+            .step(&replace, swap)
             .step(
                 "check that no node was forgotten, then start them all: raftlog compare NODE...",
                 [],
@@ -38,11 +59,11 @@ pub(super) fn steps(plan: &Plan<'_>, out: &Path, id: Option<&str>) -> Vec<Proced
             }
         };
         return steps
-            .step(replace, swap(plan, out))
+            .step(&format!("{replace}. {loss}"), swap)
             .step(&format!("start {name} as usual{identity}"), [])
             .steps;
     }
-    let id = id.map_or(String::new(), |id| format!(", as the member {id}"));
+    let id = rewound.member.as_ref().map_or(String::new(), |id| format!(", as the member {id}"));
     let start = format!(
         "start {name} on {}{id}. It is the only voter. Wait until it leads: until then it may send clients on to the cluster. Set COPY to the URL of its API, and CLUSTER to that of the cluster",
         out.display()
@@ -86,26 +107,4 @@ pub(super) fn from_history(
     let mut steps = steps.step(&set, []).steps;
     steps.extend((undo.take_back)(&Occasion { deletions: &undone, revision: Some(revision) }));
     steps
-}
-
-/// Moves the folder of the log and the state file aside, and those of `out` into their places.
-fn swap(plan: &Plan<'_>, out: &Path) -> Vec<Word> {
-    let node = plan.node();
-    let Some((top, opened)) = node.data_dir().zip(node.opened()).filter(|_| !node.is_backup) else {
-        return Vec::new();
-    };
-    let Ok(below) = opened.description.store.strip_prefix(top) else { return Vec::new() };
-    // The folder above that of the log has the gossip keys, and those of a rebuilt node are new.
-    let depth = if plan.is_rebuild() { below.iter().count().saturating_sub(2) } else { 0 };
-    let [top, out] =
-        [top, out].map(|dir| below.iter().take(depth).fold(dir.to_owned(), |dir, it| dir.join(it)));
-    let folder = below.iter().nth(depth);
-    let names =
-        folder.into_iter().chain(plan.server.files.state_file.map(|file| file.name.as_ref()));
-    let old = names.clone().map(|name| top.join(name)).filter(|it| node.fs.metadata(it).is_ok());
-    let old: Vec<String> = old.map(|path| quoted_path(&path)).collect();
-    let new: Vec<String> = names.map(|name| quoted_path(&out.join(name))).collect();
-    let away = format!(" && mv {} ", old.join(" "));
-    let back = format!("/ && mv {} {}/", new.join(" "), quoted_path(&top));
-    vec![Word::shell("mkdir "), Word::Aside, Word::Shell(away), Word::Aside, Word::Shell(back)]
 }

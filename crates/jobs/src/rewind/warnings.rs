@@ -4,8 +4,8 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::model::LogIndex;
-use crate::rewind::Plan;
 use crate::rewind::indexes::next;
+use crate::rewind::{BeyondLog, Plan};
 
 /// Why the copy may not be what was wanted.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
@@ -30,14 +30,25 @@ pub enum WarningKind {
     InsideDeletion,
     /// The copy has entries that the node did not know to be committed.
     MayBeUncommitted,
+    /// The node's state or a base shows entries after the end of the log, which the copy lacks.
+    LogEndsEarly,
 }
 
-pub(super) fn of(plan: &Plan<'_>) -> Vec<Warning> {
+pub(super) fn of(plan: &Plan<'_>, beyond: Option<&BeyondLog>) -> Vec<Warning> {
     let (mut warnings, last) = (Vec::new(), plan.last);
-    if plan.skipped.is_some() || plan.is_rebuild() {
+    let keeps_whole_log = last == plan.node().last();
+    // An earlier cut gives these entries up on purpose.
+    if let Some(BeyondLog { source, entries }) = beyond.filter(|_| keeps_whole_log) {
+        let message = format!(
+            "the log ends at {last}, but {source} has got further: the copy lacks {}",
+            entries.words()
+        );
+        warnings.push(Warning { kind: WarningKind::LogEndsEarly, message, before: None });
+    }
+    if plan.replaces_node() {
         return warnings;
     }
-    if last == plan.node().last() {
+    if keeps_whole_log && beyond.is_none() {
         let message =
             format!("nothing is left out: the log ends at {last}, so the copy undoes nothing");
         warnings.push(Warning { kind: WarningKind::NothingLeftOut, message, before: None });
