@@ -18,6 +18,7 @@ mod set_aside;
 mod undo;
 mod undo_harm;
 mod undo_proofs;
+mod undo_swaps;
 mod whole_directory;
 
 use std::path::PathBuf;
