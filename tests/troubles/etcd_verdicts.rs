@@ -218,3 +218,109 @@ fn damage_that_bbolt_never_reads_stops_no_server() {
         assert!(answer == "yes" || answer == "unknown", "{name}: {answer}");
     }
 }
+
+#[test]
+fn the_log_of_an_earlier_restore_gets_no_yes() {
+    let (case, node) = (Case::of("etcd-restores"), "again --wal-dir old-wal");
+    // A copy has lost the times, and a crash leaves the same bytes.
+    case.shell("touch -t 202001010000 again/member/snap/*.snap");
+    assert_eq!(problem_codes(&case.json(&format!("verify {node}"))), ["R130"]);
+    assert_eq!(case.start(node)["answer"], "unknown");
+    case.shell("touch -t 201901010000 old-wal/*.wal");
+    assert_eq!(case.verdict(node), "no unknown use-restored-log later-writes");
+    // The first command is for those who want the old writes.
+    let steps = case.start(node)["remedy"]["steps"].take();
+    case.shell(
+        steps.as_array().unwrap().iter().rev().find_map(|it| it["command"].as_str()).unwrap(),
+    );
+    assert_eq!(case.verdict(node), "yes yes");
+    case.shell("cp again.aside/*.wal again/member/wal/");
+    assert_eq!(case.start("again")["answer"], "unknown");
+}
+
+#[test]
+fn a_store_is_not_rebuilt_from_a_log_that_is_older_than_its_snapshot() {
+    let case = Case::of("etcd-restores");
+    case.shell("cp again/member/snap/db puts/member/snap/");
+    assert_eq!(case.verdict("puts"), "no unknown use-restored-log later-writes");
+}
+
+/// Overwrites the start of each key `/k…` or value `VAL…` in `pairs`, in the store of `node`.
+fn replace(case: &Case, node: &str, pairs: &[(String, String)]) {
+    edit(case, &format!("{node}/member/snap/db"), |bytes| {
+        let starts: Vec<usize> =
+            (0..bytes.len()).filter(|at| b"V/".contains(&bytes[*at])).collect();
+        for (old, new) in pairs {
+            for at in &starts {
+                if bytes[*at..].starts_with(old.as_bytes()) {
+                    bytes[*at..][..new.len()].copy_from_slice(new.as_bytes());
+                }
+            }
+        }
+    });
+}
+
+#[test]
+fn more_changed_rows_never_turn_no_into_yes() {
+    let (newest_first, oldest_first, scattered) = (99, 1, 37);
+    for (node, stride, parts, most) in [
+        ("creates", newest_first, &["VAL"][..], 100),
+        ("creates", scattered, &["VAL"], 100),
+        ("creates", newest_first, &["VAL", "/k"], 100),
+        ("creates", oldest_first, &["VAL", "/k"], 100),
+        // This log begins with a restore, so the proof needs some sound rows.
+        ("swaps", newest_first, &["VAL"], 80),
+    ] {
+        let case = Case::of("etcd-restores");
+        assert_eq!(case.verdict(node), "yes yes");
+        for count in [1, 2, 63, 64, 65, most] {
+            let rows = (1..=count).map(|it| it * stride % 100);
+            let texts = rows.flat_map(|row| parts.iter().map(move |it| format!("{it}{row:03}")));
+            replace(&case, node, &texts.map(|it| (it, "W".to_owned())).collect::<Vec<_>>());
+            assert_eq!(case.start(node)["answer"], "no", "{node} {stride} {parts:?} {count}");
+        }
+    }
+}
+
+#[test]
+fn a_row_that_has_become_a_later_write_is_out_of_order() {
+    let case = Case::of("etcd-restores");
+    let pairs = ["VAL", "/k"].map(|it| (format!("{it}020"), format!("{it}030")));
+    replace(&case, "creates", &pairs);
+    case.says("verify creates", 1, &["R135", "does not fit the order"]);
+    follow_remedy(&case, "creates");
+}
+
+#[test]
+fn a_missing_row_is_an_error() {
+    let case = Case::of("etcd-restores");
+    for (store, code) in
+        [("first", "R135"), ("middle", "R119"), ("count", "R119"), ("last", "R135")]
+    {
+        case.shell(&format!("cp lacks-{store}.db puts/member/snap/db"));
+        assert!(problem_codes(&case.json("verify puts")).contains(&code), "{store}");
+        assert_eq!(case.start("puts")["answer"], "no", "{store}");
+        follow_remedy(&case, "puts");
+    }
+    case.says("verify lacks-middle.db", 1, &["R119"]);
+}
+
+#[test]
+fn unapplied_writes_after_a_restore_count_only_if_they_change_its_keys() {
+    let case = Case::of("etcd-restores");
+    assert_eq!(case.verdict("killed"), "yes yes");
+    case.shell("cp swaps/member/wal/*.wal killed/member/wal/");
+    replace(&case, "killed", &[("VAL007".to_owned(), "W".to_owned())]);
+    assert_eq!(problem_codes(&case.json("verify killed")), ["R130"]);
+}
+
+#[test]
+fn the_log_makes_up_for_a_damaged_meta_page() {
+    let (whole, checksum) = (0..PAGE_BYTES, 72..80);
+    for (page, part) in [(0, &whole), (1, &whole), (0, &checksum), (1, &checksum)] {
+        let case = Case::of("etcd-restores");
+        edit(&case, "puts/member/snap/db", |it| it[page * PAGE_BYTES..][part.clone()].fill(1));
+        case.says("verify puts", 3, &[]);
+        assert_eq!(case.verdict("puts"), "yes yes", "{page} {part:?}");
+    }
+}

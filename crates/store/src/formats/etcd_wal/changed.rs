@@ -6,12 +6,13 @@
 
 mod alignment;
 mod matching;
+mod missing;
 mod prints;
 mod success;
 
 use std::ops::ControlFlow;
 
-use crate::api::StoreError;
+use crate::api::{StoreError, place_of};
 use crate::formats::etcd_wal::db::Database;
 use crate::formats::etcd_wal::format::{ENTRY, EntryParts};
 use crate::formats::etcd_wal::frames::{EntryFrames, Frames};
@@ -80,7 +81,7 @@ impl<'c> ValueCheck<'c> {
             has_replaced_entries: self.log.replay.counts.entries > self.entries.entry_count(),
         };
         let mut suspects = suspects(rows.list.make_contiguous(), &puts.list, coverage);
-        // The comparison has ended early, so current values may have changed too.
+        // The comparison has ended early, so other values may have changed too, also current ones.
         let is_widespread = suspects.len() == MISMATCHES_MAX;
         let may_lack_puts = coverage.has_replaced_entries && !suspects.is_empty();
         if may_lack_puts && self.excuse_replaced(&mut suspects, progress)?.is_break() {
@@ -98,14 +99,34 @@ impl<'c> ValueCheck<'c> {
             let what = "replaces or deletes a key that the store never had, so the name of a key has changed";
             changed.push((about_row(&row, revision, what).at(place), None));
         }
+        if !changed.iter().any(|(finding, _)| finding.is_error()) {
+            changed.extend(self.missing_row(&rows, &puts.list, coverage).map(|it| (it, None)));
+        }
         let (findings, patches): (Vec<Finding>, Vec<Option<Patch>>) = changed.into_iter().unzip();
         // A store that etcd builds again from the log is also rid of damage that nothing shows.
         let can_rebuild = matches!(for_damaged_store, Remedy::MoveAway(..));
         let remedy = match patches.into_iter().collect::<Option<Vec<_>>>() {
-            Some(patches) if !can_rebuild => copy_from_log(self.database, &patches).into(),
+            Some(patches) if !can_rebuild && !is_widespread => {
+                copy_from_log(self.database, &patches).into()
+            }
             _ => for_damaged_store.clone(),
         };
         Ok(findings.into_iter().map(|finding| finding.with_remedy(remedy.clone())).collect())
+    }
+
+    fn missing_row(&self, rows: &Rows, puts: &[Put], coverage: Coverage) -> Option<Finding> {
+        let what = if missing::lacks_oldest_rows(rows, puts, coverage) {
+            "the first write in the log".to_owned()
+        } else {
+            let put = missing::put_after_newest_row(rows, puts, coverage)?;
+            format!("a write of entry {}", self.index_of(put))
+        };
+        let found = format!("the key-value store lacks {what}, and etcd does not notice that");
+        Some(Finding::note(Rule::CHANGED_VALUE, found).at(place_of(&self.database.path())))
+    }
+
+    fn index_of(&self, put: Put) -> LogIndex {
+        LogIndex(self.applied.last().0.saturating_sub(put.age.into()))
     }
 
     /// Drops the suspects that a replaced entry has written.
@@ -191,7 +212,7 @@ impl<'c> ValueCheck<'c> {
         row: &[u8],
         place: &Place,
     ) -> Result<Option<Original>, StoreError> {
-        let index = LogIndex(self.applied.last().0.saturating_sub(put.age.into()));
+        let index = self.index_of(put);
         let only = IndexRange::single(index);
         let stored = self.walk(only).next_stored().transpose()?;
         let located = self.walk(only).entries().next().transpose()?;

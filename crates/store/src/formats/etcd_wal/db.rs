@@ -27,6 +27,7 @@ use crate::containers::bolt::{
 };
 use crate::containers::etcd_snap as etcd;
 use crate::formats::etcd_wal::changed::Rows;
+use crate::formats::etcd_wal::gaps::Gaps;
 use crate::formats::etcd_wal::log::Log;
 use crate::formats::etcd_wal::values::{Change, Values, revision_of};
 use crate::io::files::metadata;
@@ -253,6 +254,12 @@ impl Database {
         self.size_bytes() % 512 == 32
     }
 
+    /// Whether `place` is in the meta page that BoltDB ignores, and overwrites at its next commit.
+    pub(super) fn is_in_unused_meta(&self, place: &Place) -> bool {
+        let page = place.offset_bytes.checked_div(self.metas.used.page_bytes);
+        *place.file == *self.path() && page == Some(u64::from(self.metas.used_slot == 0))
+    }
+
     pub fn is_etcds(&self) -> Result<bool, StoreError> {
         is_etcd_database(&self.pages, &self.list)
     }
@@ -313,6 +320,31 @@ impl Database {
             })?;
             Some((leaf.slice(&row.value).to_vec(), self.pages.value_place(leaf, &row)))
         })
+    }
+
+    /// Whether all rows after `start` can be read, and `holds` for the revision and value of each.
+    pub(super) fn all_rows_after(
+        &self,
+        start: u64,
+        mut holds: impl FnMut(u64, &[u8]) -> Result<bool, StoreError>,
+    ) -> Result<bool, StoreError> {
+        let Some(bucket) = self.list.iter().find(|it| it.name == b"key") else { return Ok(false) };
+        let mut walk =
+            Walk::new(&self.pages, bucket.root.clone()).starting_at(&start.to_be_bytes());
+        while let Some(visited) = walk.step() {
+            let leaf = match visited? {
+                Visit::Branch(_) => continue,
+                Visit::Damaged(_) => return Ok(false),
+                Visit::Leaf(leaf) => leaf,
+            };
+            for row in leaf.elements() {
+                let Some(revision) = revision_of(leaf.slice(&row.key)) else { return Ok(false) };
+                if revision > start && !holds(revision, leaf.slice(&row.value))? {
+                    return Ok(false);
+                }
+            }
+        }
+        Ok(true)
     }
 
     /// The number under `key` in a small bucket.
@@ -389,12 +421,17 @@ impl Database {
         };
         let (begun, compacted) =
             (compaction("scheduledCompactRev")?, compaction("finishedCompactRev")?);
-        let mut values = Values::new(&self.pages, compacted, rows);
+        let mut values =
+            Values::new(&self.pages, compacted, Gaps::above(begun.max(compacted)), rows);
         let see = &mut |bucket: &[u8], leaf: &Leaf| values.see_leaf(bucket, leaf);
         let Some(mut found) = survey(&self.pages, &self.metas.used, see, progress)? else {
             return Ok(None);
         };
         found.faults.append(&mut values.faults);
+        // A damaged page explains a gap.
+        if found.faults.iter().all(|fault| fault.severity < Severity::Error) {
+            found.faults.extend(values.first_gap.take());
+        }
         let is_sound = found.faults.iter().all(|fault| fault.severity < Severity::Error);
         let mark = self.applied.filter(|_| is_sound).map(|applied| StateMark {
             applied,

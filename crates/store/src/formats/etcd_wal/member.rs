@@ -17,7 +17,7 @@ use crate::formats::etcd_wal::format::{ENTRY, FIELD_1_VARINT, FIELD_2_VARINT};
 use crate::formats::etcd_wal::frames::{Frame, Frames, Stop};
 use crate::formats::etcd_wal::log::Log;
 use crate::formats::etcd_wal::outdated::{
-    log_from_before_restore, remedy_for_old_log, snapshots_beyond_log,
+    log_from_before_restore, log_of_unknown_restore, remedy_for_old_log, snapshots_beyond_log,
 };
 use crate::formats::etcd_wal::procedures::from_backup_and_log;
 use crate::formats::etcd_wal::replay::is_damage;
@@ -161,6 +161,9 @@ impl MemberFiles {
             if let Some(snap) = snap.filter(|_| !is_explained) {
                 faults.extend(snapshots_beyond_log(fs, snap, log, member.last_index())?);
             }
+            if let Some(database) = database.as_ref().filter(|_| !is_explained) {
+                faults.extend(log_of_unknown_restore(fs, database, log)?);
+            }
         } else if with_database && snap.is_none() && release.is_some() && member.newest_marker() > 0
         {
             faults.push(log_alone_note(dir));
@@ -171,6 +174,9 @@ impl MemberFiles {
             faults.extend((!is_examined).then(|| start.unseen_snapshot_fault().into()));
         }
         let applied_entries = member.applied_entries()?;
+        if applied_entries.is_some() {
+            member.mark_replayable_commit(&mut faults)?;
+        }
         Ok(MemberFiles { database, start, findings: faults, for_damaged_store, applied_entries })
     }
 }
@@ -275,6 +281,21 @@ impl Member<'_> {
         let restored = self.log.replay.past.restored_at.unwrap_or_default();
         let before = self.complete_after().max(self.log.replaced_up_to()?).max(restored);
         Ok(indexes(before.saturating_add(1), applied))
+    }
+
+    /// Gives the warning for a damaged meta page the index from which etcd applies its log again, if that
+    /// makes up for the commit that may be lost.
+    fn mark_replayable_commit(&self, findings: &mut [Finding]) -> Result<(), StoreError> {
+        let Some(database) = self.database else { return Ok(()) };
+        for finding in findings.iter_mut().filter(|it| it.severity == Severity::Warning) {
+            let is_of_meta = [Rule::OLDER_COMMIT, Rule::DAMAGED_DATABASE].contains(&finding.code)
+                && finding.place.as_ref().is_some_and(|it| database.is_in_unused_meta(it));
+            // A defragmentation copies the applied index last, so a store that has one is complete.
+            if is_of_meta && self.can_replay_after(self.applied())? {
+                finding.index = Some(LogIndex(self.applied().saturating_add(1)));
+            }
+        }
+        Ok(())
     }
 
     /// Whether the store is a saved snapshot on a restored member. It may be the one from which the

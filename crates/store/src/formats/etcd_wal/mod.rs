@@ -7,11 +7,13 @@
 //! that a node would use if it opened the directory now.
 
 mod changed;
+mod covered;
 mod db;
 mod driver;
 mod follow;
 pub(crate) mod format;
 mod frames;
+mod gaps;
 mod log;
 mod member;
 mod outdated;

@@ -1,25 +1,33 @@
 //! Finds a sound log that is older than the files beside it. etcd starts on such a log without a word.
 
+use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::path::Path;
+
+use xxhash_rust::xxh3::xxh3_64;
 
 use crate::api::release::Release;
 use crate::api::{StoreError, indexes, place_of};
 use crate::containers::etcd_snap as etcd;
+use crate::formats::etcd_wal::covered::{has_newest_revisions, has_whole_store};
 use crate::formats::etcd_wal::db::{self, Database};
 use crate::formats::etcd_wal::log::Log;
+use crate::formats::etcd_wal::past::is_put;
 use crate::formats::etcd_wal::procedures::{
-    rebuild_from_log, restore_or_continue, unless_restore_was_meant, use_restored_log,
+    rebuild_from_log, restore_or_continue, start_or_restore_again, unless_restore_was_meant,
+    use_restored_log, with_snapshot_as_base,
 };
 use crate::formats::etcd_wal::replay::is_damage;
 use crate::formats::etcd_wal::request::{Operation, operations};
 use crate::formats::etcd_wal::values::Change;
 use raftlog_model::remedy::{Rejoin, Remedy};
-use raftlog_model::{Finding, LogIndex, Rule, Severity, Term};
+use raftlog_model::{EntryKind, Finding, LogIndex, Rule, Severity, Term};
 use raftlog_vfs::{Fs, parent_of};
 
 /// The term of the entries that found a cluster, and of the snapshot that a restore writes.
 const FOUNDING_TERM: u64 = 1;
+/// etcd commits its store after so many writes at the latest: the default of `--backend-batch-limit`.
+const BATCH_MAX: usize = 10_000;
 
 /// The error (R130) for a store that was just restored, beside the log from before the restore.
 /// [`remedy_for_old_log`] has its remedy.
@@ -42,8 +50,12 @@ pub fn log_from_before_restore(
         let newest = log.committed_snapshot_markers().next_back().map_or(0, |it| it.index);
         let is_behind_snapshot =
             newest > applied && !db::was_received(fs, parent_of(&store), newest)?;
-        (is_behind_snapshot || (is_as_restored && is_recent))
-            && has_write(log, &database.newest_put()?.unwrap_or_default().1, log.commit_index())?
+        let has_made_snapshot = (is_behind_snapshot || (is_as_restored && is_recent))
+            && has_write(log, &database.newest_put()?.unwrap_or_default().1, log.commit_index())?;
+        has_made_snapshot
+            || (is_as_restored
+                && is_wal_dir_older(fs, database, log)?
+                && first_unapplied_write(database, log)?.is_some())
     } else {
         // The founding entries write no keys.
         let is_at_founding = log.term_of(applied)? == Some(Term(FOUNDING_TERM));
@@ -64,6 +76,81 @@ pub fn log_from_before_restore(
     Ok(Some(finding.at(place_of(&store))))
 }
 
+/// The warning (R130) for a store that is as a restore has left it, beside a log that begins with a restore
+/// and changes its keys. A crash before etcd's first commit leaves the same files as a second restore.
+pub fn log_of_unknown_restore(
+    fs: &dyn Fs,
+    database: &Database,
+    log: &Log,
+) -> Result<Option<Finding>, StoreError> {
+    if log.replay.past.restored_at != database.applied || !has_snapshot_of_restore(fs, database)? {
+        return Ok(None);
+    }
+    let first = first_unapplied_write(database, log)?;
+    if first.is_some() && only_adds_keys(database, log)? {
+        return Ok(None);
+    }
+    Ok(first.map(|index| {
+        let found = format!(
+            "the key-value store has applied nothing since it was restored, so the log, which changes keys \
+             from entry {index} on, may be from before that restore"
+        );
+        let finding = Finding::note(Rule::HARMFUL_START, found).at(place_of(&database.path()));
+        finding.at_index(index).with_remedy(Remedy::from(start_or_restore_again()))
+    }))
+}
+
+/// The first committed write after which the store would record a higher applied index.
+fn first_unapplied_write(database: &Database, log: &Log) -> Result<Option<LogIndex>, StoreError> {
+    // Before 3.5, a store records only the entries that have changed a key.
+    let records_all = log.replay.past.version().or(database.release) >= Some(Release(3, 5, 0));
+    let first = database.applied.unwrap_or_default().saturating_add(1);
+    let Some(range) = indexes(first, log.commit_index()) else { return Ok(None) };
+    for located in log.walk(range, &[]).entries() {
+        let entry = located?.entry;
+        let request = if entry.kind == EntryKind::Command { entry.payload_bytes() } else { &[] };
+        let counts = |operation: Operation<'_>| match operation {
+            _ if records_all => operation.may_write(),
+            Operation::Put { lease: 0, needs_key: false, .. } => is_put(request),
+            _ => matches!(operation, Operation::Delete(_)),
+        };
+        if operations(request).into_iter().any(counts) {
+            return Ok(Some(entry.index));
+        }
+    }
+    Ok(None)
+}
+
+/// Whether the log's writes fit into one commit, and leave every value of the store as it is.
+fn only_adds_keys(database: &Database, log: &Log) -> Result<bool, StoreError> {
+    let mut written = BTreeMap::new();
+    for located in log.entries.bounds().into_iter().flat_map(|all| log.walk(all, &[]).entries()) {
+        let entry = located?.entry;
+        let request = if entry.kind == EntryKind::Command { entry.payload_bytes() } else { &[] };
+        for operation in operations(request).into_iter().filter(|it| it.may_write()) {
+            let Operation::Put { key, value, .. } = operation else { return Ok(false) };
+            written.insert(xxh3_64(key), value.map(xxh3_64));
+        }
+        if written.len() > BATCH_MAX {
+            return Ok(false);
+        }
+    }
+    let stays = |row: Change<'_>| {
+        written.get(&xxh3_64(row.key)).is_none_or(|value| *value == Some(xxh3_64(row.value)))
+    };
+    database.all_rows_after(0, |_, row| Ok(Change::read(row).is_none_or(stays)))
+}
+
+/// Whether the log lies apart from the data directory, and was last written before the `.snap` file.
+fn is_wal_dir_older(fs: &dyn Fs, database: &Database, log: &Log) -> Result<bool, StoreError> {
+    let (store, Some(newest)) = (database.path(), log.segments.last()) else { return Ok(false) };
+    let snap = parent_of(&store);
+    let modified = |path: &Path| fs.metadata(path).ok().map(|it| it.modified_unix_ns);
+    let restored = etcd::list(fs, snap)?.first().and_then(|file| modified(&file.path));
+    let is_apart = parent_of(&newest.source.path) != snap.with_file_name("wal");
+    Ok(is_apart && modified(&newest.source.path).is_some_and(|it| Some(it) < restored))
+}
+
 /// Keeps the writes that only the old log has, unless the restore was clearly meant to undo them.
 /// `for_damaged_store` is the way to get a store that fits this log.
 pub fn remedy_for_old_log(
@@ -75,13 +162,13 @@ pub fn remedy_for_old_log(
     let (store, Some(segment)) = (database.path(), log.segments.first()) else { return Ok(None) };
     let (member, wal) = (parent_of(parent_of(&store)), parent_of(&segment.source.path));
     let last = log.entries.bounds().map_or(0, |bounds| bounds.last().0);
-    // The snapshot may be newer than the log, or from another cluster.
-    let is_in_log =
-        database.newest_remaining_put()?.map_or(Ok(true), |(_, row)| has_write(log, &row, last))?;
     let keeping = match for_damaged_store {
-        _ if !is_in_log => None,
-        Remedy::MoveAway(_, files) => Some(rebuild_from_log(files)),
-        Remedy::Procedure(with_backup) => Some((**with_backup).clone()),
+        Remedy::MoveAway(_, files) if has_whole_store(log, database)? => {
+            Some(rebuild_from_log(files))
+        }
+        Remedy::Procedure(with_backup) if has_newest_revisions(log, database)? => {
+            Some(with_snapshot_as_base((**with_backup).clone()))
+        }
         _ => None,
     };
     // The whole directory was restored, and only `--wal-dir` was forgotten.

@@ -102,6 +102,26 @@ pub(super) fn unless_restore_was_meant(keeping: Procedure) -> Procedure {
     keeping.step(&text, [])
 }
 
+/// Only the snapshot's own file still records whether the log reaches it.
+pub(super) fn with_snapshot_as_base(keeping: Procedure) -> Procedure {
+    let text = "as BACKUP, take the snapshot that was just restored, because it may have writes that the log lacks";
+    keeping.step(text, [])
+}
+
+/// For a restored store beside a log of which only the operator knows the age.
+pub(super) fn start_or_restore_again() -> Procedure {
+    let start =
+        "if etcd has run on this store since the last restore, the log is its own: start etcd";
+    let otherwise = format!(
+        "otherwise a start applies the old writes and deletions to the restored keys. Going back to the \
+         snapshot loses these writes. To go back, {RESTORE_AGAIN}"
+    );
+    Procedure::new("use-restored-log", Loss::LaterWrites)
+        .step(start, [])
+        .step(&otherwise, [])
+        .local()
+}
+
 /// Replaces the log in `wal`, which ends at `last`, by the one that a restore has written into `member`.
 pub(super) fn use_restored_log(member: &Path, wal: &Path, last: u64) -> Procedure {
     let is_in_member = wal == member.join("wal");

@@ -11,6 +11,19 @@ const RANGE: u64 = 1;
 const PUT: u64 = 2;
 const DELETE: u64 = 3;
 const TRANSACTION: u64 = 4;
+// The fields of an `InternalRaftRequest`.
+const RANGE_REQUEST: u64 = 3;
+const PUT_REQUEST: u64 = 4;
+const DELETE_REQUEST: u64 = 5;
+const TRANSACTION_REQUEST: u64 = 6;
+const GRANT_REQUEST: u64 = 8;
+const REVOKE_REQUEST: u64 = 9;
+/// Those that disable authentication, or change a user or a role.
+const AUTH_CHANGES: [u64; 10] = [1011, 1100, 1102, 1103, 1104, 1105, 1200, 1201, 1203, 1204];
+// The fields of a `TxnRequest`.
+const CONDITION: u64 = 1;
+const ON_SUCCESS: u64 = 2;
+const ON_FAILURE: u64 = 3;
 
 pub(crate) fn bytes_in(message: &[u8], number: u64) -> Option<&[u8]> {
     fields(message).map_while(Result::ok).find_map(|field| match field {
@@ -82,6 +95,11 @@ pub(crate) enum Operation<'r> {
 }
 
 impl<'r> Operation<'r> {
+    /// Whether it can make a revision.
+    pub fn may_write(self) -> bool {
+        matches!(self, Operation::Put { .. } | Operation::Delete(_) | Operation::RevokeLease)
+    }
+
     pub fn written_keys(self) -> Option<Keys<'r>> {
         match self {
             Operation::Put { key, .. } => Some(Keys::one(key)),
@@ -95,12 +113,14 @@ pub(crate) fn operations(request: &[u8]) -> Vec<Operation<'_>> {
     let mut found = Vec::new();
     for field in fields(request).map_while(Result::ok) {
         match field {
-            (3, Field::Bytes(message)) => add(RANGE, message, 0, &mut found),
-            (4, Field::Bytes(message)) => add(PUT, message, 0, &mut found),
-            (5, Field::Bytes(message)) => add(DELETE, message, 0, &mut found),
-            (6, Field::Bytes(message)) => add(TRANSACTION, message, 0, &mut found),
-            (8, Field::Bytes(_)) => found.push(Operation::GrantLease),
-            (9, Field::Bytes(_)) => found.push(Operation::RevokeLease),
+            (RANGE_REQUEST, Field::Bytes(message)) => add(RANGE, message, 0, &mut found),
+            (PUT_REQUEST, Field::Bytes(message)) => add(PUT, message, 0, &mut found),
+            (DELETE_REQUEST, Field::Bytes(message)) => add(DELETE, message, 0, &mut found),
+            (TRANSACTION_REQUEST, Field::Bytes(message)) => {
+                add(TRANSACTION, message, 0, &mut found)
+            }
+            (GRANT_REQUEST, Field::Bytes(_)) => found.push(Operation::GrantLease),
+            (REVOKE_REQUEST, Field::Bytes(_)) => found.push(Operation::RevokeLease),
             _ => {}
         }
     }
@@ -110,9 +130,15 @@ pub(crate) fn operations(request: &[u8]) -> Vec<Operation<'_>> {
 /// Whether `request` is a transaction without conditions that only puts.
 pub(super) fn is_batch_of_puts(request: &[u8]) -> bool {
     let is_put = |operation: &[u8]| matches!(fields(operation).next(), Some(Ok((PUT, _))));
-    bytes_in(request, 6).is_some_and(|transaction| {
-        fields(transaction).all(|field| matches!(field, Ok((2, Field::Bytes(it))) if is_put(it)))
+    bytes_in(request, TRANSACTION_REQUEST).is_some_and(|transaction| {
+        fields(transaction)
+            .all(|field| matches!(field, Ok((ON_SUCCESS, Field::Bytes(it))) if is_put(it)))
     })
+}
+
+/// Whether `request` can raise the revision of the users and roles.
+pub(super) fn changes_auth(request: &[u8]) -> bool {
+    fields(request).map_while(Result::ok).any(|(number, _)| AUTH_CHANGES.contains(&number))
 }
 
 /// Reads the fields in one pass, because `verify` does this for every put in the log.
@@ -143,11 +169,11 @@ fn add<'r>(kind: u64, message: &'r [u8], depth: usize, found: &mut Vec<Operation
         TRANSACTION => {
             for field in fields(message).map_while(Result::ok) {
                 match field {
-                    (1, Field::Bytes(test)) => {
+                    (CONDITION, Field::Bytes(test)) => {
                         let revision = number_in(test, 5).max(number_in(test, 6));
                         found.push(Operation::Compare(Keys::of(test, [3, 64]), revision));
                     }
-                    (2 | 3, Field::Bytes(inner)) => {
+                    (ON_SUCCESS | ON_FAILURE, Field::Bytes(inner)) => {
                         if let Some(Ok((kind, Field::Bytes(inner)))) = fields(inner).next() {
                             add(kind, inner, depth + 1, found);
                         }

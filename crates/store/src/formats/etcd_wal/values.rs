@@ -5,10 +5,11 @@ use std::path::Path;
 
 use xxhash_rust::xxh3::Xxh3;
 
-use crate::api::{StoreError, fault_with_expected};
+use crate::api::{StoreError, fault_with_expected, fault_with_message};
 use crate::containers::bolt::{Leaf, Pages};
 use crate::formats::etcd_wal::changed::Rows;
 use crate::formats::etcd_wal::db;
+use crate::formats::etcd_wal::gaps::Gaps;
 use raftlog_model::bytes::{Field, fields};
 use raftlog_model::{Code, Fault};
 use raftlog_vfs::Fs;
@@ -25,16 +26,20 @@ pub struct Values<'p> {
     compacted: u64,
     digest: Xxh3,
     rows: &'p mut Rows,
+    gaps: Gaps,
+    pub first_gap: Option<Fault>,
     pub newest_revision: u64,
     pub faults: Vec<Fault>,
 }
 
 impl<'p> Values<'p> {
-    pub fn new(pages: &'p Pages, compacted: u64, rows: &'p mut Rows) -> Values<'p> {
+    pub fn new(pages: &'p Pages, compacted: u64, gaps: Gaps, rows: &'p mut Rows) -> Values<'p> {
         Values {
             pages,
             compacted,
             rows,
+            gaps,
+            first_gap: None,
             digest: Xxh3::new(),
             newest_revision: 0,
             faults: Vec::new(),
@@ -56,6 +61,16 @@ impl<'p> Values<'p> {
                 b"members" => (db::member(value).is_some(), "a member"),
                 _ => return,
             };
+            if bucket == b"key"
+                && self.first_gap.is_none()
+                && let Some(missing) = revision_of(key).and_then(|it| self.gaps.see(it, key))
+            {
+                let message = format!(
+                    "the key-value store lacks a write of revision {missing}, which no compaction has removed"
+                );
+                let fault = fault_with_message(Code::DAMAGED_DATABASE, message);
+                self.first_gap = Some(fault.at(self.pages.value_place(leaf, &row)));
+            }
             if !decodes && self.faults.len() < FAULTS_MAX {
                 let message = format!(
                     "a value in the bucket {} does not decode. etcd reads every value when it starts",

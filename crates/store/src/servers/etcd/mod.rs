@@ -208,7 +208,10 @@ fn effect(case: Case<'_>) -> Effect {
         Some(Remedy::Procedure(procedure)) => [MOVE_AWAY, RESTORE_FILE].contains(&procedure.name),
         remedy => matches!(remedy, Some(Remedy::RestoreFile(..) | Remedy::MoveAway(..))),
     };
+    // The reader gives a damaged meta page an index only if the log has every entry from there on.
+    let is_replayed = case.file_name() == "db" && case.finding.index.is_some();
     match case.code() {
+        (Rule::OLDER_COMMIT | Rule::DAMAGED_DATABASE, false) if is_replayed => Effect::Harmless,
         // A restored member whose log still begins at entry 1 has started without its data.
         (Rule::BROKEN_SNAPSHOT, true) if lacks_file && case.is_log_damaged => Effect::Fails,
         (Rule::BROKEN_SNAPSHOT | Rule::STATE_MISMATCH, true) if lacks_file => Effect::Refuses,

@@ -4,7 +4,7 @@
 //! their rows compacted. So both are walked back side by side. Each row gets the newest put that fits,
 //! which leaves the most for the older rows.
 
-use crate::formats::etcd_wal::changed::prints::{KeySet, Put, Row};
+use crate::formats::etcd_wal::changed::prints::{KeySet, Print, Put, Row};
 use crate::formats::etcd_wal::changed::success::Success;
 
 /// Each mismatch costs a search through the remaining puts.
@@ -70,10 +70,33 @@ impl Alignment {
                 alignment.mismatches.push(Mismatch { contradicted, ..mismatch });
             }
             if alignment.mismatches.len() == MISMATCHES_MAX {
+                let (rows, puts) = (rows.get(..at), puts.get(..end));
+                alignment.match_rest(rows.unwrap_or_default(), puts.unwrap_or_default());
                 break;
             }
         }
         alignment
+    }
+
+    /// Goes on without recording mismatches. Older matches show that the log has written the newer rows,
+    /// and wide damage must not hide them.
+    fn match_rest(&mut self, rows: &[Row], mut puts: &[Put]) {
+        let hash = |print: Print| print.key ^ print.value.rotate_left(1);
+        let mut known: Vec<u32> = puts.iter().map(|put| hash(put.print)).collect();
+        known.sort_unstable();
+        let mut searches_left = MISMATCHES_MAX;
+        let has_put =
+            |row: &&Row| !row.is_deletion && known.binary_search(&hash(row.print)).is_ok();
+        for row in rows.iter().rev().filter(has_put) {
+            match puts.iter().rposition(|put| put.explains(row)) {
+                Some(put) => {
+                    self.mark(put, true);
+                    puts = puts.get(..put).unwrap_or_default();
+                }
+                None if searches_left == 0 => return,
+                None => searches_left -= 1,
+            }
+        }
     }
 
     fn mark(&mut self, put: usize, is_matched: bool) {

@@ -97,12 +97,18 @@ impl Matching<'_> {
 
     /// Whether the store was not empty at the first entry, as when etcd has started on a copied one.
     fn has_rows_from_elsewhere(&self) -> bool {
+        let row_count = self.rows.iter().filter(|row| !row.is_deletion).count();
+        if row_count == self.puts.len() {
+            return false;
+        }
         let mismatches = &self.alignment.mismatches;
         let first_match = self.alignment.matched_before(self.puts.len()).next();
         let spare_puts = first_match.unwrap_or(self.puts.len());
         let oldest_rows = mismatches.iter().filter(|it| it.end <= spare_puts);
         let strangers = oldest_rows.filter(|it| self.candidates(it).is_empty()).count();
-        strangers > spare_puts.min(1) || mismatches.len() == MISMATCHES_MAX
+        let has_unseen_strangers =
+            mismatches.len() == MISMATCHES_MAX && row_count > self.puts.len();
+        strangers > spare_puts.min(1) || has_unseen_strangers
     }
 
     /// The oldest put before `end` from whose row on the log has written all rows.

@@ -72,7 +72,8 @@ pub struct Rows {
     newest_revision: u64,
     /// An entry makes at most one revision, so older rows are from before the log.
     entry_count: u64,
-    compacted: u64,
+    pub(super) compacted: u64,
+    seen_count: usize,
     keys: KeySet,
     /// The first row that replaces or deletes a key which no earlier row has, with its revision.
     pub(super) orphan: Option<(u64, Print)>,
@@ -91,6 +92,7 @@ impl Rows {
         if self.entry_count == 0 {
             return;
         }
+        self.seen_count += 1;
         let (key, is_deletion) = (hash(change.key), change.revision == 0);
         let print = || Print { key, value: hash(change.value) };
         let may_repeat = change.version > 1;
@@ -103,6 +105,11 @@ impl Rows {
         if let Some(age) = age.and_then(|age| u32::try_from(age).ok()) {
             push_bounded(&mut self.list, Row { print: print(), age, is_deletion, may_repeat });
         }
+    }
+
+    /// Whether the store has older rows than `list`.
+    pub(super) fn is_cut(&self) -> bool {
+        self.seen_count > self.list.len()
     }
 
     pub(super) fn revision_of(&self, row: Row) -> u64 {
