@@ -119,7 +119,7 @@ impl Start {
         };
         let serious = findings.iter().filter(|finding| finding.severity > Severity::Info);
         let cases = serious.map(|it| log_of(it).map_or(Case::new(it), |log| Case::in_log(it, log)));
-        let checkup = Checkup { description, cases: cases.collect(), findings };
+        let checkup = Checkup { description, cases: cases.collect(), findings, fs: Some(fs) };
         let outlook = server.ask().start(&checkup);
         let effects = checkup.cases.iter().zip(outlook.effects);
         let mut doubts: Vec<Doubt> = effects
@@ -196,8 +196,12 @@ impl Start {
         let description = &error.description().cloned().or_else(around)?;
         let Some(server) = description.server() else { return Some(Start::of_unknown()) };
         let cases = vec![Case { is_log_damaged: true, lacks_entries: true, ..Case::new(finding) }];
-        let outlook =
-            server.ask().start(&Checkup { description, cases, findings: &Findings::default() });
+        let outlook = server.ask().start(&Checkup {
+            description,
+            cases,
+            findings: &Findings::default(),
+            fs: None,
+        });
         let effect = match outlook.effects.first() {
             // The rest of the directory has not been checked yet.
             Some(Effect::Harmless) if !has_sound_snapshots(fs, description) => Effect::Unknown,

@@ -452,7 +452,12 @@ impl Server for View {
         let findings = &Findings::from_iter([fault.clone().into()]);
         server
             .ask()
-            .start(&Checkup { description: &server.somewhere(), cases: Vec::new(), findings })
+            .start(&Checkup {
+                description: &server.somewhere(),
+                cases: Vec::new(),
+                findings,
+                fs: None,
+            })
             .unprovable
     }
 

@@ -4,6 +4,7 @@
 
 use crate::api::Format;
 use crate::formats::raft_wal::losses::cuts_tail;
+use crate::servers::damaged_pages::{are_all_covered, has_lost_end};
 use crate::servers::questions::{Case, Checkup, Effect, Outlook};
 use raftlog_model::{FaultKind, Rule};
 
@@ -12,7 +13,13 @@ pub(super) fn outlook(node: &Checkup<'_>, own: impl Fn(Case<'_>) -> Effect) -> O
     // A finding that was only counted may be about an entry that the server reads.
     let errors = node.cases.iter().filter(|it| it.finding.is_error()).count();
     let are_all_listed = errors as u64 == node.findings.errors();
+    let is_boltdb = node.description.format == Format::BoltDb;
+    let fails_later = is_boltdb && are_all_listed && are_all_covered(node);
     node.outlook(|case| match own(case) {
+        Effect::Unknown if is_boltdb && has_lost_end(case) => Effect::Fails,
+        Effect::Unknown if fails_later && case.finding.code == Rule::DAMAGED_DATABASE => {
+            Effect::Limited
+        }
         Effect::Unknown if are_all_listed && case.is_covered => effect(node, case),
         // "failed to get last log"
         Effect::Unknown if case.is_at_end && case.code() == (Rule::UNDECODABLE, true) => {

@@ -8,9 +8,9 @@ use crate::formats::raft_wal::losses::LostTail;
 use crate::servers::questions::{Case, Claim, Effect, Need, Problem};
 use crate::servers::snapshots::correction::is_corrected;
 use crate::servers::snapshots::{META, vault};
-use crate::servers::{Owner, Site, UNKNOWN_PROGRAM};
-use raftlog_model::Rule;
+use crate::servers::{Owner, Site, UNKNOWN_PROGRAM, differ_in_one_byte};
 use raftlog_model::remedy::{Obstacle, Remedy};
+use raftlog_model::{FaultKind, Rule};
 use raftlog_vfs::parent_of;
 
 /// The directory `raft`, if the log lies where servers on hashicorp/raft keep it.
@@ -69,6 +69,14 @@ fn of_changed_description(case: Case<'_>) -> Option<Effect> {
 pub(super) fn on_serf(case: Case<'_>) -> Effect {
     match case.code() {
         (Rule::REFUSED_DATA, true) if is_mended_in_place(case) => Effect::Refuses,
+        // It leads in term 1, and so takes its next snapshot for the oldest.
+        _ if case.is_only_voter
+            && !case.is_log_damaged
+            && !case.is_log_empty
+            && is_lost_term(case) =>
+        {
+            Effect::Limited
+        }
         // A removed node starts, and serves once it is added again.
         (Rule::DOUBTFUL_MEMBERS, false)
             if case.finding.file().is_none() && case.finding.remedy().is_none() =>
@@ -76,6 +84,16 @@ pub(super) fn on_serf(case: Case<'_>) -> Effect {
             Effect::Limited
         }
         _ => on_hashicorp_raft(case),
+    }
+}
+
+/// Whether it says that the current term is missing, or that the name of its key has changed.
+fn is_lost_term(case: Case<'_>) -> bool {
+    match (case.code(), &case.finding.facts) {
+        ((Rule::IMPOSSIBLE_STATE, _), FaultKind::Broken { found: Some(key), .. }) => {
+            differ_in_one_byte(key, "CurrentTerm")
+        }
+        (code, _) => code == (Rule::MISSING_TERM, true) && !case.is_log_gone(),
     }
 }
 

@@ -10,6 +10,7 @@ mod applied_damage;
 mod beside;
 mod commands;
 pub(crate) mod content;
+mod damaged_pages;
 #[doc(hidden)]
 pub mod decoders;
 #[allow(missing_docs)]

@@ -21,4 +21,4 @@ pub use helped::Helped;
 pub use pages::{PageBuffer, Pages};
 pub use salvage::{LeafRun, NewestEntries, Recovered, count_entries};
 pub use set::PageSet;
-pub use walk::{BranchKeys, DEPTH_MAX, Damaged, Keys, Node, Tree, Visit, Walk};
+pub use walk::{BranchKeys, DEPTH_MAX, Damaged, KEY_OF_PAGE, Keys, Node, Tree, Visit, Walk};

@@ -6,6 +6,10 @@ use crate::api::StoreError;
 use crate::containers::btree::PageBuffer;
 use raftlog_model::{Fault, FaultKind};
 
+/// The field in the fault for a key that is out of order.
+#[doc(hidden)]
+pub const KEY_OF_PAGE: &str = "a key of a page";
+
 /// Maximum tree depth that is read. Sound trees have at most ten levels.
 pub const DEPTH_MAX: usize = 64;
 /// Maximum number of bytes that are read ahead. Entry payloads share the read-ahead buffer, so
@@ -355,7 +359,7 @@ impl<T: Tree> Walk<T> {
         };
         let wrong = |expected: &str, key| {
             let (expected, found) = (expected.to_owned(), self.tree.describe_key(key));
-            Some(FaultKind::Field { what: "a key of a page", expected, found })
+            Some(FaultKind::Field { what: KEY_OF_PAGE, expected, found })
         };
         let first = keys.key(0);
         let mut previous = first;

@@ -114,13 +114,20 @@ pub fn used_bytes(header: &PageHeader, bytes: &[u8]) -> Option<usize> {
     Some(usize::try_from(end).unwrap_or(usize::MAX).max(array))
 }
 
+const PAGE_TYPE: &str = "type of a page";
+
+/// Whether `facts` say that a page of a tree is neither a branch nor a leaf.
+pub(crate) fn is_no_tree_page(facts: &FaultKind) -> bool {
+    matches!(facts, FaultKind::Field { what: PAGE_TYPE, .. })
+}
+
 /// Checks that a header belongs to a tree page with the number `id`.
 pub fn check_header(header: &PageHeader, id: PageId) -> Result<(), FaultKind> {
     let field =
         |what, expected: String, found: String| Err(FaultKind::Field { what, expected, found });
     if header.flags != BRANCH && header.flags != LEAF {
         let expected = format!("{BRANCH:#x} (branch) or {LEAF:#x} (leaf)");
-        return field("type of a page", expected, format!("{:#x}", header.flags));
+        return field(PAGE_TYPE, expected, format!("{:#x}", header.flags));
     }
     if header.id != id {
         return field("number of a page", id.to_string(), header.id.to_string());

@@ -1,6 +1,7 @@
 //! Compares the key-value stores of etcd's members. Equal logs do not prove equal data.
 
 use crate::api::StateMark;
+use crate::formats::etcd_wal::Grants;
 use crate::servers::etcd::procedures::replace_odd_member;
 use crate::servers::questions::{Objection, Peer, Peers};
 use raftlog_model::{Finding, Rule};
@@ -15,11 +16,14 @@ enum Depth {
 pub(super) fn objections(peers: &Peers<'_>) -> Vec<Objection> {
     let stores: Vec<(&Peer<'_>, StateMark)> =
         peers.nodes.iter().filter_map(|peer| Some((peer, peer.state?))).collect();
+    let grants: Vec<Option<Grants>> = stores.iter().map(|(peer, _)| grants_of(peer)).collect();
+    let grants_at = |at: usize| grants.get(at).copied().flatten();
     let (mut depth, mut first, mut differing) = (Depth::Contents, None, Vec::new());
     for (at, (peer, one)) in stores.iter().enumerate() {
         let mut differences = 0;
-        for (_, (other_peer, other)) in stores.iter().enumerate().filter(|(it, _)| *it != at) {
-            match compare(*one, *other) {
+        for (other_at, (other_peer, other)) in stores.iter().enumerate().filter(|(it, _)| *it != at)
+        {
+            match compare_grants(grants_at(at), grants_at(other_at)).and(compare(*one, *other)) {
                 Ok(reached) => depth = depth.min(reached),
                 Err(how) => {
                     differences += 1;
@@ -66,6 +70,18 @@ fn suspects(differing: &[(&Peer<'_>, usize)], store_count: usize) -> Vec<String>
     let is_decided = differing.iter().any(is_odd);
     let suspects = differing.iter().filter(|it| !is_decided || is_odd(it));
     suspects.map(|(peer, _)| peer.path.to_owned()).collect()
+}
+
+fn grants_of(peer: &Peer<'_>) -> Option<Grants> {
+    let snapshots = peer.files?.1?;
+    Grants::read(snapshots.fs(), snapshots.dir())
+}
+
+fn compare_grants(one: Option<Grants>, other: Option<Grants>) -> Result<(), String> {
+    match one.zip(other).is_some_and(|(one, other)| one.contradict(other)) {
+        true => Err("both have applied the same entries, but have other users or roles".to_owned()),
+        false => Ok(()),
+    }
 }
 
 /// The error says how they differ.

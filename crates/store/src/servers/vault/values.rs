@@ -8,11 +8,16 @@ use crate::servers::Log;
 use crate::servers::snapshots::Snapshots;
 use crate::servers::snapshots::vault::{DATA, STATE, open, snapshot};
 use crate::servers::vault::writes::{Write, Writes};
-use raftlog_model::remedy::{Loss, Lost, Procedure, Rejoin, Remedy};
+use raftlog_model::remedy::{Loss, Lost, Precaution, Procedure, Rejoin, Remedy};
 use raftlog_model::{Finding, IndexRange, LogId, Place, Rule};
 
 /// How much of a key a message shows.
 const KEY_BYTES_SHOWN: usize = 200;
+
+/// The keys that decrypt all other values.
+const KEYRING: &[u8] = b"core/keyring";
+/// The server writes this after its keyring. A node that is still joining has neither.
+const MOUNTS: &[u8] = b"core/mounts";
 
 type Progress<'p> = dyn FnMut(u64) -> ControlFlow<()> + 'p;
 
@@ -49,6 +54,10 @@ pub(in crate::servers) fn changed_values(
     let (all, _) = buckets(&pages, Root::Page(metas.used.root))?;
     // A file without this bucket is reported as damaged.
     let Some(data) = all.iter().find(|bucket| bucket.name == DATA) else { return Ok(None) };
+    let has = |key| has_key(&pages, &data.root, key);
+    if has(MOUNTS)? && !has(KEYRING)? && is_at_applied() {
+        return Ok(Some(lost_keyring(log).at(place_of(&path))));
+    }
     let mut found = differences(&pages, &data.root, &writes, &mut || progress(log.payload_bytes))?;
     found.sort_by_key(|it| it.write.index);
     let Some(first) = found.first().filter(|_| is_at_applied()) else { return Ok(None) };
@@ -59,6 +68,22 @@ pub(in crate::servers) fn changed_values(
         &found,
         store.format(),
     ))))
+}
+
+fn has_key(pages: &Pages, root: &Root, key: &[u8]) -> Result<bool, StoreError> {
+    let leaf = leaf_reaching(pages, root, key)?;
+    Ok(leaf.is_some_and(|leaf| leaf.elements().any(|it| leaf.slice(&it.key) == key)))
+}
+
+fn lost_keyring(log: &Log) -> Finding {
+    let found = format!(
+        "{STATE} lacks the key {}, so the server cannot be unsealed",
+        KEYRING.escape_ascii()
+    );
+    Finding::note(Rule::STATE_MISMATCH, found)
+        .in_group(&log.group)
+        .with_precaution(Precaution::Refrain("initialize it"))
+        .with_remedy(Remedy::Rejoin(Rejoin::new(log.is_only_voter(), &[])))
 }
 
 /// Empty unless the log holds the very entry that was `applied` last.
