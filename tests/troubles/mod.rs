@@ -14,6 +14,7 @@ mod messages;
 mod only_voters;
 mod other_servers;
 mod repair_harm;
+mod secured_servers;
 mod set_aside;
 mod undo;
 mod undo_harm;

@@ -52,7 +52,8 @@ impl Owner {
 
     /// What one finding does to its next start.
     pub fn effect(self, description: &Recognised, case: Case<'_>) -> Effect {
-        let node = Checkup { description, cases: vec![case], findings: &Findings::default() };
+        let node =
+            Checkup { description, cases: vec![case], findings: &Findings::default(), fs: None };
         self.0.start(&node).effects.first().copied().unwrap_or(Effect::Unknown)
     }
 }

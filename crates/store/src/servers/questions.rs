@@ -134,6 +134,8 @@ pub struct Checkup<'c> {
     pub cases: Vec<Case<'c>>,
     /// These and all others.
     pub findings: &'c Findings,
+    /// Where the node's files are, if its log could be read.
+    pub fs: Option<&'c dyn Fs>,
 }
 
 /// A finding, with what else decides its effect.

@@ -39,7 +39,7 @@ use raftlog_vfs::{FileKind, Fs, OpenMode};
 pub const NAME: &str = "db";
 /// Reading a bucket stops once it has yielded this many rows. That is plenty even for the bucket of
 /// members, because a cluster has fewer than ten.
-const ROWS_MAX: usize = 4_096;
+pub(super) const ROWS_MAX: usize = 4_096;
 /// Maximum number of members that a fault lists.
 const MEMBERS_LISTED_MAX: usize = 8;
 /// How many entries at the start of a log are searched for the changes that add the initial
@@ -159,9 +159,9 @@ struct Buckets<'p> {
 
 impl Buckets<'_> {
     /// The first key-value pairs of a bucket, and whether every page read was intact.
-    fn rows(&self, name: &str) -> Result<(Vec<Row>, bool), StoreError> {
+    fn rows(&self, name: impl AsRef<[u8]>) -> Result<(Vec<Row>, bool), StoreError> {
         let (mut rows, mut is_undamaged) = (Vec::new(), true);
-        let bucket = self.list.iter().find(|bucket| bucket.name == name.as_bytes());
+        let bucket = self.list.iter().find(|bucket| bucket.name == name.as_ref());
         let mut walk = bucket.map(|bucket| Walk::new(self.pages, bucket.root.clone()));
         while rows.len() < ROWS_MAX
             && let Some(visited) = walk.as_mut().and_then(Walk::step)
@@ -268,8 +268,12 @@ impl Database {
         Buckets { pages: &self.pages, list: &self.list }
     }
 
+    pub fn bucket_names(&self) -> impl Iterator<Item = &[u8]> {
+        self.list.iter().map(|bucket| bucket.name.as_slice())
+    }
+
     /// The rows of a small bucket.
-    pub fn rows_of(&self, bucket: &str) -> Result<Vec<Row>, StoreError> {
+    pub fn rows_of(&self, bucket: impl AsRef<[u8]>) -> Result<Vec<Row>, StoreError> {
         Ok(self.buckets().rows(bucket)?.0)
     }
 

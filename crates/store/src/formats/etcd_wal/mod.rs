@@ -6,6 +6,7 @@
 //! log begins, and `member` decides whether etcd would start with this log. The result is the log
 //! that a node would use if it opened the directory now.
 
+mod auth;
 mod changed;
 mod covered;
 mod db;
@@ -38,6 +39,7 @@ pub mod write;
 use crate::api::{Format, Holds, Profile, VoteForm};
 use raftlog_model::EntryKind;
 
+pub(crate) use auth::Grants;
 pub(crate) use db::Revision;
 pub(crate) use db::is_etcd_database;
 pub(crate) use driver::EtcdWalDriver;

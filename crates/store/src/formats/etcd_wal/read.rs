@@ -25,7 +25,7 @@ use crate::formats::etcd_wal::segments::{
 };
 use crate::formats::etcd_wal::start::{self, Start};
 use crate::formats::etcd_wal::tail::written_bytes;
-use crate::formats::etcd_wal::{CLUSTER_ID_KEY, NODE_ID_KEY, PROFILE};
+use crate::formats::etcd_wal::{CLUSTER_ID_KEY, NODE_ID_KEY, PROFILE, auth};
 use crate::io::sparse_index::FilePosition;
 use raftlog_model::remedy::{LostFile, Obstacle, Remedy, RepairEffect, WithoutBackup};
 use raftlog_model::{
@@ -564,6 +564,10 @@ impl Store for EtcdWalStore {
             if let Some(applied) = self.applied_entries.filter(|_| is_sound) {
                 let check = ValueCheck::new(database, &self.log, applied);
                 changed = check.run(rows, &self.for_damaged_store, &mut || reached(read))?;
+            }
+            if is_sound {
+                let go_on = &mut || reached(read);
+                changed.extend(auth::damage(database, &self.log, &self.for_damaged_store, go_on)?);
             }
             (checked_bytes, state) = (checked_bytes.saturating_add(read), mark);
         }

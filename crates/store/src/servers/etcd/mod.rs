@@ -1,6 +1,7 @@
 //! etcd. It keeps its log in `member/wal`. The log begins where etcd's packages choose to start, so the
 //! format's reader checks `member/snap` too.
 
+mod certificates;
 mod cluster;
 mod history;
 mod kubernetes;
@@ -53,7 +54,7 @@ static FACTS: Facts = Facts {
         raft_state: &[LOG],
         // The key-value store, and damaged snapshots, which etcd has renamed.
         checked_with_log: &["snap/db", "snap/*.broken"],
-        checks: &[alarm],
+        checks: &[alarm, certificates::refused_pair],
         state_elsewhere: Some("its key-value store"),
         ..Facts::NONE.files
     },
@@ -62,6 +63,7 @@ static FACTS: Facts = Facts {
         unread: &[],
         harmless: &[
             "the values in db, which have no checksums, except those that raftlog could trace to one of the last million writes in the log",
+            "whether its users, passwords, roles, leases and TLS keys are unchanged",
         ],
         ..Facts::NONE.startup
     },
@@ -73,7 +75,9 @@ static FACTS: Facts = Facts {
         ..Facts::NONE.entries
     },
     operation: OperationFacts {
-        compared_state: Some("key-value stores"),
+        compared_state: Some(
+            "key-value stores (users and roles only in directories at the same entry; never passwords or leases)",
+        ),
         recovers: Recovers::BySteps,
         undo: Some(&undo::UNDO),
         new_address: Some(
@@ -220,6 +224,7 @@ fn effect(case: Case<'_>) -> Effect {
         (Rule::CHANGED_VALUE, true) => Effect::Loses,
         // Only a read of an old revision meets it.
         (Rule::CHANGED_VALUE, false) => Effect::Harmless,
+        (Rule::REFUSED_DATA, true) if case.is_below(certificates::FIXTURES) => Effect::Refuses,
         (Rule::REMOVED_NODE, true) => Effect::Fails,
         // It ignores a snapshot that its log does not name.
         (Rule::STATE_MISMATCH, true) if case.file_name().ends_with(".snap") => Effect::Loses,
