@@ -291,7 +291,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
             [CompletionResult]::new('--payload-max', '--payload-max', [CompletionResultType]::ParameterName, 'Truncate longer payloads to this many bytes')
             [CompletionResult]::new('--shape', '--shape', [CompletionResultType]::ParameterName, 'Replay a case without the store that its workload imitated; copy SHAPE from the printed case')
             [CompletionResult]::new('--process', '--process', [CompletionResultType]::ParameterName, 'Instead of simulating, kill N real processes that write to --dir')
-            [CompletionResult]::new('--dir', '--dir', [CompletionResultType]::ParameterName, 'A directory on the disk to measure, which implies --disk measured; with --process, the directory for the logs (empty or new)')
+            [CompletionResult]::new('--dir', '--dir', [CompletionResultType]::ParameterName, 'A directory on the disk to measure; implies --disk measured')
             [CompletionResult]::new('--child', '--child', [CompletionResultType]::ParameterName, 'Run as a child process of --process, starting at this operation')
             [CompletionResult]::new('--jobs', '--jobs', [CompletionResultType]::ParameterName, 'Commands during which the power is cut: migrate-FORMAT, backup, restore, repair, rewind, archive, or none [default: all]')
             [CompletionResult]::new('--report', '--report', [CompletionResultType]::ParameterName, 'Also write the result as an HTML page into a new file')

@@ -280,7 +280,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
             cand --payload-max 'Truncate longer payloads to this many bytes'
             cand --shape 'Replay a case without the store that its workload imitated; copy SHAPE from the printed case'
             cand --process 'Instead of simulating, kill N real processes that write to --dir'
-            cand --dir 'A directory on the disk to measure, which implies --disk measured; with --process, the directory for the logs (empty or new)'
+            cand --dir 'A directory on the disk to measure; implies --disk measured'
             cand --child 'Run as a child process of --process, starting at this operation'
             cand --jobs 'Commands during which the power is cut: migrate-FORMAT, backup, restore, repair, rewind, archive, or none [default: all]'
             cand --report 'Also write the result as an HTML page into a new file'

@@ -721,7 +721,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l without -d 
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l payload-max -d 'Truncate longer payloads to this many bytes' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l shape -d 'Replay a case without the store that its workload imitated; copy SHAPE from the printed case' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l process -d 'Instead of simulating, kill N real processes that write to --dir' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l dir -d 'A directory on the disk to measure, which implies --disk measured; with --process, the directory for the logs (empty or new)' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l dir -d 'A directory on the disk to measure; implies --disk measured' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l child -d 'Run as a child process of --process, starting at this operation' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l jobs -d 'Commands during which the power is cut: migrate-FORMAT, backup, restore, repair, rewind, archive, or none [default: all]' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l report -d 'Also write the result as an HTML page into a new file' -r -F

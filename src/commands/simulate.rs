@@ -45,7 +45,7 @@ pub struct Simulate {
     /// A store whose entry sizes and busiest second the answer is for; it is only read
     pub path: Option<PathBuf>,
     /// The log to test: FastLog, or the raft-fastlog of Dkron Pro
-    #[arg(long, value_name = "ENGINE", default_value = "fastlog", hide_short_help = true)]
+    #[arg(long, value_name = "ENGINE", default_value = "fastlog")]
     #[arg(value_parser = one_of(&Engine::ALL, Engine::as_str))]
     pub engine: Engine,
     /// Durability levels to test: -1 (low), 0 (mid), 1 (high) [default: all]
@@ -124,9 +124,10 @@ pub struct Simulate {
     #[arg(conflicts_with_all = ["images", "no_psow", "without", "payload_max", "shape"])]
     #[arg(conflicts_with_all = ["no_faults", "jobs", "keep"], help_heading = ADVANCED)]
     pub process: Option<u64>,
-    /// A directory on the disk to measure, which implies --disk measured; with --process, the
-    /// directory for the logs (empty or new)
-    #[arg(long, value_name = "DIR", help_heading = ADVANCED)]
+    /// A directory on the disk to measure; implies --disk measured
+    ///
+    /// With --process, it is the directory for the logs (empty or new).
+    #[arg(long, value_name = "DIR")]
     pub dir: Option<PathBuf>,
     // `simulate --process` starts itself with this flag, and kills the new process.
     /// Run as a child process of --process, starting at this operation

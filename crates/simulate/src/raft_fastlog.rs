@@ -14,6 +14,7 @@ use crate::case::Case;
 use crate::check::Check;
 use crate::engine::{self, with_consequences};
 use crate::explore::Trial;
+use crate::latency::DiskTimes;
 use crate::options::Options;
 use crate::oracle::{
     Action, Actions, FailedCheck, GroupContents, History, Model, OpNumber, Promises, SYNC_INTERVAL,
@@ -119,21 +120,24 @@ pub fn run(options: &Options, config: RunConfig, steps: &[Step], fs: &SimFs) -> 
     // `raft_fastlog_row` returns what raft-fastlog promises at this level.
     let history = History::starting_with(raft_fastlog_row(level), empty_log());
     let recorder = Recorder::start(fs, history, options.disk.times());
-    let mut pace = Pace::default();
     let steps = steps.iter().take_while(|_| !options.stop.is_requested());
-    let ended = writer.and_then(|writer| run_steps(writer, &recorder, &mut pace, steps));
+    let ended = writer.and_then(|writer| run_steps(writer, &recorder, steps));
     let failed_check = ended.err().map(|error| {
         FailedCheck::new(Check::S14, format!("the log fails even without a crash: {error}"))
     });
-    pace.waits.sort_unstable();
-    let record = recorder.finish(failed_check.into_iter().collect());
-    Record { pace: Some(pace), ..record }
+    recorder.finish(failed_check.into_iter().collect())
+}
+
+/// The speed of one caller that appends one entry at a time. Each call is one write, and at level 1
+/// also one sync. Other syncs and the rewrite happen in the background.
+pub fn pace(level: Durability, times: DiskTimes) -> Pace {
+    let wait = if level == Durability::High { times.write + times.sync } else { times.write };
+    Pace { entries: 1, busy: wait, waits: vec![wait] }
 }
 
 fn run_steps<'s>(
     mut writer: Writer,
     recorder: &Recorder,
-    pace: &mut Pace,
     steps: impl Iterator<Item = &'s Step>,
 ) -> io::Result<()> {
     let now = || recorder.clock.monotonic();
@@ -144,16 +148,10 @@ fn run_steps<'s>(
     for step in steps {
         for operation in step.operations() {
             let bounds = current_log().and_then(|log| log.state.bounds);
-            let (began, op) = (now(), recorder.begin_operation(operation));
+            let op = recorder.begin_operation(operation);
             for (_, action) in operation {
                 writer.apply(action, bounds)?;
-                if let Action::Append(entries) = action {
-                    pace.entries += entries.len() as u64;
-                }
             }
-            let took = now().saturating_sub(began);
-            pace.waits.push(took);
-            pace.busy += took;
             recorder.acknowledge(op, None);
             if writer.end_bytes >= writer.rewrite_bytes {
                 // raft-fastlog does this in the background, so it is not part of the caller's wait.

@@ -15,7 +15,6 @@ use crate::mode::Mode;
 use crate::options::{Engine, Options};
 use crate::oracle::{Actions, FailedCheck, History, OpNumber, Promises};
 use crate::raft_fastlog;
-use crate::throughput::Pace;
 use crate::workload::Step;
 use raftlog_fastlog::Options as LogOptions;
 use raftlog_vfs::Clock;
@@ -43,9 +42,6 @@ pub struct Record {
     pub points_covered: u64,
     /// All calls to the disk.
     pub trace: Vec<TracedCall>,
-    /// How fast the run was. `None` for FastLog: it is faster with several callers, so
-    /// [`throughput`](crate::throughput) measures it in a separate run.
-    pub pace: Option<Pace>,
     /// What went wrong without any crash.
     pub failed_checks: Vec<FailedCheck>,
     /// The injected fault, if the run reached it.
@@ -221,7 +217,6 @@ impl Recorder {
             points: std::mem::take(&mut notes.points),
             points_covered: self.fs.calls().0 + notes.acknowledged,
             trace: Vec::new(),
-            pace: None,
             failed_checks,
             failure: None,
         }

@@ -20,7 +20,7 @@ use crate::outcome::{
 };
 use crate::recording::{Point, Record, RunConfig};
 use crate::shape::Shape;
-use crate::throughput;
+use crate::{raft_fastlog, throughput};
 use raftlog_model::{GroupId, Severity};
 
 /// Maps each value to the number of its occurrences.
@@ -209,11 +209,11 @@ pub fn result_of(
     options: &Options,
 ) -> ModeResult {
     let RunConfig { mode, profile, .. } = config;
-    let pace = match &record.pace {
-        Some(pace) => pace.clone(),
+    let pace = match options.engine {
+        Engine::RaftFastlog => raft_fastlog::pace(mode.durability, options.disk.times()),
         // An error here means that the log fails even without a crash. The run has already reported
         // such a failure, so the error is ignored.
-        None => throughput::pace(&mode, options.disk.times()).unwrap_or_default(),
+        Engine::Fastlog => throughput::pace(&mode, options.disk.times()).unwrap_or_default(),
     };
     ModeResult {
         durability: mode.durability.as_i8(),

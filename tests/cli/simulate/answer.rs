@@ -43,6 +43,34 @@ fn the_rows_do_not_depend_on_the_crashes_that_were_tried() {
 }
 
 #[test]
+fn the_rows_do_not_depend_on_the_seed_or_the_steps() {
+    let rows = |flags: &str| {
+        let [first, others @ ..] = ["--steps 2", "--steps 60", "--steps 60 --seed 1"].map(|work| {
+            let few = "--disk hdd --states 1 --points 1 --no-faults --jobs none";
+            let (_, out, err) = run(&format!("simulate {few} {flags} {work} --json"));
+            serde_json::from_str::<Value>(&out).expect(&err)["result"]["answer"].take()
+        });
+        for other in others {
+            assert_eq!(first["levels"], other["levels"], "{flags}");
+        }
+        first
+    };
+    // One write of 20 us for each entry, and at level 1 a sync of 8.3 ms.
+    assert_eq!(column(&rows("--engine raft-fastlog"), "entries_per_s"), [120, 50_000, 50_000]);
+    let limit = |ms: u64, flushes: u32| json!({"entries": null, "ms": ms, "plus_flushes": flushes});
+    assert_eq!(
+        column(&rows("--durability 0 --flush immediate,batch:8,20"), "power"),
+        [limit(1000, 1), limit(1000, 3), limit(1000, 1), limit(1020, 3)]
+    );
+}
+
+#[test]
+fn the_short_help_has_the_flags_of_the_usual_questions() {
+    let (_, help, _) = run("simulate -h");
+    assert!(help.contains("--engine <") && help.contains("--dir <"), "{help}");
+}
+
+#[test]
 fn the_busiest_second_is_held_against_every_level() {
     let (temp, node) = unpacked("dkron-single");
     let page = temp.path().join("page.html");

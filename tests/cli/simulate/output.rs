@@ -20,7 +20,7 @@ fn each_level_has_a_row_and_one_sentence_recommends_a_level() {
     let (code, stdout, stderr) = run(&format!("{small} {}", log.display()));
     assert_eq!(code, 0, "{stdout}{stderr}");
     let lines: Vec<&str> = stdout.lines().collect();
-    assert_eq!(lines.len(), 21, "{stdout}");
+    assert_eq!(lines.len(), 22, "{stdout}");
     assert!(lines[0].contains("no level lost more than the table says"), "{stdout}");
     let cells = |line: &str| {
         line.split("  ")
@@ -31,7 +31,7 @@ fn each_level_has_a_row_and_one_sentence_recommends_a_level() {
     };
     let rows = [
         ["1", "disk-first", "nothing", "nothing", "no"],
-        ["0", "disk-first", "last 1,001 ms", "nothing", "no"],
+        ["0", "disk-first", "1 s + F", "nothing", "no"],
         ["-1", "disk-first", "all unsynced", "nothing", "yes"],
         ["1", "mem-first", "1,024 entries", "1,024 entries", "no"],
     ];

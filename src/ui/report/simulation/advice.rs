@@ -18,11 +18,18 @@ pub(super) fn times(ratio: f64) -> String {
 }
 
 /// Holds the busiest second against the safest of the rows, and against what level 0 may lose.
-pub(super) fn about_load(levels: &[Level], busiest: u64, disk: &str) -> Option<String> {
+pub(super) fn about_load(
+    levels: &[Level],
+    busiest: u64,
+    disk: &str,
+    sync_us: u64,
+) -> Option<String> {
     let entries = |count| words::count(count, "entry", "entries");
     let first = levels.first()?;
     let loss = levels.iter().find(|level| level.durability == 0).and_then(|level| {
-        let lost = busiest.saturating_mul(level.power.ms?).div_ceil(1000);
+        // A usual flush takes about as long as a sync.
+        let age_us = level.power.ms? * 1000 + u64::from(level.power.plus_flushes) * sync_us;
+        let lost = busiest.saturating_mul(age_us).div_ceil(1_000_000);
         Some(format!(" In such a second, level 0 may lose about {}.", entries(lost)))
     });
     Some(format!(

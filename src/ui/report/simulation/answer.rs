@@ -6,10 +6,10 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::model::Severity;
-use crate::simulate::{Bound, CALLERS, Check, Finding, LogSample, Outcome, Simulated};
+use crate::simulate::{CALLERS, Check, Finding, LogSample, Outcome, Simulated};
 use crate::store::raft_fastlog::RISKS;
 use crate::ui::optimisation;
-use crate::ui::report::simulation::levels::{Level, Setting, levels};
+use crate::ui::report::simulation::levels::{Level, Limit, Setting, levels};
 use crate::ui::report::simulation::{advice, clusters, is_raft_fastlog, stopped_note};
 use crate::ui::report::table::{Grid, labelled};
 use crate::ui::report::{Paint, words};
@@ -130,11 +130,14 @@ pub fn text(outcome: &Outcome, each_mode: bool, paint: Paint) -> String {
     Answer::of(outcome, &Setting { each_mode, ..Setting::default() }).text(&outcome.result, paint)
 }
 
-fn loss(bound: &Bound) -> String {
-    match (bound.entries, bound.ms) {
+fn loss(limit: &Limit) -> String {
+    match (limit.entries, limit.ms) {
         (Some(0), _) => "nothing".to_owned(),
         (Some(count), _) => words::count(count, "entry", "entries"),
-        (None, Some(ms)) => format!("last {} ms", words::grouped(ms)),
+        (None, Some(ms)) => match limit.plus_flushes {
+            1 => format!("{} s + F", ms as f64 / 1000.0),
+            flushes => format!("{} s + {flushes}F", ms as f64 / 1000.0),
+        },
         (None, None) => "all unsynced".to_owned(),
     }
 }
@@ -227,7 +230,8 @@ fn advice_for(result: &Simulated, levels: &[Level], disk: &str, is_kept: bool) -
         return vec!["No level was simulated, so there is no advice.".to_owned()];
     }
     let busiest = result.workload.busiest_second;
-    let mut all = Vec::from_iter(busiest.and_then(|peak| advice::about_load(levels, peak, disk)));
+    let load = busiest.and_then(|peak| advice::about_load(levels, peak, disk, result.disk.sync_us));
+    let mut all = Vec::from_iter(load);
     if is_raft_fastlog(result) {
         all.extend(advice::for_raft_fastlog());
     } else if is_kept {
@@ -240,6 +244,13 @@ fn advice_for(result: &Simulated, levels: &[Level], disk: &str, is_kept: bool) -
     }
     if levels.iter().any(|level| level.kill_may_lose_vote) {
         all.push("At level -1 with mem-first, even a kill can lose a vote.".to_owned());
+    }
+    if levels.iter().any(|level| level.power.entries.is_none() && level.power.ms.is_some()) {
+        all.push(
+            "Level 0 may lose the newest entries, up to the age shown. F is the time of the slowest \
+             flush or sync."
+                .to_owned(),
+        );
     }
     all
 }

@@ -1,12 +1,15 @@
 //! What each level guarantees and how fast it is, for one log on one disk. Text, JSON and HTML all
 //! show these rows.
 
+use std::time::Duration;
+
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::fastlog::policy::QUEUE_ENTRIES;
-use crate::simulate::oracle::AckStage;
-use crate::simulate::{Bound, DiskShape, LogSample, Mode, ModeResult, Simulated};
+use crate::model::Durability;
+use crate::simulate::oracle::{AckStage, MayLose, SYNC_INTERVAL, promise_of};
+use crate::simulate::{DiskShape, LogSample, Mode, ModeResult, Order, Simulated};
 use crate::ui::report::simulation::{flush_words, is_raft_fastlog};
 
 /// The size of an entry if no log gives one: a small command.
@@ -46,11 +49,48 @@ pub(crate) struct Measured {
 
 impl Measured {
     fn of(&self, result: &ModeResult) -> Option<u64> {
-        let is_same = |mode: &Mode| {
-            (mode.durability.as_i8(), mode.order.as_str(), mode.flushing.to_string())
-                == (result.durability, result.strategy, flush_words(result))
-        };
-        self.entries_per_s.iter().find(|(mode, _)| is_same(mode)).map(|(_, speed)| *speed)
+        let mode = mode_of(result)?;
+        self.entries_per_s.iter().find(|(timed, _)| *timed == mode).map(|(_, speed)| *speed)
+    }
+}
+
+fn mode_of(result: &ModeResult) -> Option<Mode> {
+    Some(Mode {
+        durability: Durability::from_i8(result.durability)?,
+        order: Order::ALL.into_iter().find(|order| order.as_str() == result.strategy)?,
+        flushing: flush_words(result).parse().ok()?,
+    })
+}
+
+/// The most that a crash may lose of the acknowledged entries.
+#[derive(Default, Serialize, JsonSchema)]
+pub(super) struct Limit {
+    /// How many entries; null means no limit.
+    pub entries: Option<u64>,
+    /// A lost entry is at most this many milliseconds old, plus the time of `plus_flushes` flushes;
+    /// null means no limit.
+    pub ms: Option<u64>,
+    /// How many flushes add to `ms`. No time is promised for a flush.
+    pub plus_flushes: u32,
+}
+
+impl Limit {
+    fn of(loss: MayLose, disk: &DiskShape) -> Limit {
+        match loss {
+            MayLose::Nothing => Limit { entries: Some(0), ms: Some(0), plus_flushes: 0 },
+            MayLose::SinceSyncPoint => Limit::default(),
+            MayLose::Recent { entries, age } => {
+                // A window is the time until the next sync begins, and then that sync, which counts
+                // as a flush.
+                let interval = SYNC_INTERVAL.max(Duration::from_micros(disk.sync_us));
+                let fixed = age.map(|age| age.fixed + interval * u32::from(age.window));
+                Limit {
+                    entries: entries.map(u64::from),
+                    ms: fixed.and_then(|time| time.as_micros().div_ceil(1000).try_into().ok()),
+                    plus_flushes: age.map_or(0, |age| age.flushes + u32::from(age.window)),
+                }
+            }
+        }
     }
 }
 
@@ -64,9 +104,9 @@ pub(super) struct Level {
     /// The flush policy, as `--flush` takes it.
     pub flush: String,
     /// What a power cut may lose, with the default queue.
-    pub power: Bound,
+    pub power: Limit,
     /// What a killed process may lose, with the default queue.
-    pub kill: Bound,
+    pub kill: Limit,
     /// Whether a power cut may leave a log that does not load.
     pub may_not_load: bool,
     /// Whether a power cut may make the node forget its vote.
@@ -86,12 +126,10 @@ impl Level {
     }
 
     fn of(mode: &ModeResult, result: &Simulated, setting: &Setting) -> Level {
-        let bound = |bound: &Bound| match (bound.entries, mode.flush.threshold) {
-            // Without batches, the queue limits the loss. The simulation's is shorter than a real one.
-            (Some(1..), None) => Bound { entries: Some(u64::from(QUEUE_ENTRIES)), ms: None },
-            _ => bound.clone(),
-        };
-        let power = bound(&mode.promise.power);
+        // The promise in `mode` is for the simulation's short queue, and for the flushes of one run.
+        let promise = mode_of(mode).map(|mode| promise_of(&mode, QUEUE_ENTRIES));
+        let limits = promise.map(|it| [it.power, it.kill].map(|it| Limit::of(it, &result.disk)));
+        let [power, kill] = limits.unwrap_or_default();
         let measured = setting.measured.as_ref().and_then(|measured| measured.of(mode));
         let entries_per_s =
             measured.unwrap_or_else(|| estimate(mode, &power, &result.disk, setting));
@@ -101,11 +139,8 @@ impl Level {
             durability: mode.durability,
             strategy: mode.strategy,
             flush: flush_words(mode),
-            power: match may_not_load {
-                true => Bound { entries: None, ms: None },
-                false => power,
-            },
-            kill: bound(&mode.promise.kill),
+            power: if may_not_load { Limit::default() } else { power },
+            kill,
             may_not_load,
             may_vote_twice: may_vote_twice(mode, result),
             kill_may_lose_vote: mode.promise.vote == AckStage::Accepted.as_str(),
@@ -117,7 +152,7 @@ impl Level {
 
 /// The simulated speed is that of a short burst of small entries. A lasting load also meets the
 /// disk's bandwidth, and a sync covers no more entries than a power cut may lose.
-fn estimate(mode: &ModeResult, power: &Bound, disk: &DiskShape, setting: &Setting) -> u64 {
+fn estimate(mode: &ModeResult, power: &Limit, disk: &DiskShape, setting: &Setting) -> u64 {
     let by_bandwidth = disk.bytes_per_s() / setting.payload_bytes().max(1);
     let by_syncs = match power.entries {
         Some(unsynced @ 1..) => unsynced.saturating_mul(1_000_000) / disk.sync_us.max(1),
