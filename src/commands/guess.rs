@@ -11,6 +11,7 @@ use clap::error::{ContextKind, ErrorKind};
 use clap::{Arg, Command};
 
 use self::vocabulary::*;
+use crate::store::raft_fastlog::{PRECAUTIONS, RISKS};
 use crate::store::{Format, unused_name};
 use crate::ui::destination::is_new_archive;
 use crate::ui::quote::{new_path, quoted};
@@ -100,6 +101,9 @@ fn corrected(program: &Command, arguments: &[OsString]) -> Option<Vec<Step>> {
         && guess.target.is_none()
     {
         guess.target = guess.paths.pop();
+    }
+    if let Some(steps) = guess.comparisons() {
+        return Some(steps);
     }
     guess.complete()?;
     let view = meant.next();
@@ -252,83 +256,144 @@ impl<'c> Guess<'c> {
         CHOICES.into_iter().find_map(with_value)
     }
 
+    /// The commands that take several stores, if `inspect` was given several.
+    fn comparisons(&self) -> Option<Vec<Step>> {
+        let has_several = self.command.get_name() == "inspect" && self.paths.len() > 1;
+        if !has_several || !self.paths.iter().all(|path| format::is_store(path.as_ref())) {
+            return None;
+        }
+        let paths: Vec<String> = self.paths.iter().map(|path| quoted(path.as_ref())).collect();
+        let line = |command: &str| format!("raftlog {command} {}", paths.join(" "));
+        let mut steps = vec![Step::say("inspect shows one store at a time")];
+        if paths.len() == 2 {
+            steps.push(Step::both("to see where two logs differ", line("diff")));
+        }
+        steps.push(Step::both("to compare the nodes of a cluster", line("compare")));
+        Some(steps)
+    }
+
     /// Puts the target where this command takes it, and adds an example for what is missing.
     fn complete(&mut self) -> Option<()> {
-        let command = self.command.get_name();
-        match command {
-            "backup" => self.find_archive(),
-            "inspect" | "export" | "summary" => self.place_second_path(),
-            "runbook" => self.choose_runbook()?,
-            _ => {}
-        }
-        if self.paths.is_empty() && lists("inspect verify backup migrate restore repair", command) {
-            self.paths.push("PATH".to_owned());
-        }
-        let target = self.target.take();
-        match command {
-            "migrate" | "backup" | "restore" => {
-                self.paths.extend(target);
-                let ending = match command {
-                    "migrate" => self.target_format()?,
-                    "backup" => "tar.gz".to_owned(),
-                    _ => "restored".to_owned(),
-                };
-                // A directory may be the place for an archive, or empty.
-                let is_taken = |path: &Path| match command {
-                    "migrate" => path.exists(),
-                    "restore" => {
-                        path.is_file()
-                            || (&OsFs as &dyn Fs).list(path).is_ok_and(|names| {
-                                names.iter().any(|it| !it.ends_with("lost+found"))
-                            })
-                    }
-                    _ => path.is_file(),
-                };
-                if matches!(self.paths.as_slice(), [_, target] if is_taken(target.as_ref())) {
-                    self.paths.pop();
-                }
-                if self.paths.len() == 1 {
-                    self.paths.push(self.new_name(&ending));
-                }
+        match self.command.get_name() {
+            "backup" => self.complete_backup(),
+            "restore" => self.complete_restore(),
+            "migrate" => self.complete_migrate()?,
+            "inspect" => self.complete_inspect()?,
+            "compact" => self.place_new_log()?,
+            "repair" => {
+                self.require_source();
+                self.place_new_log()?;
             }
-            "repair" | "compact" if !self.has("--out") && !self.has("--in-place") => {
-                let target =
-                    target.or_else(|| (self.paths.len() == 2).then(|| self.paths.remove(1)));
-                let target = target.unwrap_or_else(|| self.new_name("new"));
-                self.flags.extend(["--out".to_owned(), target]);
+            "verify" => {
+                self.require_source();
+                self.place_output()?;
             }
-            _ => match target {
-                None => {}
-                Some(dir) if self.flag("out").is_some() => {
-                    self.flags.extend(["--out".to_owned(), dir])
-                }
-                Some(page) if page.ends_with(".html") => {
-                    self.flags.extend(["--report".to_owned(), page])
-                }
-                Some(file) if file.contains(['.', '/']) || self.has("--output") => {
-                    let ending = file.rsplit('.').next().unwrap_or_default();
-                    let shape = self.flag("output").and_then(|flag| choice_of(flag, ending));
-                    match shape.as_deref().filter(|_| !self.has("--json") && !self.has("--output"))
-                    {
-                        Some("json") if !lists("export summary", command) => {
-                            self.flags.push("--json".to_owned())
-                        }
-                        Some(rows @ ("csv" | "jsonl")) if command == "inspect" => {
-                            self.flags.extend(["--output", rows].map(str::to_owned));
-                        }
-                        _ => {}
-                    }
-                    self.redirect = Some(file);
-                }
-                Some(_) => return None,
-            },
+            "export" | "summary" => {
+                self.place_second_path();
+                self.place_output()?;
+            }
+            "runbook" => {
+                self.choose_runbook()?;
+                self.place_output()?;
+            }
+            _ => self.place_output()?,
         }
+        Some(())
+    }
+
+    fn complete_backup(&mut self) {
+        self.find_archive();
+        self.require_source();
+        self.paths.extend(self.target.take());
+        // A directory may be the place for an archive.
+        self.require_target("tar.gz", Path::is_file);
+    }
+
+    fn complete_restore(&mut self) {
+        self.require_source();
+        self.paths.extend(self.target.take());
+        self.require_target("restored", |path| {
+            let names = (&OsFs as &dyn Fs).list(path).unwrap_or_default();
+            path.is_file() || names.iter().any(|it| !it.ends_with("lost+found"))
+        });
+    }
+
+    fn complete_migrate(&mut self) -> Option<()> {
+        self.require_source();
+        self.paths.extend(self.target.take());
+        let format = self.target_format()?;
+        self.require_target(&format, Path::exists);
+        Some(())
+    }
+
+    fn complete_inspect(&mut self) -> Option<()> {
+        self.place_second_path();
+        self.require_source();
+        self.place_output()?;
         // Only `--json` fits both an overview and entries.
-        let json = self.flags.windows(2).position(|words| words == ["--output", "json"]);
-        if let Some(at) = json.filter(|_| command == "inspect") {
+        if let Some(at) = self.flags.windows(2).position(|words| words == ["--output", "json"]) {
             self.flags.splice(at..at + 2, ["--json".to_owned()]);
         }
         Some(())
+    }
+
+    fn require_source(&mut self) {
+        if self.paths.is_empty() {
+            self.paths.push("PATH".to_owned());
+        }
+    }
+
+    /// Makes the second path a new name with this `ending`, if it is missing or taken.
+    fn require_target(&mut self, ending: &str, is_taken: fn(&Path) -> bool) {
+        if matches!(self.paths.as_slice(), [_, target] if is_taken(target.as_ref())) {
+            self.paths.pop();
+        }
+        if self.paths.len() == 1 {
+            self.paths.push(self.new_name(ending));
+        }
+    }
+
+    /// `repair` and `compact` take their target with `--out`.
+    fn place_new_log(&mut self) -> Option<()> {
+        if self.has("--out") || self.has("--in-place") {
+            return self.place_output();
+        }
+        let target = self.target.take();
+        let target = target.or_else(|| (self.paths.len() == 2).then(|| self.paths.remove(1)));
+        let target = target.unwrap_or_else(|| self.new_name("new"));
+        self.flags.extend(["--out".to_owned(), target]);
+        Some(())
+    }
+
+    /// Gives the target to `--out`, to `--report` or to the shell. `None` if it may be no file.
+    fn place_output(&mut self) -> Option<()> {
+        let Some(target) = self.target.take() else { return Some(()) };
+        if self.flag("out").is_some() {
+            self.flags.extend(["--out".to_owned(), target]);
+        } else if target.ends_with(".html") {
+            self.flags.extend(["--report".to_owned(), target]);
+        } else if target.contains(['.', '/']) || self.has("--output") {
+            self.choose_shape(target.rsplit('.').next().unwrap_or_default());
+            self.redirect = Some(target);
+        } else {
+            return None;
+        }
+        Some(())
+    }
+
+    /// Asks for the shape that the `ending` of a file names, unless one was asked for.
+    fn choose_shape(&mut self, ending: &str) {
+        let command = self.command.get_name();
+        let shape = self.flag("output").and_then(|flag| choice_of(flag, ending));
+        match shape.as_deref().filter(|_| !self.has("--json") && !self.has("--output")) {
+            Some("json") if !lists("export summary", command) => {
+                self.flags.push("--json".to_owned())
+            }
+            Some(rows @ ("csv" | "jsonl")) if command == "inspect" => {
+                self.flags.extend(["--output", rows].map(str::to_owned));
+            }
+            _ => {}
+        }
     }
 
     /// Entries in JSON say what they hold only with `--payload`.
@@ -400,10 +465,8 @@ impl<'c> Guess<'c> {
             None => {
                 let (format, opened) = format::example_for(self.paths.first()?.as_ref(), &names);
                 self.reasons.extend(opened);
-                if format == Format::RaftFastlog && !self.has("--allow-loss") {
-                    let loss = "a copy in raft-fastlog lacks the times of the entries, which Raft does not need";
-                    self.reasons.push(loss.to_owned());
-                    self.flags.extend(["--allow-loss", "appended-at"].map(str::to_owned));
+                if format == Format::RaftFastlog {
+                    self.warn_of_raft_fastlog();
                 }
                 self.reasons.push(format!("--to takes one of {}; for example:", names.join(", ")));
                 format.to_string()
@@ -411,6 +474,17 @@ impl<'c> Guess<'c> {
         };
         self.flags.extend(["--to".to_owned(), format.clone()]);
         Some(format)
+    }
+
+    /// Whoever copies the example has not chosen this format, and must know what it costs.
+    fn warn_of_raft_fastlog(&mut self) {
+        self.reasons.extend(RISKS.iter().chain(PRECAUTIONS).map(|&sentence| sentence.to_owned()));
+        if !self.has("--allow-loss") {
+            let loss =
+                "a copy in raft-fastlog lacks the times of the entries, which Raft does not need";
+            self.reasons.push(loss.to_owned());
+            self.flags.extend(["--allow-loss", "appended-at"].map(str::to_owned));
+        }
     }
 
     /// An unused name in the current directory, after that of the source.

@@ -176,7 +176,7 @@ fn request(session: &Session, arguments: &Migrate) -> Request {
     request.allow_loss.clone_from(&arguments.consent.allow_loss);
     request.accept.clone_from(&arguments.consent.accept);
     request.dry_run = arguments.target_args.dry_run;
-    request.durability = arguments.durability;
+    request.durability = arguments.durability.filter(|_| arguments.to == Format::FastLog);
     request.time_form = arguments.time_form;
     request.redb = session.flags.redb.schema();
     request.to_redb_schema.clone_from(&arguments.to_redb_schema);
@@ -191,8 +191,10 @@ fn check_flags(session: &Session, arguments: &Migrate) -> Result<()> {
     let context = session.context(Path::new(""));
     let level_flag =
         if context.has_flag("--raft-duration") { "--raft-duration" } else { "--durability" };
+    // For raft-fastlog, `report` says where the level belongs.
+    let has_level = arguments.durability.is_some() && arguments.to != Format::RaftFastlog;
     let flags = [
-        (level_flag, arguments.durability.is_some(), Format::FastLog),
+        (level_flag, has_level, Format::FastLog),
         ("--other-tables-to", arguments.other_tables_to.is_some(), Format::FastLog),
         ("--other-tables-from", arguments.other_tables_from.is_some(), Format::Redb),
         ("--redb-format", arguments.redb_format.is_some(), Format::Redb),
@@ -204,13 +206,7 @@ fn check_flags(session: &Session, arguments: &Migrate) -> Result<()> {
         flags.into_iter().find(|(_, is_given, format)| *is_given && arguments.to != *format);
     let Some((flag, _, format)) = wrong else { return Ok(()) };
     let message = format!("{flag} is only for targets of format {format}");
-    let hint = match (arguments.to, arguments.durability) {
-        (Format::RaftFastlog, Some(level)) => format!(
-            "a raft-fastlog file holds no level: start the server with --raft-duration {level}, \
-             and leave it out here"
-        ),
-        _ => format!("leave it out, or use --to {format}"),
-    };
+    let hint = format!("leave it out, or use --to {format}");
     Err(Failure::new(Kind::Usage, message).hint(hint).command(context.without(flag)))
 }
 
@@ -335,7 +331,13 @@ fn report(
     failure: Option<&Failure>,
     answer: &mut Answer<Migration>,
 ) {
-    let Outcome { migration, findings } = outcome;
+    let Outcome { mut migration, findings } = outcome;
+    if let (Format::RaftFastlog, Some(level)) = (arguments.to, arguments.durability) {
+        migration.plan.notes.push(format!(
+            "a raft-fastlog file holds no level: to get level {level}, start the server with \
+             --raft-duration {level}"
+        ));
+    }
     answer.is_plan = arguments.target_args.dry_run;
     answer.text = match failure.map(|failure| failure.kind.exit()) {
         None => migration::done_text(&migration, &findings, session.elapsed_ms(), session.out),

@@ -1,5 +1,9 @@
 //! What people type before they read the help works, or leads to the right command in one step.
 
+#[expect(dead_code, reason = "only the tables that name commands, flags and values are checked")]
+#[path = "../../src/commands/guess/vocabulary.rs"]
+mod vocabulary;
+
 use std::process::Command;
 
 use raftlog::fastlog::{FastLog, Options};
@@ -100,7 +104,6 @@ fn a_value_finds_its_flag_and_its_spelling() {
         ("migrate a b redb", "migrate a b --to redb"),
         ("migrate --from a --to b.redb", "migrate a b.redb --to redb"),
         ("migrate a --output b --to redb", "migrate a b --to redb"),
-        ("migrate a b --to raft-fastlog --raft-duration -1", "migrate a b --to raft-fastlog"),
         ("migrate n1", "migrate n1 n1.raft-fastlog --allow-loss appended-at --to raft-fastlog"),
         ("migrate n1 b --fast", "migrate n1 b --to raft-fastlog"),
         ("snapshot save s.db --endpoints=a:1", "backup PATH s.db --live"),
@@ -142,6 +145,63 @@ fn raft_duration_is_another_name_for_durability() {
     case.says("migrate n1 new --to fastlog --raft-duration -1", 0, &[]);
     let log = FastLog::on_disk(case.dir.join("new"), &Options::default()).unwrap();
     assert_eq!(log.settings().level, Durability::Low);
+}
+
+#[test]
+fn a_level_for_raft_fastlog_is_accepted_with_a_note() {
+    let case = with_node();
+    let meant = hint_of_failure(&case, "migrate n1 m1 --to raft-fastlog --raft-duration -1", 12);
+    case.says(&meant, 0, &["start the server with --raft-duration -1"]);
+    case.says("verify m1", 0, &["raft-fastlog"]);
+}
+
+#[test]
+fn an_example_with_raft_fastlog_names_its_risk() {
+    let case = with_node();
+    case.says("migrate n1", 2, &["does not load again", "Prefer BoltDB"]);
+    follow(&case, &hint(&case, "migrate n1"));
+}
+
+#[test]
+fn several_stores_lead_from_inspect_to_a_comparison() {
+    let case = Case::of("dkron-3node");
+    case.says("inspect n1 n2", 2, &["raftlog diff n1 n2", "raftlog compare n1 n2"]);
+    assert_eq!(hint(&case, "inspect n1 n2 n3"), "compare n1 n2 n3");
+    follow(&case, "compare n1 n2 n3");
+}
+
+/// A guess that does not parse is dropped in silence, so a wrong word in a table would not show.
+#[test]
+fn every_target_of_the_vocabulary_exists() {
+    let mut program = raftlog::cli::command();
+    program.build();
+    let flags: Vec<_> = program.get_subcommands().flat_map(|it| it.get_arguments()).collect();
+    for &(_, meant) in vocabulary::COMMANDS {
+        let (name, flag) = meant.split_once(" --").unwrap_or((meant, "help"));
+        let command = program.find_subcommand(name).expect(name);
+        assert!(
+            command.get_arguments().any(|it| it.get_long() == flag.split('=').next()),
+            "{meant}"
+        );
+    }
+    for name in vocabulary::NEEDLESS.iter().flat_map(|(commands, _, _)| commands.split(' ')) {
+        assert!(program.find_subcommand(name).is_some(), "{name}");
+    }
+    for name in vocabulary::FLAGS.iter().map(|(_, meant)| *meant).chain(vocabulary::CHOICES) {
+        assert!(flags.iter().any(|it| it.get_long() == Some(name)), "--{name}");
+    }
+    let values: Vec<_> = flags.iter().flat_map(|it| it.get_possible_values()).collect();
+    for (_, meant) in vocabulary::VALUES {
+        let mut names = values.iter().flat_map(|it| it.get_name_and_aliases());
+        assert!(names.any(|it| it.replace('-', "") == *meant), "{meant}");
+    }
+}
+
+#[test]
+fn the_way_back_to_redb_says_what_its_schema_means() {
+    let case = Case::of("redb-home-made");
+    case.says("migrate msgpack-go.redb a --to fastlog", 0, &[]);
+    case.says("migrate a b.redb --to redb", 0, &["schema raft-log: ", "Log in msgpack"]);
 }
 
 #[test]

@@ -24,6 +24,10 @@ fn store_at(source: &Path) -> Option<Recognised> {
     Some(*found)
 }
 
+pub fn is_store(path: &Path) -> bool {
+    store_at(path).is_some()
+}
+
 /// The word by which the names of runbooks know `source`: its server, or else its format.
 pub fn runbook_word(source: &Path) -> Option<String> {
     let found = store_at(source)?;

@@ -138,8 +138,12 @@ impl Driver for RedbDriver {
         let mut notes = vec![format.to_owned()];
         // `to-redb.sh` looks for "schema NAME:".
         if schemas::all().any(|it| !it.known && it.name() == schema.name()) {
-            let (name, codec) = (schema.name(), schema.codec.as_str());
-            notes.push(format!("schema {name}: the entries are written in the encoding {codec}"));
+            let entries = match schema.codec {
+                crate::codec::ValueCodec::RaftLog => "are hashicorp/raft's Log in msgpack",
+                // Such a schema takes only logs that were read in it.
+                _ => "keep the encoding that their program gave them",
+            };
+            notes.push(format!("schema {}: the entries {entries}", schema.name()));
         } else if schema.name() != schemas::default().name() {
             notes.push(format!("schema {}: {}", schema.name(), schema.project));
         }
