@@ -4,13 +4,18 @@ use std::fmt::Write;
 use std::path::Path;
 
 use crate::docs::examples::run;
+use crate::docs::readme::page;
 use crate::support::archives;
 
-/// Each command with its exit code.
+/// Each command with its exit code. All but the first are printed by an earlier one.
 const COMMANDS: [(&str, i32); 4] = [
     ("raftlog verify node", 1),
-    ("raftlog repair node --out new.db", 0),
-    ("mv node/raft/raft.db ./raft.db.damaged && mv new.db node/raft/raft.db", 0),
+    ("raftlog repair node --out node.repaired", 0),
+    (
+        "test ! -e ./raft.db.damaged && mv node/raft/raft.db ./raft.db.damaged && \
+         mv node.repaired node/raft/raft.db",
+        0,
+    ),
     ("raftlog verify node", 0),
 ];
 const LINE_HEIGHT: usize = 18;
@@ -65,8 +70,11 @@ fn the_picture_shows_what_raftlog_prints() {
     let temp = tempfile::tempdir().expect("directory");
     archives::unpack("dkron-damage", temp.path());
     std::fs::rename(temp.path().join("freelist-zero"), temp.path().join("node")).expect("renamed");
-    let mut lines = Vec::new();
+    let mut lines: Vec<String> = Vec::new();
     for (command, code) in COMMANDS {
+        let is_printed = lines.iter().any(|line| line.ends_with(command));
+        assert!(lines.is_empty() || is_printed, "nothing has suggested {command}: {lines:#?}");
+        assert!(page("README.md").contains(&format!("$ {command}")), "the README lacks {command}");
         let colour = if command.starts_with("raftlog ") { " --color always" } else { "" };
         let out = run(&format!("{command}{colour}   # (exit {code})"), temp.path());
         lines.extend((!lines.is_empty()).then(String::new));
