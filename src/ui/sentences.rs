@@ -1,4 +1,5 @@
-//! Breaks text between its sentences. This decides only on which line a sentence is printed.
+//! Breaks text between its sentences. This decides on which line a sentence is printed, and also
+//! what goes into the JSON fields `message`, `detail` and `next`.
 
 use std::path::Path;
 
