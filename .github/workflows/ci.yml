@@ -24,9 +24,17 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
       - run: bash .ci/run
 
+  engine:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - run: bash .ci/deep engine
+
   packages:
     if: github.ref_type == 'tag'
-    needs: check
+    needs: [check, engine]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
