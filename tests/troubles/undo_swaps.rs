@@ -41,7 +41,10 @@ fn a_store_that_is_ahead_of_its_log_is_counted_and_never_replaced() {
 fn a_backup_that_reaches_further_is_restored_instead() {
     let case = Case::of("short-logs");
     let repaired = case.json("repair nomad --out repaired");
-    assert!(case.shell(commands(&repaired)[0]).status.success());
+    let [save, swap, ..] = commands(&repaired)[..] else { panic!("{repaired}") };
+    assert_eq!(case.shell(save).status.code(), Some(3));
+    case.says("verify nomad-2.tar.gz", 1, &["raft.db"]);
+    assert!(case.shell(swap).status.success());
     let rewind = "nomad --before 14 --base nomad.tar.gz";
     case.refuses(rewind, "entries 14 to 49");
     let report = case.json(&format!("rewind {rewind} --out new"));

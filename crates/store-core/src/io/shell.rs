@@ -70,7 +70,11 @@ pub fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
 /// Like [`with_suffix`], but appends a number if the name is taken. Without the number, a suggested
 /// `mv` would overwrite the existing file, which may be the only good log.
 pub fn unused_name(fs: &dyn Fs, path: &Path, suffix: &str) -> PathBuf {
-    let numbered = (2u64..).map(|number| with_suffix(path, &format!("{suffix}{number}")));
+    // The ending of an archive says how it is packed, so it must stay the ending.
+    let numbered = (2u64..).map(|number| match suffix {
+        ".tar.gz" => with_suffix(path, &format!("-{number}{suffix}")),
+        _ => with_suffix(path, &format!("{suffix}{number}")),
+    });
     let mut names = [with_suffix(path, suffix)].into_iter().chain(numbered);
     names.find(|name| fs.symlink_metadata(name).is_err()).unwrap_or_else(|| path.to_owned())
 }
