@@ -156,7 +156,8 @@ fn a_copy_with_a_hole_starts_on_its_state_file() {
     let case = beside("rsync-bolt");
     let remedy = case.start("rsync-bolt")["remedy"].take();
     assert_eq!(json!([remedy["name"], remedy["lost"][0]["first"]]), json!(["rebuild", 380]));
-    case.rebuild("rsync-bolt", remedy["steps"][1]["command"].as_str().unwrap(), "");
+    let first = remedy["steps"].as_array().unwrap().iter().find_map(|it| it["command"].as_str());
+    assert_eq!(case.rebuild("rsync-bolt", first.unwrap(), ""), 379);
     assert_eq!(case.start("rsync-bolt")["answer"], "yes");
 }
 
