@@ -38,8 +38,10 @@ pub(super) fn steps(
                 "{replace}. This refuses if the node has run since, because its newer writes would be lost"
             ),
         };
-        return steps
-            .step(&all, [])
+        return [Some(all.as_str()), undo.warning_about_skip]
+            .into_iter()
+            .flatten()
+            .fold(steps, |steps, it| steps.step(it, []))
             .step(&replace, swap)
             .step(
                 "check that no node was forgotten, then start them all: raftlog compare NODE...",

@@ -24,6 +24,8 @@ pub struct Undo {
     pub take_back: fn(&Occasion<'_>) -> Vec<ProcedureStep>,
     /// Finds the later commands that are proven to do the same if this one is skipped.
     pub independent_of: fn(&Skipped<'_>) -> IsIndependent,
+    /// What a skip changes for clients, and what the operator must do about it, as sentences.
+    pub warning_about_skip: Option<&'static str>,
     /// Finds the deletions of many entries that have not ended before this index.
     pub deletions: Option<FindDeletions>,
     /// Whether a snapshot may hold writes that came after its index.

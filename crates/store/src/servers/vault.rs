@@ -1,5 +1,6 @@
 //! Vault with integrated storage. It keeps its log in `raft`, and its state in `vault.db`.
 
+mod deletions;
 mod skip;
 pub(super) mod undo;
 pub(super) mod values;

@@ -14,6 +14,7 @@ pub(super) static UNDO: Undo = Undo {
     ),
     take_back: |_| steps(&TAKE_BACK),
     independent_of: super::skip::independent_of,
+    warning_about_skip: None,
     deletions: None,
     has_loose_snapshots: true,
     own_layout: None,

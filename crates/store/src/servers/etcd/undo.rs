@@ -18,6 +18,11 @@ pub(super) static UNDO: Undo = Undo {
     warning_about_copy: Some("Leases run out on the copy, and take their keys with them"),
     take_back,
     independent_of: skip::independent_of,
+    warning_about_skip: Some(
+        "If the skipped request wrote a key, every later revision falls by one. A client that remembers a revision can \
+         then overwrite a newer value in a transaction, or miss a change in a watch. So stop every client, also each \
+         kube-apiserver, before a member starts, and start them anew afterwards",
+    ),
     deletions: Some(kubernetes::deletions),
     has_loose_snapshots: false,
     own_layout: Some(&new_member::LAYOUT),

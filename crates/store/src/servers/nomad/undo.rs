@@ -13,6 +13,7 @@ pub(super) static UNDO: Undo = Undo {
     ),
     take_back: |_| steps(&TAKE_BACK),
     independent_of: super::skip::independent_of,
+    warning_about_skip: None,
     deletions: None,
     has_loose_snapshots: false,
     own_layout: None,

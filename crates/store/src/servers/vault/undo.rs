@@ -1,15 +1,9 @@
 //! How a node of Vault or OpenBao is taken back.
 
-#![expect(clippy::indexing_slicing, reason = "a missing field of a JSON value reads as null")]
-
-use std::collections::BTreeMap;
-
-use serde_json::Value;
-
-use super::skip::{independent_of, operations};
-use crate::servers::undo::{Deletion, Undo, steps};
+use super::deletions::deletions;
+use super::skip::independent_of;
+use crate::servers::undo::{Undo, steps};
 use raftlog_model::remedy::ProcedureStep;
-use raftlog_model::{Entry, EntryKind, LogIndex};
 
 pub(super) const UNDO: Undo = Undo {
     carried: &["node-id"],
@@ -24,17 +18,13 @@ pub(super) const UNDO: Undo = Undo {
     ),
     take_back: |_| take_back("vault"),
     independent_of,
-    deletions: Some(disabled_mounts),
+    warning_about_skip: None,
+    deletions: Some(deletions),
     has_loose_snapshots: false,
     own_layout: None,
 };
 
 pub(in crate::servers) const OF_OPENBAO: Undo = Undo { take_back: |_| take_back("bao"), ..UNDO };
-
-/// The keys of the lists of mounts.
-const TABLES: [&str; 4] = ["core/mounts", "core/local-mounts", "core/auth", "core/local-auth"];
-/// A list is compressed. Without one mount, which has two random UUIDs, it is shorter by more than this.
-const MOUNT_BYTES_MIN: u64 = 24;
 
 fn take_back(program: &str) -> Vec<ProcedureStep> {
     let (copy, cluster) = (r#"-address="${COPY:?}""#, r#"-address="${CLUSTER:?}""#);
@@ -62,39 +52,4 @@ fn take_back(program: &str) -> Vec<ProcedureStep> {
             &format!("{program} operator raft snapshot restore {cluster} back.snap"),
         ),
     ])
-}
-
-fn key_of(operation: &Value) -> &str {
-    operation["key"].as_str().unwrap_or_default()
-}
-
-/// A mount is disabled in three steps: its list is written with the mount marked as tainted, its keys are
-/// deleted, and the list is written without it. The lists are encrypted, so only their sizes show that.
-fn disabled_mounts(entries: &mut dyn Iterator<Item = Entry>, cut: LogIndex) -> Vec<Deletion> {
-    let mut before_cut: BTreeMap<&str, (LogIndex, u64)> = BTreeMap::new();
-    let (mut last_delete, mut found) = (None, Vec::new());
-    for entry in entries.filter(|it| it.kind == EntryKind::Command) {
-        if entry.index >= cut && before_cut.is_empty() {
-            break;
-        }
-        for operation in operations(entry.payload_bytes()).unwrap_or_default() {
-            let key = key_of(&operation);
-            if operation["op"] == "delete"
-                && (key.starts_with("logical/") || key.starts_with("auth/"))
-            {
-                last_delete = Some(entry.index);
-            }
-            let Some(table) = TABLES.into_iter().find(|table| *table == key) else { continue };
-            let bytes = operation["value_bytes"].as_u64().unwrap_or_default();
-            if entry.index < cut {
-                before_cut.insert(table, (entry.index, bytes));
-            } else if let Some((begins, earlier_bytes)) = before_cut.remove(table) {
-                let has_lost_mount = earlier_bytes.saturating_sub(bytes) >= MOUNT_BYTES_MIN;
-                if has_lost_mount && last_delete > Some(begins) {
-                    found.push(Deletion { begins, what: "a mount".to_owned(), scope: None });
-                }
-            }
-        }
-    }
-    found
 }
