@@ -232,8 +232,10 @@ fn plan(
     // The steps keep only one node, which must be the one with the most entries.
     if let Some((path, why, steps)) = comparison.chunks.iter().find(|(path, ..)| *path == best.path)
     {
-        return Err(Failure::new(Kind::Refused, why.to_string())
-            .hints(remedy::steps_of(steps, path.as_ref())));
+        let flag = member.map_or(String::new(), |id| format!(" --member {}", quoted(id.as_ref())));
+        let as_member = |step: Step| Step { command: step.command.map(|it| it + &flag), ..step };
+        let steps = remedy::steps_of(steps, path.as_ref()).into_iter().map(as_member);
+        return Err(Failure::new(Kind::Refused, why.to_string()).hints(steps));
     }
     if let Some((_, why, _)) = comparison.chunks.first().filter(|_| !staying.is_empty()) {
         let alone = format!(

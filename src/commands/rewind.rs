@@ -263,10 +263,16 @@ fn failure(session: &Session, arguments: &Rewind, error: Error) -> Box<Failure> 
                 .hints(steps)
                 .hints([with_base("a backup from before that, if the history is gone")]);
         }
-        Error::Refused(Refusal::TimeAfterLog { .. } | Refusal::TimeBeforeLog { .. }) => Step::both(
-            "a time without a zone is in UTC: add yours, as in 14:04+01:00. The last entries show their times",
-            context.on_path("inspect") + " --last 20",
-        ),
+        Error::Refused(Refusal::TimeAfterLog { .. } | Refusal::TimeBeforeLog { .. }) => {
+            let cause = match arguments.until.as_ref().is_some_and(|it| it.lacks_zone()) {
+                true => "a time without a zone is in UTC: add yours, as in 14:04+01:00",
+                false => {
+                    "a time without a day is the most recent one: put another day in front, as in '2026-12-20 14:04+01:00'"
+                }
+            };
+            let say = format!("{cause}. The last entries show their times");
+            Step::both(say, context.on_path("inspect") + " --last 20")
+        }
         Error::Refused(Refusal::UnknownMember(_)) => {
             Step::say("say which member the node is: --member ID")
         }

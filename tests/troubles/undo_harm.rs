@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::troubles::Case;
+use crate::troubles::only_voters::commands;
 
 impl Case {
     fn indexes(&self, command: &str) -> Vec<u64> {
@@ -64,6 +65,26 @@ fn chunks_never_meet_a_peers_json() {
     let peers = json!([{"id": id, "address": "10.0.0.1:8300"}]).to_string();
     std::fs::write(case.dir.join("n1/raft/peers.json"), peers).unwrap();
     assert_eq!(case.verdict("n1"), "no no move-away nothing");
+    case.says("recover n1 --write", 12, &["n1 would not start", "raftlog verify n1"]);
+}
+
+#[test]
+fn the_way_around_chunks_keeps_the_id_that_was_given() {
+    let case = Case::of("consul-chunk");
+    let id = std::fs::read_to_string(case.dir.join("n1/node-id")).unwrap();
+    case.remove("n1/node-id");
+    let refused = case.json(&format!("recover n1 --member {id} --server consul --write"));
+    let [rewind] = commands(&refused)[..] else { panic!("{refused}") };
+    assert_eq!(case.shell(rewind).status.code(), Some(3));
+    assert_eq!(case.json("inspect n1.alone")["result"]["groups"][0]["last_index"], 23);
+}
+
+#[test]
+fn an_address_that_names_no_one_machine_is_refused() {
+    let case = Case::of("consul-chunk");
+    for host in ["a..b", ".a", "h?x#", "255.255.255.255", "224.0.0.1", "[ff02::1]"] {
+        case.says(&format!("recover n1 --address n1={host}:1"), 2, &["no member could connect"]);
+    }
 }
 
 #[test]
@@ -87,7 +108,7 @@ fn a_copy_has_a_gossip_key_of_its_own_and_a_skip_keeps_the_old_one() {
 fn a_skip_on_which_later_writes_depend_is_refused() {
     let case = Case::of("etcd-skip");
     case.refuses("n1 --skip 150 --base own.snap", "entry 152, entry 153");
-    case.says("rewind n1 --skip 154 --base own.snap --out new", 0, &[]);
+    case.says("rewind n1 --skip 154 --base own.snap --out new", 0, &["stop every client"]);
 }
 
 #[test]
@@ -241,9 +262,14 @@ fn the_beginning_of_a_deletion_is_pointed_out() {
     assert_eq!([&left_out[0]["request"], &left_out[1]["request"]], ["txn put", "txn delete"]);
 
     let case = Case::of("vault-kv2");
-    let cuts =
-        [57, 59, 60, 66].map(|cut| case.better_cut(&format!("n1 --base base.snap --before {cut}")));
-    assert_eq!(cuts, [None, None, Some(59), Some(59)]);
+    let cuts = [57, 58, 59, 60, 63, 66]
+        .map(|cut| case.better_cut(&format!("n1 --base base.snap --before {cut}")));
+    assert_eq!(cuts, [None, Some(57), None, Some(59), Some(59), Some(59)]);
+    case.says("rewind n1 --base base.snap --before 66 --out stopped", 3, &[]);
+    assert_eq!(
+        [59, 62].map(|cut| case.better_cut(&format!("stopped --before {cut}"))),
+        [None, Some(59)]
+    );
     case.says("inspect n1 --entries --key secret/app/db", 0, &["KV version 2 encrypts its paths"]);
 }
 

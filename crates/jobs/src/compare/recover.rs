@@ -229,6 +229,8 @@ pub(crate) fn one_history(cluster: &Cluster) -> Result<&GroupVerdict, Refusal> {
     }
     let prepared = cluster.nodes.iter().find_map(|node| Some((node, node.recovery.clone()?)));
     if let Some((node, told)) = prepared {
+        // The refusal offers a start with that file, which may be what crashes the server.
+        startable(node)?;
         return Err(Refusal::Prepared { path: node.path.clone(), told });
     }
     // The steps tell the operator to move away the data of all other nodes, so a node of another

@@ -150,10 +150,12 @@ pub fn undialable(address: &str) -> Option<&'static str> {
     let in_brackets = host.strip_prefix('[').and_then(|it| it.strip_suffix(']'));
     let ip = in_brackets.unwrap_or(host).split('%').next().and_then(|it| it.parse::<IpAddr>().ok());
     let is_odd = |letter: char| {
-        letter.is_whitespace() || letter.is_control() || "/@,=;[]\"'*".contains(letter)
+        letter.is_whitespace() || letter.is_control() || "/@,=;[]\"'*?#".contains(letter)
     };
-    let is_name =
-        !host.contains(is_odd) && !host.bytes().all(|it| it.is_ascii_digit() || it == b'.');
+    let has_empty_label = host.starts_with('.') || host.contains("..");
+    let is_number = host.bytes().all(|it| it.is_ascii_digit() || it == b'.');
+    let is_name = !host.contains(is_odd) && !has_empty_label && !is_number;
+    let is_group = |ip: IpAddr| ip.is_multicast() || ip == std::net::Ipv4Addr::BROADCAST;
     if !port.bytes().all(|it| it.is_ascii_digit())
         || !port.parse::<u16>().is_ok_and(|port| port > 0)
     {
@@ -162,6 +164,8 @@ pub fn undialable(address: &str) -> Option<&'static str> {
         Some("it has too many colons; an IPv6 address needs brackets, as in [::1]:8300")
     } else if ip.is_some_and(|ip| ip.is_unspecified()) {
         Some("a server can listen on that host, but the others need its real address")
+    } else if ip.is_some_and(is_group) {
+        Some("its host is the address of many machines, which TCP cannot dial")
     } else if ip.is_none() && !is_name {
         Some("its host is neither a name nor an IP address")
     } else {
