@@ -111,6 +111,11 @@ fn a_repair_keeps_the_intact_state_machine() {
         let (code, out, err) = raftlog_in(dir.path(), &["repair", SOURCE, "--out", "new.redb"]);
         assert_eq!(code, exit, "{out}{err}");
         assert_eq!(Contents::read(&dir.path().join("new.redb"), &[]).tables["kv"].rows.len(), 300);
+        let plan = ["repair", SOURCE, "--out", "other.redb", "--dry-run", "--json"];
+        let report: serde_json::Value =
+            serde_json::from_str(&raftlog_in(dir.path(), &plan).1).unwrap();
+        assert_eq!(report["result"]["kept_tables"], serde_json::json!(["kv"]));
+        assert_eq!(out.contains("copy that out before you restore"), exit == 4, "{out}");
     }
 }
 

@@ -95,6 +95,9 @@ pub(crate) fn text_with_advice(
             "if the file was cut, and not left by a crash, later entries or a later vote may be missing",
         );
     }
+    for kept in kept_lines(repair, account) {
+        line("kept", &kept);
+    }
     if let Some(term) = account.raised_term {
         line("", &format!("the new log gets term {term}, the highest that the node's files show"));
     }
@@ -131,7 +134,14 @@ pub(crate) fn text_with_advice(
             true => next_step(repair, advice),
             false => do_not_start(advice),
         };
-        for (at, sentence) in sentences::split(&next, &advice.subject).into_iter().enumerate() {
+        let may_restore = match &advice.remedy {
+            Remedy::Rejoin(rejoin) => rejoin.is_only_voter != Some(false),
+            Remedy::RestoreOrContinue => repair.misses_entries() || !account.is_settled(),
+            _ => false,
+        };
+        let loss = may_restore.then_some("A restore destroys every write after its backup");
+        let sentences = sentences::split(&next, &advice.subject).into_iter().chain(loss);
+        for (at, sentence) in sentences.enumerate() {
             line(if at == 0 { "next" } else { "" }, &words::escaped_except_backslashes(sentence));
         }
         if matches!(advice.remedy, Remedy::StartAfterLeader { .. }) {
@@ -281,6 +291,20 @@ fn do_not_start(advice: &Advice) -> String {
         "do not start a node on this log; use it only to read entries. {}",
         last_sentence(advice)
     )
+}
+
+/// Names the program's own tables in the new store. They may make a restore needless.
+fn kept_lines(repair: &Repair, account: &Account) -> Vec<String> {
+    let names = account.kept_tables.iter().take(GROUPS_SHOWN);
+    let whole = |name: &String| format!("table {}, whole", words::escaped_except_backslashes(name));
+    let mut lines: Vec<String> = names.map(whole).collect();
+    let more = account.kept_tables.len() - lines.len();
+    lines.extend((more > 0).then(|| format!("and {more} more, which --json lists")));
+    if !lines.is_empty() && repair.misses_entries() && account.is_settled() {
+        let worth = "whatever the program had applied there, also from missing entries: copy that out before you restore a backup";
+        lines.push(worth.to_owned());
+    }
+    lines
 }
 
 /// Names the groups, keys and tables that the new store lacks.

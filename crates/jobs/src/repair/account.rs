@@ -26,7 +26,10 @@ pub struct Account {
     /// The current term that a log of hashicorp/raft was given, because its own was lost or too low.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub raised_term: Option<Term>,
-    /// Groups of the source that the new store lacks, or has with an older term; null for the unnamed group. At most 1,000.
+    /// Tables with rows that share the source's file with the log, and that the new file has whole.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub kept_tables: Vec<String>,
+    /// Groups of the source that the new store lacks, or has with an older term or without their vote; null for the unnamed group. At most 1,000.
     pub lost_groups: Vec<Option<String>>,
     /// Keys that can be read in the source, and that the new store lacks. At most 1,000.
     pub lost_keys: Vec<LostKey>,
@@ -47,7 +50,10 @@ pub struct LostKey {
 impl Account {
     /// Whether a program on the new store would find all that it has stored besides entries.
     pub fn is_settled(&self) -> bool {
-        *self == Account { raised_term: self.raised_term, ..Account::default() }
+        !self.unknown_groups
+            && self.lost_groups.is_empty()
+            && self.lost_keys.is_empty()
+            && self.lost_tables.is_empty()
     }
 
     /// What the salvage says itself.
@@ -55,6 +61,7 @@ impl Account {
         let is_lost =
             |table: &(String, u64)| table.1 > 0 && !salvage.contents_beside().contains(table);
         let lost = salvage.other_contents().into_iter().filter(is_lost);
+        let kept = salvage.kept_contents().into_iter().filter(|(_, rows)| *rows > 0);
         let saved = salvage.groups();
         let errors = salvage.left_out().iter().filter(|it| it.severity == Severity::Error);
         let named: BTreeSet<&GroupId> = errors.filter_map(|it| it.group.as_ref()).collect();
@@ -62,6 +69,7 @@ impl Account {
         Account {
             lost_groups: unsaved.take(NAMES_MAX).map(|it| it.name().map(str::to_owned)).collect(),
             unknown_groups: salvage.may_lack_groups(),
+            kept_tables: kept.map(|(name, _)| name).collect(),
             lost_tables: lost.map(|(name, _)| name).collect(),
             ..Account::default()
         }
@@ -97,8 +105,9 @@ impl Account {
     fn add_keys(&mut self, group: &GroupId, seen: &LogState, salvage: &dyn Salvage) {
         let saved = salvage.state(group);
         // The reader may have an older or a damaged version of a state that was saved whole. But only a
-        // corrected byte can have shown it a later term.
-        let is_outrun = seen.hard.term > saved.hard.term && salvage.mended().is_empty();
+        // corrected byte can have shown it a later term, or a vote that was never cast.
+        let progress = |state: &LogState| (state.hard.term, state.hard.vote.is_some());
+        let is_outrun = progress(seen) > progress(&saved) && salvage.mended().is_empty();
         if salvage.salvaged(group).state == StateOrigin::Newest && !is_outrun {
             return;
         }

@@ -172,6 +172,11 @@ pub trait Salvage {
     fn contents_beside(&self) -> &[(String, u64)] {
         &[]
     }
+    /// The tables of the program that share the log's file and are copied, with their row counts.
+    #[doc(hidden)]
+    fn kept_contents(&self) -> Vec<(String, u64)> {
+        Vec::new()
+    }
     /// Whether the damage may hide whole groups or tables, of which not even the name is left.
     #[doc(hidden)]
     fn may_lack_groups(&self) -> bool {

@@ -561,6 +561,10 @@ impl Salvage for RedbSalvage {
         self.difference_in(fs, &written.partial())
     }
 
+    fn kept_contents(&self) -> Vec<(String, u64)> {
+        self.intact.as_ref().map(IntactTables::contents).unwrap_or_default()
+    }
+
     fn contents_beside(&self) -> &[(String, u64)] {
         &self.beside.tables
     }

@@ -150,6 +150,10 @@ impl Salvage for DescribedSalvage {
         self.others.left_out.clone()
     }
 
+    fn kept_contents(&self) -> Vec<(String, u64)> {
+        self.others.contents()
+    }
+
     fn sink(&self, target: &Target) -> Result<Option<Box<dyn LogSink>>, StoreError> {
         let mut sink = RedbSink::create(target.clone(), schemas::described(true), self.format)?;
         self.others.copy(&self.pages, &mut sink, &mut |_| ControlFlow::Continue(()))?;

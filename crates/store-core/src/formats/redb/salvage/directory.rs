@@ -195,6 +195,12 @@ impl RedbDirectorySalvage {
     }
 }
 
+/// Puts the name of their group's file before those of `tables`.
+fn in_group(group: &GroupId, tables: Vec<(String, u64)>) -> impl Iterator<Item = (String, u64)> {
+    let group = group.name().unwrap_or_default().to_owned();
+    tables.into_iter().map(move |(table, rows)| (format!("{group}/{table}"), rows))
+}
+
 impl Salvage for RedbDirectorySalvage {
     fn format(&self) -> Format {
         Format::Redb
@@ -212,14 +218,12 @@ impl Salvage for RedbDirectorySalvage {
     }
 
     fn other_contents(&self) -> Vec<(String, u64)> {
-        let named = |(group, contents): (&GroupId, &Contents)| {
-            let Contents::Log(salvage, _) = contents else { return Vec::new() };
-            let group = group.name().unwrap_or_default().to_owned();
-            let others = salvage.other_contents().into_iter();
-            others.map(move |(table, rows)| (format!("{group}/{table}"), rows)).collect()
-        };
-        let inside = self.contents_by_group.iter().flat_map(named);
+        let inside = self.logs().flat_map(|(group, log)| in_group(group, log.other_contents()));
         inside.chain(self.unrelated.tables.iter().cloned()).collect()
+    }
+
+    fn kept_contents(&self) -> Vec<(String, u64)> {
+        self.logs().flat_map(|(group, log)| in_group(group, log.kept_contents())).collect()
     }
 
     fn contents_beside(&self) -> &[(String, u64)] {
