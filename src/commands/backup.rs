@@ -3,15 +3,17 @@
 use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
 
-use clap::{Args, value_parser};
+use clap::Args;
 
 use crate::backup::{
     self, BackupOptions, BackupResult, Compression, Destination, Exclusion, Request, Selection,
     Stop,
 };
 use crate::model::Findings;
+use crate::model::remedy::Remedy;
+use crate::node::NodeState;
 use crate::store::open::recognise;
-use crate::store::{Found, OpenOptions, Recognised, StoreError, servers};
+use crate::store::{Found, Level, OpenOptions, OpenStore, Recognised, StoreError, servers};
 use crate::ui::destination::{dated_name_in, is_new_archive, refuse_false_promise};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
@@ -22,6 +24,7 @@ use crate::ui::remedy;
 use crate::ui::report::output::{Watched, tell};
 use crate::ui::report::{Exit, Sources, archive, words};
 use crate::ui::session::{Answer, Session, exit_for_severity};
+use crate::ui::step::Step;
 use crate::vfs::os::host_name;
 use crate::vfs::{Clock, parent_of};
 
@@ -43,7 +46,7 @@ pub struct Backup {
     out: Option<PathBuf>,
     /// Compression, from 0 (fast) to 9 (small)
     #[arg(long, value_name = "0..9", default_value_t = 6)]
-    #[arg(value_parser = value_parser!(u8).range(0..=9))]
+    #[arg(value_parser = compression_level)]
     pub compression: u8,
     /// Do not pack the old segments that a fastlog keeps in its archive
     ///
@@ -62,6 +65,18 @@ pub struct Backup {
     pub target_args: TargetArgs,
     #[command(flatten)]
     pub store: StoreArgs,
+}
+
+fn compression_level(text: &str) -> std::result::Result<u8, String> {
+    match text.parse::<i64>() {
+        Ok(number) => u8::try_from(number)
+            .ok()
+            .filter(|level| Compression::new(*level).is_some())
+            .ok_or_else(|| format!("{number} is not in 0..=9")),
+        Err(_) => Err("this is a level from 0 to 9; the name of the archive chooses the method: \
+                       NAME.tar.zst, NAME.tar.gz or NAME.tar"
+            .to_owned()),
+    }
 }
 
 impl Backup {
@@ -265,11 +280,21 @@ fn make_backup(
     if verdict.is_damaged() {
         answer.exit = Exit::Warnings;
     }
-    if verdict.sound != Some(true) {
-        answer.next.push(session.context(path).on_path("verify"));
+    let whole = step_to_pack_all(session, arguments, &done.description, &done.findings);
+    let is_only_selection =
+        verdict.has_only_lack() || whole.is_some() && has_no_error(session, &request, path);
+    // The remedies for what the selection lacks would harm a sound node.
+    let findings = if is_only_selection { done.findings.clone() } else { done.all_findings() };
+    let logs = logs_in(session, path);
+    answer.text = archive::packed_text(&path.to_string_lossy(), &done, &findings, session.out)
+        + &archive::several_logs_text(&logs);
+    if is_only_selection {
+        answer.next.steps([Step::say("the store has no error: only this backup is incomplete")]);
     }
-    let findings = done.all_findings();
-    answer.text = archive::packed_text(&path.to_string_lossy(), &done, &findings, session.out);
+    answer.next.steps(whole);
+    if verdict.sound != Some(true) && !is_only_selection {
+        answer.next.push(verify_command(session, path, &logs));
+    }
     Ok((done.result, done.description, findings))
 }
 
@@ -286,10 +311,62 @@ fn plan_backup(
         request.plan(&session.fs, &session.clock, path, file)
     });
     let plan = planned.map_err(|error| failure_of_selected(session, error, arguments))?;
-    answer.text = archive::planned_text(&path.to_string_lossy(), &plan, session.out);
+    answer.text = archive::planned_text(&path.to_string_lossy(), &plan, session.out)
+        + &archive::several_logs_text(&logs_in(session, path));
     answer.is_plan = true;
-    answer.next.push(session.context(path).without_dry_run());
+    let whole = step_to_pack_all(session, arguments, &plan.description, &plan.findings);
+    let as_planned = || Step::run(session.context(path).without_dry_run());
+    answer.next.steps([whole.unwrap_or_else(as_planned)]);
     Ok((plan.result, plan.description, plan.findings))
+}
+
+/// The step for a backup whose `findings` say that it leaves out Raft state.
+fn step_to_pack_all(
+    session: &Session,
+    arguments: &Resolved<'_>,
+    description: &Recognised,
+    findings: &Findings,
+) -> Option<Step> {
+    let lack = findings.iter().find(|it| matches!(it.remedy(), Some(Remedy::BackUpAll)))?;
+    let resolved = |path: &Path| session.fs.canonicalize(path).ok();
+    // The finding names the log itself if raftlog does not know where the rest is.
+    if lack.file().and_then(resolved) == resolved(&description.store) {
+        return Some(Step::say("back up a directory that holds both the log and that state"));
+    }
+    let node = description.data_dir.as_deref().unwrap_or_else(|| parent_of(&description.store));
+    let command = remedy::backup_step(node).command?;
+    let flags = session.context(node).redb_flags();
+    let live = if arguments.flags.live.live { " --live" } else { "" };
+    let say = match arguments.flags.exclude.is_empty() {
+        true => "back up the whole data directory",
+        false => "back up the whole data directory, without that --exclude",
+    };
+    Some(Step::both(say, format!("{command}{flags}{live}")))
+}
+
+/// Whether the store at `path` has no error when nothing is excluded. A running one is not read again.
+fn has_no_error(session: &Session, request: &Request, path: &Path) -> bool {
+    let is_clean = |opened: OpenStore| {
+        NodeState::read((&opened).into(), Level::Full, None, None, &mut session.watch())
+            .is_ok_and(|node| node.findings().errors() == 0)
+    };
+    request.selection.live.is_none()
+        && session.open(path, &request.options.open).is_ok_and(is_clean)
+}
+
+/// The logs in the directory `path`, if it has several.
+pub(super) fn logs_in(session: &Session, path: &Path) -> Vec<PathBuf> {
+    let several = recognise(&session.fs, path, &session.open_options()).err();
+    several.map_or(Vec::new(), |error| error.candidates().to_vec())
+}
+
+/// The command that verifies `path`, or each of its several `logs`.
+pub(super) fn verify_command(session: &Session, path: &Path, logs: &[PathBuf]) -> String {
+    let Some((first, others)) = logs.split_first() else {
+        return session.context(path).on_path("verify");
+    };
+    let command = session.context(first).on_path("verify");
+    others.iter().fold(command, |command, log| format!("{command} {}", quoted_path(log)))
 }
 
 fn is_locked_backup(stop: &Stop) -> bool {

@@ -35,6 +35,7 @@ pub struct Compact {
     /// Replace the file, and keep the old one next to it
     ///
     /// In one atomic step, the old file gets the suffix .old and the new file takes its name.
+    /// Keep the old file until the server is healthy, but outside the data directory.
     #[arg(long)]
     pub in_place: bool,
     #[command(flatten)]
@@ -179,10 +180,10 @@ fn replace_in_place(
     }
     answer.chown = session.chown_hint(old, store);
     let kept = words::path(old);
-    answer
-        .text
-        .push_str(&format!("kept  {kept}, the old file: remove it once the server is healthy\n"));
+    answer.text.push_str(&format!("kept  {kept}, the old file\n"));
     answer.next.0 = vec![Step::run(format!("raftlog verify {} --alone", quoted_path(store)))];
+    let node = opened.description.data_dir.as_deref().unwrap_or(source);
+    answer.next.steps(kept_copies::steps_to_move(node, &[old.as_path()]));
     Ok(())
 }
 

@@ -6,8 +6,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 
 use crate::backup::{self, RestoreOptions, RestoreResult};
-use crate::commands::backup::failure_of;
-use crate::store::open::recognise;
+use crate::commands::backup::{failure_of, logs_in, verify_command};
 use crate::ui::destination::{refuse_false_promise_of_log, refuse_standard_output};
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{TargetArgs, *};
@@ -71,11 +70,15 @@ fn restore_archive(
     let restored = done.map_err(|error| {
         let mut failure = failure_of(session, error, path, dest);
         let has_archive = is_piped(path) || path.is_file();
+        let plan = if dry_run { " --dry-run" } else { "" };
         if !has_archive && backup::begins_as_backup(session.fs.as_ref(), dest) {
-            let plan = if dry_run { " --dry-run" } else { "" };
             let swapped =
                 format!("raftlog restore {} {}{plan}", quoted_path(dest), quoted_path(path));
             failure.hints = vec![Step::both("the archive comes first", swapped)];
+        } else if let Some(newest) = newest_backup_in(session, path) {
+            let (newest, dest) = (quoted_path(&newest), quoted_path(dest));
+            let command = format!("raftlog restore {newest} {dest}{plan}");
+            failure.hints.insert(0, Step::both("to restore the newest file there", command));
         }
         failure
     })?;
@@ -89,10 +92,17 @@ fn restore_archive(
     let is_strict = false;
     answer.exit = exit_for_severity(restored.findings.worst(), is_strict);
     answer.chown = restored.owner.map(|owner| chown_command(owner, dest));
+    let verdict = &restored.manifest.verdict;
+    if verdict.lack().is_some() {
+        let say = "start no server on these files alone: restore a backup of the whole data \
+                   directory instead";
+        answer.next.steps([Step::say(say)]);
+    }
     match dry_run {
         true => answer.next.push(session.context(path).without_dry_run()),
-        false if restored.manifest.verdict.sound == Some(false) => {
-            answer.next.push(format!("raftlog verify {}", quoted_path(dest)));
+        false if verdict.has_only_lack() => {}
+        false if verdict.sound == Some(false) => {
+            answer.next.push(verify_command(session, dest, &logs_in(session, dest)));
         }
         false => answer.next.extend(inspect_commands(session, dest)),
     }
@@ -101,11 +111,22 @@ fn restore_archive(
     Ok(())
 }
 
+/// The finished backup in `dir` that was modified last.
+fn newest_backup_in(session: &Session, dir: &Path) -> Option<PathBuf> {
+    let fs = session.fs.as_ref();
+    let finished = fs.list(dir).ok()?.into_iter();
+    let finished = finished.filter(|path| path.extension().is_none_or(|end| end != "partial"));
+    let mut dated: Vec<_> = finished
+        .filter_map(|path| Some((fs.metadata(&path).ok()?.modified_unix_ns, path)))
+        .collect();
+    dated.sort();
+    dated.into_iter().rev().map(|(_, path)| path).find(|path| backup::begins_as_backup(fs, path))
+}
+
 /// The commands that show what was restored to `dest`. There is one command per log.
 fn inspect_commands(session: &Session, dest: &Path) -> Vec<String> {
     const LOGS_MAX: usize = 20;
-    let several = recognise(&session.fs, dest, &session.open_options()).err();
-    let mut logs = several.map_or(Vec::new(), |error| error.candidates().to_vec());
+    let mut logs = logs_in(session, dest);
     logs.truncate(LOGS_MAX);
     if logs.is_empty() {
         logs.push(dest.to_owned());

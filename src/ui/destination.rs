@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::store::unused_name;
+use crate::store::{unused_name, with_suffix};
 use crate::ui::failure::{Context, Failure, Kind, Result};
 use crate::ui::quote::quoted_path;
 use crate::ui::report::words;
@@ -12,20 +12,25 @@ use crate::vfs::os::Pipe;
 use crate::vfs::{FileKind, Fs, parent_of};
 
 /// Endings, and the command that turns raftlog's output into such a file.
-const FILTERS: [(&[&str], &str); 12] = [
+const FILTERS: [(&[&str], &str); 4] = [
     (&["age"], "age -r RECIPIENT"),
     (&["gpg", "pgp"], "gpg --encrypt -r RECIPIENT"),
     (&["asc"], "gpg --encrypt --armor -r RECIPIENT"),
     (&["enc", "aes"], "openssl enc -aes-256-cbc -pbkdf2"),
-    (&["xz", "txz"], "gunzip | xz"),
-    (&["bz2", "tbz2", "tbz"], "gunzip | bzip2"),
-    (&["lz4"], "gunzip | lz4"),
-    (&["lzma"], "gunzip | lzma"),
-    (&["lz"], "gunzip | lzip"),
-    (&["lzo"], "gunzip | lzop"),
-    (&["br"], "gunzip | brotli"),
-    (&["z"], "gunzip | compress"),
 ];
+/// Endings, and the command that replaces a plain tar with such a file of the same mode.
+const COMPRESSORS: [(&[&str], &str); 8] = [
+    (&["xz", "txz"], "xz"),
+    (&["bz2", "tbz2", "tbz"], "bzip2"),
+    (&["lz4"], "lz4 -m --rm"),
+    (&["lzma"], "lzma"),
+    (&["lz"], "lzip"),
+    (&["lzo"], "lzop -U"),
+    (&["br"], "brotli --rm"),
+    (&["z"], "compress"),
+];
+const PIPEFAIL: &str =
+    "a pipe hides the exit code of a failed backup, unless the shell has `set -o pipefail`";
 const ENCRYPTED: [&str; 6] = ["age", "gpg", "pgp", "asc", "enc", "aes"];
 /// Archives that are not tar.
 const OTHER_ARCHIVES: [&str; 3] = ["zip", "7z", "rar"];
@@ -80,14 +85,22 @@ pub fn refuse_standard_output(mut context: Context) -> Result<()> {
 pub fn refuse_false_promise(fs: &dyn Fs, source: &Path, dest: &Path) -> Result<()> {
     let (name, quoted) = (dest.to_string_lossy(), quoted_path(dest));
     let refused = |why: &str, rest: String| {
-        let hint = format!("raftlog backup {} {rest}", quoted_path(source));
-        Err(Failure::new(Kind::Refused, format!("{}: {why}", words::path(dest))).hint(hint))
+        let failure = Failure::new(Kind::Refused, format!("{}: {why}", words::path(dest)))
+            .command(format!("raftlog backup {} {rest}", quoted_path(source)));
+        Err(if rest.starts_with("- |") { failure.hint(PIPEFAIL) } else { failure })
     };
+    if ["/dev/stdout", "/dev/fd/1", "/proc/self/fd/1"].contains(&&*name) {
+        return refused("for standard output, the name of the archive is -", "-".to_owned());
+    }
     if Pipe::is_at(dest) {
         return refused(
             "this is a pipe. For those, the name of the archive is -",
             format!("- > {quoted}"),
         );
+    }
+    if fs.metadata(dest).is_ok_and(|it| it.kind == FileKind::Other) {
+        let why = "this is a device or a socket, and an archive needs a new file";
+        return refused(why, "NEW.tar.gz".to_owned());
     }
     let has_local_directory = name.contains('/') && fs.metadata(parent_of(dest)).is_ok();
     if let Some((before, after)) = place_of(&name).filter(|_| !has_local_directory) {
@@ -107,11 +120,29 @@ pub fn refuse_false_promise(fs: &dyn Fs, source: &Path, dest: &Path) -> Result<(
     let ending = dest.extension().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
     let why =
         format!("raftlog does not write .{ending}, only .tar, .tar.gz and .tar.zst, unencrypted");
+    if let Some((_, program)) = COMPRESSORS.iter().find(|(ends, _)| ends.contains(&&*ending)) {
+        let tar = quoted_path(&plain_tar_for(fs, dest));
+        return refused(&why, format!("{tar} && {program} {tar}"));
+    }
     match FILTERS.iter().find(|(endings, _)| endings.contains(&&*ending)) {
         Some((_, filter)) => refused(&why, format!("- | {filter} > {quoted}")),
         None if OTHER_ARCHIVES.contains(&&*ending) => refused(&why, "NEW.tar.gz".to_owned()),
         None => Ok(()),
     }
+}
+
+/// A free name such as `b.tar` for `b.tar.xz` or `b.txz`.
+fn plain_tar_for(fs: &dyn Fs, compressed: &Path) -> PathBuf {
+    let mut stem = compressed.with_extension("");
+    if stem.extension().is_some_and(|end| end == "tar") {
+        stem.set_extension("");
+    }
+    let numbered = |number| match number {
+        1 => with_suffix(&stem, ".tar"),
+        _ => with_suffix(&stem, &format!("-{number}.tar")),
+    };
+    let free = (1..u32::MAX).map(numbered).find(|path| fs.symlink_metadata(path).is_err());
+    free.unwrap_or_else(|| numbered(1))
 }
 
 /// As [`refuse_false_promise`], for a log or a directory. `host:name` may be the name of a node, so only
@@ -130,9 +161,9 @@ pub fn refuse_false_promise_of_log(fs: &dyn Fs, dest: &Path) -> Result<()> {
         false => return Ok(()),
     };
     let failure = Failure::new(Kind::Refused, format!("{}: {why}", words::path(dest)));
-    Err(failure.hint(
-        "write it under a plain local name; `raftlog backup NEW -` can then send it into any pipe",
-    ))
+    let plain =
+        "write it under a plain local name; `raftlog backup NEW -` can then send it into any pipe";
+    Err(failure.hint(plain).hint(PIPEFAIL))
 }
 
 /// Splits `host:path` and `scheme://path`, as scp does. A time of day in a name is no such colon.

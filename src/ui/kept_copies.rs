@@ -28,7 +28,8 @@ pub fn steps_to_move(node: &Path, copies: &[&Path]) -> Vec<Step> {
     }
     let away =
         Remedy::MoveAway(Obstacle::Stray, copies.iter().map(|it| it.to_path_buf()).collect());
-    let say = "an old log is your way back, so keep it, but outside the data directory";
+    let say = "an old log is your way back, so keep it until the server is healthy, but outside \
+               the data directory";
     let steps = remedy::told(&Advice::usual(away, node.into()), "").steps;
     steps.into_iter().filter_map(|step| Some(Step::both(say, step.command?))).collect()
 }

@@ -17,6 +17,7 @@ use crate::ui::quote::{new_path, quoted_path};
 use crate::ui::report::{Source, words};
 use crate::ui::session::Session;
 use crate::ui::step::Step;
+use crate::vfs::os::OsFs;
 use crate::vfs::view::{Shown, View, made_up};
 use crate::vfs::{FileKind, VfsFile};
 
@@ -159,7 +160,31 @@ impl Reached {
                     vec![Step::run(format!("raftlog restore {name} {new}; raftlog verify {new}"))];
                 failure.advice = None;
             }
+            if self.backup.is_some() && failure.kind == Kind::Ambiguous {
+                self.advise_unpacking(name, options, &mut failure);
+            }
             failure
         })
+    }
+
+    /// Mends the `failure` for an archive with several logs, since none of them can be named there.
+    fn advise_unpacking(&self, name: &Path, options: &OpenOptions, failure: &mut Failure) {
+        let several = recognise(&self.session.fs, &self.path, options).err();
+        if several.is_none_or(|error| error.candidates().is_empty()) {
+            return;
+        }
+        let inside = format!("{}/", self.path.display());
+        for line in &mut failure.seen {
+            *line = line.replacen(&inside, "", 1);
+        }
+        failure.message =
+            format!("{}: this archive holds more than one Raft log", words::path(name));
+        let new = new_path(Path::new("restored"), "");
+        let unpack = match backup::begins_as_backup(&OsFs, name) {
+            true => Step::run(format!("raftlog restore {} {new}", quoted_path(name))),
+            false => Step::say("unpack the archive"),
+        };
+        failure.hints = vec![unpack, Step::say("then name one of the logs in the new directory")];
+        failure.advice = None;
     }
 }

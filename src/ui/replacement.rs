@@ -18,7 +18,13 @@ pub fn steps_to_replace(fs: &dyn Fs, opened: &OpenStore, out: &Path) -> Vec<Step
     }
     let Ok(store) = resolve_link(fs, &description.store) else { return Vec::new() };
     let commands = replacement_commands(fs, (&store, out), parent_of(&store), ".old");
-    let mut steps = vec![Step::say("stop the server, and then run this:"), Step::run(commands)];
+    let [log, copy] = [store.as_path(), out].map(quoted_path);
+    let mut steps = vec![
+        Step::say("the server must have stayed stopped since this copy was made"),
+        Step::say("if it has run, the copy would lose all entries and votes since: make a new one"),
+        Step::say("this replaces the log, and does nothing if the log is newer than the copy:"),
+        Step::run(format!("test -z \"$(find {log} -newer {copy})\" && {commands}")),
+    ];
     steps.extend(steps_to_move_back(description));
     steps
 }

@@ -213,7 +213,10 @@ fn an_archive_whose_store_was_not_verified_is_not_called_sound() {
             "{out}"
         );
         assert!(out.contains("warning R121") && !first.contains("sound"), "{out}");
-        assert!(err.contains("next: raftlog restore q.tgz restored && raftlog verify"), "{err}");
+        assert!(
+            err.contains("next: raftlog restore q.tgz restored\n      raftlog verify"),
+            "{err}"
+        );
     }
     let (_, out, _) = raftlog_in(dir.path(), &["verify", "q.tgz", "--json"]);
     let json: serde_json::Value = serde_json::from_str(&out).unwrap();

@@ -36,7 +36,7 @@ fn a_name_gets_what_it_promises_or_a_refusal() {
     for (name, pipe) in [
         ("b.tar.gz.age", "| age -r"),
         ("b.tar.GPG", "| gpg"),
-        ("b.tar.xz", "| xz"),
+        ("b.tar.xz", "b.tar && xz b.tar"),
         ("b.zip", "NEW.tar.gz"),
         ("user@host:b.tar.gz", "| ssh"),
         ("10.0.0.12:/backups/b.tar.gz", "| ssh"),

@@ -7,6 +7,7 @@ mod machines;
 mod nightly;
 mod verdicts;
 mod waiting;
+mod wrong_turns;
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -92,7 +92,7 @@ fn the_backup_of_a_damaged_store_names_the_error_and_the_next_step() {
     assert_eq!(report["exit_code"], 3);
     assert_eq!(problem_codes(&report), ["R119"]);
     case.says("backup n1 b.tgz", 3, &["R119", "next: raftlog verify n1\n"]);
-    case.says("verify b.tgz", 1, &["raftlog restore b.tgz restored && raftlog verify restored"]);
+    case.says("verify b.tgz", 1, &["raftlog restore b.tgz restored\n", " raftlog verify restored"]);
 }
 
 #[test]

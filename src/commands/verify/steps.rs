@@ -28,9 +28,27 @@ pub fn next_steps(context: &Context, report: &Report, verdict: &StoreVerdict) ->
         .map(|advice| finding_parts::remedy_in_full(advice, &context.redb_flags()));
     let then = report.start.iter().flat_map(|start| &start.then);
     let then = then.flat_map(|advice| finding_parts::remedy_in_full(advice, &context.redb_flags()));
-    let first = next_step(context, report, verdict).map(Step::run);
+    let first = steps_to_unpack(context, verdict).unwrap_or_else(|| {
+        next_step(context, report, verdict).map(Step::run).into_iter().collect()
+    });
     let steps: Vec<_> = first.into_iter().chain(steps.into_iter().flatten()).chain(then).collect();
     if steps.is_empty() && report.archive.is_none() { tidying(context, report) } else { steps }
+}
+
+/// A store that was packed damaged or unjudged gets its remedy only outside the archive. `restore`
+/// then exits with 3, so no `&&` may follow it.
+fn steps_to_unpack(context: &Context, verdict: &StoreVerdict) -> Option<Vec<Step>> {
+    let recorded = verdict.recorded.as_ref().filter(|it| it.sound.is_none() || it.is_damaged())?;
+    let (archive, new) = (quoted_path(&context.path), new_path(Path::new("restored"), ""));
+    let restore = format!("raftlog restore {archive} {new}");
+    let again =
+        recorded.lack().map(|_| Step::say("make a new backup, of the whole data directory"));
+    let unpack = match recorded.has_only_lack() {
+        // `verify` would call these files sound.
+        true => vec![Step::both("to get the files that this one has", restore)],
+        false => vec![Step::run(restore), Step::run(format!("raftlog verify {new}"))],
+    };
+    Some(again.into_iter().chain(unpack).collect())
 }
 
 /// The steps for findings that keep no server from starting.
@@ -64,11 +82,6 @@ fn local_advice(report: &Report) -> Option<&Advice> {
 /// or shows the part of the log that this finding is about. `None` if there is nothing to do, or if
 /// no command would help.
 fn next_step(context: &Context, report: &Report, verdict: &StoreVerdict) -> Option<String> {
-    // A store that was packed damaged or unjudged gets its remedy only outside the archive.
-    if verdict.recorded.as_ref().is_some_and(|it| it.sound.is_none() || it.is_damaged()) {
-        let (archive, new) = (quoted_path(&context.path), new_path(Path::new("restored"), ""));
-        return Some(format!("raftlog restore {archive} {new} && raftlog verify {new}"));
-    }
     let (path, findings) = (&context.path, &report.findings);
     let is_store = verdict.error.is_none() && verdict.format.as_deref() != Some("archive");
     let flags = context.redb_flags();

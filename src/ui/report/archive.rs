@@ -1,6 +1,8 @@
 //! Shows the results of `backup` and `restore` as text.
 
-use crate::backup::{GroupNote, Packed, Planned, Restored};
+use std::path::PathBuf;
+
+use crate::backup::{GroupNote, Packed, Planned, Restored, Verdict};
 use crate::model::{Findings, GroupId};
 use crate::ui::report::verdict::recorded_verdict_text;
 use crate::ui::report::{Paint, findings, words};
@@ -15,7 +17,7 @@ pub(crate) fn packed_text(source: &str, backup: &Packed, found: &Findings, paint
     let checked = if result.archive == "-" { "streamed" } else { "read back and compared" };
     let sha256 = result.sha256.as_ref();
     format!(
-        "{}  {} -> {}   {} in an archive of {}, {checked}\n{}      store   {}\n{}{}",
+        "{}  {} -> {}   {} in an archive of {}, {checked}\n{}      store   {}\n{}{}{}",
         paint.good("done"),
         words::escaped_except_backslashes(source),
         words::escaped_except_backslashes(&result.archive),
@@ -23,8 +25,27 @@ pub(crate) fn packed_text(source: &str, backup: &Packed, found: &Findings, paint
         words::size(result.archive_bytes.unwrap_or_default()),
         sha256.map_or(String::new(), |sha256| format!("      sha256  {sha256}\n")),
         recorded_verdict_text(&backup.verdict),
+        warnings_text(&backup.verdict),
         groups_text(&result.groups),
         findings::text(found, paint)
+    )
+}
+
+/// The warnings of a store without errors. They are no findings of the backup, which exits with 0.
+fn warnings_text(verdict: &Verdict) -> String {
+    let warnings = verdict.findings.iter().filter(|it| it.severity == "warning");
+    let warnings = warnings.filter(|_| verdict.errors == 0);
+    let lines = warnings.map(|it| format!("{:14}{}  {}", "", it.code, it.message));
+    lines.map(|line| words::escaped_except_backslashes(&line) + "\n").collect()
+}
+
+/// The note on a source with several `logs`.
+pub(crate) fn several_logs_text(logs: &[PathBuf]) -> String {
+    let [first, _, ..] = logs else { return String::new() };
+    format!(
+        "note  the source holds {} Raft logs; the line `log` describes {}\n",
+        logs.len(),
+        words::path(first)
     )
 }
 
@@ -44,9 +65,10 @@ pub(crate) fn planned_text(source: &str, plan: &Planned, paint: Paint) -> String
         format!(" in a data directory of {}{}", layout.server.name(), words::escaped(&node))
     });
     text.push_str(&format!("      store   {}{layout}\n", description.format.as_str()));
-    if let Some(reason) = &plan.not_judged {
-        text.push_str(&format!("      rules   cannot be checked: {}\n", words::escaped(reason)));
-    }
+    text.push_str(&match &plan.not_judged {
+        Some(reason) => format!("      rules   cannot be checked: {}\n", words::escaped(reason)),
+        None => "      rules   not checked: a dry run does not verify the log\n".to_owned(),
+    });
     text.push_str(&groups_text(&result.groups));
     text.extend(plan.files.iter().map(|(name, bytes)| file_line(name, *bytes)));
     text + &findings::text(&plan.findings, paint)

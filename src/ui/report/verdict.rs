@@ -247,6 +247,13 @@ pub(super) fn recorded_verdict_text(recorded: &backup::Verdict) -> String {
             words::escaped(reason)
         );
     }
+    if recorded.has_only_lack() {
+        let store = if recorded.warnings == 0 { "sound" } else { "without errors" };
+        return format!("{store} when it was backed up, but the backup LACKS a part of it");
+    }
+    if recorded.lack().is_some() {
+        return "the backup LACKS a part of it, and what was packed is NOT SOUND".to_owned();
+    }
     // The wording matches that of `answer`.
     match findings::counts_of(recorded.errors, recorded.warnings, 0) {
         None => {

@@ -186,11 +186,16 @@ fn pack(
     Ok(Packed { result, description, verdict: manifest.verdict, findings })
 }
 
-fn plan_of(Prepared { fs, source, .. }: Prepared, dest: Option<&Path>) -> Result<Planned, Error> {
+fn plan_of(
+    Prepared { fs, mut source, .. }: Prepared,
+    dest: Option<&Path>,
+) -> Result<Planned, Error> {
     for file in &source.list.files {
         fs.open(&file.path, OpenMode::Read).map_err(io_error("open", &file.path))?;
     }
     let groups = source.groups()?;
+    let is_needed = false;
+    source.warn_of_excluded(is_needed);
     let not_judged = source.not_judged().map(str::to_owned);
     let LockedSource { description, list, findings, .. } = source;
     let bytes = list.bytes();
@@ -252,6 +257,7 @@ fn prepare(
         error => Stop::Backup(error),
     })?;
     source.findings.merge(findings);
+    source.excluded = selection.excluded_state(real, (path, &log))?;
     Ok(Prepared { fs, target, source, unrelated })
 }
 

@@ -21,7 +21,7 @@ use crate::backup::{
 };
 use crate::event::{Observer, Phase};
 use crate::model::remedy::Precaution;
-use crate::model::{Code, Fault, FaultKind, Finding, IoError, Rule};
+use crate::model::{Code, Fault, FaultKind, Finding, IoError, Rule, Severity};
 use crate::store::target::{Sealed, Target};
 use crate::store::{Level, StoreError};
 use crate::vfs::{FileKind, Fs, OpenMode, Owner, VfsFile};
@@ -92,7 +92,12 @@ pub fn restore(
             verified
         }
     };
-    if manifest.verdict.is_damaged() {
+    read.findings.extend(manifest.verdict.lack().map(|it| it.as_severity(Severity::Warning)));
+    if manifest.verdict.has_only_lack() {
+        let found = "the files are as they were packed, but the backup is NOT SOUND without the \
+                     state that it left out, and `verify` of these files cannot see that";
+        read.findings.push(Finding::note(Rule::REFUSED_DATA, found));
+    } else if manifest.verdict.is_damaged() {
         let found = "the files are as they were packed, but the backup recorded them as NOT SOUND";
         read.findings.push(
             Finding::note(Rule::REFUSED_DATA, found).with_precaution(Precaution::VerifyFirst),

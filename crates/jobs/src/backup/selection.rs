@@ -10,7 +10,7 @@ use glob::{MatchOptions, Pattern};
 
 use crate::archive::check_name;
 use crate::backup::manifest::{DATA_NAME, NAMES_MAX};
-use crate::backup::state::vote_files;
+use crate::backup::state::{hidden_state, vote_files};
 use crate::backup::{Error, io_error};
 use crate::event::{Event, Observer, Phase};
 use crate::live;
@@ -94,6 +94,20 @@ impl Selection {
             above.any(|below| exclude.iter().any(|one| one.matches(below, &spellings)))
         });
         Ok(Arc::new(view))
+    }
+
+    /// The Raft state beside the `log` that is excluded in whole or in part.
+    pub(super) fn excluded_state(
+        &self,
+        real: &Arc<dyn Fs>,
+        (path, log): (&Path, &[PathBuf]),
+    ) -> Result<Vec<PathBuf>, Error> {
+        if self.exclude.is_empty() || !real.metadata(path).is_ok_and(|it| it.kind == FileKind::Dir)
+        {
+            return Ok(Vec::new());
+        }
+        let kept = self.without_excluded(real, path)?;
+        Ok(hidden_state((real.as_ref(), kept.as_ref()), path, log))
     }
 
     /// `log` has the files of the log. Without `now`, every unrelated file is copied.

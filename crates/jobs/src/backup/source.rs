@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use crate::backup::file_list::{FileList, ListedFile};
 use crate::backup::manifest::{GroupNote, Verdict};
-use crate::backup::state::left_out_fault;
+use crate::backup::state::{excluded_fault, left_out_fault};
 use crate::backup::{Error, Examiner, io_error};
 use crate::event::{Observer, Unobserved};
 use crate::model::Remedy;
@@ -39,6 +39,9 @@ pub(super) struct LockedSource {
     stores: Vec<Result<OpenStore, Verdict>>,
     /// What the log needs, but is not packed.
     left_out: Option<Finding>,
+    /// The Raft state that is excluded in whole or in part.
+    pub excluded: Vec<PathBuf>,
+    wording: Wording,
     /// Locks on the files of stores that failed to open.
     _locks: Vec<Box<dyn Held>>,
 }
@@ -151,7 +154,18 @@ pub(super) fn lock(
     }
     // As with damage, the archive is still made.
     findings.extend(left_out.clone().map(|fault| fault.as_severity(Severity::Warning)));
-    Ok(LockedSource { description, list, findings, root, log, stores, left_out, _locks: locks })
+    Ok(LockedSource {
+        description,
+        list,
+        findings,
+        root,
+        log,
+        stores,
+        left_out,
+        excluded: Vec::new(),
+        wording,
+        _locks: locks,
+    })
 }
 
 /// Lists everything below `root`. FastLog can move files that it no longer needs to a separate
@@ -202,6 +216,15 @@ fn open_stores(
 }
 
 impl LockedSource {
+    /// Warns of the excluded Raft state, if there is any, and returns the error for the verdict.
+    pub fn warn_of_excluded(&mut self, is_needed: bool) -> Option<Finding> {
+        let mut fault = excluded_fault(&self.description.path, &self.excluded, is_needed)?;
+        Advisor::of(&self.description).advise(&mut fault);
+        fault.tell(self.wording);
+        self.findings.push(fault.clone().as_severity(Severity::Warning));
+        Some(fault)
+    }
+
     /// Verifies all stores and combines their verdicts. File paths in the result are relative to
     /// the packed directory.
     pub fn verdict(
@@ -220,9 +243,14 @@ impl LockedSource {
             self.stores.push(store);
             verdicts.push(verdict);
         }
+        // Old snapshots may be excluded without harm.
+        let is_needed = verdicts.iter().any(Verdict::is_damaged);
+        let excluded = if is_needed { self.warn_of_excluded(is_needed) } else { None };
         verdicts.extend(
             self.left_out
                 .clone()
+                .into_iter()
+                .chain(excluded)
                 .map(|fault| Verdict::of(Level::Full, &[fault].into_iter().collect())),
         );
         let mut verdict = verdicts.into_iter().reduce(Verdict::combine).unwrap_or_default();

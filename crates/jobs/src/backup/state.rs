@@ -9,6 +9,9 @@ use crate::store::OpenStore;
 use crate::store::redb::other_tables::{Whereabouts, whereabouts};
 use crate::vfs::{FileKind, Fs, parent_of};
 
+/// How a manifest records that its archive lacks Raft state. Released manifests have these words.
+pub(super) const CANNOT_RESTORE: &str = "the archive cannot restore its node";
+
 /// Whether `path` is a file of the server whose log is `log`: it has one of the known names, in a
 /// directory on the way to the log, or lies below such a name. A task of Nomad can create links
 /// elsewhere in the data directory, and those must never be followed.
@@ -71,13 +74,53 @@ pub(super) fn left_out_fault(fs: &dyn Fs, root: &Path, opened: &OpenStore) -> Op
 }
 
 fn cannot_restore(needed: &str, file: &Path) -> Finding {
-    let found =
-        format!("the archive cannot restore its node: the log needs {needed}, which is not in it");
+    lack(format!("{CANNOT_RESTORE}: the log needs {needed}, which is not in it"), file)
+}
+
+fn lack(found: String, file: &Path) -> Finding {
     let place = Place { file: file.into(), offset_bytes: 0, len_bytes: 0 };
     let expected = "the log with its snapshots and its vote".to_owned();
     Finding::new(Rule::GAP_AFTER_SNAPSHOT, FaultKind::Rule { expected, found })
         .at(place)
         .with_remedy(Remedy::BackUpAll)
+}
+
+/// The Raft state at or below `root`, beside a log with these files, of which `kept` lacks some.
+pub(super) fn hidden_state(
+    (real, kept): (&dyn Fs, &dyn Fs),
+    root: &Path,
+    log: &[PathBuf],
+) -> Vec<PathBuf> {
+    let above = log.iter().flat_map(|file| file.ancestors().skip(1));
+    let dirs: BTreeSet<&Path> = above.filter(|dir| dir.starts_with(root)).collect();
+    let names = state_names();
+    let places = dirs.into_iter().flat_map(|dir| names.iter().map(move |name| dir.join(name)));
+    let beside = places.filter(|place| !log.iter().any(|file| file.starts_with(place)));
+    beside.filter(|place| hides_data(real, kept, place)).collect()
+}
+
+fn hides_data(real: &dyn Fs, kept: &dyn Fs, path: &Path) -> bool {
+    // No server reads an unfinished snapshot.
+    if path.extension().is_some_and(|end| end == "tmp") {
+        return false;
+    }
+    if kept.symlink_metadata(path).is_err() {
+        return holds_data(real, path);
+    }
+    real.symlink_metadata(path).is_ok_and(|found| found.kind == FileKind::Dir)
+        && real.list(path).is_ok_and(|names| names.iter().any(|it| hides_data(real, kept, it)))
+}
+
+/// The error for the `excluded` state. Only a verification shows whether it `is_needed`.
+pub(super) fn excluded_fault(
+    root: &Path,
+    excluded: &[PathBuf],
+    is_needed: bool,
+) -> Option<Finding> {
+    let name = |path: &PathBuf| path.strip_prefix(root).unwrap_or(path).display().to_string();
+    let names = excluded.iter().map(name).collect::<Vec<_>>().join(" and ");
+    let effect = if is_needed { CANNOT_RESTORE } else { "the archive may not restore its node" };
+    Some(lack(format!("{effect}: --exclude leaves out Raft state in {names}"), excluded.first()?))
 }
 
 /// Where term and vote may be, at or below `root`, for a log with these files.

@@ -2,6 +2,7 @@
 
 use std::ops::ControlFlow;
 
+use crate::backup::state::CANNOT_RESTORE;
 use crate::backup::{Checked, Packed, Verdict, VerdictFinding};
 use crate::event::Observer;
 use crate::model::remedy::Wording;
@@ -20,6 +21,21 @@ pub(crate) fn verdict_on(
         Err(StoreError::Stopped) => return ControlFlow::Break(()),
         Err(error) => Verdict::not_judged(&error.to_string()),
     })
+}
+
+impl Verdict {
+    /// The error that says which Raft state of its node the backup has left out.
+    #[doc(hidden)]
+    pub fn lack(&self) -> Option<Finding> {
+        let found = self.findings.iter().find(|it| it.message.starts_with(CANNOT_RESTORE));
+        found.map(VerdictFinding::read)
+    }
+
+    /// Whether that is the only error, so that a check of the packed files finds none.
+    #[doc(hidden)]
+    pub fn has_only_lack(&self) -> bool {
+        self.errors == 1 && self.not_judged.is_none() && self.lack().is_some()
+    }
 }
 
 impl Packed {

@@ -1,0 +1,127 @@
+//! The output of `backup`, `restore` and `compact` mends a wrong turn in one step.
+
+use super::Shell;
+use crate::support::{self, problem_codes};
+
+/// With `dk`, a node of Dkron whose log begins after its snapshot.
+fn with_snapshots() -> Shell {
+    let shell = Shell::new();
+    support::archives::unpack("dkron-jobs", shell.0.path());
+    shell.run(0, "mv deleted-job dk");
+    shell
+}
+
+/// The rest of the printed line from `start` on.
+#[track_caller]
+fn command_in<'p>(printed: &'p str, start: &str) -> &'p str {
+    let at = printed.find(start).unwrap_or_else(|| panic!("no {start}: {printed}"));
+    printed[at..].lines().next().unwrap()
+}
+
+#[test]
+fn a_backup_that_leaves_out_raft_state_prints_the_whole_one() {
+    let shell = with_snapshots();
+    support::archives::unpack("openbao-raft", shell.0.path());
+    for (source, node, cause) in [
+        ("dk/raft/raft.db", "dk", "raft/snapshots"),
+        ("openbao-raft/raft", "openbao-raft", "vault.db"),
+        ("dk --exclude snapshots", "dk", "--exclude leaves out"),
+        ("dk --exclude state.bin", "dk", "--exclude leaves out"),
+    ] {
+        let whole = format!("raftlog backup {node} {node}.tar.gz");
+        let planned = shell.run(3, &format!("raftlog backup {source} part.tgz --dry-run"));
+        assert!(planned.contains(cause) && planned.contains("does not verify"), "{planned}");
+        assert_eq!(command_in(&planned, "raftlog backup"), whole);
+        let printed = shell.run(3, &format!("raftlog backup {source} part.tgz"));
+        assert!(printed.contains(cause) && printed.contains("the store has no error"), "{printed}");
+        assert_eq!(command_in(&printed, "raftlog backup"), whole);
+        shell.says(3, "raftlog restore part.tgz r", cause);
+        shell.run(0, &format!("{whole} && rm -r part.tgz r {node}.tar.gz"));
+    }
+}
+
+#[test]
+fn a_sound_node_gets_no_remedy_for_what_was_excluded() {
+    let printed = with_snapshots().run(3, "raftlog backup -q dk b.tgz --exclude state.bin --json");
+    assert_eq!(problem_codes(&serde_json::from_str(&printed).unwrap()), ["R107"]);
+}
+
+#[test]
+fn an_old_snapshot_may_be_excluded() {
+    let shell = with_snapshots();
+    let oldest = "$(ls dk/raft/snapshots | sort -t- -k2n | head -n 1)";
+    shell.run(0, &format!("raftlog backup dk b.tgz --exclude {oldest} && raftlog verify b.tgz"));
+}
+
+#[test]
+fn restore_says_what_verify_cannot_see() {
+    let shell = with_snapshots();
+    shell.run(3, "raftlog backup dk/raft/raft.db f.tgz");
+    shell.says(1, "raftlog verify f.tgz", "raftlog restore f.tgz restored\n");
+    shell.says(3, "raftlog restore f.tgz r", "cannot see");
+    let report = serde_json::from_str(&shell.run(3, "raftlog restore -q f.tgz s --json")).unwrap();
+    assert_eq!(problem_codes(&report), ["R107", "R121"]);
+}
+
+#[test]
+fn a_copy_does_not_replace_a_log_that_was_written_since() {
+    let shell = with_snapshots();
+    let printed = shell.run(0, "cp dk/raft/raft.db before && raftlog compact dk --out 'the copy'");
+    let replace = command_in(&printed, "test ");
+    shell.run(1, &format!("touch -d '1 minute' dk/raft/raft.db; {replace}"));
+    shell.run(0, "cmp before dk/raft/raft.db && touch -d '1 hour ago' dk/raft/raft.db");
+    shell.run(0, &format!("{replace} && cmp before dk/raft/raft.db.old"));
+}
+
+#[test]
+fn the_script_in_the_help_of_compact_runs_every_night() {
+    let shell = with_snapshots();
+    let help = shell.run(0, "mkdir kept && raftlog compact --help");
+    let lines = help.lines().skip_while(|line| !line.contains("compact -q")).take(3);
+    let script = lines.collect::<Vec<_>>().join("\n");
+    let script = script.replace("/var/lib/dkron", "dk").replace("/var/backups", "kept");
+    shell.run(0, &format!("set -eu\n{script}\n{script}\ntest -f kept/raft.db.old"));
+    let printed = shell.run(0, "raftlog compact dk --in-place");
+    shell.run(0, &format!("{} && raftlog verify dk", command_in(&printed, "mkdir ")));
+}
+
+#[test]
+fn no_hint_hides_a_failed_backup() {
+    let shell = Shell::new();
+    shell.says(12, "touch b.tar; raftlog backup d b.txz", "d b-2.tar && xz b-2.tar\n");
+    for name in ["b.tar.gz.age", "host:b.tar.gz"] {
+        shell.says(12, &format!("raftlog backup d {name}"), "set -o pipefail");
+    }
+    shell.says(0, "raftlog backup --help", "set -o pipefail");
+}
+
+#[test]
+fn a_mistaken_argument_leads_to_the_right_one() {
+    let shell = Shell::new();
+    shell.says(12, "raftlog backup d /dev/stdout > out", "raftlog backup d -\n");
+    shell.says(2, "raftlog backup d b.tar.zst --compression zstd", "NAME.tar.zst");
+    shell.run(0, "mkdir all && raftlog backup d all/a.tgz && raftlog backup d all/b.tgz");
+    shell.run(0, "touch -d yesterday all/b.tgz && echo text > all/notes");
+    shell.says(10, "raftlog restore all r", "raftlog restore all/a.tgz r\n");
+}
+
+#[test]
+fn a_backup_names_the_warning_of_its_store() {
+    let shell = with_snapshots();
+    shell.says(0, "cp dk/raft/raft.db dk/raft/raft.db.old && raftlog backup dk b.tgz", "R117");
+    shell.says(0, "raftlog explain 3", "`backup`");
+}
+
+#[test]
+fn the_steps_for_a_backup_of_several_nodes_work() {
+    let shell = with_snapshots();
+    shell.run(0, "mkdir all && cp -a dk all/a && cp -a dk all/b");
+    shell.says(0, "raftlog backup all all.tgz", "2 Raft logs");
+    let printed = shell.run(12, "raftlog inspect all.tgz");
+    shell.run(0, command_in(&printed, "raftlog restore"));
+    shell.run(0, "rm -r all/b/raft/snapshots/*");
+    for command in ["raftlog backup all bad.tgz", "raftlog restore bad.tgz r"] {
+        let printed = shell.run(3, command);
+        shell.says(1, command_in(&printed, "raftlog verify"), "R107");
+    }
+}
