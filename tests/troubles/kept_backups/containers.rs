@@ -9,7 +9,7 @@ use zip::CompressionMethod::{self, Deflated, Stored};
 use zip::write::SimpleFileOptions;
 
 use super::{Case, node, shell};
-use crate::support::{findings, names_in, quick_or_ci};
+use crate::support::{findings, names_in, problem_codes, quick_or_ci};
 
 fn zipped(method: CompressionMethod, files: &[(&str, &[u8])]) -> Vec<u8> {
     let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
@@ -122,6 +122,29 @@ fn a_cut_or_damaged_container_is_an_error() {
     }
 }
 
+#[test]
+fn a_database_that_cannot_be_opened_gets_no_step_inside_its_container() {
+    let (case, snapshot) = etcd();
+    let node = Case::of("etcd-store-damaged");
+    let wiped = [&[0; 9_000][..], &snapshot[9_000..]].concat();
+    for broken in [&wiped[..], &snapshot[..9_000]] {
+        for container in
+            [zipped(Deflated, &[("s", broken)]), gzipped(broken), tarred(&[("s", broken)])]
+        {
+            fs::write(case.dir.join("kept"), &container).unwrap();
+            let report = case.json("verify kept");
+            assert_eq!(problem_codes(&report), ["R119"]);
+            assert_eq!(report["next"], json!([{ "say": null, "command": "raftlog explain R119" }]));
+            fs::write(node.dir.join("kept"), container).unwrap();
+            node.says(
+                "rewind member1 --before 777 --base kept --out new",
+                1,
+                &["R119", "another copy"],
+            );
+        }
+    }
+}
+
 fn serves_as_base(fixture: &str, snapshot: &str, rewind: &str) {
     let case = Case::of(fixture);
     let snapshot = fs::read(case.dir.join(snapshot)).unwrap();
@@ -161,6 +184,7 @@ fn what_is_not_checked_is_refused() {
         (huge, 15, "256 MiB"),
         ((0..5).fold(snapshot.clone(), |bytes, _| gzipped(&bytes)), 15, "3 other archives"),
         (zipped(Stored, &[("notes", b"text")]), 10, "no snapshot"),
+        (zipped(Stored, &[("member/snap/db", &snapshot)]), 10, "kept/member/snap/db"),
         (tarred(&[("member/snap/db", &snapshot)]), 10, "no Raft log"),
     ] {
         fs::write(case.dir.join("kept"), container).unwrap();

@@ -8,6 +8,7 @@ use std::path::Path;
 use crate::archive::{MemberKind, member_place};
 use crate::backup::manifest::{DATA_NAME, END_NAME};
 use crate::backup::read::{HOLES_DIGESTED_MAX, MemberSummary};
+use crate::model::bytes::first_nonzero;
 use crate::model::{Code, Fault, FaultKind, Findings, LogIndex, Severity, Term};
 use crate::store::detect::Packing;
 use crate::store::etcd_wal::EtcdctlBackup as EtcdDatabase;
@@ -93,6 +94,11 @@ pub(super) fn may_hold_snapshot(head: &[u8]) -> bool {
     let is_compressed = Packing::of(head).is_some_and(|packing| !packing.is_encrypted());
     let is_tar = head.get(257..262) == Some(b"ustar");
     is_database || is_compressed || is_tar || is_zip(head)
+}
+
+/// Whether zeros stand where a database has both its meta pages.
+pub(super) fn is_wiped(head: &[u8]) -> bool {
+    head.get(..HEAD_BYTES).is_some_and(|head| first_nonzero(head).is_none())
 }
 
 /// Whether a member lies where a server keeps its log. A single name, such as `log`, is too common

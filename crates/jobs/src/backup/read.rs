@@ -17,7 +17,7 @@ use crate::backup::codec::{self, Refusal};
 use crate::backup::content::SPARSE_HOLE_BYTES_MIN;
 use crate::backup::foreign::{
     BOLT_HEAD_BYTES, Foreign, HEAD_BYTES, describes_members, is_bolt, is_in_place_of_log,
-    is_snapshot_state_file, may_hold_snapshot,
+    is_snapshot_state_file, is_wiped, may_hold_snapshot,
 };
 use crate::backup::manifest::{
     Additions, DATA_NAME, END_NAME, FileLine, MANIFEST_BYTES_MAX, MANIFEST_NAME, MANIFEST_VERSION,
@@ -113,7 +113,7 @@ pub(super) struct MemberSummary {
     pub text: Option<Vec<u8>>,
     /// Whether another member has the same name.
     is_duplicate: bool,
-    /// Whether it begins like a snapshot or a container.
+    /// Whether it begins like a snapshot or a container, or may have done so.
     may_hold_snapshot: bool,
 }
 
@@ -404,7 +404,7 @@ impl ArchiveReader<'_, '_> {
             self.progress.advance(count as u64)?;
         }
         (summary.content_digest, summary.stored_digest) = digests.finish();
-        summary.may_hold_snapshot = may_hold_snapshot(&head);
+        summary.may_hold_snapshot = may_hold_snapshot(&head) || is_wiped(&head);
         summary.crc64 = crc64.map(|crc64| crc64.value());
         Ok(())
     }

@@ -8,13 +8,18 @@ use crate::archive::Unpacker;
 use crate::backup::check::file_input;
 use crate::backup::etcd::is_store_of_member;
 use crate::backup::extract::{Budget, Container, Extracted, extract, fill, refusal};
-use crate::backup::foreign::{BOLT_PAGE_BYTES, HEAD_BYTES, is_bolt, is_zip, may_hold_snapshot};
+use crate::backup::foreign::{
+    BOLT_PAGE_BYTES, HEAD_BYTES, is_bolt, is_wiped, is_zip, may_hold_snapshot,
+};
 use crate::backup::progress::Progress;
 use crate::backup::read::{ReadResult, archive_error, read_through};
 use crate::backup::{Error, Foreign, io_error, unpacked_observed};
 use crate::event::{Observer, Phase};
+use crate::model::Finding;
+use crate::node::watching;
 use crate::store::open::recognise;
-use crate::store::{Level, OpenOptions, StoreError};
+use crate::store::{Format, Found, Level, OpenOptions, OpenStore, StoreError};
+use crate::vfs::os::OsClock;
 use crate::vfs::{Fs, OpenMode};
 
 /// Enough for a compressed snapshot in a zip in a tar. An archive can be made to hold itself.
@@ -113,6 +118,11 @@ impl Search<'_, '_> {
             }
             Err(error) => return Err(error),
         };
+        if let Some((file, finding)) = self.broken_database(&extracted.fs, path) {
+            let read =
+                ReadResult { findings: [finding].into_iter().collect(), ..ReadResult::default() };
+            return Ok(Innermost::file(&extracted.fs, &file, read));
+        }
         // A snapshot that lies in a data directory says nothing about that node.
         if holds_log(&extracted.fs, path) {
             let read = ReadResult { foreign: Some(foreign), ..outer.unwrap_or_default() };
@@ -122,11 +132,38 @@ impl Search<'_, '_> {
         match self.only_one_in(&extracted, path, depth)? {
             Some(inner) => Ok(inner),
             None if container == Container::Zip => {
-                let reason = "this zip archive holds no snapshot and no Raft log".to_owned();
-                Err(StoreError::NotFound { path: path.to_owned(), reason, seen: Vec::new() }.into())
+                let stores = extracted.candidates.iter().filter(|it| is_store_of_member(it));
+                let seen: Vec<String> = stores
+                    .map(|it| {
+                        format!(
+                            "{}: etcd's key-value store; unpack the archive to verify it",
+                            it.display()
+                        )
+                    })
+                    .collect();
+                let what =
+                    if seen.is_empty() { "no snapshot and no Raft log" } else { "no Raft log" };
+                let reason = format!("this zip archive holds {what}");
+                Err(StoreError::NotFound { path: path.to_owned(), reason, seen }.into())
             }
             None => Ok(Innermost::file(fs, path, outer?)),
         }
+    }
+
+    /// The BoltDB file in `dir` that passes for a log only because it is too damaged to show what it
+    /// is, and that damage. It has no remedy, because none works inside a container.
+    fn broken_database(&mut self, fs: &Arc<dyn Fs>, dir: &Path) -> Option<(PathBuf, Finding)> {
+        let options = OpenOptions::default();
+        let Ok(Found::Store(found)) = recognise(fs, dir, &options) else { return None };
+        let is_log =
+            found.store.ends_with("raft.db") || found.server().is_some_and(|it| it.is_known);
+        if found.format != Format::BoltDb || is_log {
+            return None;
+        }
+        // Nothing locks an unpacked copy, so the clock is never waited on.
+        let opened =
+            watching(self.observer, |watch| OpenStore::open(fs, &OsClock, dir, &options, watch));
+        Some((found.store, opened.err()?.finding()?.clone().without_remedy()))
     }
 
     fn is_node_in_memory(&mut self, fs: &Arc<dyn Fs>, path: &Path) -> bool {
@@ -181,7 +218,7 @@ fn container_of(
         Ok(ReadResult { foreign: None, manifest: None, .. }) => {
             let head = decompressed_head(fs, path).unwrap_or_default();
             let (first, second) = head.split_at_checked(BOLT_PAGE_BYTES).unwrap_or_default();
-            let is_database = first.starts_with(&[0]) && is_bolt(second);
+            let is_database = (first.starts_with(&[0]) && is_bolt(second)) || is_wiped(&head);
             is_database.then(|| (Container::Compressed, Foreign::by_first_bytes(second, true)))
         }
         Err(Error::Foreign { foreign, .. }) => {
