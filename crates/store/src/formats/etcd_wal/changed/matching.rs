@@ -18,7 +18,10 @@ const WEIGHED_MAX: usize = 256;
 const CANDIDATES_MAX: usize = 16;
 /// So many matches show that the log has written their rows, if the puts are not certain. One does not:
 /// a refused put may repeat a stored value, as when a program creates its keys at every start.
+/// The number is a margin above such a handful of keys, and was not measured.
 const LIKELY_MATCHES: usize = 16;
+/// The same if nothing speaks for the success of the puts. All of them may be such repeats, so the
+/// margin is wider.
 const UNKNOWN_MATCHES: usize = 64;
 
 /// How much of the store's past the puts cover.
@@ -108,7 +111,9 @@ impl Matching<'_> {
         let strangers = oldest_rows.filter(|it| self.candidates(it).is_empty()).count();
         let has_unseen_strangers =
             mismatches.len() == MISMATCHES_MAX && row_count > self.puts.len();
-        strangers > spare_puts.min(1) || has_unseen_strangers
+        // One stranger may be the changed row of a put that has no other row.
+        let has_more_than_damage_explains = strangers > spare_puts.min(1);
+        has_more_than_damage_explains || has_unseen_strangers
     }
 
     /// The oldest put before `end` from whose row on the log has written all rows.
