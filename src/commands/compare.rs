@@ -7,6 +7,7 @@ use clap::Args;
 
 use crate::compare::nodes::{Comparison, START_IN_ORDER, Standing};
 use crate::compare::nodes::{Conflict, ConflictKind};
+use crate::compare::recover::Refusal;
 use crate::model::{Finding, Remedy};
 use crate::store::servers::Recovers;
 use crate::ui::errors;
@@ -228,7 +229,11 @@ fn recover_step(
     let mut servers = nodes.iter().filter_map(|node| node.server()?);
     let paths: Vec<String> = nodes.iter().map(|node| quoted_path(&node.name)).collect();
     let (paths, group) = (paths.join(" "), group_flag(arguments.group.chosen().as_ref()));
-    let is_nameless = comparison.node_to_keep().is_ok_and(|(_, node)| node.member.is_none());
+    let kept = comparison.node_to_keep();
+    if matches!(kept, Err(Refusal::DoesNotStart { .. } | Refusal::NoLog)) {
+        return None;
+    }
+    let is_nameless = kept.is_ok_and(|(_, node)| node.member.is_none());
     let member = if is_nameless { " --member ID" } else { "" };
     servers.any(|server| server.operation.recovers == Recovers::BySteps).then(|| {
         Step::both(

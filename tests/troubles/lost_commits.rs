@@ -99,6 +99,71 @@ fn the_order_of_starts_counts_only_nodes_that_can_start() {
 }
 
 #[test]
+fn an_error_beside_the_log_hides_no_loss() {
+    let case = Case::of("etcd-old-copy");
+    case.shell("truncate -s 9000 n3/member/snap/db; raftlog summary n3 > n3.summary");
+    for nodes in ["n1 n2 n3", "n1 n2 n3.summary"] {
+        assert_eq!(loss(&case, nodes), json!(["mend-first", 43]));
+        case.says(&format!("recover {nodes}"), 12, &["n3"]);
+    }
+    case.remove("n3/member/snap/db");
+    assert_eq!(loss(&case, "n1 n2 n3"), json!(["start-in-order", 43]));
+}
+
+#[test]
+fn damage_in_the_middle_of_a_short_log_hides_no_loss() {
+    let case = Case::of("etcd-old-copy");
+    // A byte of entry 40.
+    case.shell("printf U | dd of=$(ls n2/member/wal/*.wal) bs=1 seek=4962 conv=notrunc");
+    assert!(problem_codes(&case.json("verify n2")).contains(&"R115"));
+    assert_eq!(loss(&case, "n1 n2 n3"), json!(["start-in-order", 43]));
+}
+
+#[test]
+fn no_order_of_starts_helps_against_a_later_term() {
+    for (term, remedy) in [(2, "start-in-order"), (3, "recover")] {
+        let temp = tempfile::tempdir().unwrap();
+        let case = Case { dir: temp.path().to_owned(), _temp: temp };
+        for (id, end) in [(1, 20), (2, 20), (3, 10), (4, 10), (5, 10)] {
+            let mut log = WalBuilder::of_member(id);
+            (1..=5).for_each(|member| change_members(&mut log, member, 0, &[(0, member)]));
+            log.entries(6..=end, 2);
+            if id == 5 {
+                log.entry(11, term, b"entry 11 of 2");
+            }
+            log.state(term, 1, end);
+            log.write(&case.dir.join(format!("n{id}")));
+        }
+        assert_eq!(loss(&case, "n1 n2 n3 n4 n5")[0], remedy);
+    }
+}
+
+#[test]
+fn a_node_that_does_not_start_with_its_data_may_not_lead() {
+    let case = Case::of("rqlite-snapshots");
+    assert_eq!(may_lead(&case, "good"), json!(["good"]));
+    for node in ["snap-page", "snap-wal-cut", "snap-db-gone"] {
+        assert_eq!(case.start(node)["answer"], "no");
+        case.shell(&format!("raftlog summary {node} > summary"));
+        for given in [node, "summary"] {
+            assert_eq!(may_lead(&case, given), json!([]));
+            case.says(&format!("compare {given}"), 1, &["R109"]);
+            case.says(&format!("recover {given}"), 12, &["R109"]);
+        }
+    }
+}
+
+#[test]
+fn the_report_agrees_with_its_errors() {
+    Case::of("etcd-lost-writes").says("compare member1", 1, &["may lack later entries", "R118"]);
+    let report = Case::of("vault-removed").json("compare n3");
+    let next: Vec<_> = report["next"].as_array().unwrap().iter().map(|it| &it["command"]).collect();
+    assert_eq!(next, ["raftlog verify n3", "raftlog explain R134"]);
+    let case = Case::of("etcd-changed-value");
+    case.says("compare n1 n3", 1, &["n3 differs, and most likely"]);
+}
+
+#[test]
 fn without_a_commit_index_a_short_majority_gets_a_caution() {
     let case = Case::of("nomad-old-majority");
     case.says("compare n1 n2 n3", 0, &["R128", "entries 31 to 62", "start only n3 and n1"]);

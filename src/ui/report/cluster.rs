@@ -249,6 +249,7 @@ fn most_complete(
         nodes.iter().filter(is_faulty).filter(|node| node.votes && node.path != first.path);
     let is_unproven =
         verdict.given.saturating_sub(faulty.clone().count() as u64) < verdict.majority;
+    let sound_voters = nodes.iter().filter(|node| node.votes && !is_faulty(node)).count() as u64;
     let lacks = match first.lacks.as_slice() {
         [] if let Some(later) = later => format!(
             "lacks the later entries of {}, which is damaged: repair that node first",
@@ -258,6 +259,9 @@ fn most_complete(
             "may lack entries that {} had before it was damaged",
             words::escaped_except_backslashes(&faulty.path)
         ),
+        [] if is_faulty(first) && sound_voters < verdict.majority => {
+            "may lack later entries, because the node has an error".to_owned()
+        }
         [] if verdict.is_majority_given(joint) && verdict.voters.is_some() => {
             "lacks nothing that may be committed".to_owned()
         }

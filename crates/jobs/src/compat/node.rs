@@ -99,6 +99,7 @@ impl From<&Node> for NodeState {
         let (server, keys) = (product.map(Owner::from), Keys::of(&logs));
         NodeState {
             state: None,
+            against_start: Default::default(),
             server,
             identity,
             cluster,

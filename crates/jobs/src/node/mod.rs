@@ -21,9 +21,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use crate::event::Observer;
-use crate::model::{EntryHead, Finding, Findings, GroupId, Remedy, Rule, Server};
+use crate::model::{EntryHead, Finding, Findings, GroupId, Rule, Server, Severity};
+use crate::store::servers::questions::{Case, Checkup, Effect};
 use crate::store::servers::{Advisor, owner_of_keys};
-use crate::store::{Input, Level, Owner, StateMark, StoreError};
+use crate::store::{Input, Level, Owner, Recognised, StateMark, StoreError};
 
 pub use crate::store::servers::{Log, Membership};
 pub use cluster::{Cluster, Hindrance};
@@ -69,6 +70,8 @@ pub struct NodeState {
     /// All other findings: Raft rule violations, snapshot faults, contradictions between files in
     /// the data directory, data that the server cannot read, and notes.
     pub broken: Findings,
+    /// The codes of the findings for which its server does not start, or not with all its data.
+    pub(crate) against_start: BTreeSet<Rule>,
 }
 
 /// What a comparison needs of the stable keys. A summary has this instead of the keys.
@@ -160,9 +163,8 @@ impl NodeState {
 
     /// The last chunk at which a start with a `peers.json` would crash. A summary has this finding too.
     pub(crate) fn unreplayable_chunk(&self) -> Option<crate::model::LogIndex> {
-        let is_note = |it: &&Finding| {
-            it.code == Rule::HARMFUL_START && it.severity == crate::model::Severity::Info
-        };
+        let is_note =
+            |it: &&Finding| it.code == Rule::HARMFUL_START && it.severity == Severity::Info;
         self.broken.iter().filter(is_note).find_map(|it| it.index)
     }
 
@@ -184,24 +186,42 @@ impl NodeState {
         is_hashicorp && is_empty && snapshot_term > Some(log.state.hard.term.unwrap_or_default())
     }
 
-    /// The first error that keeps the server from starting on the log of `group`, or from leading;
-    /// `None` if there is no such error. `verify` reports the same error.
+    /// Asks the server for [`NodeState::against_start`], as `verify` does for its answer.
+    fn ask_server(&self, description: &Recognised) -> BTreeSet<Rule> {
+        let Some(server) = self.server.filter(|it| it.is_known) else { return BTreeSet::new() };
+        let findings = &self.findings();
+        let serious = findings.iter().filter(|it| it.severity > Severity::Info);
+        let cases = serious.map(|it| {
+            let log = self.log(&it.group.clone().unwrap_or_default()).or(self.logs.first());
+            log.map_or(Case::new(it), |log| Case::in_log(it, log))
+        });
+        let checkup = Checkup { description, cases: cases.collect(), findings, fs: None };
+        let effects = checkup.cases.iter().zip(server.ask().start(&checkup).effects);
+        effects.filter(|(_, it)| *it >= Effect::Loses).map(|(case, _)| case.finding.code).collect()
+    }
+
+    /// The first finding that keeps the server from starting on the log of `group`, or from leading;
+    /// `None` if there is none. `verify` reports the same finding.
     pub fn obstacle(&self, group: &GroupId) -> Option<&Finding> {
+        // A damaged snapshot is the cause of the gap that it leaves.
+        self.obstacles(group).min_by_key(|it| (!it.is_error(), it.code != Rule::BROKEN_SNAPSHOT))
+    }
+
+    /// All such findings.
+    pub(crate) fn obstacles(&self, group: &GroupId) -> impl Iterator<Item = &Finding> {
         let has_snapshot = self
             .log(group)
             .is_some_and(|log| log.snapshots_in_view && log.state.snapshot.is_some());
-        let is_obstacle = |finding: &&Finding| {
+        let is_obstacle = move |finding: &&Finding| {
             let affects_group = finding.group.as_ref().is_none_or(|of| of == group);
-            // A server ignores a damaged snapshot if another one is sound, and an entry below the
-            // first index that it uses.
-            let is_needed =
-                matches!(finding.remedy(), Some(Remedy::RestoreFile(..) | Remedy::Rejoin(_)));
-            let is_ignored = (finding.code == Rule::BROKEN_SNAPSHOT && has_snapshot && !is_needed)
+            let is_against_start =
+                finding.severity > Severity::Info && self.against_start.contains(&finding.code);
+            // Most servers ignore a damaged snapshot if another one is sound, and an entry below the
+            // first index that they use.
+            let is_ignored = (finding.code == Rule::BROKEN_SNAPSHOT && has_snapshot)
                 || finding.code == Rule::UNFIT_INDEX;
-            finding.is_error() && affects_group && !is_ignored
+            affects_group && (is_against_start || finding.is_error() && !is_ignored)
         };
-        // A damaged snapshot is the cause of the gap that it leaves.
-        let obstacles = self.damage.iter().chain(self.broken.iter()).filter(is_obstacle);
-        obstacles.min_by_key(|finding| finding.code != Rule::BROKEN_SNAPSHOT)
+        self.damage.iter().chain(self.broken.iter()).filter(is_obstacle)
     }
 }

@@ -353,6 +353,7 @@ impl<'s> Reader<'s> {
             container: self.check_stats,
             damage,
             broken: self.rule_findings,
+            against_start: BTreeSet::new(),
         };
         let (recovery, contradictions) = contradictions::find(&node, snapshots);
         node.recovery = recovery;
@@ -369,6 +370,7 @@ impl<'s> Reader<'s> {
         let advisor = advisor(self.source, &node.logs);
         advisor.advise_all(&mut node.damage);
         advisor.advise_all(&mut node.broken);
+        node.against_start = node.ask_server(description);
         node
     }
 }

@@ -7,16 +7,33 @@ use std::cmp::Reverse;
 
 use crate::compare::nodes::procedures::{recover_from, start_in_order};
 use crate::compare::nodes::{ComparedNode, ConflictKind, GroupVerdict, NodeView, WhyNotKind};
-use crate::model::remedy::Remedy;
+use crate::model::remedy::{Loss, Procedure, Remedy};
 use crate::model::{Finding, IndexRange, LogIndex, Rule, Term};
 use crate::node::{Cluster, Log};
 use crate::store::snapshots::is_hashicorp_format;
+
+/// The errors of the files beside a log. Any other error puts the log or its hard state in doubt, or
+/// shows files of another node.
+const BESIDE_LOG: [Rule; 8] = [
+    Rule::GAP_AFTER_SNAPSHOT,
+    Rule::BROKEN_SNAPSHOT,
+    Rule::STATE_MISMATCH,
+    Rule::DAMAGED_DATABASE,
+    Rule::REFUSED_DATA,
+    Rule::ALARM,
+    Rule::NO_ACCESS,
+    Rule::CHANGED_VALUE,
+];
 
 /// What the files of one node show.
 struct Holding<'n> {
     view: &'n NodeView,
     /// The last entry of the common history that it has. `None` if its files cannot tell.
     end: Option<LogIndex>,
+    /// Whether damage may hide later entries.
+    may_be_cut: bool,
+    /// Whether its log is sound, but another of its files keeps it from starting.
+    needs_mending: bool,
     /// The last of its entries that it proves to be committed.
     committed: Option<LogIndex>,
     /// What an election compares.
@@ -35,14 +52,25 @@ impl<'n> Holding<'n> {
         let proven = log.and_then(Log::committed_index);
         // hashicorp/raft leaves no trace in the log when it installs a snapshot.
         let needs_snapshots = is_hashicorp_format(node.source.traits().format);
-        let shows_end =
-            log.is_some_and(|log| !log.is_damaged && (log.snapshots_in_view || !needs_snapshots));
-        let is_witness = node.content.obstacle(&view.group).is_none()
-            && log.is_some_and(|log| log.membership.is_some());
+        let shows_end = log.is_some_and(|log| log.snapshots_in_view || !needs_snapshots);
+        let codes: Vec<Rule> = node.content.obstacles(&view.group).map(|it| it.code).collect();
+        let needs_mending = !codes.is_empty()
+            && codes.iter().all(|code| BESIDE_LOG.contains(code))
+            && log.is_some_and(|log| !log.is_damaged);
+        let is_witness =
+            (codes.is_empty() || needs_mending) && log.is_some_and(|log| log.membership.is_some());
+        // A state machine that does not fit the log may be that of another node, and proves nothing.
+        let witnessed = match codes.contains(&Rule::STATE_MISMATCH) {
+            true => log.and_then(|log| log.state.hard.commit),
+            false => proven,
+        };
         Holding {
             view,
             end: end.max(proven).filter(|_| shows_end),
-            committed: proven.min(end).filter(|_| is_witness),
+            // A hole shows that the reading went on behind the damage.
+            may_be_cut: log.is_some_and(|log| log.is_damaged && log.holes_total == 0),
+            needs_mending,
+            committed: witnessed.min(end).filter(|_| is_witness),
             recency,
             is_live: node.is_live,
             records_commits: log.is_some_and(|log| log.state.hard.commit.or(log.applied).is_some()),
@@ -58,6 +86,11 @@ impl<'n> Holding<'n> {
                 .why_not
                 .as_ref()
                 .is_none_or(|why| matches!(why.kind, Incomplete | Outdated))
+    }
+
+    /// Whether it can lead, now or once it is mended.
+    fn can_keep(&self) -> bool {
+        self.view.why_not.is_none() || self.needs_mending
     }
 
     fn ends_by(&self, index: LogIndex) -> bool {
@@ -89,8 +122,10 @@ fn possible_loss(
     cluster: &Cluster,
     verdict: &GroupVerdict,
 ) -> Option<Finding> {
-    let sound = all.iter().filter(|it| it.view.why_not.is_none() && it.view.differs_from.is_none());
-    let keeper = sound.min_by_key(|it| Reverse(it.recency)).filter(|it| !it.records_commits)?;
+    let sound = all.iter().filter(|it| it.can_keep() && it.view.differs_from.is_none());
+    let keeper = sound
+        .min_by_key(|it| (Reverse(it.recency), it.needs_mending))
+        .filter(|it| !it.records_commits)?;
     let last = keeper.end?;
     let is_end =
         |end: &LogIndex| cluster.is_majority(|at| all.get(at).is_some_and(|it| it.ends_by(*end)));
@@ -113,7 +148,8 @@ fn proven_loss(
     cluster: &Cluster,
     verdict: &mut GroupVerdict,
 ) -> Option<Finding> {
-    let witness = all.iter().min_by_key(|it| Reverse((it.committed, it.view.votes)))?;
+    let witness =
+        all.iter().min_by_key(|it| Reverse((it.committed, it.view.votes, !it.needs_mending)))?;
     let committed = witness.committed?;
     let end_of_majority = |counts: fn(&Holding<'_>) -> bool| {
         let is_end = |end: &LogIndex| {
@@ -122,8 +158,9 @@ fn proven_loss(
         all.iter().filter_map(|it| it.end).filter(|end| *end < committed).filter(is_end).min()
     };
     // A running server may have received the entries just after it was copied.
-    let proven_end = end_of_majority(|it| !it.is_live);
-    let end = proven_end.or_else(|| end_of_majority(|_| true))?;
+    let proven_end = end_of_majority(|it| !it.is_live && !it.may_be_cut);
+    let readable_end = end_of_majority(|it| !it.is_live);
+    let end = proven_end.or(readable_end).or_else(|| end_of_majority(|_| true))?;
     let (lost, before) = (IndexRange::new(end.next()?, committed)?, committed.previous()?);
     let behind: Vec<_> = all.iter().filter(|it| it.view.votes && it.ends_by(before)).collect();
     // The node that knows of the commit may have no vote, while a voter has the entries too.
@@ -139,6 +176,12 @@ fn proven_loss(
         Finding::note(Rule::LOST_COMMIT, found).with_remedy(
             order_of_starts(keeper, all, verdict).unwrap_or_else(|| recover_from(path)),
         )
+    } else if readable_end.is_some() {
+        let found = format!(
+            "{path} has committed {entries}, which most voters lack or cannot read: do not let {names} run \
+             without {path}, not even after a repair"
+        );
+        Finding::note(Rule::UNCHECKED, found).with_remedy(order_of_starts(keeper, all, verdict))
     } else {
         let found = format!(
             "{path} has committed {entries}, which most voters lack, as is normal for copies of running \
@@ -157,6 +200,9 @@ fn order_of_starts(
     verdict: &GroupVerdict,
 ) -> Option<Remedy> {
     let path = &keeper.view.path;
+    if keeper.needs_mending {
+        return Some(mend_first(path));
+    }
     // A later term would replace its entries.
     let is_outranked = all.iter().any(|it| it.can_vote() && it.recency > keeper.recency);
     let mut others: Vec<_> =
@@ -165,6 +211,19 @@ fn order_of_starts(
     others.sort_by_key(|it| (it.recency == keeper.recency, Reverse(it.end)));
     let others = others.get(..usize::try_from(verdict.majority.saturating_sub(1)).ok()?)?;
     (keeper.can_vote() && !is_outranked).then(|| start_in_order(path, &paths(others)))
+}
+
+/// For a `keeper` that cannot start. The usual remedy of its error may be to discard its log.
+fn mend_first(keeper: &str) -> Remedy {
+    let mend = format!(
+        "mend {keeper} as `raftlog verify` says, but keep its log: it must not join again with an empty \
+         directory, and the cluster must not be recovered without it"
+    );
+    Procedure::new("mend-first", Loss::Nothing)
+        .step(&format!("keep all nodes stopped, and back up {keeper}"), [])
+        .step(&mend, [])
+        .step("compare the nodes again, which gives the order of their starts", [])
+        .into()
 }
 
 fn paths(nodes: &[&Holding<'_>]) -> String {

@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use crate::compare::summary::Summary;
 use crate::compare::summary::file::node::NodeNote;
 use crate::compare::summary::file::state::StateNote;
-use crate::model::{LogId, LogIndex, Term};
+use crate::model::{LogId, LogIndex, Rule, Term};
 
 const VERSION: u64 = 1;
 /// A larger file is no summary.
@@ -61,6 +61,10 @@ pub struct SummaryFile {
     /// not cover it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     state: Option<StateNote>,
+    /// The codes of the findings for which the server does not start with all its data. `checksum`
+    /// does not cover this field either.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    against_start: Vec<String>,
 }
 
 impl Summary {
@@ -82,9 +86,12 @@ impl Summary {
             unreadable: self.read.as_ref().err().cloned(),
             node: self.read.as_deref().ok().map(NodeNote::of),
             state: None,
+            against_start: Vec::new(),
         };
         file.checksum = crc32fast::hash(file.compact().as_bytes());
         file.state = self.read.as_ref().ok().and_then(|read| read.node.state).map(StateNote::of);
+        let codes = self.read.iter().flat_map(|read| &read.node.against_start);
+        file.against_start = codes.map(Rule::to_string).collect();
         file.compact() + "\n"
     }
 
@@ -107,12 +114,14 @@ impl Summary {
             .map_err(|error| NoSummary::Damaged(error.to_string()))?;
         let expected = std::mem::take(&mut file.checksum);
         let state = file.state.take().map(StateNote::read).transpose()?;
+        let codes = std::mem::take(&mut file.against_start);
+        let codes = codes.iter().filter_map(|code| Rule::parse(code)).collect();
         let found = crc32fast::hash(file.compact().as_bytes());
         if expected != found {
             return Err(NoSummary::Damaged(format!("its checksum is {found}, not {expected}")));
         }
         let SummaryFile { host, path, made_unix_s, live: is_live, unreadable, node, .. } = file;
-        let read = node.map(|node| node.read(&host, state).map(Box::new)).transpose()?;
+        let read = node.map(|node| node.read(&host, state, codes).map(Box::new)).transpose()?;
         Ok(Summary {
             host,
             path,

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use crate::api::release::Release;
 use crate::formats::etcd_wal::{Alarm, LoneStore, lone_store};
 use crate::io::shell::{quoted, quoted_path};
+use crate::servers::etcd::v2_keys::NOT_IN_STORE;
 use raftlog_model::LogIndex;
 use raftlog_model::remedy::{Loss, Lost, Obstacle, Procedure, Remedy, Word};
 use raftlog_vfs::{Fs, parent_of};
@@ -30,7 +31,7 @@ pub(crate) fn add_member_again() -> Remedy {
 pub(crate) fn new_member(is_only_member: bool) -> Remedy {
     let in_cluster = format!(
         "If the other members have a leader, {ADD_MEMBER}. A new cluster instead loses every entry \
-         that its store has not applied. If they have no leader, `etcdutl snapshot restore` \
+         that its store has not applied, and any keys of the v2 API. If they have no leader, `etcdutl snapshot restore` \
          with --skip-hash-check{BUMP} builds a new cluster from the store that applied the most entries"
     );
     let procedure = match is_only_member {
@@ -117,7 +118,10 @@ pub(crate) fn only_member(
         let new_log = Word::Shell(format!("/ && mv {member}/wal/* {dir}/ && rmdir {member}/wal"));
         vec![Word::Shell(format!(" && mv {dir}/*.wal ")), old, new_log]
     });
-    let text = format!("{FROM_STORE}. That loses the entries after {applied}");
+    let mut text = format!("{FROM_STORE}. That loses the entries after {applied}");
+    if release < Some(Release(3, 6, 0)) {
+        text = format!("{text}. {NOT_IN_STORE}");
+    }
     // The tool may run as root, and the server as another user.
     let owner =
         format!("chown -R \"$(stat -c %u:%g {})\" ", quoted_path(parent_of(parent_of(store))));
@@ -142,7 +146,7 @@ pub(super) fn without_log(LoneStore { store, release, .. }: &LoneStore) -> Proce
     let Some(restore) = store.restore else { return procedure };
     let otherwise = format!(
         "if the other members have no leader, `{restore} {} --skip-hash-check{}` makes a new cluster; use \
-         the store of the member that applied the most entries",
+         the store of the member that applied the most entries. {NOT_IN_STORE}",
         quoted_path(&store.database),
         bump_flags(*release)
     );
@@ -202,10 +206,12 @@ pub(super) fn clear(alarm: Alarm) -> Remedy {
     procedure.step("then, while etcd runs: `etcdctl alarm disarm`", []).local().into()
 }
 
-/// For members whose stores differ. `odd` is the one that differs from most others.
+/// For members whose stores differ. `odd` is the one that differs from most others, or from its own log.
 pub(super) fn replace_odd_member(odd: Option<&str>) -> Remedy {
     let text = match odd {
-        Some(path) => format!("{path} differs from most others. Back it up, {ADD_MEMBER}"),
+        Some(path) => {
+            format!("{path} differs, and most likely has the wrong data. Back it up, {ADD_MEMBER}")
+        }
         None => format!(
             "Back up all members, and find out which has the right data. On each other one, {ADD_MEMBER}"
         ),

@@ -1,5 +1,6 @@
 //! What a summary says about a node.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use schemars::JsonSchema;
@@ -11,6 +12,7 @@ use crate::compare::summary::file::log::LogNote;
 use crate::compare::summary::file::members::{IdentityNote, PeersNote};
 use crate::compare::summary::file::{NoSummary, lossy, named, number_of};
 use crate::compare::summary::{Likeness, Summarized, Traits};
+use crate::model::Rule;
 use crate::node::{Log, NodeState};
 use crate::store::{Format, Owner, Recognised, StateMark};
 
@@ -79,6 +81,7 @@ impl NodeNote {
         self,
         host: &str,
         state: Option<StateMark>,
+        against_start: BTreeSet<Rule>,
     ) -> Result<Summarized, NoSummary> {
         let format = named(&Format::ALL, Format::as_str, &self.format)?;
         let keys = LogNote::keys(&self.logs);
@@ -93,6 +96,7 @@ impl NodeNote {
             server: self.server.map(server).transpose()?,
             keys,
             state,
+            against_start,
             identity: self.member.map(IdentityNote::read).transpose()?,
             cluster: self.cluster.as_deref().map(number_of).transpose()?,
             logs: logs.into_iter().map(|(log, _)| log).collect(),
