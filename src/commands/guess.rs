@@ -25,7 +25,8 @@ pub(super) fn hints(error: &mut clap::Error, arguments: &[OsString]) -> Vec<Step
     program.build();
     let is_unknown = error.kind() == ErrorKind::InvalidSubcommand;
     let help = || help_of_meant(&program, arguments).filter(|_| is_unknown);
-    if let Some(lines) = corrected(&program, arguments).or_else(help) {
+    let is_misspelt = error.get(ContextKind::SuggestedValue).is_some();
+    if let Some(lines) = corrected(&program, arguments, is_misspelt).or_else(help) {
         use ContextKind::{Suggested, SuggestedArg, SuggestedSubcommand, SuggestedValue, Usage};
         for tip in [Suggested, SuggestedArg, SuggestedSubcommand, SuggestedValue, Usage] {
             error.remove(tip);
@@ -58,10 +59,18 @@ fn help_of_meant(program: &Command, arguments: &[OsString]) -> Option<Vec<Step>>
 }
 
 /// The reasons for the changes, and then the whole command.
-fn corrected(program: &Command, arguments: &[OsString]) -> Option<Vec<Step>> {
-    let typed: Vec<&str> = arguments.iter().map(|word| word.to_str()).collect::<Option<_>>()?;
+fn corrected(program: &Command, arguments: &[OsString], is_misspelt: bool) -> Option<Vec<Step>> {
+    let mut typed: Vec<&str> = arguments.iter().map(|word| word.to_str()).collect::<Option<_>>()?;
     let is_command =
         |word: &str| synonym(COMMANDS, word).is_some() || program.find_subcommand(word).is_some();
+    // Flags before the command go to the end. But `--dump log` has its command in the first word.
+    if let Some(first) = typed.first().filter(|first| first.starts_with('-'))
+        && let Some(at) = typed.iter().position(|word| is_command(word))
+        && (!is_command(first.trim_start_matches('-'))
+            || typed.get(at).is_some_and(|name| program.find_subcommand(name).is_some()))
+    {
+        typed.rotate_left(at);
+    }
     let (name, rest) = match typed.as_slice() {
         ["version"] => return Some(vec![Step::run("raftlog --version")]),
         // As with the tools of etcd and HashiCorp.
@@ -81,7 +90,7 @@ fn corrected(program: &Command, arguments: &[OsString]) -> Option<Vec<Step>> {
     let shape_flag = |flag| if is_dump && flag == "to" { "format" } else { flag };
     let name = if is_dump { "dump" } else { name };
     let mut meant = synonym(COMMANDS, name).unwrap_or(name).split(' ');
-    let mut guess = Guess::new(program.find_subcommand(meant.next()?)?);
+    let mut guess = Guess::new(program.find_subcommand(meant.next()?)?, is_misspelt);
     let mut words = rest.iter().copied().peekable();
     while let Some(word) = words.next() {
         let flag = word.trim_start_matches('-');
@@ -130,6 +139,8 @@ fn asks_for_text(words: &[&str]) -> bool {
 
 struct Guess<'c> {
     command: &'c Command,
+    /// Whether `clap` knows a value that is spelled much like the one that it refused.
+    is_misspelt: bool,
     paths: Vec<String>,
     flags: Vec<String>,
     /// Whether the source came with one of [`SOURCE_FLAGS`].
@@ -142,10 +153,11 @@ struct Guess<'c> {
 }
 
 impl<'c> Guess<'c> {
-    fn new(command: &'c Command) -> Guess<'c> {
+    fn new(command: &'c Command, is_misspelt: bool) -> Guess<'c> {
         let (paths, flags, reasons) = Default::default();
         Guess {
             command,
+            is_misspelt,
             paths,
             flags,
             has_source_flag: false,
@@ -192,6 +204,9 @@ impl<'c> Guess<'c> {
                 let values_max = flag.get_num_args().map_or(0, |count| count.max_values());
                 let name = flag.get_long().filter(|_| values_max <= 1)?;
                 match (values_max == 1).then(value).flatten() {
+                    None if name == "lock-timeout" => {
+                        self.flags.extend(["--lock-timeout", "30s"].map(str::to_owned));
+                    }
                     None => self.flags.push(format!("--{name}")),
                     Some(value) => match spelled_for(flag, value) {
                         Some(value) => self.flags.extend([format!("--{name}"), value]),
@@ -224,6 +239,9 @@ impl<'c> Guess<'c> {
             self.paths.extend((flag == "to").then(|| value.replace("raft-", "")));
             return Some(());
         }
+        if self.command.get_name() == "inspect" && flag == "kind" {
+            return self.search_for(value);
+        }
         let is_target = lists(TARGET_FLAGS, flag)
             || match self.command.get_name() {
                 "backup" => lists("file archive", flag),
@@ -247,6 +265,17 @@ impl<'c> Guess<'c> {
         } else {
             return None;
         }
+        Some(())
+    }
+
+    /// A `--kind` that Raft does not have may be a request of the program. `--grep` takes no list.
+    fn search_for(&mut self, request: &str) -> Option<()> {
+        if self.is_misspelt || request.contains(',') {
+            return None;
+        }
+        let reason = "--kind takes Raft's kinds of entry; --grep finds the requests of a program";
+        self.reasons.push(reason.to_owned());
+        self.flags.extend(["--grep", request].map(str::to_owned));
         Some(())
     }
 
@@ -499,6 +528,7 @@ impl<'c> Guess<'c> {
 fn spelled_for(flag: &Arg, value: &str) -> Option<String> {
     match flag.get_long() {
         Some("disk") => Some(value.to_lowercase()),
+        Some("lock-timeout") if value.parse::<u64>().is_ok() => Some(format!("{value}s")),
         _ if flag.get_possible_values().is_empty() => Some(value.to_owned()),
         _ => choice_of(flag, value),
     }

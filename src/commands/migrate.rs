@@ -3,6 +3,7 @@
 mod grouped;
 mod other_tables;
 mod table_names;
+mod unfit;
 mod unread;
 
 use std::ffi::OsString;
@@ -13,7 +14,7 @@ use clap::Args;
 use clap::builder::PossibleValuesParser;
 
 use crate::migrate::Request;
-use crate::migrate::{Migration, Outcome, RealTargets};
+use crate::migrate::{Error, Migration, Outcome, RealTargets};
 use crate::model::{Durability, GroupId, TimeForm};
 use crate::store::codec::ValueCodec;
 use crate::store::embedded::{KeyRole, NamedKey};
@@ -236,6 +237,7 @@ pub fn copy(
             Some(file) => session.context(file),
             None => session.context(path).of(&opened.description),
         };
+        let is_unfit = matches!(error, Error::Unfit { .. });
         let (mut failure, outcome) = errors::for_migrate(error, &context);
         if let Some(mut outcome) = outcome {
             table_names::add_lost(&mut outcome.migration.plan, session.fs.as_ref(), opened);
@@ -244,6 +246,9 @@ pub fn copy(
                 failure.hints.splice(..0, other_tables::hints(&context, (opened, arguments), plan));
             }
             report(session, arguments, *outcome, Some(&failure), answer);
+        }
+        if is_unfit {
+            unfit::lead_to_mend(&mut failure, &context, answer);
         }
         unread::add_hints(&mut failure, &context, (opened, &request));
         failure

@@ -234,6 +234,13 @@ pub fn run(session: &Session, arguments: &Simulate) -> Result<Exit> {
         false => text,
     });
     let written = output.finish();
+    if let Some(page) = &arguments.report
+        && has_reader
+        && !session.flags.messages.quiet
+    {
+        let page = words::escaped_except_backslashes(&quoted_path(page));
+        tell(&format!("note: wrote the report to {page}, as an HTML page\n"));
+    }
     // A loss that the mode allows is in the table, which names no code.
     let first = outcome.findings.iter().find(|finding| Some(finding.severity) == worst);
     let first = first.filter(|_| exit != Exit::Ok || arguments.details);

@@ -10,7 +10,7 @@ use raftlog::fastlog::{FastLog, Options};
 use raftlog::model::Durability;
 
 use super::Case;
-use crate::support::names_in;
+use crate::support::{fixtures, names_in};
 
 /// A directory with the node `n1`.
 pub(super) fn with_node() -> Case {
@@ -90,6 +90,53 @@ fn a_guess_gets_a_whole_command_that_runs() {
     assert_eq!(std::fs::read(case.dir.join("n1/raft/raft.db")).unwrap(), log);
     case.says("verify n1 --checksums", 2, &["always checks"]);
     case.says("migrate a b", 2, &["raft-wal", "boltdb", "redb"]);
+}
+
+#[test]
+fn a_flag_in_the_wrong_place_or_of_another_tool_gets_a_command_that_runs() {
+    let case = with_node();
+    for (typed, meant) in [
+        ("--json verify n1", "verify n1 --json"),
+        ("-q backup n1 g.tgz", "backup n1 g.tgz --quiet"),
+        ("--output json check n1", "verify n1 --output json"),
+        ("--state inspect n1", "inspect n1 --state"),
+        ("migrate n1 f --to fastlog --live", "migrate n1 f --to fastlog"),
+        ("repair n1 --out r --live", "repair n1 --out r"),
+        ("compact n1 --live", "compact n1 --out n1.new"),
+        ("verify n1 --wait 30", "verify n1 --lock-timeout 30s"),
+        ("verify n1 --wait", "verify n1 --lock-timeout 30s"),
+        ("verify n1 --timeout 2m", "verify n1 --lock-timeout 2m"),
+        ("verify n1 --all", "verify n1"),
+        ("inspect n1 --all", "inspect n1 --entries"),
+        ("inspect n1 --kind DeleteJob", "inspect n1 --grep DeleteJob"),
+    ] {
+        assert_eq!(hint(&case, typed), meant);
+        follow(&case, meant);
+    }
+    case.says("compact n1 --live", 2, &["must be stopped"]);
+    case.says("inspect n1 --kind comand", 2, &["similar value"]);
+}
+
+#[test]
+fn a_part_of_a_key_leads_to_the_search_that_finds_it() {
+    let case = with_node();
+    for key in ["doomed-", "doomed-*", "^doomed-.*"] {
+        case.says(&format!("inspect n1 --key {key}"), 0, &["whole name", "--grep doomed-\n"]);
+    }
+    case.says("inspect n1 --grep doomed-", 0, &["doomed-1"]);
+}
+
+#[test]
+fn a_format_that_cannot_hold_the_log_leads_to_one_that_can() {
+    let case = with_node();
+    std::fs::copy(fixtures().join("openraft/raft.redb"), case.dir.join("raft.redb")).unwrap();
+    for (target, flags) in [("a", "--to boltdb"), ("b", "--to=redb --to-redb-schema raft-boltdb")] {
+        let printed = case.says(&format!("migrate raft.redb {target} {flags}"), 12, &[]);
+        assert!(printed.starts_with("error:"), "{printed}");
+        let first = printed.lines().find_map(|line| line.strip_prefix("hint: raftlog ")).unwrap();
+        assert_eq!(first, format!("migrate raft.redb {target} --to fastlog"));
+        follow(&case, first);
+    }
 }
 
 #[test]

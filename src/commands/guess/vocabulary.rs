@@ -20,7 +20,8 @@ pub const COMMANDS: Synonyms = &[
     ("benchmark", "bench"),
 ];
 pub const FLAGS: Synonyms = &[
-    ("dump logs", "entries"),
+    ("dump logs all", "entries"),
+    ("wait timeout", "lock-timeout"),
     ("hardstate hard-state", "state"),
     ("y", "yes"),
     ("n dryrun plan list", "dry-run"),
@@ -64,6 +65,11 @@ pub const NEEDLESS: &[(&str, &str, &str)] = &[
         "migrate",
         "in-place",
         "migrate writes a new log; the scripts of runbook also put it in place",
+    ),
+    (
+        "migrate repair compact",
+        "live online hot running",
+        "the server must be stopped for this command: stop it first",
     ),
     ("inspect verify backup migrate simulate", "read-only readonly", "the source is only read"),
     ("inspect verify", "force", "nothing can be forced; --live reads beside a running server"),

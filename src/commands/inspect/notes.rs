@@ -4,6 +4,7 @@ use crate::inspect::{self, EntryQuery, Streamed};
 use crate::model::{GroupId, LogIndex, Selection};
 use crate::store::OpenStore;
 use crate::ui::extent;
+use crate::ui::quote::quoted;
 use crate::ui::report::words;
 
 /// The notes printed after a search: that some entries were not searchable.
@@ -32,8 +33,20 @@ pub fn no_match_note(opened: &OpenStore, query: &EntryQuery) -> String {
         .as_ref()
         .and(query.server)
         .and_then(|server| server.entries.decoder?.hidden_keys);
-    let why = why.map_or(String::new(), |why| format!("note: {why}\n"));
+    let why = why.map(|why| format!("note: {why}\n"));
+    let why = why.or_else(|| query.filter.key.as_deref().map(whole_name_note)).unwrap_or_default();
     format!("note: no entry matches; the log has {extent}\n{why}")
+}
+
+/// Leads from `key`, which may be a pattern, to a search for its longest literal part.
+fn whole_name_note(key: &str) -> String {
+    let pattern = key.replace(".*", "*");
+    let parts = pattern.split(['*', '?', '^', '$']).filter(|part| !part.is_empty());
+    let instead = parts.max_by_key(|part| part.len()).map_or("--entries".to_owned(), |part| {
+        let joint = if part.starts_with('-') { '=' } else { ' ' };
+        format!("--grep{joint}{}", words::escaped_except_backslashes(&quoted(part.as_ref())))
+    });
+    format!("note: --key takes a whole name; to find a part of one, replace it with {instead}\n")
 }
 
 /// The note after a search for a key whose `last` entry is a part of a larger deletion.

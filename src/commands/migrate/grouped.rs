@@ -7,7 +7,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
 use crate::commands::compare::first_duplicate;
-use crate::commands::migrate::{Migrate, report, request};
+use crate::commands::migrate::{Migrate, report, request, unfit};
 use crate::migrate::Joined;
 use crate::migrate::{self, Migration, RealTargets};
 use crate::model::GroupId;
@@ -42,9 +42,13 @@ pub(super) fn migrate(
         if let Some(description) = joined.description(position.unwrap_or(0)) {
             context = context.of(description);
         }
-        let (failure, outcome) = errors::for_migrate(error, &context);
+        let is_unfit = matches!(error, migrate::Error::Unfit { .. });
+        let (mut failure, outcome) = errors::for_migrate(error, &context);
         if let Some(outcome) = outcome {
             report(session, arguments, *outcome, Some(&failure), answer);
+        }
+        if is_unfit {
+            unfit::lead_to_mend(&mut failure, &context, answer);
         }
         failure
     })?;

@@ -122,6 +122,7 @@ fn a_report_is_a_self_contained_page_and_never_overwrites_a_file() {
     let small = format!("{SMALL} --no-faults --jobs none --report {}", path.display());
     let (code, _, stderr) = run(&small);
     assert_eq!(code, 0, "{stderr}");
+    assert!(stderr.contains(&format!("wrote the report to {}", path.display())), "{stderr}");
     let page = std::fs::read_to_string(&path).expect("a page");
     assert!(page.starts_with("<!doctype html>") && page.ends_with("</html>\n"));
     assert!(
