@@ -285,6 +285,9 @@ fn failure(session: &Session, arguments: &Rewind, error: Error) -> Box<Failure> 
         Error::Refused(Refusal::Damaged(_) | Refusal::NodeAhead(_)) => {
             Step::run(context.on_path("verify"))
         }
+        Error::Refused(Refusal::UnsavedKeys(_)) => {
+            Step::say("give an earlier backup of the whole directory as --base instead")
+        }
         Error::Refused(Refusal::OtherMember(_)) => Step::say("leave out --member"),
         Error::Refused(Refusal::NoMember) => Step::say("rewind another node"),
         Error::Refused(Refusal::NoNode(_)) => {

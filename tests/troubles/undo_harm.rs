@@ -178,6 +178,34 @@ fn the_step_for_many_namespaces_has_them_all_and_fails_with_etcd() {
 }
 
 #[test]
+fn a_namespace_that_was_written_after_the_cut_gets_its_own_cut_and_no_step() {
+    let case = Case::of("kubernetes-two");
+    let has_step = |report: &Value, name: &str| {
+        commands(report).iter().any(|it| it.contains(&format!("(namespaces/{name}|")))
+    };
+    let early = case.json("rewind n1 --before 92 --out early");
+    assert_eq!([has_step(&early, "shop"), has_step(&early, "bank")], [true, false]);
+    assert!(early["next"].to_string().contains("--before 102 for the namespace bank"), "{early}");
+    assert!(has_step(&case.json("rewind n1 --before 102 --out late"), "bank"));
+
+    let step = commands(&early).into_iter().find(|it| it.contains("/registry/")).unwrap();
+    let (_, read) = run_with_refusing_etcd(&case, step, &["'/registry/roles/shop/reader '"]);
+    assert_eq!(read, "/registry/roles/shop/reader \n");
+}
+
+#[test]
+fn keys_of_the_v2_api_are_never_dropped_in_silence() {
+    let case = Case::of("etcd-v2");
+    case.refuses("n1 --skip 68 --base base.snap", "v2 API");
+    let copy = case.json("rewind n1 --before 68 --base base.snap --out copy");
+    let warning = &copy["result"]["warnings"][0]["kind"];
+    assert_eq!((&copy["exit_code"], warning), (&json!(3), &json!("unsaved-keys")));
+    case.remove("n1/member/wal");
+    case.says("verify n1", 10, &["v2 API"]);
+    Case::of("etcd-store-ahead").says("recover n1", 0, &["v2 API"]);
+}
+
+#[test]
 fn entries_that_a_later_leader_has_replaced_are_never_kept() {
     let case = Case::of("nomad-deposed");
     for cut in ["--until 2026-12-27T12:42:36Z", "--before 49", "--skip 46"] {

@@ -251,6 +251,10 @@ pub enum Refusal {
     },
     #[error("{} is not of this log's history: {why}", base.display())]
     MayPrecedeRestore { base: PathBuf, why: String, step: &'static str },
+    #[error(
+        "a saved snapshot lacks {0}, which this node has, so a skip from it would destroy them"
+    )]
+    UnsavedKeys(&'static str),
     #[error("the node has got further than its log, so a copy in its place would lose {}", .0.words())]
     NodeAhead(IndexRange),
     #[error("{} reaches further than this log, so a copy in the node's place would lose {}", base.display(), entries.words())]

@@ -4,12 +4,13 @@ use std::path::Path;
 
 use crate::event::{Meter, Observer, Phase};
 use crate::model::{GroupId, IndexRange, IoError, LogIndex};
+use crate::rewind::chain::Chain;
 use crate::rewind::directory::{copy_file, create_dirs, write_file};
-use crate::rewind::indexes::next;
-use crate::rewind::input::Kind;
+use crate::rewind::indexes::{after, next};
+use crate::rewind::input::{Files, Kind, State};
 use crate::rewind::{Error, Plan, Refusal};
 use crate::store::StoreError;
-use crate::store::servers::undo::{Content, Database, Draft, NewNode, OwnLayout, Unfit};
+use crate::store::servers::undo::{Content, Database, Draft, NewNode, OwnLayout, Undo, Unfit};
 use crate::vfs::{Fs, parent_of};
 
 /// Tells the server what its new node is made of.
@@ -45,6 +46,32 @@ pub(super) fn draft(plan: &Plan<'_>, layout: &OwnLayout) -> Result<Box<dyn NewNo
         Unfit::NoMember => Refusal::NoMember.into(),
         Unfit::Store(error) => error.into(),
     })
+}
+
+/// Names the keys that a node lacks if it starts from `state`, because no saved database has them.
+pub(super) fn unsaved_keys(
+    chain: &Chain<'_>,
+    undo: &Undo,
+    state: &State,
+    observer: &mut dyn Observer,
+) -> Result<Option<&'static str>, Error> {
+    let is_saved = matches!(state.files, Some(Files { kind: Kind::SavedStore(_), .. }));
+    let Some((layout, node)) = undo.own_layout.zip(chain.node.opened()).filter(|_| is_saved) else {
+        return Ok(None);
+    };
+    let database = parent_of(&node.description.store).join(layout.database);
+    let mut meter = Meter::start(Phase::Reading, None, None, observer)?;
+    let mut stop = Ok(());
+    // Damage is what a saved database is used for, so it does not end the search.
+    let mut earlier =
+        chain.entries(after(LogIndex(0), state.index)).flatten().take_while(|entry| {
+            stop = meter.entry(entry.payload_bytes().len() as u64, observer);
+            stop.is_ok()
+        });
+    let found = (layout.unsaved_keys)(chain.node.fs.as_ref(), &database, &mut earlier);
+    drop(earlier);
+    stop.and_then(|()| meter.finish(observer))?;
+    Ok(found)
 }
 
 /// Writes the directory `log`, and the files of the state beside it.

@@ -5,7 +5,7 @@ use crate::model::{Entry, EntryKind, IndexRange, LogIndex};
 use crate::rewind::chain::Chain;
 use crate::rewind::indexes::{after, next, previous};
 use crate::rewind::input::{Input, State};
-use crate::rewind::{Cut, Error, Refusal, chunks, procedures, skip, until};
+use crate::rewind::{Cut, Error, Refusal, chunks, own_layout, procedures, skip, until};
 use crate::store::servers::undo::{Deletion, Undo};
 use crate::store::{Owner, StoreError};
 
@@ -25,6 +25,8 @@ pub(super) struct Plan<'p> {
     pub has_chunks: bool,
     /// The deletions that have not ended before the cut.
     pub deletions: Vec<Deletion>,
+    /// Keys that the state from which the server starts cannot hold, in words.
+    pub unsaved_keys: Option<&'static str>,
     /// Whether the cut lies at a hole or at the end of the log, and so undoes nothing by choice.
     keeps_what_it_can: bool,
 }
@@ -71,7 +73,11 @@ impl<'p> Plan<'p> {
         };
         let replayed = chunks::survey(chain, server, after(state.index, last), observer)?;
         let mut emptied = replayed.unfinished;
+        let unsaved_keys = own_layout::unsaved_keys(chain, undo, state, observer)?;
         if let Some(request) = request {
+            if let Some(keys) = unsaved_keys {
+                return Err(Refusal::UnsavedKeys(keys).into());
+            }
             skip::refuse_dependents(chain, server, &request, state, observer)?;
             emptied = request.indexes;
         } else {
@@ -100,6 +106,7 @@ impl<'p> Plan<'p> {
             emptied,
             has_chunks,
             deletions,
+            unsaved_keys,
             keeps_what_it_can: skipped.is_none() && !chain.has(cut),
         })
     }

@@ -32,6 +32,8 @@ pub enum WarningKind {
     MayBeUncommitted,
     /// The node's state or a base shows entries after the end of the log, which the copy lacks.
     LogEndsEarly,
+    /// The node has keys that the saved state, from which the copy is made, cannot hold.
+    UnsavedKeys,
 }
 
 pub(super) fn of(plan: &Plan<'_>, beyond: Option<&BeyondLog>) -> Vec<Warning> {
@@ -44,6 +46,13 @@ pub(super) fn of(plan: &Plan<'_>, beyond: Option<&BeyondLog>) -> Vec<Warning> {
             entries.words()
         );
         warnings.push(Warning { kind: WarningKind::LogEndsEarly, message, before: None });
+    }
+    if let Some(keys) = plan.unsaved_keys {
+        let message = format!(
+            "the copy lacks {keys} that were written up to entry {}. Only an earlier backup of the whole directory has them, as --base",
+            plan.state.index
+        );
+        warnings.push(Warning { kind: WarningKind::UnsavedKeys, message, before: None });
     }
     if plan.replaces_node() {
         return warnings;

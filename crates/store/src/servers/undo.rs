@@ -67,6 +67,8 @@ pub struct Deletion {
     pub what: String,
     /// The name by which its server's steps select the keys, if they can.
     pub scope: Option<String>,
+    /// Whether it was written between the cut and its deletion, so that a copy has an older state of it.
+    pub has_changed: bool,
 }
 
 /// Steps from pairs of a sentence and a command. Either may be empty.
@@ -83,10 +85,17 @@ pub struct OwnLayout {
     pub database: &'static str,
     /// How the saved file from which a node was restored becomes a base, as a step.
     pub restore_again: &'static str,
+    /// Names the keys that a new node lacks if it is made from a saved database, if the files beside the node's
+    /// own database at this path, or these earlier entries, show such keys.
+    pub unsaved_keys: FindUnsavedKeys,
     pub new_node: fn(&Draft<'_>) -> Result<Box<dyn NewNode>, Unfit>,
     /// The revision in the history of the database at this path that shows it as it was before this entry.
     pub revision_before: fn(&dyn Fs, &Path, LogIndex, &ReadEntry<'_>) -> Option<u64>,
 }
+
+/// See [`OwnLayout::unsaved_keys`].
+pub type FindUnsavedKeys =
+    fn(&dyn Fs, &Path, &mut dyn Iterator<Item = Entry>) -> Option<&'static str>;
 
 /// The entry at an index, if it can be read.
 pub type ReadEntry<'r> = dyn Fn(LogIndex) -> Option<Entry> + 'r;

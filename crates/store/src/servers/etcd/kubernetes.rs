@@ -1,7 +1,7 @@
 //! Finds where Kubernetes begins to delete an object. It first writes the object with a
 //! `deletionTimestamp`, then deletes what belongs to it, and deletes the object's own key last.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::servers::etcd::request::{Operation, bytes_in, operations};
 use crate::servers::undo::Deletion;
@@ -20,6 +20,7 @@ const FOUND_MAX: usize = 1_000;
 /// about. Values that are encrypted at rest show no mark.
 pub(super) fn deletions(entries: &mut dyn Iterator<Item = Entry>, cut: LogIndex) -> Vec<Deletion> {
     let mut marked: BTreeMap<String, LogIndex> = BTreeMap::new();
+    let mut changed: BTreeSet<String> = BTreeSet::new();
     let mut found: Vec<Deletion> = Vec::new();
     for entry in entries.filter(|it| it.kind == EntryKind::Command) {
         for operation in operations(entry.payload_bytes()) {
@@ -41,14 +42,20 @@ pub(super) fn deletions(entries: &mut dyn Iterator<Item = Entry>, cut: LogIndex)
                 }
             }
             let is_delete = matches!(operation, Operation::Delete(_));
+            let namespace = key.rsplit('/').nth(1).map(|name| format!("{NAMESPACES}{name}"));
+            // Keys with a lease are never taken back.
+            if entry.index >= cut && !matches!(operation, Operation::Put { lease: 1.., .. }) {
+                let own = key.starts_with(NAMESPACES).then(|| key.to_owned());
+                let alive = own.or(namespace.clone()).filter(|it| !marked.contains_key(it));
+                changed.extend(alive.filter(|_| changed.len() < MARKED_MAX));
+            }
             if entry.index == cut || (entry.index > cut && is_delete) {
-                let namespace = key.rsplit('/').nth(1).map(|name| format!("{NAMESPACES}{name}"));
                 let has_contents = key.starts_with(NAMESPACES) || key.starts_with(DEFINITIONS);
                 let own = (has_contents || entry.index == cut).then(|| key.to_owned());
                 let owner = namespace
                     .into_iter()
                     .chain(own)
-                    .find_map(|it| Some(deletion(&it, *marked.get(&it)?)));
+                    .find_map(|it| Some(deletion(&it, *marked.get(&it)?, changed.contains(&it))));
                 found.extend(owner.filter(|it| !found.contains(it)));
             }
             if is_delete {
@@ -62,13 +69,13 @@ pub(super) fn deletions(entries: &mut dyn Iterator<Item = Entry>, cut: LogIndex)
     found
 }
 
-fn deletion(key: &str, begins: LogIndex) -> Deletion {
+fn deletion(key: &str, begins: LogIndex, has_changed: bool) -> Deletion {
     // The name goes into a command, so nothing but a DNS label will do.
     let is_label =
         |name: &&str| name.bytes().all(|it| matches!(it, b'a'..=b'z' | b'0'..=b'9' | b'-'));
     let namespace = key.strip_prefix(NAMESPACES).filter(is_label);
     let what = namespace.map_or(key.to_owned(), |name| format!("the namespace {name}"));
-    Deletion { begins, what, scope: namespace.map(str::to_owned) }
+    Deletion { begins, what, scope: namespace.map(str::to_owned), has_changed }
 }
 
 /// Built-in kinds are stored as protobuf after a magic number, and the others as JSON.

@@ -9,6 +9,7 @@ mod new_member;
 pub(crate) mod procedures;
 mod skip;
 mod undo;
+mod v2_keys;
 
 use std::ops::RangeInclusive;
 use std::path::Path;
@@ -88,7 +89,7 @@ static FACTS: Facts = Facts {
         without_voter: Some(
             "it is a learner, and etcd panics with \"removed all voters\" if one starts with \
              --force-new-cluster. Make a new cluster from its store instead, which loses the entries \
-             that the store has not applied: etcdutl snapshot restore \
+             that the store has not applied, and any keys of the v2 API: etcdutl snapshot restore \
              member/snap/db --skip-hash-check --bump-revision 1000000000 --mark-compacted --data-dir NEW",
         ),
         snapshot_command: Some("etcdctl snapshot save backup.snap"),
@@ -193,7 +194,8 @@ impl Questions for Etcd {
                 "the store of {place} is ahead of its commit index, so --force-new-cluster could leave the members \
                  with different data. Make a new member from the store instead. In that directory, run `etcdutl snapshot \
                  restore member/snap/db --skip-hash-check --data-dir NEW` (etcd 3.4: etcdctl), with the member's --name \
-                 and --initial-advertise-peer-urls, and with only itself in --initial-cluster. Then start etcd on NEW"
+                 and --initial-advertise-peer-urls, and with only itself in --initial-cluster. Then start etcd on NEW. {}",
+                v2_keys::NOT_IN_STORE
             ),
             false => format!(
                 "start etcd on {place} with its usual flags and --force-new-cluster; when it answers, restart it \

@@ -14,6 +14,7 @@ use raftlog_vfs::Fs;
 pub(super) static LAYOUT: OwnLayout = OwnLayout {
     database: "snap/db",
     restore_again: RESTORE_AGAIN,
+    unsaved_keys: super::v2_keys::find,
     new_node,
     revision_before: super::history::revision_before,
 };

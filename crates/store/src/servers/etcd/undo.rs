@@ -5,7 +5,7 @@
 //! given in the environment, because etcdctl refuses a flag beside a variable that an operator has exported.
 
 use crate::servers::etcd::{kubernetes, new_member, skip};
-use crate::servers::undo::{Occasion, Undo, steps};
+use crate::servers::undo::{Deletion, Occasion, Undo, steps};
 use raftlog_model::remedy::ProcedureStep;
 
 pub(super) static UNDO: Undo = Undo {
@@ -53,6 +53,19 @@ const WHOLE_CLUSTER: [(&str, &str); 2] = [
     ),
 ];
 
+/// Says which namespaces need a later cut.
+fn about_changes<'d>(namespaces: impl Iterator<Item = &'d Deletion>) -> Option<String> {
+    let cut = |it: &Deletion| format!("--before {} for {}", it.begins, it.what);
+    let cuts: Vec<String> = namespaces.filter(|it| it.has_changed).map(cut).collect();
+    (!cuts.is_empty()).then(|| {
+        format!(
+            "Some namespaces were written between the cut and their deletion, and would come back without those \
+             writes. To keep them, rewind again for each: {}",
+            cuts.join(", ")
+        )
+    })
+}
+
 fn take_back(occasion: &Occasion<'_>) -> Vec<ProcedureStep> {
     let revision = occasion.revision.map_or(String::new(), |it| format!(" --rev={it}"));
     let get = format!(r#"ETCDCTL_ENDPOINTS="${{COPY:?}}" etcdctl get{revision}"#);
@@ -63,8 +76,12 @@ fn take_back(occasion: &Occasion<'_>) -> Vec<ProcedureStep> {
             r#"(d=$({source}) || exit 1; {FOR_EACH_KEY} [ "$l" = 0 ] || {{ echo 'LEFT OUT: it has a lease'; {at_lease}; }}; {transaction} | ETCDCTL_ENDPOINTS="${{CLUSTER:?}}" etcdctl txn || exit 1; done)"#
         )
     };
-    let mut all = Vec::new();
-    let names: Vec<&str> = occasion.deletions.iter().filter_map(|it| it.scope.as_deref()).collect();
+    let namespaces = || occasion.deletions.iter().filter(|it| it.scope.is_some());
+    let mut all = steps(&Vec::from_iter(about_changes(namespaces()).as_deref().map(|it| (it, ""))));
+    // The cut was chosen for the first. An older state of another, once it is back, would keep the right one out.
+    let is_offered = |(at, it): &(usize, &Deletion)| *at == 0 || !it.has_changed;
+    let offered = namespaces().enumerate().filter(is_offered);
+    let names: Vec<&str> = offered.filter_map(|(_, it)| it.scope.as_deref()).collect();
     let choices = match names.len() <= SEPARATE_STEPS_MAX {
         true => {
             names.iter().map(|name| (format!("the namespace {name}"), name.to_string())).collect()
@@ -79,14 +96,14 @@ fn take_back(occasion: &Occasion<'_>) -> Vec<ProcedureStep> {
             "^/registry/(namespaces/{name}|([^/.]+|services/[^/]+|[^/]+[.][^/]+/[^/]+)/{name}/[^/]+)$"
         );
         let source = format!(
-            r#"a=$({get} --prefix /registry/ --keys-only) && printf '%s\n' "$a" | grep -E '{keys}' | while read -r n; do {get} -w fields "$n" || exit 1; done"#
+            r#"a=$({get} --prefix /registry/ --keys-only) && printf '%s\n' "$a" | grep -E '{keys}' | while IFS= read -r n; do {get} -w fields "$n" || exit 1; done"#
         );
         let say = format!(
             "to take {what} back, wait until the deletion has ended, and stop kube-controller-manager for this step: it \
              deletes objects whose owner is not back yet. The contents of deleted volumes do not come back. Nor do \
              events, which have a lease, or objects of the whole cluster, such as persistent volumes and \
              /registry/ipaddresses: the step for a prefix takes the latter back. This \
-             overwrites nothing"
+             overwrites nothing: a key that exists stays as it is, and prints FAILURE"
         );
         all.extend(steps(&[(&say, &put(source, IF_MISSING, "continue"))]));
     }

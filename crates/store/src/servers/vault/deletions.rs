@@ -60,7 +60,7 @@ pub(super) fn deletions(entries: &mut dyn Iterator<Item = Entry>, cut: LogIndex)
 }
 
 fn deletion(what: &str, begins: LogIndex) -> Deletion {
-    Deletion { begins, what: what.to_owned(), scope: None }
+    Deletion { begins, what: what.to_owned(), scope: None, has_changed: false }
 }
 
 /// A mount is disabled in three steps: its list is written with the mount marked as tainted, its keys are
