@@ -13,7 +13,9 @@ use crate::model::Findings;
 use crate::model::remedy::Remedy;
 use crate::node::NodeState;
 use crate::store::open::recognise;
-use crate::store::{Found, Level, OpenOptions, OpenStore, Recognised, StoreError, servers};
+use crate::store::{
+    Found, Level, OpenOptions, OpenStore, Recognised, StoreError, servers, unused_name,
+};
 use crate::ui::destination::{dated_name_in, is_new_archive, refuse_false_promise};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
@@ -228,9 +230,25 @@ fn failure_of_selected(session: &Session, stop: Stop, arguments: &Resolved<'_>) 
     let context = &session.context(&arguments.path);
     match stop {
         Stop::Source(error) => errors::for_store(error, context),
-        Stop::Backup(error) => failure_of(session, error, &arguments.path, &arguments.dest),
+        Stop::Backup(error) => {
+            let dest = &arguments.dest;
+            let is_taken = matches!(&error, backup::Error::Store(StoreError::Refused { path, .. }) if path == dest);
+            let may_mean_directory = is_taken && dest.is_file() && dest.extension().is_none();
+            failure_of(session, error, &arguments.path, dest)
+                .hints(may_mean_directory.then(|| step_to_directory(session, dest)))
+        }
         Stop::Live(error) => errors::for_live(error, context),
         other => Failure::new(Kind::Internal, other.to_string()),
+    }
+}
+
+/// The step for a `dest` that an earlier run made a file, although a directory may have been meant.
+fn step_to_directory(session: &Session, dest: &Path) -> Step {
+    let dir = unused_name(session.fs.as_ref(), dest, ".d");
+    let again = session.context(dest).with_paths(&[&dir]);
+    Step {
+        say: Some("a directory takes dated archives, but it must exist first".to_owned()),
+        command: again.map(|again| format!("mkdir {} && {again}", quoted_path(&dir))),
     }
 }
 

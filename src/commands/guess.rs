@@ -4,6 +4,7 @@
 mod format;
 mod vocabulary;
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::path::Path;
 
@@ -14,7 +15,7 @@ use self::vocabulary::*;
 use crate::store::raft_fastlog::{PRECAUTIONS, RISKS};
 use crate::store::{Format, unused_name};
 use crate::ui::destination::is_new_archive;
-use crate::ui::quote::{new_path, quoted};
+use crate::ui::quote::{new_path, quoted, quoted_path};
 use crate::ui::step::Step;
 use crate::vfs::Fs;
 use crate::vfs::os::OsFs;
@@ -89,9 +90,16 @@ fn corrected(program: &Command, arguments: &[OsString], is_misspelt: bool) -> Op
     let is_dump = lists("migrate convert", name) && asks_for_text(rest);
     let shape_flag = |flag| if is_dump && flag == "to" { "format" } else { flag };
     let name = if is_dump { "dump" } else { name };
+    let is_comparison = lists("verify check inspect", name) && rest.contains(&"--compare");
+    let name = match is_comparison {
+        true if rest.iter().filter(|word| Path::new(word).exists()).count() > 2 => "compare",
+        true => "diff",
+        false => name,
+    };
     let mut meant = synonym(COMMANDS, name).unwrap_or(name).split(' ');
     let mut guess = Guess::new(program.find_subcommand(meant.next()?)?, is_misspelt);
-    let mut words = rest.iter().copied().peekable();
+    let mut words =
+        rest.iter().copied().filter(|word| !is_comparison || *word != "--compare").peekable();
     while let Some(word) = words.next() {
         let flag = word.trim_start_matches('-');
         if flag == word || word == "-" {
@@ -111,7 +119,7 @@ fn corrected(program: &Command, arguments: &[OsString], is_misspelt: bool) -> Op
     {
         guess.target = guess.paths.pop();
     }
-    if let Some(steps) = guess.comparisons() {
+    if let Some(steps) = guess.comparisons().or_else(|| guess.backup_of_each(program)) {
         return Some(steps);
     }
     guess.complete()?;
@@ -223,6 +231,15 @@ impl<'c> Guess<'c> {
                 self.reasons.push(reason.to_owned());
                 self.flags.push("--live".to_owned());
             }
+            (None, None) if command == "backup" && lists(RETENTION_FLAGS, &typed) => {
+                value()?;
+                let reasons = [
+                    "raftlog deletes no archive",
+                    "the next line deletes every .tar.gz below DIR that is older than 30 days",
+                    "find DIR -name '*.tar.gz' -mtime +30 -delete",
+                ];
+                self.reasons.extend(reasons.map(str::to_owned));
+            }
             // The flag may be a value itself, as `--csv` is.
             (None, None) => match self.choice(&typed) {
                 Some(choice) => self.flags.extend(choice),
@@ -298,6 +315,40 @@ impl<'c> Guess<'c> {
             steps.push(Step::both("to see where two logs differ", line("diff")));
         }
         steps.push(Step::both("to compare the nodes of a cluster", line("compare")));
+        Some(steps)
+    }
+
+    /// A command for each source, if `backup` was given several.
+    fn backup_of_each(&self, program: &Command) -> Option<Vec<Step>> {
+        let has_several = self.paths.len() + usize::from(self.target.is_some()) > 2;
+        if self.command.get_name() != "backup" || !has_several {
+            return None;
+        }
+        let paths = self.paths.iter().map(Path::new);
+        let (archives, mut sources): (Vec<&Path>, Vec<&Path>) =
+            paths.partition(|path| is_new_archive(path));
+        let target = self.target.as_deref().map(Path::new).or(archives.first().copied());
+        let target = target.or_else(|| sources.pop_if(|last| !format::is_store(last)));
+        if !sources.first()?.exists() {
+            return None;
+        }
+        let dir = target.filter(|path| path.is_dir() || !path.exists() && !is_new_archive(path));
+        // In a directory, the archives of sources with the same name get different names.
+        let names: BTreeSet<_> = sources.iter().map(|path| path.file_name()).collect();
+        let dir = dir.or((names.len() < sources.len()).then_some(Path::new(".")));
+        let mut steps: Vec<Step> = self.reasons.iter().map(Step::say).collect();
+        steps.push(Step::say("backup takes one source at a time:"));
+        let missing = dir.filter(|dir| !dir.exists());
+        steps.extend(missing.map(|dir| Step::run(format!("mkdir -p {}", quoted_path(dir)))));
+        for source in sources {
+            let name = Path::new(source.file_name().unwrap_or("raft".as_ref()));
+            let dest = dir.map_or_else(|| unused_name(&OsFs, name, ".tar.gz"), Path::to_path_buf);
+            let mut words = vec!["raftlog", "backup", source.to_str()?, dest.to_str()?];
+            words.extend(self.flags.iter().map(String::as_str));
+            program.clone().try_get_matches_from(&words).ok()?;
+            let line: Vec<String> = words.into_iter().map(|word| quoted(word.as_ref())).collect();
+            steps.push(Step::run(line.join(" ")));
+        }
         Some(steps)
     }
 
@@ -434,17 +485,11 @@ impl<'c> Guess<'c> {
         }
     }
 
-    /// tar takes the archive first, and any number of sources.
+    /// tar takes the archive first.
     fn find_archive(&mut self) {
         let archive = self.paths.iter().position(|path| is_new_archive(path.as_ref()));
         if let Some(at) = archive.filter(|_| self.target.is_none()) {
             self.target = Some(self.paths.remove(at));
-        }
-        let has_several = self.paths.len() + usize::from(self.target.is_some()) > 2;
-        if has_several && self.paths.first().is_some_and(|first| Path::new(first).exists()) {
-            self.reasons.push("an archive holds one node, so do this for each:".to_owned());
-            self.paths.truncate(1);
-            self.target = None;
         }
     }
 

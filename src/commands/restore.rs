@@ -7,13 +7,13 @@ use clap::Args;
 
 use crate::backup::{self, RestoreOptions, RestoreResult};
 use crate::commands::backup::{failure_of, logs_in, verify_command};
-use crate::ui::destination::{refuse_false_promise_of_log, refuse_standard_output};
+use crate::ui::destination::{archives_in, refuse_false_promise_of_log, refuse_standard_output};
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{TargetArgs, *};
 use crate::ui::opening::{archive_source, is_stream};
 use crate::ui::pipe::is_piped;
 use crate::ui::quote::quoted_path;
-use crate::ui::report::{Exit, SourceFile, Sources, archive};
+use crate::ui::report::{Exit, SourceFile, Sources, archive, words};
 use crate::ui::session::{Answer, Session, chown_command, exit_for_severity};
 use crate::ui::step::Step;
 
@@ -75,10 +75,11 @@ fn restore_archive(
             let swapped =
                 format!("raftlog restore {} {}{plan}", quoted_path(dest), quoted_path(path));
             failure.hints = vec![Step::both("the archive comes first", swapped)];
-        } else if let Some(newest) = newest_backup_in(session, path) {
-            let (newest, dest) = (quoted_path(&newest), quoted_path(dest));
-            let command = format!("raftlog restore {newest} {dest}{plan}");
-            failure.hints.insert(0, Step::both("to restore the newest file there", command));
+        } else {
+            let command = |archive: &Path| {
+                format!("raftlog restore {} {}{plan}", quoted_path(archive), quoted_path(dest))
+            };
+            failure.hints.splice(..0, steps_to_newest(session, path, command));
         }
         failure
     })?;
@@ -111,16 +112,26 @@ fn restore_archive(
     Ok(())
 }
 
-/// The finished backup in `dir` that was modified last.
-fn newest_backup_in(session: &Session, dir: &Path) -> Option<PathBuf> {
+/// The `command` for the backup in `dir` that was modified last, after the newer archives that it
+/// passes over.
+fn steps_to_newest(session: &Session, dir: &Path, command: impl Fn(&Path) -> String) -> Vec<Step> {
     let fs = session.fs.as_ref();
-    let finished = fs.list(dir).ok()?.into_iter();
-    let finished = finished.filter(|path| path.extension().is_none_or(|end| end != "partial"));
-    let mut dated: Vec<_> = finished
-        .filter_map(|path| Some((fs.metadata(&path).ok()?.modified_unix_ns, path)))
-        .collect();
-    dated.sort();
-    dated.into_iter().rev().map(|(_, path)| path).find(|path| backup::begins_as_backup(fs, path))
+    let mut archives = archives_in(fs, dir);
+    archives.sort_by_cached_key(|path| fs.metadata(path).ok().map(|it| it.modified_unix_ns));
+    let mut steps = Vec::new();
+    for path in archives.iter().rev() {
+        if backup::begins_as_backup(fs, path) {
+            let say = match steps.is_empty() {
+                true => "to restore the newest archive there",
+                false => "to restore the newest of the others",
+            };
+            steps.push(Step::both(say, command(path)));
+            return steps;
+        }
+        let name = words::path(path);
+        steps.push(Step::say(format!("{name} is newer, but is damaged or no backup of raftlog")));
+    }
+    Vec::new()
 }
 
 /// The commands that show what was restored to `dest`. There is one command per log.

@@ -4,6 +4,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use crate::backup::begins_as_backup;
 use crate::store::{unused_name, with_suffix};
 use crate::ui::failure::{Context, Failure, Kind, Result};
 use crate::ui::quote::quoted_path;
@@ -63,6 +64,20 @@ pub fn dated_name_in(fs: &dyn Fs, source: &Path, dest: &Path, now: Duration) -> 
 pub fn is_new_archive(path: &Path) -> bool {
     const ENDINGS: [&str; 7] = ["tar", "gz", "tgz", "zst", "tzst", "snap", "snapshot"];
     path.extension().is_some_and(|own| ENDINGS.iter().any(|it| own == *it)) && !path.exists()
+}
+
+/// The finished archives directly in `dir`. A damaged one may be known only by its name.
+pub fn archives_in(fs: &dyn Fs, dir: &Path) -> Vec<PathBuf> {
+    const ENDINGS: [&str; 5] = [".tar", ".tar.gz", ".tgz", ".tar.zst", ".tzst"];
+    let mut paths = fs.list(dir).unwrap_or_default();
+    paths.retain(|path| {
+        let ends_in = |end: &str| path.as_os_str().as_encoded_bytes().ends_with(end.as_bytes());
+        fs.metadata(path).is_ok_and(|it| it.kind == FileKind::File)
+            && !ends_in(".partial")
+            && (ENDINGS.into_iter().any(ends_in) || begins_as_backup(fs, path))
+    });
+    paths.sort();
+    paths
 }
 
 /// Refuses `-` as the name of a log, a directory or a report. `context` is that of this target.

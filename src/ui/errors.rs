@@ -6,7 +6,7 @@
 use std::error::Error as _;
 use std::ffi::OsStr;
 use std::io::ErrorKind;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use crate::backup::{self, Foreign};
 use crate::migrate::{self, ACCEPTABLE};
@@ -257,7 +257,13 @@ pub fn for_store(error: impl Into<OpenError>, context: &Context) -> Box<Failure>
                     let flag = format!("--redb-file-pattern {}", quoted(OsStr::new(&pattern)));
                     failure.command(context.rerun_with(&flag))
                 }
-                Choice::Path => failure.hint("give the path of the one you want"),
+                Choice::Path => {
+                    let commands = match advice.as_ref().map(|advice| &advice.remedy) {
+                        Some(Remedy::NameOne(logs)) => with_each_log(logs, context),
+                        _ => Vec::new(),
+                    };
+                    failure.hint("give the path of the one you want").hints(commands)
+                }
             }
         }
         StoreError::Refused { path, what, way_out } => {
@@ -289,8 +295,27 @@ fn not_found(mut failure: Box<Failure>, path: &Path, context: &Context) -> Box<F
     }
 }
 
+/// The command again for the several `logs` in its directory, if it is one that only reads.
+fn with_each_log(logs: &[PathBuf], context: &Context) -> Vec<Step> {
+    const COMMANDS_MAX: usize = 20;
+    let has_one_log = |dir: &&Path| logs.iter().filter(|log| log.starts_with(dir)).count() == 1;
+    // The widest directory has the snapshots of the node too.
+    let nodes: Vec<&Path> = logs
+        .iter()
+        .map(|log| log.ancestors().take_while(has_one_log).last().unwrap_or(log))
+        .collect();
+    let per_command = match (context.has("verify"), context.has("inspect")) {
+        _ if !context.path.is_dir() => return Vec::new(),
+        (true, _) => nodes.len().max(1),
+        (_, true) => 1,
+        _ => return Vec::new(),
+    };
+    let commands = nodes.chunks(per_command).filter_map(|nodes| context.with_paths(nodes));
+    commands.take(COMMANDS_MAX).map(Step::run).collect()
+}
+
 /// The command that checks the archives in `dir`, if it has any.
-fn with_archives(dir: &Path, context: &Context) -> Option<Step> {
+pub fn with_archives(dir: &Path, context: &Context) -> Option<Step> {
     let mut names = context.fs.list(dir).ok()?;
     // The shell's `*` leaves these out.
     names.retain(|it| !it.file_name().unwrap_or_default().as_encoded_bytes().starts_with(b"."));

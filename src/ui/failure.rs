@@ -2,7 +2,7 @@
 //! [`Context`] from which suggested commands are built.
 
 use std::ffi::OsString;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use crate::model::remedy::Advice;
 use crate::model::{Finding, Findings, Place};
@@ -272,6 +272,14 @@ impl Context {
             context.arguments = context.arguments_without(Some(flag));
         }
         context.rerun_with(more)
+    }
+
+    /// The command line with `others` in place of the path. `None` if that is no word of its own.
+    pub fn with_paths(&self, others: &[&Path]) -> Option<String> {
+        let at = self.arguments.iter().rposition(|word| Path::new(word) == self.path)?;
+        let mut context = self.clone();
+        context.arguments.splice(at..=at, others.iter().map(|path| path.as_os_str().to_owned()));
+        Some(context.command_line())
     }
 
     pub fn command_line(&self) -> String {

@@ -10,11 +10,12 @@ use crate::store::open::Opener;
 use crate::store::target::Target;
 use crate::store::{
     Format, Found, OpenError, OpenOptions, OpenStore, Recognised, StoreError, StoreFile,
+    unused_name,
 };
 use crate::ui::destination::{refuse_false_promise_of_log, refuse_standard_output};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Result};
-use crate::ui::quote::{new_path, quoted_path};
+use crate::ui::quote::quoted_path;
 use crate::ui::report::output::tell;
 use crate::ui::report::{Source, SourceFile, SourceLayout, Sources, words};
 use crate::ui::session::Session;
@@ -154,8 +155,12 @@ impl Session {
             let quoted = quoted_path(path);
             failure.hints = vec![Step::run(format!("raftlog verify {quoted}"))];
             if backup::begins_as_backup(self.fs.as_ref(), path) {
-                let new = new_path(Path::new("restored"), "");
+                let restored = unused_name(self.fs.as_ref(), Path::new("restored"), "");
+                let new = quoted_path(&restored);
                 failure.hints.push(Step::run(format!("raftlog restore {quoted} {new}")));
+                let context = self.context(path);
+                let again = context.with_paths(&[&restored]).filter(|_| context.has("migrate"));
+                failure.hints.extend(again.map(Step::run));
             }
         }
         failure

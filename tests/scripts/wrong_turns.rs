@@ -125,3 +125,75 @@ fn the_steps_for_a_backup_of_several_nodes_work() {
         shell.says(1, command_in(&printed, "raftlog verify"), "R107");
     }
 }
+
+/// The hints that are commands of raftlog or `mkdir`.
+fn hinted_commands(printed: &str) -> Vec<&str> {
+    let hints = printed.lines().filter_map(|line| line.strip_prefix("hint: "));
+    hints.filter(|hint| hint.starts_with("raftlog ") || hint.starts_with("mkdir ")).collect()
+}
+
+#[test]
+fn verify_names_the_archives_that_it_passes_over() {
+    let shell = Shell::new();
+    shell.run(0, "mkdir all && raftlog backup d b.tgz && head -c 900 b.tgz > all/cut.tar.gz");
+    shell.run(0, "cp -a d all/restored");
+    let printed = shell.run(0, "raftlog verify -q all 2>&1 > out && test ! -s out");
+    shell.says(1, command_in(&printed, "raftlog verify"), "all/cut.tar.gz");
+    shell.run(0, "mv all/restored/raft/raft.db all/raft.db.old && rm -r all/restored");
+    shell.says(0, "raftlog verify -q all || true", "raftlog verify all/cut.tar.gz\n");
+}
+
+#[test]
+fn restore_names_a_newer_archive_that_it_passes_over() {
+    let shell = Shell::new();
+    shell.run(0, "mkdir all && raftlog backup d all/a.tgz && touch -d yesterday all/a.tgz");
+    let printed = shell.run(10, "head -c 20 all/a.tgz > all/b.tgz; raftlog restore all r");
+    assert!(printed.contains("all/b.tgz is newer"), "{printed}");
+    shell.run(0, command_in(&printed, "raftlog restore all/a.tgz"));
+}
+
+#[test]
+fn each_of_several_nodes_gets_its_command() {
+    let shell = Shell::new();
+    shell.run(0, "mkdir all old && cp -a d all/a && cp -a d all/b");
+    for (typed, code, meant) in [
+        ("verify all -q", 12, "raftlog verify all/a all/b -q"),
+        ("inspect all", 12, "raftlog inspect all/a && raftlog inspect all/b"),
+        ("backup all/a all/b old", 2, "raftlog backup all/a old && raftlog backup all/b old"),
+        (
+            "backup d all/b new",
+            2,
+            "mkdir -p new && raftlog backup d new && raftlog backup all/b new",
+        ),
+        (
+            "backup d all/a all/b",
+            2,
+            "raftlog backup d d.tar.gz && raftlog backup all/a a.tar.gz && raftlog backup all/b b.tar.gz",
+        ),
+    ] {
+        let printed = shell.run(code, &format!("raftlog {typed}"));
+        assert_eq!(hinted_commands(&printed).join(" && "), meant);
+        shell.run(0, meant);
+    }
+}
+
+#[test]
+fn nightly_backups_get_a_directory_and_a_way_to_expire() {
+    let shell = Shell::new();
+    let printed = shell.run(12, "raftlog backup d nightly && raftlog backup d nightly");
+    shell.run(0, command_in(&printed, "mkdir "));
+    let printed =
+        shell.run(2, "touch -d '40 days ago' nightly.d/*; raftlog backup d nightly.d --keep 7");
+    shell.run(0, command_in(&printed, "raftlog backup d"));
+    shell.run(0, &command_in(&printed, "find ").replace("DIR", "nightly.d"));
+    assert_eq!(support::names_in(&shell.path("nightly.d")).len(), 1);
+}
+
+#[test]
+fn the_hints_for_an_archive_end_in_its_migration() {
+    let shell = Shell::new();
+    let printed =
+        shell.run(15, "raftlog backup -q d b.tgz && raftlog migrate b.tgz x --to fastlog");
+    shell.run(0, &hinted_commands(&printed).join(" && "));
+    shell.says(0, "raftlog verify x", "fastlog");
+}

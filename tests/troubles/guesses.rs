@@ -76,7 +76,7 @@ fn a_guess_gets_a_whole_command_that_runs() {
         ("backup -czf t.tgz n1", "backup n1 t.tgz"),
         ("extract -xzf t.tgz -C t", "restore t.tgz t"),
         ("restore t.tgz n1 --force", "restore t.tgz t.tgz.restored"),
-        ("backup t n1 all.tgz", "backup t t.tar.gz"),
+        ("backup n1 t all.tgz", "backup t t.tar.gz"),
         ("script consul --format markdown", "runbook consul-wal --render md"),
         ("runbook", "runbook dkron-fastlog"),
         ("convert --target c --source n1 --to bolt --force", "migrate n1 c --to boltdb"),
@@ -145,6 +145,7 @@ fn a_value_finds_its_flag_and_its_spelling() {
     for (typed, meant) in [
         ("simulate --durability MemFirst", "simulate --strategy mem-first"),
         ("simulate --strategy DiskFirst --disk HDD", "simulate --strategy disk-first --disk hdd"),
+        ("simulate --nodes 3", "simulate --cluster 3"),
         ("simulate --level -1 -o a.html", "simulate --durability -1 --report a.html"),
         ("migrate a b --to FastLog --dry-run", "migrate a b --to fastlog --dry-run"),
         ("migrate a b --format wal", "migrate a b --to raft-wal"),
@@ -306,4 +307,16 @@ fn the_export_of_another_programs_log_leads_to_its_entries() {
     let meant = hint_of_failure(&case, "export msgpack-go.redb", 15);
     assert_eq!(meant, "inspect msgpack-go.redb --entries --payload auto --json");
     follow(&case, &meant);
+}
+
+#[test]
+fn a_flag_to_compare_leads_to_the_command() {
+    let case = Case::of("dkron-3node");
+    for (typed, meant) in [
+        ("verify n1 n1 --compare", "diff n1 n1"),
+        ("verify --compare n1 n2 n3", "compare n1 n2 n3"),
+    ] {
+        assert_eq!(hint(&case, typed), meant);
+        follow(&case, meant);
+    }
 }

@@ -91,6 +91,8 @@ pub const CHOICES: [&str; 7] =
     ["to", "strategy", "durability", "engine", "output", "level", "render"];
 /// Flags with which other tools reach a running server.
 pub const ADDRESS_FLAGS: &str = "endpoints endpoint http-addr rpc-addr address addr";
+/// Flags whose value tells other tools which backups to keep.
+pub const RETENTION_FLAGS: &str = "keep keep-last keep-daily keep-days retain retention max-age";
 
 pub fn lists(list: &str, word: &str) -> bool {
     list.split(' ').any(|listed| listed == word)

@@ -9,14 +9,18 @@ use crate::commands::verify::steps::next_steps;
 use crate::commands::verify::{Verify, failure};
 use crate::model::Severity;
 use crate::store::{Found, Level};
+use crate::ui::destination::archives_in;
+use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind};
 use crate::ui::finding_parts;
 use crate::ui::opening::source_found;
+use crate::ui::quote::quoted_path;
 use crate::ui::report::findings::explain_commands;
 use crate::ui::report::metrics::{self, Sample};
+use crate::ui::report::output::tell;
 use crate::ui::report::start::{self, BackupNote, VerdictWithStart, VerdictsWithStart};
 use crate::ui::report::table::detail;
-use crate::ui::report::{Exit, Length, Source, SourceFile, Sources, StoreVerdict};
+use crate::ui::report::{Exit, Length, Source, SourceFile, Sources, StoreVerdict, words};
 use crate::ui::rescue::{self, Rebuild};
 use crate::ui::session::{Answer, Session, exit_for_severity};
 use crate::ui::step::Step;
@@ -79,6 +83,7 @@ impl<'l> Listing<'l> {
         let mut failure = unread.or_else(|| failure::take(session, path, &mut report));
         let source = source_of(path, &report);
         session.print_evidence(&source);
+        warn_of_archives(session, path, failure.as_deref());
         let verdict = verdict_of(&source, self.arguments.level, &report, failure.as_deref());
         let mut exit = exit_for_severity(report.findings.worst(), self.arguments.strict);
         if let Some(failure) = &mut failure {
@@ -188,6 +193,23 @@ impl<'l> Listing<'l> {
         };
         answer.result = Some(self.verdicts);
     }
+}
+
+/// Says that the archives in `dir` were not checked, unless the `failure` does. `--quiet` does not
+/// silence this, because the exit code would pass for a verdict on them.
+fn warn_of_archives(session: &Session, dir: &Path, failure: Option<&Failure>) {
+    let archives = archives_in(session.fs.as_ref(), dir);
+    let is_hinted = |failure: &Failure| {
+        errors::with_archives(dir, &session.context(dir))
+            .is_some_and(|step| failure.hints.contains(&step))
+    };
+    if archives.is_empty() || failure.is_some_and(is_hinted) {
+        return;
+    }
+    let archives: Vec<String> = archives.iter().map(|path| quoted_path(path)).collect();
+    let say = format!("the archives in {} were not checked; to check them", words::path(dir));
+    let step = Step::both(say, format!("raftlog verify {}", archives.join(" ")));
+    tell(&step.escaped().lines("note:", session.err));
 }
 
 fn source_of(path: &Path, report: &Report) -> Source {
