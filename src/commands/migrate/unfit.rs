@@ -1,6 +1,8 @@
 //! The answer to a target that cannot hold the log, whatever losses are accepted.
 
-use crate::migrate::Migration;
+use crate::migrate::{GroupPlan, Migration};
+use crate::model::LogIndex;
+use crate::store::Format;
 use crate::ui::failure::{Context, Failure};
 use crate::ui::session::Answer;
 use crate::ui::step::Step;
@@ -16,8 +18,8 @@ const TARGET_FLAGS: [&str; 6] = [
     "--other-tables-from",
 ];
 
-/// Drops the list of losses, since accepting them changes nothing. If the refusal names another
-/// format, the first hint becomes the command for it.
+/// Drops the list of losses, since accepting them changes nothing. If the log begins at index 0, which
+/// only some formats have, the first hint becomes the command for one of them.
 pub(super) fn lead_to_mend(
     failure: &mut Failure,
     context: &Context,
@@ -26,8 +28,13 @@ pub(super) fn lead_to_mend(
     if !answer.is_plan {
         answer.text.clear();
     }
+    let begins_at_zero = |it: &Migration| {
+        let is_zero = |group: &GroupPlan| group.first_index == Some(LogIndex(0));
+        matches!(&it.plan.groups[..], [group] if is_zero(group))
+            && it.plan.to != Format::FastLog.as_str()
+    };
     // `compact` has no `--to`.
-    if !failure.message.contains(MEND) || !context.has_flag("--to") {
+    if !answer.result.as_ref().is_some_and(begins_at_zero) || !context.has_flag("--to") {
         return;
     }
     let verify = Step::run(context.on_path("verify"));

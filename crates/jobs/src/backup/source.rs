@@ -246,13 +246,8 @@ impl LockedSource {
         // Old snapshots may be excluded without harm.
         let is_needed = verdicts.iter().any(Verdict::is_damaged);
         let excluded = if is_needed { self.warn_of_excluded(is_needed) } else { None };
-        verdicts.extend(
-            self.left_out
-                .clone()
-                .into_iter()
-                .chain(excluded)
-                .map(|fault| Verdict::of(Level::Full, &[fault].into_iter().collect())),
-        );
+        let lacks = self.left_out.clone().into_iter().chain(excluded);
+        verdicts.extend(lacks.map(|lack| Verdict::of_lack(fs, lack)));
         let mut verdict = verdicts.into_iter().reduce(Verdict::combine).unwrap_or_default();
         let resolved = fs.canonicalize(&self.root).ok();
         for place in verdict.findings.iter_mut().filter_map(|line| line.place.as_mut()) {

@@ -9,8 +9,7 @@ use crate::store::OpenStore;
 use crate::store::redb::other_tables::{Whereabouts, whereabouts};
 use crate::vfs::{FileKind, Fs, parent_of};
 
-/// How a manifest records that its archive lacks Raft state. Released manifests have these words.
-pub(super) const CANNOT_RESTORE: &str = "the archive cannot restore its node";
+const CANNOT_RESTORE: &str = "the archive cannot restore its node";
 
 /// Whether `path` is a file of the server whose log is `log`: it has one of the known names, in a
 /// directory on the way to the log, or lies below such a name. A task of Nomad can create links

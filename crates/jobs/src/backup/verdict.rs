@@ -2,13 +2,13 @@
 
 use std::ops::ControlFlow;
 
-use crate::backup::state::CANNOT_RESTORE;
 use crate::backup::{Checked, Packed, Verdict, VerdictFinding};
 use crate::event::Observer;
 use crate::model::remedy::Wording;
 use crate::model::{Finding, Findings, Rule, Severity};
 use crate::node::NodeState;
 use crate::store::{Input, Level, StoreError};
+use crate::vfs::Fs;
 
 /// Verifies a store for the manifest. `Break` if the observer has cancelled.
 pub(crate) fn verdict_on(
@@ -24,11 +24,23 @@ pub(crate) fn verdict_on(
 }
 
 impl Verdict {
+    /// Records Raft state that the backup leaves out. A store's own R107 names an entry, or a place without a
+    /// length, so the length tells them apart.
+    pub(super) fn of_lack(fs: &dyn Fs, mut lack: Finding) -> Verdict {
+        if let Some(place) = &mut lack.place {
+            place.len_bytes = fs.metadata(&place.file).map_or(0, |it| it.size_bytes).max(1);
+        }
+        Verdict::of(Level::Full, &[lack].into_iter().collect())
+    }
+
     /// The error that says which Raft state of its node the backup has left out.
     #[doc(hidden)]
     pub fn lack(&self) -> Option<Finding> {
-        let found = self.findings.iter().find(|it| it.message.starts_with(CANNOT_RESTORE));
-        found.map(VerdictFinding::read)
+        let is_lack = |it: &Finding| {
+            let has_length = it.place.as_ref().is_some_and(|place| place.len_bytes > 0);
+            it.code == Rule::GAP_AFTER_SNAPSHOT && it.index.is_none() && has_length
+        };
+        self.findings.iter().map(VerdictFinding::read).find(is_lack)
     }
 
     /// Whether that is the only error, so that a check of the packed files finds none.

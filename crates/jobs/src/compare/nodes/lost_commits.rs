@@ -5,9 +5,9 @@
 
 use std::cmp::Reverse;
 
-use crate::compare::nodes::procedures::{recover_from, start_in_order};
+use crate::compare::nodes::procedures::{mend_first, recover_from, start_in_order};
 use crate::compare::nodes::{ComparedNode, ConflictKind, GroupVerdict, NodeView, WhyNotKind};
-use crate::model::remedy::{Loss, Procedure, Remedy};
+use crate::model::remedy::Remedy;
 use crate::model::{Finding, IndexRange, LogIndex, Rule, Term};
 use crate::node::{Cluster, Log};
 use crate::store::snapshots::is_hashicorp_format;
@@ -178,8 +178,8 @@ fn proven_loss(
         )
     } else if readable_end.is_some() {
         let found = format!(
-            "{path} has committed {entries}, which most voters lack or cannot read: do not let {names} run \
-             without {path}, not even after a repair"
+            "{path} has committed {entries}, which most voters lack or cannot read, so {names} would lose \
+             them without {path}, even after a repair"
         );
         Finding::note(Rule::UNCHECKED, found).with_remedy(order_of_starts(keeper, all, verdict))
     } else {
@@ -211,19 +211,6 @@ fn order_of_starts(
     others.sort_by_key(|it| (it.recency == keeper.recency, Reverse(it.end)));
     let others = others.get(..usize::try_from(verdict.majority.saturating_sub(1)).ok()?)?;
     (keeper.can_vote() && !is_outranked).then(|| start_in_order(path, &paths(others)))
-}
-
-/// For a `keeper` that cannot start. The usual remedy of its error may be to discard its log.
-fn mend_first(keeper: &str) -> Remedy {
-    let mend = format!(
-        "mend {keeper} as `raftlog verify` says, but keep its log: it must not join again with an empty \
-         directory, and the cluster must not be recovered without it"
-    );
-    Procedure::new("mend-first", Loss::Nothing)
-        .step(&format!("keep all nodes stopped, and back up {keeper}"), [])
-        .step(&mend, [])
-        .step("compare the nodes again, which gives the order of their starts", [])
-        .into()
 }
 
 fn paths(nodes: &[&Holding<'_>]) -> String {

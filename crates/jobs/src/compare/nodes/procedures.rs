@@ -65,6 +65,19 @@ pub(super) fn recover_from(keeper: &str) -> Remedy {
         .into()
 }
 
+/// For a `keeper` that cannot start. The usual remedy of its error may be to discard its log.
+pub(super) fn mend_first(keeper: &str) -> Remedy {
+    let mend = format!(
+        "mend {keeper} as `raftlog verify` says, but keep its log: it must not join again with an empty \
+         directory, and the cluster must not be recovered without it"
+    );
+    Procedure::new("mend-first", Loss::Nothing)
+        .step(&format!("keep all nodes stopped, and back up {keeper}"), [])
+        .step(&mend, [])
+        .step("compare the nodes again, which gives the order of their starts", [])
+        .into()
+}
+
 /// The ways to new members for the node at `path`, if a `peers.json` would crash it. They keep only its
 /// entries.
 pub(super) fn around_chunks(
