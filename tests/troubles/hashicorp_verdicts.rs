@@ -162,6 +162,24 @@ fn a_copy_with_a_hole_starts_on_its_state_file() {
 }
 
 #[test]
+fn an_only_voter_needs_no_backup_for_a_misnamed_vote() {
+    for (node, log) in
+        [("keyring-consul", "raft/raft.db"), ("keyring-nomad", "server/raft/raft.db")]
+    {
+        for name in [b"LastVoteTerm", b"LastVoteCand"] {
+            let case = Case::of(node);
+            case.edit(log, |bytes| {
+                while let Some(at) = bytes.windows(name.len()).position(|it| it == name) {
+                    bytes[at + name.len() - 1] ^= 0x10;
+                }
+            });
+            let remedy = &case.json("verify .")["findings"][0]["remedy"];
+            assert_eq!([&case.start(".")["answer"], &remedy["name"]], ["yes", "start"]);
+        }
+    }
+}
+
+#[test]
 fn a_list_of_segments_needs_its_freelist_too() {
     const FREELIST: [u8; 2] = [0x10, 0];
     let case = Case::of("segment-deleted");

@@ -77,6 +77,10 @@ pub(super) fn on_serf(case: Case<'_>) -> Effect {
         {
             Effect::Limited
         }
+        // Nobody asks an only voter for its vote.
+        _ if case.is_only_voter && !case.is_log_damaged && is_misnamed_vote(case) => {
+            Effect::Harmless
+        }
         // A removed node starts, and serves once it is added again.
         (Rule::DOUBTFUL_MEMBERS, false)
             if case.finding.file().is_none() && case.finding.remedy().is_none() =>
@@ -95,6 +99,13 @@ fn is_lost_term(case: Case<'_>) -> bool {
         }
         (code, _) => code == (Rule::MISSING_TERM, true) && !case.is_log_gone(),
     }
+}
+
+/// Whether it says that the name of a key of the vote has changed.
+fn is_misnamed_vote(case: Case<'_>) -> bool {
+    let FaultKind::Broken { found: Some(key), .. } = &case.finding.facts else { return false };
+    case.finding.code == Rule::IMPOSSIBLE_STATE
+        && ["LastVoteTerm", "LastVoteCand"].iter().any(|name| differ_in_one_byte(key, name))
 }
 
 /// Whether it is about a file beside the log, for which the server's check has steps.
