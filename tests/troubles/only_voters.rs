@@ -94,7 +94,7 @@ fn a_secret_with_a_field_called_data_is_not_overwritten() {
     let case = Case::of("vault-mount");
     let report = case.json("rewind n1 --before 49 --base base.snap --out copy");
     let step = commands(&report).into_iter().find(|it| it.contains("kv put")).unwrap();
-    for (field, is_copied) in [("data", false), ("database", true)] {
+    for (field, is_copied) in [("data", false), ("database", true), ("data x", true)] {
         let vault =
             format!("vault() {{ case $2 in get) echo '{field}    x';; put) cat > put;; esac; }}");
         let done = case.shell(&format!("{vault}; COPY=a CLUSTER=b SECRET=c; {step}"));

@@ -115,6 +115,8 @@ fn a_skip_on_which_later_writes_depend_is_refused() {
 fn a_skip_of_what_later_requests_rest_on_is_refused() {
     Case::of("etcd-auth").refuses("n1 --skip 7 --base base.snap", "entry 8");
     Case::of("vault-mount").refuses("n1 --skip 41 --base base.snap", "entry 42");
+    // The metadata of a secret of KV version 2, whose versions later entries may delete.
+    Case::of("vault-kv2").refuses("n1 --skip 53 --base base.snap", "entry 57");
     let case = Case::of("nomad-root-key");
     case.refuses("n1 --skip 30", "entry 31");
     case.refuses("n1 --skip 8", "entry");

@@ -31,8 +31,8 @@ const TAKE_BACK: [(&str, &str); 4] = [
         r#"nomad var get -address="${COPY:?}" -out=json "${VARIABLE:?}" | nomad var put -address="${CLUSTER:?}" -in=json -out=none -force -"#,
     ),
     (
-        "to take a job back, set JOB. This replaces its present version, and runs it. Unless the copy has exactly \
-         this id, the step ends with exit code 1",
+        "to take a job back, set JOB. This replaces its present version, and runs it. A job that was dispatched \
+         would come back as a parameterized template: dispatch it again instead. Unless the copy has exactly this id, the step ends with exit code 1",
         r#"nomad job inspect -address="${COPY:?}" -t '{{.ID}}' "${JOB:?}" | grep -xF -- "$JOB" && nomad job inspect -address="${COPY:?}" "${JOB:?}" | nomad job run -address="${CLUSTER:?}" -detach -json -"#,
     ),
     (

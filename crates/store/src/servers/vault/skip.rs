@@ -9,9 +9,9 @@ use crate::servers::decoders::{OPENBAO, Values};
 use crate::servers::undo::{IsIndependent, Skipped};
 
 /// The names under which engines keep what their other values need: encryption keys, issuers,
-/// identities, and the versions to which the metadata of a secret points. The list of mounts is
+/// identities, and the versions of a secret with the metadata that points to them. The list of mounts is
 /// encrypted, so nothing but the name tells them from a secret.
-const FOUNDATIONS: [&str; 13] = [
+const FOUNDATIONS: [&str; 14] = [
     "/policy/",
     "/archive/",
     "/salt/",
@@ -25,6 +25,7 @@ const FOUNDATIONS: [&str; 13] = [
     "/oidc_tokens/",
     "/packer/",
     "/versions/",
+    "/metadata/",
 ];
 
 pub(super) fn independent_of(skipped: &Skipped<'_>) -> IsIndependent {

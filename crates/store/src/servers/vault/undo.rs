@@ -33,7 +33,7 @@ fn take_back(program: &str) -> Vec<ProcedureStep> {
     );
     // If the secret has a field of that name, `-field=data` gives only this field.
     let secret = format!(
-        r#"(t=$({program} kv get {copy} -format=table "${{SECRET:?}}") || exit 1; case $(printf %s "$t" | grep -c '^data ') in 0) ;; *) echo 'it has a field called data: copy it by hand' >&2; exit 1;; esac) && {secret}"#
+        r#"(t=$({program} kv get {copy} -format=table "${{SECRET:?}}") || exit 1; case $(printf %s "$t" | grep -c '^data  ') in 0) ;; *) echo 'it has a field called data: copy it by hand' >&2; exit 1;; esac) && {secret}"#
     );
     steps(&[
         (
