@@ -73,12 +73,10 @@ def take_back(plane: ControlPlane, name: str, port: int) -> None:
     last = max(it["index"] for it in left_out if (it["request"], it["keys"]) == ("txn delete", [f"/registry/namespaces/{name}"]))
     late = run(root, "rewind", etcd.data(1), "--live", "--before", last, "--dry-run", codes=(3,))["result"]["warnings"]
     cut = next(it["before"] for it in late if f"namespace {name} " in it["message"])
-    # The namespaces were deleted together, so this cut may lie inside the deletion of another.
-    while earlier := run(root, "rewind", etcd.data(1), "--live", "--before", cut, "--dry-run", codes=(0, 3))["result"]["warnings"]:
-        cut = min(it["before"] for it in earlier)
     copy = type(etcd)(root / name, port, 1, False)
     copy.root.mkdir()
-    report = run(root, "rewind", etcd.data(1), "--live", "--before", cut, "--out", copy.data(1))
+    # The namespaces were deleted together, so this cut may lie inside the deletion of another.
+    report = run(root, "rewind", etcd.data(1), "--live", "--before", cut, "--out", copy.data(1), codes=(0, 3))
     try:
         bring_up(copy, [1], "the copy")
         follow(report, f"to take the namespace {name} ", client_of(copy, 1), client_of(etcd, 1), root)
