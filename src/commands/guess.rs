@@ -235,8 +235,9 @@ impl<'c> Guess<'c> {
                 value()?;
                 let reasons = [
                     "raftlog deletes no archive",
-                    "the next line deletes every .tar.gz below DIR that is older than 30 days",
-                    "find DIR -name '*.tar.gz' -mtime +30 -delete",
+                    "the next line deletes every .tar.gz in DIR that is older than 30 days, even the last one",
+                    "so run it only after a backup that has succeeded",
+                    "find DIR -maxdepth 1 -name '*.tar.gz' -mtime +30 -delete",
                 ];
                 self.reasons.extend(reasons.map(str::to_owned));
             }

@@ -2,9 +2,10 @@
 
 use std::path::Path;
 
-use crate::model::remedy::{Advice, Obstacle, Remedy};
+use crate::model::remedy::Remedy;
 use crate::model::{Finding, Findings, Rule, Severity};
 use crate::store::servers::original_of;
+use crate::ui::quote::{new_path, quoted_path};
 use crate::ui::remedy;
 use crate::ui::step::Step;
 
@@ -26,10 +27,10 @@ pub fn steps_to_move(node: &Path, copies: &[&Path]) -> Vec<Step> {
     if copies.is_empty() {
         return Vec::new();
     }
-    let away =
-        Remedy::MoveAway(Obstacle::Stray, copies.iter().map(|it| it.to_path_buf()).collect());
     let say = "an old log is your way back, so keep it until the server is healthy, but outside \
                the data directory";
-    let steps = remedy::told(&Advice::usual(away, node.into()), "").steps;
-    steps.into_iter().filter_map(|step| Some(Step::both(say, step.command?))).collect()
+    let aside = new_path(&remedy::subject_name(node), ".aside");
+    let files: Vec<String> = copies.iter().map(|it| quoted_path(it)).collect();
+    // Without -p: another node of the same name may have put its old log there since.
+    vec![Step::both(say, format!("mkdir {aside} && mv {} {aside}/", files.join(" ")))]
 }

@@ -397,7 +397,7 @@ pub fn beside(path: &Path) -> PathBuf {
 }
 
 /// A name for what is saved from `subject`: in the current directory, unless that is inside it.
-fn subject_name(subject: &Path) -> PathBuf {
+pub fn subject_name(subject: &Path) -> PathBuf {
     let node = subject.canonicalize().unwrap_or_else(|_| subject.to_owned());
     match Path::new(".").canonicalize().is_ok_and(|here| here.starts_with(&node)) {
         true => node,

@@ -83,6 +83,8 @@ fn the_script_in_the_help_of_compact_runs_every_night() {
     shell.run(0, &format!("set -eu\n{script}\n{script}\ntest -f kept/raft.db.old"));
     let printed = shell.run(0, "raftlog compact dk --in-place");
     shell.run(0, &format!("{} && raftlog verify dk", command_in(&printed, "mkdir ")));
+    shell.run(1, &format!("raftlog compact dk --in-place && {}", command_in(&printed, "mkdir ")));
+    assert!(shell.path("dk/raft/raft.db.old").exists());
 }
 
 #[test]

@@ -27,7 +27,7 @@ fn wipe_page(case: &Case, log: &str, page: usize) {
 }
 
 fn run_move(case: &Case, printed: &str) {
-    let command = printed[printed.find("mkdir -p").unwrap()..].lines().next().unwrap();
+    let command = printed[printed.find("mkdir ").unwrap()..].lines().next().unwrap();
     let status = Command::new("sh").args(["-c", command]).current_dir(&case.dir).status();
     assert!(status.unwrap().success(), "{command}");
 }
