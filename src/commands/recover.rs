@@ -354,6 +354,7 @@ fn text(
             "entries"
         };
         text.push_str(&format!("lost   {noun} {}\n", lost.join(", ")));
+        text.push_str("       clients may have been told that these writes succeeded\n");
     }
     match recovery.missing_voters {
         0 => {}

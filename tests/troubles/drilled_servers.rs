@@ -122,7 +122,11 @@ fn etcds_entries_behind_damage_are_listed_and_shown() {
 #[test]
 fn recover_lists_what_etcd_discards() {
     let case = Case::of("etcd-recover-drops-tail");
-    case.says("recover n3", 3, &["lost   entry 619", "--entries --index 619..619"]);
+    case.says(
+        "recover n3",
+        3,
+        &["lost   entry 619", "may have been told", "--entries --index 619..619"],
+    );
 }
 
 #[test]

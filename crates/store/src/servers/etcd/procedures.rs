@@ -122,6 +122,9 @@ pub(crate) fn only_member(
     if release < Some(Release(3, 6, 0)) {
         text = format!("{text}. {NOT_IN_STORE}");
     }
+    if !bump.is_empty() {
+        text += ". Revisions jump ahead so that none is given out twice, and earlier ones can no longer be read";
+    }
     // The tool may run as root, and the server as another user.
     let owner =
         format!("chown -R \"$(stat -c %u:%g {})\" ", quoted_path(parent_of(parent_of(store))));
