@@ -373,11 +373,14 @@ fn an_etcd_member_that_lost_the_end_of_its_log_is_restored_from_its_key_value_st
     assert_eq!(code, 4, "{report}");
     assert!(report.contains("280 … 354") && report.contains("this is the only member"), "{report}");
     let restore = format!(
-        "after 354\n      ETCDCTL_API=3 etcdctl snapshot restore {}/member/snap/db --skip-hash-check \
+        "not in the store\n      ETCDCTL_API=3 etcdctl snapshot restore {}/member/snap/db --skip-hash-check \
          --data-dir {0}.restored --initial-cluster default=http://127.0.0.1:",
         text(&root)
     );
-    assert!(report.contains(&restore), "{report}");
+    assert!(
+        report.contains("loses the entries after 354") && report.contains(&restore),
+        "{report}"
+    );
     let swap = format!("mv {0}/member {0}.damaged && mv {0}.restored/member", text(&root));
     assert!(report.contains(&swap) && !report.contains("peer "), "{report}");
     let (code, report, err) = result_of(&raftlog(["verify", text(&root)]));
