@@ -292,7 +292,10 @@ mod tests {
     fn each_server_has_its_own_rules() {
         let rules = |product: Product| product.server().peers.expect("rules");
         let addresses = br#"["10.0.0.1:8300"]"#;
-        assert!(read(addresses, &rules(Product::Dkron)).is_err_and(|why| why.contains("\"id\"")));
+        assert!(
+            read(addresses, &rules(Product::Dkron))
+                .is_err_and(|why| why.contains("only addresses"))
+        );
         let nonvoter =
             br#"[{"id":"a","address":"x:1"},{"id":"b","address":"x:2","non_voter":true}]"#;
         assert!(read(nonvoter, &rules(Product::Consul)).is_ok());
