@@ -208,6 +208,21 @@ fn keys_of_the_v2_api_are_never_dropped_in_silence() {
 }
 
 #[test]
+fn a_list_that_is_left_out_when_empty_is_not_required_by_the_schema() {
+    for (fixture, command, rest) in [
+        ("etcd-v2", "rewind", "n1 --before 68 --base base.snap --dry-run"),
+        ("etcd-store-ahead", "recover", "n1"),
+        ("consul-chunk", "repair", "n1 --out new"),
+    ] {
+        let case = Case::of(fixture);
+        let schema = serde_json::from_str(&case.says(&format!("schema {command}"), 0, &[]));
+        let report = case.json(&format!("{command} {rest}"));
+        assert!(report["result"].is_object(), "{report}");
+        crate::support::schema::assert_fits(&schema.unwrap(), &report);
+    }
+}
+
+#[test]
 fn entries_that_a_later_leader_has_replaced_are_never_kept() {
     let case = Case::of("nomad-deposed");
     for cut in ["--until 2026-12-27T12:42:36Z", "--before 49", "--skip 46"] {

@@ -304,10 +304,10 @@ pub struct Plan {
     #[serde(flatten)]
     pub recovery: Recovery,
     /// The same `peers.json` for each other node that stays a member.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub other_peers: Vec<Peers>,
     /// The members that are none afterwards.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub removed: Vec<Server>,
 }
 

@@ -27,7 +27,7 @@ pub struct Account {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub raised_term: Option<Term>,
     /// Tables with rows that share the source's file with the log, and that the new file has whole.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub kept_tables: Vec<String>,
     /// Groups of the source that the new store lacks, or has with an older term or without their vote; null for the unnamed group. At most 1,000.
     pub lost_groups: Vec<Option<String>>,

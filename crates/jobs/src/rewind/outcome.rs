@@ -82,7 +82,7 @@ pub struct LeftOut {
     /// The first 64 keys that it writes or deletes.
     pub keys: Vec<String>,
     /// If it both writes and deletes: those of these keys that it deletes.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub deleted: Vec<String>,
 }
 
