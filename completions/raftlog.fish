@@ -142,7 +142,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l redb-file-pa
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
-json\t'One JSON object'
+json\t'One JSON document'
 jsonl\t'One JSON object per line (with --entries or --records)'
 csv\t'Comma-separated values (with --entries or --records)'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
@@ -232,7 +232,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l redb-file-pat
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
-json\t'One JSON object'
+json\t'One JSON document'
 prometheus\t'Metrics in Prometheus\'s text format'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
@@ -402,7 +402,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-file-pa
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
-json\t'One JSON object'"
+json\t'One JSON document'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -504,7 +504,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l redb-file-pa
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
-json\t'One JSON object'"
+json\t'One JSON document'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -585,7 +585,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l redb-file-pat
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
-json\t'One JSON object'"
+json\t'One JSON document'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -601,7 +601,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -s q -l quiet -d
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
-json\t'One JSON object'"
+json\t'One JSON document'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -681,7 +681,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l redb-file-patte
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
-json\t'One JSON object'"
+json\t'One JSON document'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -789,7 +789,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l redb-file-p
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
-json\t'One JSON object'"
+json\t'One JSON document'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -867,7 +867,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l redb-group-p
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l output -d 'What to print (old name: --format)' -r -f -a "json\t'One JSON object'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l output -d 'What to print (old name: --format)' -r -f -a "json\t'One JSON document'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -942,7 +942,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l redb-file-pa
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
-json\t'One JSON object'"
+json\t'One JSON document'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -1024,7 +1024,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l redb-file-pa
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
-json\t'One JSON object'"
+json\t'One JSON document'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -1114,7 +1114,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l redb-file-pat
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
-json\t'One JSON object'"
+json\t'One JSON document'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -1196,7 +1196,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l redb-file-pat
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
-json\t'One JSON object'"
+json\t'One JSON document'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -1273,7 +1273,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l redb-group-pa
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l output -d 'What to print (old name: --format)' -r -f -a "json\t'One JSON object'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l output -d 'What to print (old name: --format)' -r -f -a "json\t'One JSON document'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -1337,7 +1337,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l dir -d 'Direct
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l report -d 'Also write the result as a page with charts into a new file' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l cell -d 'Run a single measurement (a cell) in this process, for example under a profiler. --dir must be empty. For each cell, bench starts a copy of itself with this flag' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
-json\t'One JSON object'"
+json\t'One JSON document'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
 never\t'Never'"
@@ -1351,7 +1351,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -s q -l quiet -d 
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand formats" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
-json\t'One JSON object'"
+json\t'One JSON document'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand formats" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"

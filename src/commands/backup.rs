@@ -1,6 +1,6 @@
 //! `backup`: packs a store or a data directory into an archive.
 
-use std::io::{self, IsTerminal};
+use std::io::{self, IsTerminal, Write};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -16,7 +16,9 @@ use crate::store::open::recognise;
 use crate::store::{
     Found, Level, OpenOptions, OpenStore, Recognised, StoreError, servers, unused_name,
 };
-use crate::ui::destination::{dated_name_in, is_new_archive, refuse_false_promise};
+use crate::ui::destination::{
+    archive_for, dated_name_in, is_named_as_tar, is_new_archive, refuse_false_promise,
+};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{TargetArgs, *};
@@ -38,7 +40,8 @@ pub struct Backup {
     path: Option<PathBuf>,
     /// New archive (NAME.tar.gz, .tar.zst or .tar), a directory for it, or - for standard output
     ///
-    /// In a directory, the archive is named after its source and the time in UTC.
+    /// In a directory, the archive is named after its source and the time in UTC, and --quiet prints
+    /// only that name.
     dest: Option<PathBuf>,
     /// The same as PATH
     #[arg(long, hide = true, value_name = "PATH")]
@@ -114,6 +117,9 @@ struct Resolved<'r> {
 pub fn run(session: &Session, flags: &Backup) -> Result<Exit> {
     let (path, dest) = flags.paths()?;
     let dated = dated_name_in(session.fs.as_ref(), path, dest, session.clock.wall());
+    let is_plain_run = !session.flags.output.is_json() && !flags.target_args.dry_run;
+    // A script has no other way to learn the name, so it gets standard output to itself.
+    let prints_name = dated.is_some() && session.flags.messages.quiet && is_plain_run;
     let archive = dated.unwrap_or_else(|| dest.clone());
     let arguments = &Resolved { path: path.clone(), dest: archive, flags };
     if is_stream(&arguments.dest) && session.flags.output.is_json() {
@@ -134,15 +140,38 @@ pub fn run(session: &Session, flags: &Backup) -> Result<Exit> {
         answer.sources = Sources::One(source);
         let is_strict = false;
         answer.exit = exit_for_severity(findings.worst(), is_strict).more_serious(answer.exit);
+        if is_plain_run {
+            answer.text.push_str(&note_on_name(&arguments.dest));
+        }
         answer.result = Some(result);
         answer.findings = findings;
         let is_silent = session.flags.messages.quiet && answer.exit == Exit::Ok && !answer.is_plan;
-        if is_stream(&arguments.dest) && !is_silent {
-            // The archive goes to standard output, so print the text on standard error.
+        if (is_stream(&arguments.dest) || prints_name) && !is_silent {
+            // Standard output is taken, so print the text on standard error.
             tell(&std::mem::take(&mut answer.text));
+        }
+        if prints_name {
+            let line = [arguments.dest.as_os_str().as_encoded_bytes(), b"\n"].concat();
+            let written = Watched(io::stdout()).write_all(&line);
+            written.map_err(session.io_failure("print the name of", &arguments.dest))?;
         }
         Ok(())
     })
+}
+
+/// Says what was written, if the name `dest` does not. It may have been meant as a directory.
+fn note_on_name(dest: &Path) -> String {
+    if is_stream(dest) || is_named_as_tar(dest) {
+        return String::new();
+    }
+    let directory = match dest.extension() {
+        None => "; for dated archives in a directory, end its name with /",
+        Some(_) => "",
+    };
+    format!(
+        "note  {} is a file that holds a compressed tar archive{directory}\n",
+        words::path(dest)
+    )
 }
 
 /// Refuses the order of tar, which names the archive first, and a second node in place of the archive.
@@ -264,7 +293,7 @@ fn make_backup(
     let (path, dest) = (&arguments.path, &arguments.dest);
     if is_stream(dest) && io::stdout().is_terminal() {
         let failure = Failure::new(Kind::Refused, "an archive cannot be written to a terminal");
-        let hint = format!("raftlog backup {} - > NEW.tar.gz", quoted_path(path));
+        let hint = format!("raftlog backup {} - > {}", quoted_path(path), archive_for(path));
         return Err(failure.hint(hint));
     }
     let mut request = request(session, arguments)?;
@@ -306,6 +335,12 @@ fn make_backup(
     let logs = logs_in(session, path);
     answer.text = archive::packed_text(&path.to_string_lossy(), &done, &findings, session.out)
         + &archive::several_logs_text(&logs);
+    if verdict.sound != Some(true) && !verdict.is_damaged() && findings.is_sound() {
+        answer.text.push_str(
+            "note  the archive is complete, so `backup` exits with 0; `verify` of it also judges \
+             the store, and exits with 3\n",
+        );
+    }
     if is_only_selection {
         answer.next.steps([Step::say("the store has no error: only this backup is incomplete")]);
     }
@@ -418,7 +453,7 @@ pub(super) fn failure_of(
             Failure::new(Kind::Io, message)
                 .cause(&error.source)
                 .hint("find out why that program exited, or write a file first:")
-                .hint(format!("raftlog backup {} NEW.tar.gz", quoted_path(source)))
+                .hint(format!("raftlog backup {} {}", quoted_path(source), archive_for(source)))
         }
         error => errors::for_backup(error, &session.context(source)),
     }

@@ -71,6 +71,13 @@ fn compact(session: &Session, arguments: &Compact, answer: &mut Answer<Migration
         let is_smaller = bytes < size_bytes;
         let effect = if is_smaller { "" } else { ": nothing is gained" };
         answer.text.push_str(&format!("size  {before} before, {now} now{effect}\n"));
+        // A script that moves the old file away must find it after every run.
+        if arguments.in_place && !is_smaller {
+            answer.text.push_str(
+                "note  the log was replaced all the same; `raftlog verify` suggests `compact` when \
+                 it is worth it\n",
+            );
+        }
         if let Some(out) = arguments.out.as_ref().filter(|_| is_smaller) {
             answer.next.steps(steps_to_replace(session.fs.as_ref(), &opened, out));
         }

@@ -195,7 +195,7 @@ fn cautious_order_of_starts(comparison: &Comparison) -> Vec<Step> {
 
 fn remedy_steps(finding: Option<&Finding>) -> Vec<Step> {
     let advice = finding.and_then(|finding| finding.advice.as_ref());
-    advice.map(|advice| remedy::told(advice, "").steps).unwrap_or_default()
+    advice.map(|advice| remedy::in_words(advice, "").steps).unwrap_or_default()
 }
 
 fn why_not_opened(node: &Given) -> String {

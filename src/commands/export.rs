@@ -9,8 +9,9 @@ use crate::model::LogIndex;
 use crate::store::OpenOptions;
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
-use crate::ui::flags::{LiveArgs, StoreArgs};
-use crate::ui::quote::quoted_path;
+use crate::ui::flags::{LiveArgs, OutputFormat, StoreArgs};
+use crate::ui::quote::{new_path, quoted_path};
+use crate::ui::remedy::beside;
 use crate::ui::report::output::tell;
 use crate::ui::report::{Exit, document, words};
 use crate::ui::session::{Session, write_out};
@@ -30,8 +31,18 @@ pub struct Export {
 }
 
 pub fn run(session: &Session, arguments: &Export) -> Result<Exit> {
-    session.flags.output.refuse_stream("export")?;
     let (path, before) = (&arguments.node, arguments.before.map(LogIndex));
+    let entries = |shape: &str| {
+        let command = format!("{} --entries {shape}", session.context(path).on_path("inspect"));
+        Step::both("to print the entries of the log", command)
+    };
+    session.flags.output.refuse_stream("export").map_err(|failure| {
+        failure.hints(match session.flags.output.format {
+            Some(OutputFormat::Csv) => Some(entries("--output csv")),
+            Some(OutputFormat::Jsonl) => Some(entries("--payload auto --output jsonl")),
+            _ => None,
+        })
+    })?;
     let reached = session.reach(path, &session.open_options())?;
     let is_locked = |error: &Error| matches!(error, Error::Open(error) if error.is_locked());
     let exported = session.retry_while_locked(is_locked, |lock_timeout| {
@@ -46,8 +57,9 @@ pub fn run(session: &Session, arguments: &Export) -> Result<Exit> {
         )
     });
     let exported = exported.map_err(|error| {
+        let new = new_path(&beside(path), ".earlier");
         let rewind =
-            |more| format!("raftlog rewind {} --before {more} --out NEW", quoted_path(path));
+            |more| format!("raftlog rewind {} --before {more} --out {new}", quoted_path(path));
         let message = format!("{}: {error}", words::path(path));
         match error {
             Error::Open(error) => errors::for_store(error, &session.context(path)),
@@ -59,13 +71,13 @@ pub fn run(session: &Session, arguments: &Export) -> Result<Exit> {
             error => {
                 let can_rewind =
                     matches!(error, Error::OtherServer(Some(it)) if it.operation.undo.is_some());
-                let copy = rewind(before.map_or("INDEX".to_owned(), |it| it.to_string()));
-                let copy = Step::both("the server shows its own state on a copy of the node", copy);
-                let entries =
-                    session.context(path).on_path("inspect") + " --entries --payload auto --json";
+                let copy = before.filter(|_| can_rewind).map(|before| {
+                    let say = "the server shows its earlier state on a copy of the node";
+                    Step::both(say, rewind(before.to_string()))
+                });
                 Failure::new(Kind::Unsupported, message)
-                    .hints(can_rewind.then_some(copy))
-                    .hints([Step::both("to print the entries of the log", entries)])
+                    .hints(copy)
+                    .hints([entries("--payload auto --output json")])
             }
         }
     })?;

@@ -7,14 +7,17 @@ mod vocabulary;
 use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::path::Path;
+use std::sync::Arc;
 
 use clap::error::{ContextKind, ErrorKind};
 use clap::{Arg, Command};
 
 use self::vocabulary::*;
 use crate::store::raft_fastlog::{PRECAUTIONS, RISKS};
-use crate::store::{Format, unused_name};
+use crate::store::{Format, unused_name, with_suffix};
 use crate::ui::destination::is_new_archive;
+use crate::ui::errors::with_archives;
+use crate::ui::flags;
 use crate::ui::quote::{new_path, quoted, quoted_path};
 use crate::ui::step::Step;
 use crate::vfs::Fs;
@@ -86,9 +89,15 @@ fn corrected(program: &Command, arguments: &[OsString], is_misspelt: bool) -> Op
         [name, rest @ ..] => (name.trim_start_matches('-'), rest),
         [] => return None,
     };
-    // A conversion to JSON is a dump.
-    let is_dump = lists("migrate convert", name) && asks_for_text(rest);
-    let shape_flag = |flag| if is_dump && flag == "to" { "format" } else { flag };
+    // A conversion to JSON is a dump, and so is the export of a state that raftlog cannot read.
+    let is_dump = lists("migrate convert", name) && asks_for_text(rest)
+        || name == "export" && rest.first().is_some_and(|it| format::has_no_export(it.as_ref()));
+    let is_head = name == "head";
+    let own_flag = |flag| match flag {
+        "to" if is_dump => "format",
+        "n" if is_head => "limit",
+        _ => flag,
+    };
     let name = if is_dump { "dump" } else { name };
     let is_comparison = lists("verify check inspect", name) && rest.contains(&"--compare");
     let name = match is_comparison {
@@ -104,12 +113,18 @@ fn corrected(program: &Command, arguments: &[OsString], is_misspelt: bool) -> Op
         let flag = word.trim_start_matches('-');
         if flag == word || word == "-" {
             guess.paths.push(word.to_owned());
+        } else if flag.parse::<u64>().is_ok() {
+            // As with `tail -5` and `gzip -9`.
+            let is_backup = guess.command.get_name() == "backup";
+            let meant = if is_backup { "compression" } else { own_flag("n") };
+            guess.flag(meant)?;
+            guess.take_flag(meant, || Some(flag))?;
         } else if let Some((flag, value)) = flag.split_once('=') {
             // Dropping the value of `--yes=false` would turn it into its opposite.
             let mut value = Some(value);
-            guess.take_flag(shape_flag(flag), || value.take()).filter(|()| value.is_none())?;
+            guess.take_flag(own_flag(flag), || value.take()).filter(|()| value.is_none())?;
         } else {
-            guess.take_flag(shape_flag(flag), || words.next_if(|next| !next.starts_with("--")))?;
+            guess.take_flag(own_flag(flag), || words.next_if(|next| !next.starts_with("--")))?;
         }
     }
     // The only path of `snapshot save` is its target.
@@ -119,7 +134,8 @@ fn corrected(program: &Command, arguments: &[OsString], is_misspelt: bool) -> Op
     {
         guess.target = guess.paths.pop();
     }
-    if let Some(steps) = guess.comparisons().or_else(|| guess.backup_of_each(program)) {
+    let of_several = guess.comparisons().or_else(|| guess.check_of_archives());
+    if let Some(steps) = of_several.or_else(|| guess.backup_of_each(program)) {
         return Some(steps);
     }
     guess.complete()?;
@@ -216,6 +232,10 @@ impl<'c> Guess<'c> {
                         self.flags.extend(["--lock-timeout", "30s"].map(str::to_owned));
                     }
                     None => self.flags.push(format!("--{name}")),
+                    Some(value) if name == "disk" => self.take_disk(value),
+                    Some(value) if name == "engine" && spelled_for(flag, value).is_none() => {
+                        self.drop_engine(value)?;
+                    }
                     Some(value) => match spelled_for(flag, value) {
                         Some(value) => self.flags.extend([format!("--{name}"), value]),
                         // A shape such as `yaml` is no file.
@@ -250,6 +270,36 @@ impl<'c> Guess<'c> {
         Some(())
     }
 
+    /// A disk that has no model can be measured.
+    fn take_disk(&mut self, typed: &str) {
+        let name = typed.to_lowercase();
+        let closest = DISKS.iter().find(|(names, ..)| lists(names, &name));
+        let (flag, value, reason) = match closest {
+            Some(&(_, disk, reason)) => ("--disk", disk, Some(reason)),
+            // Latencies are left to the parser, also if they are wrong.
+            None if flags::disk(&name).is_ok() || name.contains(',') => ("--disk", &*name, None),
+            None if Path::new(typed).is_dir() => ("--dir", typed, None),
+            None => {
+                let reason = "run this in a directory on that disk, to measure it";
+                ("--disk", "measured", Some(reason))
+            }
+        };
+        self.reasons.extend(reason.map(str::to_owned));
+        self.flags.extend([flag, value].map(str::to_owned));
+    }
+
+    /// `None` unless `typed` is a format that `simulate` has no engine for.
+    fn drop_engine(&mut self, typed: &str) -> Option<()> {
+        let typed = typed.to_lowercase().replace(['-', '_'], "");
+        let meant = synonym(VALUES, &typed).unwrap_or(&typed);
+        let format = Format::ALL.into_iter().find(|it| it.as_str().replace('-', "") == meant);
+        let format = format.filter(|_| self.command.get_name() == "simulate")?;
+        self.reasons.push(format!(
+            "{format} cannot be simulated; to see what fastlog would lose and gain in its place:"
+        ));
+        Some(())
+    }
+
     /// Finds the place for a value whose flag does not exist, or does not take it.
     fn take_value(&mut self, flag: &str, value: &str) -> Option<()> {
         if self.command.get_name() == "runbook" && lists("to from", flag) {
@@ -262,7 +312,7 @@ impl<'c> Guess<'c> {
         }
         let is_target = lists(TARGET_FLAGS, flag)
             || match self.command.get_name() {
-                "backup" => lists("file archive", flag),
+                "backup" => lists("file archive repo repository", flag),
                 "restore" => lists("data-dir datadir directory dir d C", flag),
                 _ => false,
             };
@@ -317,6 +367,16 @@ impl<'c> Guess<'c> {
         }
         steps.push(Step::both("to compare the nodes of a cluster", line("compare")));
         Some(steps)
+    }
+
+    /// The command for a directory of archives, which is no store to look into.
+    fn check_of_archives(&self) -> Option<Vec<Step>> {
+        let [dir] = self.paths.as_slice() else { return None };
+        let is_plain = lists("inspect verify", self.command.get_name()) && self.flags.is_empty();
+        if !is_plain || format::is_store(dir.as_ref()) {
+            return None;
+        }
+        with_archives(&(Arc::new(OsFs) as Arc<dyn Fs>), dir.as_ref()).map(|step| vec![step])
     }
 
     /// A command for each source, if `backup` was given several.
@@ -386,6 +446,14 @@ impl<'c> Guess<'c> {
         self.find_archive();
         self.require_source();
         self.paths.extend(self.target.take());
+        // restic names the directory of the backups first.
+        if let [first, second] = self.paths.as_mut_slice()
+            && Path::new(first).is_dir()
+            && format::is_store(Path::new(second))
+            && !format::is_store(Path::new(first))
+        {
+            std::mem::swap(first, second);
+        }
         // A directory may be the place for an archive.
         self.require_target("tar.gz", Path::is_file);
     }
@@ -410,12 +478,7 @@ impl<'c> Guess<'c> {
     fn complete_inspect(&mut self) -> Option<()> {
         self.place_second_path();
         self.require_source();
-        self.place_output()?;
-        // Only `--json` fits both an overview and entries.
-        if let Some(at) = self.flags.windows(2).position(|words| words == ["--output", "json"]) {
-            self.flags.splice(at..at + 2, ["--json".to_owned()]);
-        }
-        Some(())
+        self.place_output()
     }
 
     fn require_source(&mut self) {
@@ -467,11 +530,12 @@ impl<'c> Guess<'c> {
         let command = self.command.get_name();
         let shape = self.flag("output").and_then(|flag| choice_of(flag, ending));
         match shape.as_deref().filter(|_| !self.has("--json") && !self.has("--output")) {
+            // For entries, `--json` would give JSON Lines.
+            Some(shape @ ("csv" | "json" | "jsonl")) if command == "inspect" => {
+                self.flags.extend(["--output", shape].map(str::to_owned));
+            }
             Some("json") if !lists("export summary", command) => {
                 self.flags.push("--json".to_owned())
-            }
-            Some(rows @ ("csv" | "jsonl")) if command == "inspect" => {
-                self.flags.extend(["--output", rows].map(str::to_owned));
             }
             _ => {}
         }
@@ -481,7 +545,7 @@ impl<'c> Guess<'c> {
     fn add_contents(&mut self) {
         let has_chosen =
             ["--payload", "--state", "--stats", "--records"].iter().any(|it| self.has(it));
-        if (self.has("--json") || self.has("jsonl")) && !has_chosen {
+        if ["--json", "json", "jsonl"].iter().any(|it| self.has(it)) && !has_chosen {
             self.flags.extend(["--payload", "auto"].map(str::to_owned));
         }
     }
@@ -566,14 +630,14 @@ impl<'c> Guess<'c> {
     fn new_name(&self, ending: &str) -> String {
         let source = self.paths.first().and_then(|path| Path::new(path).file_name());
         let source = source.map_or(Path::new("../raft"), Path::new);
-        unused_name(&OsFs, source, &format!(".{ending}")).to_string_lossy().into_owned()
+        let name = with_suffix(source, &format!(".{ending}"));
+        unused_name(&OsFs, &name, "").to_string_lossy().into_owned()
     }
 }
 
 /// `value` as `flag` takes it.
 fn spelled_for(flag: &Arg, value: &str) -> Option<String> {
     match flag.get_long() {
-        Some("disk") => Some(value.to_lowercase()),
         Some("lock-timeout") if value.parse::<u64>().is_ok() => Some(format!("{value}s")),
         _ if flag.get_possible_values().is_empty() => Some(value.to_owned()),
         _ => choice_of(flag, value),

@@ -31,10 +31,10 @@ use crate::ui::range;
 use crate::ui::remedy;
 use crate::ui::report::contents::Inspected;
 use crate::ui::report::findings::{counts, explain_commands};
-use crate::ui::report::output::{Output, tell};
+use crate::ui::report::output::{Output, Stopped, tell};
 use crate::ui::report::overview::{self, View};
 use crate::ui::report::stream::{Form, Items, Stream, shown_time};
-use crate::ui::report::{Exit, Source, Sources, Summary, progress, words};
+use crate::ui::report::{Exit, Source, Sources, Summary, json_array, progress, words};
 use crate::ui::session::{Answer, Session, exit_for_severity};
 use crate::ui::when::When;
 use crate::vfs::os::reader_has_left;
@@ -168,21 +168,27 @@ pub fn run(session: &Session, arguments: &Inspect) -> Result<Exit> {
     }
     let output = session.flags.output;
     let form = match (output.json, output.format) {
-        (true, _) | (_, Some(OutputFormat::Jsonl)) => Form::Jsonl,
+        (true, _) | (_, Some(OutputFormat::Json | OutputFormat::Jsonl)) => Form::Jsonl,
         (_, None | Some(OutputFormat::Text)) => Form::Text,
         (_, Some(OutputFormat::Csv)) => Form::Csv,
         (_, Some(OutputFormat::Prometheus)) => {
             return output.refuse_stream("inspect").map(|()| Exit::Usage);
         }
-        (_, Some(OutputFormat::Json)) => {
-            let message = "entries and records are not printed as one JSON object";
-            let context = session.context(&arguments.path);
-            let flag = if context.has_flag("--format") { "--format" } else { "--output" };
-            let command = context.without(flag) + " --output jsonl";
-            return Err(Failure::new(Kind::Usage, message).command(command));
-        }
     };
     stream(session, arguments, entry_options(session, arguments)?, form)
+}
+
+/// `--json` gives an object to a line, and `--output json` the same objects as one array.
+fn prints_array(session: &Session) -> bool {
+    session.flags.output.format == Some(OutputFormat::Json)
+}
+
+fn output_of(session: &Session) -> Output {
+    if prints_array(session) { json_array::open() } else { Output::stdout() }
+}
+
+fn close_output(session: &Session) -> Result<(), Stopped> {
+    if prints_array(session) { json_array::close() } else { Ok(()) }
 }
 
 fn open_options(session: &Session, arguments: &Inspect) -> OpenOptions {
@@ -369,7 +375,7 @@ fn stream(
         opened.store.reach_back();
     }
     let description = opened.description.clone();
-    let mut stream = Stream::new(Output::stdout(), form, items, has_group_names, session.out);
+    let mut stream = Stream::new(output_of(session), form, items, has_group_names, session.out);
     stream.highlight(&options.filter);
     let is_plain_table =
         (form, items, arguments.payload) == (Form::Text, Items::Entries(PayloadMode::None), None);
@@ -388,7 +394,9 @@ fn stream(
     let mut about_log = String::new();
     let streamed = match stream.begin(&source) {
         Ok(ControlFlow::Break(())) => {
-            let written = stream.end(0, Summary::default(), None, Exit::Ok);
+            let written = stream
+                .end(0, Summary::default(), None, Exit::Ok)
+                .and_then(|()| close_output(session));
             return Ok(session.exit_after(written, Exit::Ok));
         }
         Ok(ControlFlow::Continue(())) => match arguments.follow {
@@ -418,7 +426,9 @@ fn stream(
         failure.as_ref().map_or(exit_for_severity(worst, is_strict), |failure| failure.kind.exit());
     let (shown, findings) = (stream.shown_count(), stream.findings().clone());
     let summary = Summary::of(&findings, session.elapsed_ms());
-    let written = stream.end(shown, summary, failure.as_ref().map(|failure| failure.note()), exit);
+    let written = stream
+        .end(shown, summary, failure.as_ref().map(|failure| failure.note()), exit)
+        .and_then(|()| close_output(session));
     // If the reader left early, as `head` does, nobody needs these messages. If writing failed,
     // `exit_after` prints that error instead.
     if written.is_ok() {
@@ -604,7 +614,7 @@ fn report_unopened(session: &Session, items: Items, source: &Source, failure: &F
     let exit = failure.kind.exit();
     let has_group_names = false;
     let mut stream =
-        Stream::new(Output::stdout(), Form::Jsonl, items, has_group_names, session.out);
+        Stream::new(output_of(session), Form::Jsonl, items, has_group_names, session.out);
     let found = failure.all_findings();
     if stream.begin(source).is_ok_and(|flow| flow.is_continue()) {
         for finding in found.iter() {
@@ -612,7 +622,8 @@ fn report_unopened(session: &Session, items: Items, source: &Source, failure: &F
         }
     }
     let summary = Summary::of(&found, session.elapsed_ms());
-    let written = stream.end(0, summary, Some(failure.note()), exit);
+    let written =
+        stream.end(0, summary, Some(failure.note()), exit).and_then(|()| close_output(session));
     session.print_failure(failure);
     session.exit_after(written, exit)
 }

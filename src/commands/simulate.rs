@@ -368,6 +368,7 @@ fn imitate_store(
     };
     options.source = Some(format!("{}{}", quoted_path(path), session.flags.redb.as_flags()));
     setting.log = Some((words::path(path), simulate::sample_of(log).map_err(failed)?));
+    setting.format = Some(opened.description.format);
     setting.server_note = setting::server_note(&opened, options.engine);
     if setting::can_use_raft_fastlog(&opened) {
         setting.raft_fastlog_command = setting::raft_fastlog_command(arguments, options);

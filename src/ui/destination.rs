@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::backup::begins_as_backup;
 use crate::store::{unused_name, with_suffix};
 use crate::ui::failure::{Context, Failure, Kind, Result};
-use crate::ui::quote::quoted_path;
+use crate::ui::quote::{new_path, quoted_path};
 use crate::ui::report::words;
 use crate::vfs::os::Pipe;
 use crate::vfs::{FileKind, Fs, parent_of};
@@ -66,15 +66,19 @@ pub fn is_new_archive(path: &Path) -> bool {
     path.extension().is_some_and(|own| ENDINGS.iter().any(|it| own == *it)) && !path.exists()
 }
 
+/// Whether the name of `path` says that it is a tar archive.
+pub fn is_named_as_tar(path: &Path) -> bool {
+    const ENDINGS: [&str; 5] = [".tar", ".tar.gz", ".tgz", ".tar.zst", ".tzst"];
+    ENDINGS.iter().any(|end| path.as_os_str().as_encoded_bytes().ends_with(end.as_bytes()))
+}
+
 /// The finished archives directly in `dir`. A damaged one may be known only by its name.
 pub fn archives_in(fs: &dyn Fs, dir: &Path) -> Vec<PathBuf> {
-    const ENDINGS: [&str; 5] = [".tar", ".tar.gz", ".tgz", ".tar.zst", ".tzst"];
     let mut paths = fs.list(dir).unwrap_or_default();
     paths.retain(|path| {
-        let ends_in = |end: &str| path.as_os_str().as_encoded_bytes().ends_with(end.as_bytes());
         fs.metadata(path).is_ok_and(|it| it.kind == FileKind::File)
-            && !ends_in(".partial")
-            && (ENDINGS.into_iter().any(ends_in) || begins_as_backup(fs, path))
+            && !path.as_os_str().as_encoded_bytes().ends_with(b".partial")
+            && (is_named_as_tar(path) || begins_as_backup(fs, path))
     });
     paths.sort();
     paths
@@ -115,7 +119,7 @@ pub fn refuse_false_promise(fs: &dyn Fs, source: &Path, dest: &Path) -> Result<(
     }
     if fs.metadata(dest).is_ok_and(|it| it.kind == FileKind::Other) {
         let why = "this is a device or a socket, and an archive needs a new file";
-        return refused(why, "NEW.tar.gz".to_owned());
+        return refused(why, archive_for(source));
     }
     let has_local_directory = name.contains('/') && fs.metadata(parent_of(dest)).is_ok();
     if let Some((before, after)) = place_of(&name).filter(|_| !has_local_directory) {
@@ -141,17 +145,27 @@ pub fn refuse_false_promise(fs: &dyn Fs, source: &Path, dest: &Path) -> Result<(
     }
     match FILTERS.iter().find(|(endings, _)| endings.contains(&&*ending)) {
         Some((_, filter)) => refused(&why, format!("- | {filter} > {quoted}")),
-        None if OTHER_ARCHIVES.contains(&&*ending) => refused(&why, "NEW.tar.gz".to_owned()),
+        None if OTHER_ARCHIVES.contains(&&*ending) => {
+            refused(&why, quoted_path(&unused_name(fs, &stem_of(dest), ".tar.gz")))
+        }
         None => Ok(()),
     }
 }
 
+/// A free name for a backup of `source` in the current directory, quoted.
+pub fn archive_for(source: &Path) -> String {
+    new_path(source.file_name().map_or(Path::new("../backup"), Path::new), ".tar.gz")
+}
+
+/// `b` for `b.zip` or `b.tar.xz`.
+fn stem_of(archive: &Path) -> PathBuf {
+    let stem = archive.with_extension("");
+    if stem.extension().is_some_and(|end| end == "tar") { stem.with_extension("") } else { stem }
+}
+
 /// A free name such as `b.tar` for `b.tar.xz` or `b.txz`.
 fn plain_tar_for(fs: &dyn Fs, compressed: &Path) -> PathBuf {
-    let mut stem = compressed.with_extension("");
-    if stem.extension().is_some_and(|end| end == "tar") {
-        stem.set_extension("");
-    }
+    let stem = stem_of(compressed);
     let numbered = |number| match number {
         1 => with_suffix(&stem, ".tar"),
         _ => with_suffix(&stem, &format!("-{number}.tar")),

@@ -7,6 +7,7 @@ use std::error::Error as _;
 use std::ffi::OsStr;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use crate::backup::{self, Foreign};
 use crate::migrate::{self, ACCEPTABLE};
@@ -17,7 +18,7 @@ use crate::store::open::{Cause, recognise};
 use crate::store::redb::possible_logs;
 use crate::store::servers;
 use crate::store::target::{INSIDE, partial_of};
-use crate::store::{Choice, Found, OpenError, OpenOptions, Recognised, StoreError};
+use crate::store::{Choice, Found, OpenError, OpenOptions, Recognised, StoreError, unused_name};
 use crate::ui::failure::{Context, Failure, Kind};
 use crate::ui::finding_parts;
 use crate::ui::flags::time_form_word;
@@ -242,7 +243,8 @@ pub fn for_store(error: impl Into<OpenError>, context: &Context) -> Box<Failure>
             failure.hints(remedy::steps_of(&steps, &context.path))
         }
         StoreError::Unsupported { path, what, way_out } => {
-            let steps = advice.map(|advice| remedy::told(&advice, "").steps).unwrap_or_default();
+            let steps =
+                advice.map(|advice| remedy::in_words(&advice, "").steps).unwrap_or_default();
             let command = steps.into_iter().find_map(|step| step.command);
             let way_out =
                 command.into_iter().fold(way_out, |words, command| format!("{words}: {command}"));
@@ -283,7 +285,7 @@ fn not_found(mut failure: Box<Failure>, path: &Path, context: &Context) -> Box<F
     let without_from = context.without("--from");
     if context.fs.metadata(path).is_err() {
         failure.command(format!("ls -la {}", quoted_path(parent_of(path))))
-    } else if let Some(step) = with_archives(path, context) {
+    } else if let Some(step) = with_archives(&context.fs, path) {
         failure.hints([step])
     } else if without_from == context.command_line() {
         failure.hints(with_each_table(path, context)).command("raftlog formats")
@@ -304,7 +306,8 @@ fn with_each_log(logs: &[PathBuf], context: &Context) -> Vec<Step> {
         .iter()
         .map(|log| log.ancestors().take_while(has_one_log).last().unwrap_or(log))
         .collect();
-    let per_command = match (context.has("verify"), context.has("inspect")) {
+    let reads_one = ["inspect", "export", "summary", "simulate"].iter().any(|it| context.has(it));
+    let per_command = match (context.has("verify"), reads_one) {
         _ if !context.path.is_dir() => return Vec::new(),
         (true, _) => nodes.len().max(1),
         (_, true) => 1,
@@ -315,16 +318,13 @@ fn with_each_log(logs: &[PathBuf], context: &Context) -> Vec<Step> {
 }
 
 /// The command that checks the archives in `dir`, if it has any.
-pub fn with_archives(dir: &Path, context: &Context) -> Option<Step> {
-    let mut names = context.fs.list(dir).ok()?;
+pub fn with_archives(fs: &Arc<dyn Fs>, dir: &Path) -> Option<Step> {
+    let mut names = fs.list(dir).ok()?;
     // The shell's `*` leaves these out.
     names.retain(|it| !it.file_name().unwrap_or_default().as_encoded_bytes().starts_with(b"."));
     let is_archive = |path: &Path| {
-        context.fs.metadata(path).is_ok_and(|it| it.kind == FileKind::File)
-            && matches!(
-                recognise(&context.fs, path, &OpenOptions::default()),
-                Ok(Found::Archive(_))
-            )
+        fs.metadata(path).is_ok_and(|it| it.kind == FileKind::File)
+            && matches!(recognise(fs, path, &OpenOptions::default()), Ok(Found::Archive(_)))
     };
     let archives: Vec<_> =
         names.iter().filter(|it| is_archive(it)).map(|it| quoted_path(it)).collect();
@@ -369,6 +369,8 @@ pub fn for_target(error: StoreError, session: &Session, path: &Path) -> Box<Fail
     let context = session.context(path);
     let is_unfinished = is_unfinished(&error, path);
     let parent = parent_of(path);
+    let is_taken = matches!(&error, StoreError::Refused { path: refused, .. } if refused == path)
+        && session.fs.symlink_metadata(path).is_ok();
     let mut failure = for_store(error, &context);
     if is_unfinished {
         failure.hints = vec![
@@ -376,10 +378,25 @@ pub fn for_target(error: StoreError, session: &Session, path: &Path) -> Box<Fail
             Step::say("or look at it first, then remove it"),
         ];
     } else if failure.kind == Kind::NotFound {
-        let command = if session.fs.metadata(parent).is_ok() { "ls -ld" } else { "mkdir -p" };
-        failure.hints = vec![Step::run(format!("{command} {}", quoted_path(parent)))];
+        let command = match session.fs.metadata(parent) {
+            Ok(_) => format!("ls -ld {}", quoted_path(parent)),
+            Err(_) => format!("mkdir -p {} && {}", quoted_path(parent), context.command_line()),
+        };
+        failure.hints = vec![Step::run(command)];
+    } else if is_taken && !is_log_of_node(session, path) {
+        let again = context.with_paths(&[&unused_name(session.fs.as_ref(), path, "")]);
+        failure.hints.extend(again.map(|again| Step::both("to write under a free name", again)));
     }
     failure
+}
+
+/// A free name beside such a log would put a second log into the node.
+fn is_log_of_node(session: &Session, path: &Path) -> bool {
+    let Ok(Found::Store(found)) = recognise(&session.fs, path, &OpenOptions::default()) else {
+        return false;
+    };
+    let resolved = |path: &Path| session.fs.canonicalize(path).ok();
+    found.data_dir.as_deref().is_some_and(|node| resolved(node) != resolved(path))
 }
 
 /// Whether `error` refused the target because an interrupted run left an unfinished one.

@@ -29,7 +29,7 @@ pub const ADVANCED: &str = "Advanced";
 pub enum OutputFormat {
     /// For people
     Text,
-    /// One JSON object
+    /// One JSON document
     Json,
     /// One JSON object per line (with --entries or --records)
     Jsonl,
@@ -221,9 +221,10 @@ fn one_of_described<T>(
 where
     T: Copy + Send + Sync + 'static,
 {
-    let value = |value: &T| describe(*value, PossibleValue::new(word(*value)));
+    let ignore_case = false;
+    let value = move |value: &T| describe(*value, PossibleValue::new(word(*value)));
     PossibleValuesParser::new(all.iter().map(value)).try_map(move |text| {
-        let found = all.iter().copied().find(|value| word(*value) == text);
+        let found = all.iter().copied().find(|it| value(it).matches(&text, ignore_case));
         found.ok_or_else(|| format!("{text:?} is not in the list"))
     })
 }
@@ -232,6 +233,7 @@ where
 /// accepted here, so that the command can say why it does not write them.
 pub fn target_format() -> impl TypedValueParser<Value = Format> {
     one_of_described(&Format::ALL, Format::as_str, |format, value| {
+        let value = if format == Format::BoltDb { value.aliases(["bolt", "bbolt"]) } else { value };
         value.hide(target_profile(format, &SinkOptions::default(), Path::new("")).is_err())
     })
 }

@@ -93,7 +93,7 @@ impl<T> Located<T> {
         });
         let mut untold: Vec<&Untold> = self.cannot_tell.iter().collect();
         untold.sort_by_key(|one| one.kind == UntoldKind::Contents);
-        let told = untold.iter().take(SHOWN).map(|Untold { kind, entries, nodes: [a, b], .. }| match kind {
+        let lines = untold.iter().take(SHOWN).map(|Untold { kind, entries, nodes: [a, b], .. }| match kind {
             UntoldKind::Contents => format!(
                 "a summary cannot tell whether {a} and {b} have the same contents in {}; the terms are the same",
                 words::range(entries)
@@ -108,7 +108,7 @@ impl<T> Located<T> {
         let also = self.also_compared.map(|what| format!("compared: the logs and the {what}"));
         also.into_iter()
             .chain(homes)
-            .chain(told)
+            .chain(lines)
             .chain(more)
             .map(|line| words::escaped_except_backslashes(&line) + "\n")
             .collect()

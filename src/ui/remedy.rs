@@ -29,7 +29,7 @@ const PACKS: &str = "`raftlog backup` packs the directory as it is";
 /// What to do about a finding.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[schemars(rename = "Remedy")]
-pub struct Told {
+pub struct WordedRemedy {
     /// Its name, in kebab-case. The list of names may grow.
     pub name: &'static str,
     /// What is gone afterwards: `nothing`, `torn-write`, `unproven-entries`, `own-copy`,
@@ -66,19 +66,19 @@ impl LostEntries {
 }
 
 /// Puts `advice` into words. `flags` are the `--redb-*` flags that find the log, each with a leading space.
-pub fn told(advice: &Advice, flags: &str) -> Told {
-    let mut told = in_paragraphs(advice, flags);
+pub fn in_words(advice: &Advice, flags: &str) -> WordedRemedy {
+    let mut worded = in_paragraphs(advice, flags);
     // A script finds the condition of a command, and what it destroys, in the same step.
     let lines = |step: &Step| match step.command {
         Some(_) => vec![step.clone()],
         None => step.by_sentence(&advice.subject),
     };
-    told.steps = told.steps.iter().flat_map(lines).collect();
-    told
+    worded.steps = worded.steps.iter().flat_map(lines).collect();
+    worded
 }
 
-/// As [`told`], but a step may have several sentences.
-fn in_paragraphs(advice: &Advice, flags: &str) -> Told {
+/// As [`in_words`], but a step may have several sentences.
+fn in_paragraphs(advice: &Advice, flags: &str) -> WordedRemedy {
     let subject = &*advice.subject;
     let path = quoted_path(subject);
     let backup = || backup_step(subject);
@@ -270,7 +270,7 @@ fn in_paragraphs(advice: &Advice, flags: &str) -> Told {
         _ => ("unknown", String::new(), Vec::new()),
     };
     let lost = advice.lost.iter().filter_map(LostEntries::of).collect();
-    Told { name, loses: loss_name(advice.remedy.loses()), lost, steps, ending }
+    WordedRemedy { name, loses: loss_name(advice.remedy.loses()), lost, steps, ending }
 }
 
 fn starting(last: LogIndex) -> String {
@@ -297,7 +297,7 @@ pub fn steps_of(steps: &[ProcedureStep], subject: &Path) -> Vec<Step> {
 /// The [`Wording`](crate::model::remedy::Wording) of the command line, for a manifest, a summary or
 /// a note, which keep a finding as one text.
 pub fn wording(kind: &FaultKind, advice: &Advice) -> FaultKind {
-    let ending = told(advice, "").ending;
+    let ending = in_words(advice, "").ending;
     match kind.clone() {
         FaultKind::Note { found } => FaultKind::Note { found: found + &ending },
         FaultKind::Rule { expected, found } => FaultKind::Rule { expected, found: found + &ending },
@@ -330,7 +330,7 @@ pub fn command_for(
         .iter()
         .filter_map(|finding| finding.advice.as_ref())
         .find(|advice| is_wanted(&advice.remedy))?;
-    told(advice, flags).steps.into_iter().find_map(|step| step.command)
+    in_words(advice, flags).steps.into_iter().find_map(|step| step.command)
 }
 
 /// The `repair` command, if it would recover more than a plain read.
@@ -340,7 +340,7 @@ pub fn repair_command(findings: &Findings, flags: &str) -> Option<String> {
 
 /// The hints of a command that cannot go on because of a fault with this remedy.
 pub fn hints(advice: &Advice, flags: &str) -> Vec<Step> {
-    let steps = told(advice, flags).steps;
+    let steps = in_words(advice, flags).steps;
     match &advice.remedy {
         Remedy::Repair(RepairEffect::Searches) => steps,
         Remedy::Repair(_) => {

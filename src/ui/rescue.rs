@@ -7,7 +7,7 @@ use crate::model::remedy::{Advice, Loss};
 use crate::model::{Findings, LogIndex};
 use crate::rewind::Rescue;
 use crate::ui::quote::{new_path, quoted_path};
-use crate::ui::remedy::{LostEntries, Told, beside};
+use crate::ui::remedy::{LostEntries, WordedRemedy, beside};
 use crate::ui::session::Session;
 use crate::ui::step::Step;
 
@@ -101,14 +101,15 @@ impl Rebuild {
     }
 
     /// Gives the remedy of `advice` the same way that the text has.
-    pub fn improve(&self, advice: &Advice, told: &mut Told) {
+    pub fn improve(&self, advice: &Advice, worded: &mut WordedRemedy) {
         if !self.improves(advice) {
             return;
         }
-        told.steps = self.before(std::mem::take(&mut told.steps));
+        worded.steps = self.before(std::mem::take(&mut worded.steps));
         if let Some(last) = self.surely_keeps() {
-            (told.name, told.loses) = ("rebuild", "later-writes");
-            told.lost = Vec::from_iter(last.next().map(|first| LostEntries { first, last: None }));
+            (worded.name, worded.loses) = ("rebuild", "later-writes");
+            worded.lost =
+                Vec::from_iter(last.next().map(|first| LostEntries { first, last: None }));
         }
     }
 }

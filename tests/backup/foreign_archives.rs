@@ -225,7 +225,10 @@ fn unsupported_files_are_not_reported_as_damaged_archives() {
     // An existing `raft.db` may be a server's log, so the suggested command must not overwrite it.
     shell(dir.path(), "cp node/raft/raft.db .");
     let (_, _, err) = raftlog_in(dir.path(), &["verify", "raft.db.gz"]);
-    assert!(err.contains("gunzip -c raft.db.gz > raft.db2 && raftlog verify raft.db2\n"), "{err}");
+    assert!(
+        err.contains("gunzip -c raft.db.gz > raft-2.db && raftlog verify raft-2.db\n"),
+        "{err}"
+    );
 }
 
 #[test]

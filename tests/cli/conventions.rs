@@ -49,7 +49,6 @@ fn usage_errors_exit_with_2_and_print_nothing_on_stdout() {
         ("inspect {} --entries --index a..b", "one end is not a number"),
         ("inspect {} --entries --kind nonsense", "invalid value"),
         ("inspect {} --entries --payload all", "invalid value"),
-        ("inspect {} --entries --format json", "--entries --output jsonl"),
         ("inspect {} --state --format jsonl", "hint: --output json"),
         ("inspect {} --state --format csv", "hint: --output json"),
         ("inspect {} --json --format text", "cannot be used with"),
@@ -543,7 +542,10 @@ fn refusals_name_the_next_command() {
     {
         let (code, stdout, stderr) = run(&arguments);
         assert_eq!((code, stdout.as_str()), (10, ""), "{stderr}");
-        assert!(stderr.contains(&format!("hint: mkdir -p {}\n", at("missing"))), "{stderr}");
+        assert!(
+            stderr.contains(&format!("hint: mkdir -p {} && raftlog ", at("missing"))),
+            "{stderr}"
+        );
     }
     for (partial, arguments) in [
         (at("log.partial"), format!("migrate {{}} {log} --to fastlog")),

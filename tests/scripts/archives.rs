@@ -37,7 +37,7 @@ fn a_name_gets_what_it_promises_or_a_refusal() {
         ("b.tar.gz.age", "| age -r"),
         ("b.tar.GPG", "| gpg"),
         ("b.tar.xz", "b.tar && xz b.tar"),
-        ("b.zip", "NEW.tar.gz"),
+        ("b.zip", "d b.tar.gz\n"),
         ("user@host:b.tar.gz", "| ssh"),
         ("10.0.0.12:/backups/b.tar.gz", "| ssh"),
         ("s3://bucket/b.tar.gz", "| aws s3 cp -"),

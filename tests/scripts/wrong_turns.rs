@@ -111,6 +111,8 @@ fn a_mistaken_argument_leads_to_the_right_one() {
 fn a_backup_names_the_warning_of_its_store() {
     let shell = with_snapshots();
     shell.says(0, "cp dk/raft/raft.db dk/raft/raft.db.old && raftlog backup dk b.tgz", "R117");
+    shell.says(0, "raftlog backup dk c.tgz", "exits with 3");
+    shell.run(3, "raftlog verify c.tgz");
     shell.says(0, "raftlog explain 3", "`backup`");
 }
 
@@ -198,4 +200,54 @@ fn the_hints_for_an_archive_end_in_its_migration() {
         shell.run(15, "raftlog backup -q d b.tgz && raftlog migrate b.tgz x --to fastlog");
     shell.run(0, &hinted_commands(&printed).join(" && "));
     shell.says(0, "raftlog verify x", "fastlog");
+}
+
+#[test]
+fn a_script_learns_the_dated_name_also_if_the_backup_warns() {
+    let shell = Shell::new();
+    let printed = shell.run(10, "raftlog backup -q d all/");
+    let script = format!("a=$({}) && raftlog verify \"$a\"", command_in(&printed, "mkdir "));
+    shell.run(0, &script);
+    shell.run(0, "ln -s /nowhere d/link; a=$(raftlog backup -q d all); test $? = 3 -a -f \"$a\"");
+    for typed in ["snapshots all", "ls all"] {
+        shell.says(2, &format!("raftlog {typed}"), "raftlog verify all/*\n");
+    }
+    shell.says(2, "raftlog backup -r all n", "raftlog backup n all\n");
+}
+
+#[test]
+fn a_name_that_is_taken_leads_to_a_free_one_with_the_same_ending() {
+    let shell = Shell::new();
+    shell.says(0, "raftlog backup d plain", "tar archive");
+    for (typed, meant) in [
+        ("backup d b.tar.zst", "raftlog backup d b-2.tar.zst"),
+        ("migrate d b.db --to bolt", "raftlog migrate d b-2.db --to bolt"),
+    ] {
+        let printed = shell.run(12, &format!("raftlog {typed} -q && raftlog {typed}"));
+        assert_eq!(command_in(&printed, "raftlog "), meant);
+        shell.run(0, meant);
+    }
+    let printed = shell.run(12, "raftlog migrate b.db d/raft/raft.db --to boltdb");
+    assert_eq!(printed.matches("hint:").count(), 1, "{printed}");
+}
+
+#[test]
+fn a_file_that_is_named_json_gets_one_document() {
+    let shell = Shell::new();
+    for (typed, file) in [("dump d", "d.json"), ("export n", "n.json")] {
+        let printed = shell.run(2, &format!("raftlog {typed} {file}"));
+        shell.run(0, command_in(&printed, "raftlog inspect"));
+        let bytes = std::fs::read(shell.path(file)).unwrap();
+        let objects: Vec<serde_json::Value> = serde_json::from_slice(&bytes).unwrap();
+        assert_eq!((&objects[1]["index"], &objects[2]["index"]), (&1.into(), &2.into()));
+    }
+    let failed = shell.run(10, "raftlog inspect missing --entries --output json 2> err");
+    serde_json::from_str::<Vec<serde_json::Value>>(&failed).unwrap();
+}
+
+#[test]
+fn a_quiet_check_gives_a_sound_archive_one_line() {
+    let shell = Shell::new();
+    let printed = shell.run(10, "raftlog backup -q d b.tgz; raftlog verify -q b.tgz gone 2> err");
+    assert!(printed.starts_with("b.tgz") && printed.lines().count() == 1, "{printed}");
 }

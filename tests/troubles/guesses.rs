@@ -57,16 +57,15 @@ fn a_guess_gets_a_whole_command_that_runs() {
         ("migrate a b", "migrate a b --to fastlog"),
         ("convert a to fastlog", "migrate a a.fastlog --to fastlog"),
         ("dump n1 --out e.csv", "inspect n1 --output csv --entries > e.csv"),
-        ("dump n1 e.json", "inspect n1 --json --payload auto --entries > e.json"),
-        ("dump n1 e.json", "inspect n1 --json --payload auto --entries > e.json2"),
-        ("migrate n1 o --to json", "inspect n1 --json --payload auto --entries > o"),
+        ("dump n1 e.json", "inspect n1 --output json --payload auto --entries > e.json"),
+        ("dump n1 e.json", "inspect n1 --output json --payload auto --entries > e-2.json"),
+        ("migrate n1 o --to json", "inspect n1 --output json --payload auto --entries > o"),
         ("export n1 jobs.json", "export n1 > jobs.json"),
         ("inspect n1 --entries --payload text", "inspect n1 --entries --payload auto"),
         ("runbook a --to fastlog", "runbook redb-to-fastlog"),
         ("runbook n1 --to fastlog", "runbook dkron-fastlog"),
         ("convert n1", "migrate n1 n1.raft-fastlog --allow-loss appended-at --to raft-fastlog"),
-        ("dump n1 --format json", "inspect n1 --json --payload auto --entries"),
-        ("inspect n1 --entries --format json", "inspect n1 --entries --output jsonl"),
+        ("dump n1 --format json", "inspect n1 --output json --payload auto --entries"),
         ("inspect n1 --csv", "inspect n1 --output csv"),
         ("inspect n1 5", "inspect n1 --index 5"),
         ("operator raft logs n1", "inspect n1 --entries"),
@@ -108,6 +107,10 @@ fn a_flag_in_the_wrong_place_or_of_another_tool_gets_a_command_that_runs() {
         ("verify n1 --timeout 2m", "verify n1 --lock-timeout 2m"),
         ("verify n1 --all", "verify n1"),
         ("inspect n1 --all", "inspect n1 --entries"),
+        ("head -n 2 n1", "inspect n1 --limit 2"),
+        ("tail -2 n1", "inspect n1 --last 2"),
+        ("-czf t.tgz n1 -1", "backup n1 t.tgz --compression 1"),
+        ("-tzf t.tgz", "restore t.tgz t.tgz.restored --dry-run"),
         ("inspect n1 --kind DeleteJob", "inspect n1 --grep DeleteJob"),
     ] {
         assert_eq!(hint(&case, typed), meant);
@@ -145,6 +148,10 @@ fn a_value_finds_its_flag_and_its_spelling() {
     for (typed, meant) in [
         ("simulate --durability MemFirst", "simulate --strategy mem-first"),
         ("simulate --strategy DiskFirst --disk HDD", "simulate --strategy disk-first --disk hdd"),
+        ("simulate --disk SATA", "simulate --disk ssd"),
+        ("simulate --disk n1", "simulate --dir n1"),
+        ("simulate n1 --engine bolt", "simulate n1"),
+        ("simulate --engine dkron", "simulate --engine raft-fastlog"),
         ("simulate --nodes 3", "simulate --cluster 3"),
         ("simulate --level -1 -o a.html", "simulate --durability -1 --report a.html"),
         ("migrate a b --to FastLog --dry-run", "migrate a b --to fastlog --dry-run"),
@@ -305,7 +312,7 @@ fn paths_in_the_wrong_places_get_the_right_command() {
 fn the_export_of_another_programs_log_leads_to_its_entries() {
     let case = Case::of("redb-home-made");
     let meant = hint_of_failure(&case, "export msgpack-go.redb", 15);
-    assert_eq!(meant, "inspect msgpack-go.redb --entries --payload auto --json");
+    assert_eq!(meant, "inspect msgpack-go.redb --entries --payload auto --output json");
     follow(&case, &meant);
 }
 

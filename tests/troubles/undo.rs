@@ -182,7 +182,7 @@ fn export_saves_what_it_can_and_names_rewind_for_other_servers() {
     assert_eq!(case.jobs("export healthy-snap", 0).len(), 132);
     assert_eq!(case.jobs("export log-deleted-snap", 4).len(), 110);
     assert_eq!(case.jobs("export job-undecodable", 4).len(), 55);
-    Case::of("nomad-entry-panics").says("export nomad", 15, &["raftlog rewind nomad"]);
+    Case::of("nomad-entry-panics").says("export nomad --before 9", 15, &["raftlog rewind nomad"]);
 }
 
 #[test]

@@ -28,6 +28,12 @@ pub fn is_store(path: &Path) -> bool {
     store_at(path).is_some()
 }
 
+/// Whether `source` belongs to a server whose state `export` cannot read.
+pub fn has_no_export(source: &Path) -> bool {
+    let server = store_at(source).and_then(|found| found.server());
+    server.is_some_and(|it| it.is_known && it.operation.state_machine.is_none())
+}
+
 /// The word by which the names of runbooks know `source`: its server, or else its format.
 pub fn runbook_word(source: &Path) -> Option<String> {
     let found = store_at(source)?;

@@ -9,11 +9,12 @@ pub const COMMANDS: Synonyms = &[
     ("head", "inspect --limit=10"),
     ("script maintenance playbook", "runbook"),
     ("hardstate state", "inspect --state"),
-    ("info show status stat stats", "inspect"),
-    ("check fsck validate", "verify"),
+    ("info show status stat stats members peers list-peers", "inspect"),
+    ("check fsck validate snapshots", "verify"),
     ("convert", "migrate"),
-    ("save archive snapshot create pack", "backup"),
-    ("unpack extract", "restore"),
+    ("save archive snapshot create pack cf cvf czf zcf czvf cvzf zcvf", "backup"),
+    ("unpack extract xf xvf xzf zxf xzvf xvzf zxvf", "restore"),
+    ("tf tvf tzf ztf tzvf tvzf ztvf", "restore --dry-run"),
     ("fix salvage", "repair"),
     ("defrag shrink", "compact"),
     ("crash crash-test", "simulate"),
@@ -31,13 +32,14 @@ pub const FLAGS: Synonyms = &[
     ("format output-format write-out w", "output"),
     ("nodes", "cluster"),
     ("html", "report"),
+    ("level", "compression"),
     ("raft-duration", "durability"),
 ];
 /// In lower case and without punctuation.
 pub const VALUES: Synonyms = &[
     ("bolt bbolt raftboltdb", "boltdb"),
     ("wal", "raftwal"),
-    ("fast", "raftfastlog"),
+    ("fast dkron dkronpro", "raftfastlog"),
     ("markdown", "md"),
     ("bash shell", "sh"),
     ("mem memory memoryfirst", "memfirst"),
@@ -50,7 +52,7 @@ pub const VALUES: Synonyms = &[
 /// Commands, flags that they do not need, and why.
 pub const NEEDLESS: &[(&str, &str, &str)] = &[
     ("verify", "checksums checksum crc", "verify always checks the checksums that a format has"),
-    ("verify", "all deep gaps terms integrity", "verify makes every check unless told otherwise"),
+    ("verify", "all deep gaps terms integrity read-data", "verify makes every check by default"),
     ("backup migrate restore", "verify check checksum checksums", "the result is always checked"),
     ("backup", "gzip zstd compress z", "a name that ends in .tar.gz or .tar.zst is compressed"),
     ("backup", "f cf cvf czf zcf czvf cvzf zcvf", "the source comes first, and then a new archive"),
@@ -72,12 +74,20 @@ pub const NEEDLESS: &[(&str, &str, &str)] = &[
         "the server must be stopped for this command: stop it first",
     ),
     ("inspect verify backup migrate simulate", "read-only readonly", "the source is only read"),
+    ("repair", "in-place", "repair writes a new log, and prints the step that puts it in place"),
+    ("inspect", "pretty", "for indented JSON, add --json and pipe the output into jq"),
     ("inspect verify", "force", "nothing can be forced; --live reads beside a running server"),
     (
         "backup migrate restore repair compact rewind",
         "force f overwrite",
         "raftlog never overwrites a target: if it exists, choose another name",
     ),
+];
+/// Other names of disks, the value of `--disk` that comes closest, and why.
+pub const DISKS: &[(&str, &str, &str)] = &[
+    ("sata sas", "ssd", "ssd is a SATA drive without moving parts; for a spinning one, write hdd"),
+    ("ebs gp2 gp3 io1 io2 san network cloud", "ssd", "ssd also stands for a network volume"),
+    ("spinning rotational magnetic harddisk", "hdd", "a spinning disk is called hdd here"),
 ];
 /// What `inspect` prints, as a format or the ending of a file.
 pub const PRINTED_SHAPES: &str = "json jsonl ndjson csv txt text";

@@ -154,7 +154,11 @@ impl<'l> Listing<'l> {
         if !self.answer.text.is_empty() {
             self.answer.text.push('\n');
         }
-        self.answer.text.push_str(&verdict.text_with(&lines, &listed, length, session.out));
+        let text = verdict.text_with(&lines, &listed, length, session.out);
+        // `--quiet` prints only because of another path, whose findings must not drown.
+        let is_brief = session.flags.messages.quiet && findings.is_sound() && report.lets_start();
+        let line_count = if is_brief { 1 } else { usize::MAX };
+        self.answer.text.extend(text.split_inclusive('\n').take(line_count));
         self.answer.has_results = true;
         self.plans.extend((!plan.is_empty()).then(|| (findings.worst(), plan)));
         rebuild
@@ -200,8 +204,7 @@ impl<'l> Listing<'l> {
 fn warn_of_archives(session: &Session, dir: &Path, failure: Option<&Failure>) {
     let archives = archives_in(session.fs.as_ref(), dir);
     let is_hinted = |failure: &Failure| {
-        errors::with_archives(dir, &session.context(dir))
-            .is_some_and(|step| failure.hints.contains(&step))
+        errors::with_archives(&session.fs, dir).is_some_and(|step| failure.hints.contains(&step))
     };
     if archives.is_empty() || failure.is_some_and(is_hinted) {
         return;

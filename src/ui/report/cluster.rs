@@ -51,7 +51,7 @@ pub(crate) fn full_text(
         text.push_str("compared: index, term and kind, but not the contents, which each node encrypts by itself\n");
     }
     if !fields.is_empty() {
-        let fields = fields.join(", ");
+        let fields = super::difference::fields_in_words(&fields);
         text.push_str(&format!(
             "not compared, because a node's format does not store it: {fields}\n"
         ));

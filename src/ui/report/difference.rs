@@ -41,13 +41,26 @@ pub fn text(a: &str, b: &str, difference: &Difference, damage: &Findings, paint:
     if !fields.is_empty() {
         text.push_str(&format!(
             "not compared, because one of the formats does not store it: {}\n",
-            fields.join(", ")
+            fields_in_words(&fields)
         ));
     }
     if !snapshots.is_empty() {
         text.push_str("not compared: snapshots stored outside the logs\n");
     }
     text + &findings::text(damage, paint)
+}
+
+/// The `fields` that JSON and `--ignore` name, for people.
+pub(super) fn fields_in_words(fields: &[&str]) -> String {
+    let in_words = fields.iter().map(|&field| match field {
+        "term" => "the term of each entry",
+        "extensions" => "the extensions of each entry",
+        "appended-at" => "the time of each entry",
+        "state:commit" => "the commit index",
+        "state:vote" => "the vote",
+        other => other,
+    });
+    in_words.collect::<Vec<_>>().join(", ")
 }
 
 /// The suffix of the "identical" line. It adds that the state, such as term and vote, is equal too,

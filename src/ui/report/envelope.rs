@@ -7,7 +7,7 @@ use serde::Serialize;
 use crate::model::remedy::Advice;
 use crate::model::{self, Findings, GroupId, LogIndex, Place, Rule, Severity, Term};
 use crate::ui::finding_parts;
-use crate::ui::remedy::{self, Told};
+use crate::ui::remedy::{self, WordedRemedy};
 use crate::ui::report::{Exit, ExitNote, Finding};
 use crate::ui::rescue::Rebuild;
 use crate::ui::step::Step;
@@ -274,7 +274,7 @@ pub(crate) struct Advised<T> {
     pub(crate) value: T,
     /// What to do about it; absent if there is nothing to do, or raftlog does not know what.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) remedy: Option<Told>,
+    pub(crate) remedy: Option<WordedRemedy>,
 }
 
 /// What a command that reads logs prints with `--json`.
@@ -296,12 +296,12 @@ impl<T> Advised<T> {
         flags: &str,
         rebuilds: &[Rebuild],
     ) -> Advised<T> {
-        let told = |advice| {
-            let mut told = remedy::told(advice, flags);
-            rebuilds.iter().for_each(|it| it.improve(advice, &mut told));
-            told
+        let worded = |advice| {
+            let mut worded = remedy::in_words(advice, flags);
+            rebuilds.iter().for_each(|it| it.improve(advice, &mut worded));
+            worded
         };
-        Advised { value, remedy: advice.map(told) }
+        Advised { value, remedy: advice.map(worded) }
     }
 }
 

@@ -12,6 +12,7 @@ pub mod explain;
 pub mod findings;
 mod formats;
 pub mod html;
+pub(crate) mod json_array;
 pub mod measured;
 pub(crate) mod metrics;
 pub mod migration;

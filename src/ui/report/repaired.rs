@@ -142,7 +142,7 @@ pub(crate) fn text_with_advice(
         let loss = may_restore.then_some("A restore destroys every write after its backup");
         let sentences = sentences::split(&next, &advice.subject).into_iter().chain(loss);
         for (at, sentence) in sentences.enumerate() {
-            line(if at == 0 { "next" } else { "" }, &words::escaped_except_backslashes(sentence));
+            line(if at == 0 { "advice" } else { "" }, &words::escaped_except_backslashes(sentence));
         }
         if matches!(advice.remedy, Remedy::StartAfterLeader { .. }) {
             line("", "until it has them, `verify` may report them as missing");
@@ -157,7 +157,7 @@ pub(crate) fn text_with_advice(
     }
     if advice.is_none() && repair.wholeness() == Wholeness::Unproven {
         line(
-            "next",
+            "advice",
             "do not start a node on this log before you have compared it with another node's, or with a backup",
         );
     }
@@ -168,7 +168,7 @@ pub(crate) fn text_with_advice(
                 "the log needs no repair: follow the error's advice if it has any; `verify` says whether the server starts"
             }
         };
-        line("next", next);
+        line("advice", next);
     }
     if let Some(first) = repair.set_aside.first().filter(|_| !repair.rejoin) {
         let count = words::count(repair.set_aside.len() as u64, ".snap file", ".snap files");

@@ -15,7 +15,7 @@ use serde::Serialize;
 
 use crate::model::Severity;
 use crate::simulate::{
-    Bound, CALLERS, Engine, Finding, ModeResult, Options, Outcome, Replayed, Simulated, Summary,
+    CALLERS, DiskModel, Engine, Finding, ModeResult, Options, Outcome, Replayed, Simulated, Summary,
 };
 use crate::ui::report::table::{Grid, StreamingTable};
 use crate::ui::report::{Envelope, ErrorNote, Exit, Paint, Source, words};
@@ -31,6 +31,10 @@ pub(crate) use page::page_with;
 const CHART_COLUMNS: usize = 56;
 /// Maximum number of lines in each list of a replayed case: the I/O calls, and what the disk did.
 const LINES_SHOWN: usize = 40;
+
+/// Tells the columns of the table of modes apart.
+const SAMPLES: &str =
+    "`may lose` is a guarantee; `lost` and `window ms` are only what this run saw";
 
 /// The JSON output of `simulate`.
 pub fn envelope(
@@ -101,6 +105,9 @@ pub fn header(options: &Options, paint: Paint) -> String {
 pub struct Rows {
     columns: StreamingTable,
     has_several_profiles: bool,
+    may_not_load: bool,
+    /// Matters only if it is above the interval between syncs, which no named disk is.
+    sync_us: u64,
 }
 
 impl Rows {
@@ -121,7 +128,12 @@ impl Rows {
             ("groups", 6),
             ("promise kept", 0),
         ]);
-        Rows { columns: StreamingTable::new(&columns), has_several_profiles }
+        let sync_us = match options.disk {
+            DiskModel::Measured { sync_us, .. } => sync_us,
+            _ => 0,
+        };
+        let may_not_load = options.engine == Engine::RaftFastlog;
+        Rows { columns: StreamingTable::new(&columns), has_several_profiles, may_not_load, sync_us }
     }
 
     /// The header row.
@@ -136,14 +148,14 @@ impl Rows {
             cells.push(mode.profile.to_owned());
         }
         cells.extend([mode.strategy.to_owned(), flush_words(mode)]);
-        cells.extend(loss_cells(mode));
+        cells.extend(loss_cells(mode, self.may_not_load, self.sync_us));
         cells.extend([format!("{} of {groups}", mode.groups_hit), promise_cell(mode)]);
         self.columns.row(&cells)
     }
 }
 
 /// The cells for points, images, recovered images, lost entries, loss window and promised limit.
-fn loss_cells(mode: &ModeResult) -> [String; 6] {
+fn loss_cells(mode: &ModeResult, may_not_load: bool, sync_us: u64) -> [String; 6] {
     let lost = &mode.lost;
     [
         words::grouped(mode.points_enumerated),
@@ -151,7 +163,7 @@ fn loss_cells(mode: &ModeResult) -> [String; 6] {
         words::grouped(mode.recovered_ok),
         format!("{} / {} / {} / {}", lost.min, lost.p50, lost.p99, lost.max),
         words::grouped(mode.window_ms.max),
-        loss_limit(&mode.promise.power),
+        levels::power_loss_words(mode, may_not_load, sync_us),
     ]
 }
 
@@ -166,18 +178,6 @@ fn stopped_note(result: &Simulated, paint: Paint) -> String {
     match result.complete {
         true => String::new(),
         false => format!("{}\n", paint.warning("stopped: these are the results so far")),
-    }
-}
-
-/// What a power cut may lose according to the promise of a mode.
-fn loss_limit(bound: &Bound) -> String {
-    let entries = |count| words::count(count, "entry", "entries");
-    match (bound.entries, bound.ms) {
-        (Some(0), _) => "nothing".to_owned(),
-        (Some(count), Some(ms)) => format!("{}, {} ms", entries(count), words::grouped(ms)),
-        (Some(count), None) => entries(count),
-        (None, Some(ms)) => format!("{} ms", words::grouped(ms)),
-        (None, None) => "no bound".to_owned(),
     }
 }
 
@@ -234,7 +234,7 @@ pub fn footer(outcome: &Outcome, paint: Paint) -> String {
         format!("torn tails removed: {torn}   logs refused as damaged: {refused}   {lost}")
     };
     format!(
-        "\n{effects}\n{}{}{}\n{}{}{} disk states recovered and checked, {} a second\n",
+        "{SAMPLES}\n\n{effects}\n{}{}{}\n{}{}{} disk states recovered and checked, {} a second\n",
         chart(result, paint),
         faults(result, paint),
         jobs(result, paint),

@@ -5,7 +5,7 @@ use serde::Serialize;
 
 use crate::backup::{GroupNote, Manifest};
 use crate::model::Remedy;
-use crate::ui::remedy::{self, Told};
+use crate::ui::remedy::{self, WordedRemedy};
 use crate::ui::report::table::detail;
 use crate::ui::report::{Advised, Paint, StoreVerdict, words};
 use crate::ui::rescue::Rebuild;
@@ -88,26 +88,28 @@ impl VerdictWithStart {
         flags: &str,
         rebuild: Option<&Rebuild>,
     ) -> Self {
-        let told = |start: &Start| -> Option<Told> {
-            let mut told = remedy::told(start.advice.as_ref()?, flags);
+        let worded = |start: &Start| -> Option<WordedRemedy> {
+            let mut worded = remedy::in_words(start.advice.as_ref()?, flags);
             let is_start = matches!(
                 start.advice.as_ref()?.remedy.clone().released(),
                 Remedy::Start(_) | Remedy::StartOnSnapshot(..)
             );
             // A script must not take this for leave to start: a backup may have more.
             if is_start && start.answer == Answer::No {
-                told.name = "restore-or-continue";
+                worded.name = "restore-or-continue";
             }
-            told.steps.extend(start.then.iter().flat_map(|then| remedy::told(then, flags).steps));
+            worded
+                .steps
+                .extend(start.then.iter().flat_map(|then| remedy::in_words(then, flags).steps));
             if let Some(rebuild) = rebuild {
-                rebuild.improve(start.advice.as_ref()?, &mut told);
+                rebuild.improve(start.advice.as_ref()?, &mut worded);
             }
-            Some(told)
+            Some(worded)
         };
         VerdictWithStart {
             verdict,
             backup: None,
-            start: start.map(|value| Advised { remedy: told(&value), value }),
+            start: start.map(|value| Advised { remedy: worded(&value), value }),
         }
     }
 }

@@ -111,6 +111,14 @@ fn a_dkron_operator_is_led_to_the_engine_that_dkron_can_use() {
 }
 
 #[test]
+fn the_details_promise_what_the_table_promises() {
+    let (_, out, _) = run(&format!("simulate {TINY} --details --durability 0 --flush immediate"));
+    for loss in ["1 s + 1 sync", "1 s + 3 syncs"] {
+        assert_eq!(out.matches(loss).count(), 2, "{out}");
+    }
+}
+
+#[test]
 fn every_way_to_raft_fastlog_names_its_risk() {
     let (temp, _) = unpacked("dkron-single");
     let migrate = "migrate dkron-single new --to raft-fastlog --allow-loss appended-at";

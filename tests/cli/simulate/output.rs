@@ -31,7 +31,7 @@ fn each_level_has_a_row_and_one_sentence_recommends_a_level() {
     };
     let rows = [
         ["1", "disk-first", "nothing", "nothing", "no"],
-        ["0", "disk-first", "1 s + F", "nothing", "no"],
+        ["0", "disk-first", "1 s + 1 sync", "nothing", "no"],
         ["-1", "disk-first", "all unsynced", "nothing", "yes"],
         ["1", "mem-first", "1,024 entries", "1,024 entries", "no"],
     ];

@@ -51,8 +51,8 @@ pub(super) struct Catcher<'c> {
 /// Whether `dir` is the log of an adapter, which confirms no write before it is written.
 fn is_of_adapter(fs: &Arc<dyn Fs>, dir: &Path, observer: &mut dyn Observer) -> bool {
     let mut watch = |_| {
-        let told = tell(observer, Event::Advanced { phase: Phase::Copying, bytes: 0, entries: 0 });
-        told.map_or(ControlFlow::Break(()), ControlFlow::Continue)
+        let stop = tell(observer, Event::Advanced { phase: Phase::Copying, bytes: 0, entries: 0 });
+        stop.map_or(ControlFlow::Break(()), ControlFlow::Continue)
     };
     let live = true;
     FastLogStore::open_watched(fs, dir, live, &mut watch).is_ok_and(|log| log.is_of_adapter())

@@ -70,13 +70,27 @@ pub fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
 /// Like [`with_suffix`], but appends a number if the name is taken. Without the number, a suggested
 /// `mv` would overwrite the existing file, which may be the only good log.
 pub fn unused_name(fs: &dyn Fs, path: &Path, suffix: &str) -> PathBuf {
-    // The ending of an archive says how it is packed, so it must stay the ending.
+    // An ending says what a file holds, so it must stay the ending. A suffix such as `.old` does not.
+    if let Some((stem, ending)) = split_ending(path).filter(|_| suffix.is_empty()) {
+        let numbered = (2u64..).map(|number| with_suffix(&stem, &format!("-{number}.{ending}")));
+        let mut names = [with_suffix(path, "")].into_iter().chain(numbered);
+        return names.find(|name| fs.symlink_metadata(name).is_err()).unwrap_or(stem);
+    }
     let numbered = (2u64..).map(|number| match suffix {
         ".tar.gz" => with_suffix(path, &format!("-{number}{suffix}")),
         _ => with_suffix(path, &format!("{suffix}{number}")),
     });
     let mut names = [with_suffix(path, suffix)].into_iter().chain(numbered);
     names.find(|name| fs.symlink_metadata(name).is_err()).unwrap_or_else(|| path.to_owned())
+}
+
+/// `b` and `json` for `b.json`, and `b` and `tar.gz` for `b.tar.gz`.
+fn split_ending(path: &Path) -> Option<(PathBuf, String)> {
+    let (stem, ending) = (path.with_extension(""), path.extension()?.to_str()?);
+    Some(match stem.extension().is_some_and(|inner| inner == "tar") {
+        true => (stem.with_extension(""), format!("tar.{ending}")),
+        false => (stem, ending.to_owned()),
+    })
 }
 
 /// The shell command that makes these changes, and stops at the first that fails.

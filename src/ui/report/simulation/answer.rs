@@ -7,9 +7,10 @@ use serde::Serialize;
 
 use crate::model::Severity;
 use crate::simulate::{CALLERS, Check, Finding, LogSample, Outcome, Simulated};
+use crate::store::Format;
 use crate::store::raft_fastlog::RISKS;
 use crate::ui::optimisation;
-use crate::ui::report::simulation::levels::{Level, Limit, Setting, levels};
+use crate::ui::report::simulation::levels::{Level, Setting, WHOLE_LOG, levels};
 use crate::ui::report::simulation::{advice, clusters, is_raft_fastlog, stopped_note};
 use crate::ui::report::table::{Grid, labelled};
 use crate::ui::report::{Paint, words};
@@ -96,8 +97,8 @@ impl Answer {
             let mut cells = vec![
                 level.durability.to_string(),
                 level.strategy.to_owned(),
-                if level.may_not_load { "the whole log".to_owned() } else { loss(&level.power) },
-                loss(&level.kill),
+                if level.may_not_load { WHOLE_LOG.to_owned() } else { level.power.words() },
+                level.kill.words(),
                 if level.may_vote_twice { "yes" } else { "no" }.to_owned(),
                 words::grouped(level.entries_per_s),
             ];
@@ -128,18 +129,6 @@ impl Answer {
 /// shown, and not only the first.
 pub fn text(outcome: &Outcome, each_mode: bool, paint: Paint) -> String {
     Answer::of(outcome, &Setting { each_mode, ..Setting::default() }).text(&outcome.result, paint)
-}
-
-fn loss(limit: &Limit) -> String {
-    match (limit.entries, limit.ms) {
-        (Some(0), _) => "nothing".to_owned(),
-        (Some(count), _) => words::count(count, "entry", "entries"),
-        (None, Some(ms)) => match limit.plus_flushes {
-            1 => format!("{} s + F", ms as f64 / 1000.0),
-            flushes => format!("{} s + {flushes}F", ms as f64 / 1000.0),
-        },
-        (None, None) => "all unsynced".to_owned(),
-    }
 }
 
 fn verdict(result: &Simulated, is_kept: bool) -> String {
@@ -175,6 +164,10 @@ fn disk_names(result: &Simulated, setting: &Setting) -> (String, &'static str) {
 fn notes(result: &Simulated, setting: &Setting, disk: &str) -> Vec<Note> {
     let short_run = "a sample of the power cuts; --details runs the full test";
     let risk = setting.raft_fastlog_command.as_ref().and(RISKS.first());
+    let risk = risk.map(|&risk| match setting.format.filter(|it| *it != Format::RaftFastlog) {
+        Some(own) => format!("only after a move from {own} to raft-fastlog: {risk}"),
+        None => risk.to_owned(),
+    });
     let warning = setting.measured.as_ref().and(optimisation::warning());
     let elsewhere = setting.measured.as_ref().filter(|it| it.is_log_elsewhere).map(
         |_| "the log is on another file system; to measure that one, give --dir a directory on it",
@@ -186,7 +179,7 @@ fn notes(result: &Simulated, setting: &Setting, disk: &str) -> Vec<Note> {
         ("warning", warning.map(str::to_owned)),
         ("warning", elsewhere.map(str::to_owned)),
         ("server", setting.server_note.clone()),
-        ("risk", risk.map(|&risk| risk.to_owned())),
+        ("risk", risk),
     ];
     notes.into_iter().filter_map(|(about, text)| Some(Note { about, text: text? })).collect()
 }
@@ -247,8 +240,8 @@ fn advice_for(result: &Simulated, levels: &[Level], disk: &str, is_kept: bool) -
     }
     if levels.iter().any(|level| level.power.entries.is_none() && level.power.ms.is_some()) {
         all.push(
-            "Level 0 may lose the newest entries, up to the age shown. F is the time of the slowest \
-             flush or sync."
+            "Level 0 may lose the newest entries, up to the age shown. A sync there is the time of \
+             the slowest write or sync on your disk."
                 .to_owned(),
         );
     }

@@ -10,7 +10,12 @@ use crate::fastlog::policy::QUEUE_ENTRIES;
 use crate::model::Durability;
 use crate::simulate::oracle::{AckStage, MayLose, SYNC_INTERVAL, promise_of};
 use crate::simulate::{DiskShape, LogSample, Mode, ModeResult, Order, Simulated};
+use crate::store::Format;
 use crate::ui::report::simulation::{flush_words, is_raft_fastlog};
+use crate::ui::report::words;
+
+/// What a power cut may lose if the log does not load afterwards.
+pub(super) const WHOLE_LOG: &str = "the whole log";
 
 /// The size of an entry if no log gives one: a small command.
 const USUAL_PAYLOAD_BYTES: u64 = 100;
@@ -24,6 +29,8 @@ pub(crate) struct Setting {
     pub is_short_run: bool,
     /// The path of the store, and what was read of it.
     pub log: Option<(String, LogSample)>,
+    /// The format of that store.
+    pub format: Option<Format>,
     pub measured: Option<Measured>,
     /// Which engines the store's server can use, if the simulated one is not among them.
     pub server_note: Option<String>,
@@ -74,15 +81,34 @@ pub(super) struct Limit {
     pub plus_flushes: u32,
 }
 
+/// What a power cut may lose in `mode`, whichever crashes were tried.
+pub(super) fn power_loss_words(mode: &ModeResult, may_not_load: bool, sync_us: u64) -> String {
+    let loss = mode_of(mode).map(|mode| promise_of(&mode, QUEUE_ENTRIES).power);
+    let limit = loss.map(|loss| Limit::of(loss, sync_us)).unwrap_or_default();
+    if may_not_load { WHOLE_LOG.to_owned() } else { limit.words() }
+}
+
 impl Limit {
-    fn of(loss: MayLose, disk: &DiskShape) -> Limit {
+    pub(super) fn words(&self) -> String {
+        match (self.entries, self.ms) {
+            (Some(0), _) => "nothing".to_owned(),
+            (Some(count), _) => words::count(count, "entry", "entries"),
+            (None, Some(ms)) => {
+                let syncs = words::count(self.plus_flushes.into(), "sync", "syncs");
+                format!("{} s + {syncs}", ms as f64 / 1000.0)
+            }
+            (None, None) => "all unsynced".to_owned(),
+        }
+    }
+
+    fn of(loss: MayLose, sync_us: u64) -> Limit {
         match loss {
             MayLose::Nothing => Limit { entries: Some(0), ms: Some(0), plus_flushes: 0 },
             MayLose::SinceSyncPoint => Limit::default(),
             MayLose::Recent { entries, age } => {
                 // A window is the time until the next sync begins, and then that sync, which counts
                 // as a flush.
-                let interval = SYNC_INTERVAL.max(Duration::from_micros(disk.sync_us));
+                let interval = SYNC_INTERVAL.max(Duration::from_micros(sync_us));
                 let fixed = age.map(|age| age.fixed + interval * u32::from(age.window));
                 Limit {
                     entries: entries.map(u64::from),
@@ -128,7 +154,8 @@ impl Level {
     fn of(mode: &ModeResult, result: &Simulated, setting: &Setting) -> Level {
         // The promise in `mode` is for the simulation's short queue, and for the flushes of one run.
         let promise = mode_of(mode).map(|mode| promise_of(&mode, QUEUE_ENTRIES));
-        let limits = promise.map(|it| [it.power, it.kill].map(|it| Limit::of(it, &result.disk)));
+        let limits =
+            promise.map(|it| [it.power, it.kill].map(|it| Limit::of(it, result.disk.sync_us)));
         let [power, kill] = limits.unwrap_or_default();
         let measured = setting.measured.as_ref().and_then(|measured| measured.of(mode));
         let entries_per_s =

@@ -124,7 +124,7 @@ fn mode_table(result: &Simulated) -> String {
     for mode in &result.modes {
         let name = format!("{} {}", mode.strategy, flush_words(mode));
         let mut cells = vec![mode.durability.to_string(), name, mode.profile.to_owned()];
-        cells.extend(loss_cells(mode));
+        cells.extend(loss_cells(mode, super::is_raft_fastlog(result), result.disk.sync_us));
         let speed = super::speed_words(mode, "");
         cells.extend([mode.groups_hit.to_string(), speed, promise_cell(mode)]);
         let promise_column = cells.len() - 1;
