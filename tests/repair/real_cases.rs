@@ -273,7 +273,7 @@ fn a_wrong_letter_in_a_bucket_name_is_corrected() {
         }
         fs::write(&file, bytes).expect("written");
         let (code, shown, err) = result_of(&raftlog(["verify", text(&file)]));
-        assert!(code == 1 && shown.contains("names of the buckets"), "{shown}{err}");
+        assert!(code == 1 && shown.contains("R119"), "{shown}{err}");
         let out = dir.path().join(String::from_utf8_lossy(name).as_ref());
         let (code, report) = run_json(&["repair", text(&file), "--out", text(&out)]);
         assert_eq!((code, &report["result"]["mended"][0]["len_bytes"]), (3, &json!(4)), "{report}");

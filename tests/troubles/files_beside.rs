@@ -136,11 +136,7 @@ fn lxd_needs_its_certificate_and_its_local_database() {
 
 #[test]
 fn applying_the_entries_is_not_checked() {
-    Case::of("nomad-entry-panics").says(
-        "verify nomad -v",
-        0,
-        &["whether it can apply every entry"],
-    );
+    Case::of("keyring-nomad").says("verify . -v", 0, &["whether it can apply every entry"]);
 }
 
 #[test]

@@ -80,6 +80,8 @@ fn no_file_name_stops_a_backup_or_costs_its_bytes() {
 #[test]
 fn an_odd_name_without_raft_state_comes_back_too() {
     let case = Case::of("nomad-entry-panics");
+    // This mends the entry, so that the backup has no finding.
+    shell(&case, 0, "LC_ALL=C sed -i s/Jxb/Job/g nomad/server/raft/raft.db");
     shell(&case, 0, r"mkdir -p nomad/alloc/$'\xff'; echo 1 > nomad/alloc/$'\xff/a\\b'");
     shell(&case, 0, "raftlog backup nomad b.tar; raftlog restore b.tar back; diff -r nomad back");
 }

@@ -1,5 +1,6 @@
 //! What raftlog answers and advises on the data directories of troubled servers.
 
+mod changed_entries;
 mod dkron;
 mod drilled_servers;
 mod etcd_pasts;
@@ -20,6 +21,7 @@ mod undo;
 mod undo_harm;
 mod undo_proofs;
 mod undo_swaps;
+mod vault_store;
 mod whole_directory;
 
 use std::path::PathBuf;

@@ -6,7 +6,7 @@ use crate::api::Format;
 use crate::formats::raft_wal::losses::cuts_tail;
 use crate::servers::damaged_pages::{are_all_covered, has_lost_end};
 use crate::servers::questions::{Case, Checkup, Effect, Outlook};
-use raftlog_model::{FaultKind, Rule};
+use raftlog_model::{FaultKind, Rule, Term};
 
 /// The outlook by the server's `own` rules, and by these where they do not decide.
 pub(super) fn outlook(node: &Checkup<'_>, own: impl Fn(Case<'_>) -> Effect) -> Outlook {
@@ -21,12 +21,39 @@ pub(super) fn outlook(node: &Checkup<'_>, own: impl Fn(Case<'_>) -> Effect) -> O
             Effect::Limited
         }
         Effect::Unknown if are_all_listed && case.is_covered => effect(node, case),
+        Effect::Unknown if is_boltdb && is_older_copy(case) => {
+            let server = node.description.server();
+            match server.and_then(|it| it.files.state_file) {
+                Some(_) => Effect::Harmless,
+                None => Effect::Loses,
+            }
+        }
+        Effect::Unknown if is_boltdb && are_all_listed && has_no_term(case) => Effect::Harmless,
         // "failed to get last log"
         Effect::Unknown if case.is_at_end && case.code() == (Rule::UNDECODABLE, true) => {
             Effect::Fails
         }
         decided => decided,
     })
+}
+
+/// Whether the log of an only voter is from before its snapshot. The library stores a term before it
+/// takes a snapshot in it. The server starts as it does without any log.
+fn is_older_copy(case: Case<'_>) -> bool {
+    case.code() == (Rule::LOW_TERM, true)
+        && case.finding.index.is_none()
+        && case.ends_before_snapshot
+        && case.is_only_voter
+        && !case.is_log_damaged
+}
+
+/// Whether an entry has lost its term. No leader has the term 0, so the entry is no older one, and
+/// nobody compares the terms of an only voter.
+fn has_no_term(case: Case<'_>) -> bool {
+    case.finding.code == Rule::FALLING_TERM
+        && case.finding.term == Some(Term(0))
+        && case.is_only_voter
+        && !case.is_log_damaged
 }
 
 fn effect(node: &Checkup<'_>, case: Case<'_>) -> Effect {

@@ -1,6 +1,7 @@
 //! A Consul server. It keeps its log in `raft`, beside `serf`.
 
 mod metadata;
+mod requests;
 mod skip;
 mod undo;
 
@@ -58,6 +59,7 @@ static FACTS: Facts = Facts {
         }),
         raft_state: &["raft/raft.db", "node-id"],
         checks: &[refused_id, refused_keyring, metadata::refused_file],
+        changed_values: Some(requests::changed),
         has_checked_state: true,
         written_at_start: &[
             "serf/local.snapshot",

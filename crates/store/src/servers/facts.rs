@@ -117,7 +117,8 @@ pub struct FileFacts {
     pub checks: &'static [Check],
     /// The finding for a log in which the node has noted that its cluster removed it.
     pub removal: Option<fn(&Log) -> Option<Finding>>,
-    /// Compares the values in its state file with their writes in the log.
+    /// Looks for a value that has changed where no checksum covers it: in its state file, or in an
+    /// entry that it applies when it starts.
     pub changed_values: Option<ValueCheck>,
     /// Whether all its data outside the log has checksums that raftlog verifies.
     pub has_checked_state: bool,

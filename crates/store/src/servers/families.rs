@@ -4,6 +4,7 @@ use std::path::Path;
 
 use crate::api::Format;
 use crate::containers::bolt::is_no_freelist;
+use crate::formats::boltdb::NAME_OF_CONF;
 use crate::formats::raft_wal::losses::LostTail;
 use crate::servers::questions::{Case, Claim, Effect, Need, Problem};
 use crate::servers::snapshots::correction::is_corrected;
@@ -69,6 +70,10 @@ fn of_changed_description(case: Case<'_>) -> Option<Effect> {
 pub(super) fn on_serf(case: Case<'_>) -> Effect {
     match case.code() {
         (Rule::REFUSED_DATA, true) if is_mended_in_place(case) => Effect::Refuses,
+        // "not part of stable configuration, aborting election"
+        (Rule::REFUSED_DATA, false) if case.is_only_voter && case.file_name() == "node-id" => {
+            Effect::Fails
+        }
         // It leads in term 1, and so takes its next snapshot for the oldest.
         _ if case.is_only_voter
             && !case.is_log_damaged
@@ -91,12 +96,14 @@ pub(super) fn on_serf(case: Case<'_>) -> Effect {
     }
 }
 
-/// Whether it says that the current term is missing, or that the name of its key has changed.
+/// Whether it says that the current term is missing, or that the name of its key or its bucket has
+/// changed.
 fn is_lost_term(case: Case<'_>) -> bool {
     match (case.code(), &case.finding.facts) {
         ((Rule::IMPOSSIBLE_STATE, _), FaultKind::Broken { found: Some(key), .. }) => {
             differ_in_one_byte(key, "CurrentTerm")
         }
+        (_, FaultKind::Field { what: NAME_OF_CONF, .. }) => true,
         (code, _) => code == (Rule::MISSING_TERM, true) && !case.is_log_gone(),
     }
 }

@@ -26,9 +26,11 @@ pub mod questions;
 mod recognised;
 #[doc(hidden)]
 pub mod releases;
+mod replayed;
 #[doc(hidden)]
 pub mod services;
 pub(crate) mod set_aside;
+mod shapes;
 #[doc(hidden)]
 pub mod snapshots;
 #[doc(hidden)]

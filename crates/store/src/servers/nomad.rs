@@ -1,6 +1,8 @@
 //! A Nomad server. It keeps its log in `server/raft`.
 
 mod files;
+mod requests;
+mod root_keys;
 mod skip;
 mod undo;
 
@@ -65,8 +67,15 @@ static FACTS: Facts = Facts {
             ".db.migrated",
             "the log from before Nomad's own migration to raft-wal, which succeeded; no server opens it",
         )),
-        checks: &[refused_id, refused_keyring, files::refused_key, files::refused_version],
+        checks: &[
+            refused_id,
+            refused_keyring,
+            files::refused_key,
+            files::refused_version,
+            files::missing_id,
+        ],
         written_at_start: &["raft/version", "serf/snapshot", "serf.keyring"],
+        changed_values: Some(requests::changed),
         has_checked_state: true,
         ..Facts::NONE.files
     },

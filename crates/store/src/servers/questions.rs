@@ -158,6 +158,8 @@ pub struct Case<'c> {
     pub is_covered: bool,
     /// Whether the log has readable entries before the one that it is about.
     pub follows_entries: bool,
+    /// Whether the log has entries, and ends before its snapshot.
+    pub ends_before_snapshot: bool,
     /// Whether it is about an entry after the last readable one.
     pub is_at_end: bool,
     /// The last entry in the log or its snapshot, if the log was read.
@@ -197,6 +199,7 @@ impl<'c> Case<'c> {
             is_replayed,
             is_covered,
             follows_entries: false,
+            ends_before_snapshot: false,
             is_at_end: false,
             is_log_empty: false,
             last: None,
@@ -212,6 +215,7 @@ impl<'c> Case<'c> {
         Case {
             last: Some(log.recency().unwrap_or_default().1),
             follows_entries: log.first.is_some_and(|first| Some(first.index) < finding.index),
+            ends_before_snapshot: last.is_some() && last < snapshot,
             is_at_end: finding.index > last,
             is_replayed: finding.index > snapshot,
             is_covered: finding.index.is_some() && finding.index <= snapshot && is_continued,

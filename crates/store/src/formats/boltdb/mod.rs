@@ -27,6 +27,9 @@ const LOGS: &[u8] = b"logs";
 /// The bucket that holds the stable keys.
 const CONF: &[u8] = b"conf";
 
+/// What a fault says has changed, if the server would make a new and empty [`CONF`].
+pub(crate) const NAME_OF_CONF: &str = "name of the bucket with term and vote";
+
 /// Whether the bucket's name matches `name` in all but at most one byte.
 fn has_similar_name(bucket: &Bucket, name: &[u8]) -> bool {
     let differing =

@@ -20,7 +20,9 @@ use crate::containers::bolt::{
 };
 use crate::containers::btree::PageBuffer;
 use crate::formats::boltdb::entries::{EntryWalk, add_runs, bounds, zeroed_sectors};
-use crate::formats::boltdb::{CONF, LOGS, PROFILE, has_similar_bucket, scan};
+use crate::formats::boltdb::{
+    CONF, LOGS, NAME_OF_CONF, PROFILE, has_similar_bucket, has_similar_name, scan,
+};
 use crate::io::handover::hand_over;
 use crate::salvage::CorrectedView;
 use raftlog_model::remedy::{Remedy, RepairEffect};
@@ -74,20 +76,31 @@ impl BoltDbStore {
         let (list, bucket_faults) =
             buckets_including(&pages, Root::Page(metas.used.root), &[LOGS, CONF])?;
         let named = |name: &[u8]| list.iter().find(|bucket| bucket.name == name);
-        let (Some(logs), Some(conf)) = (named(LOGS), named(CONF)) else {
-            return Err(match bucket_faults.into_iter().next() {
-                Some(fault) => fault.into(),
-                None if has_similar_bucket(&list, LOGS) && has_similar_bucket(&list, CONF) => {
-                    let names = list.iter().map(|bucket| bucket.name.escape_ascii().to_string());
-                    let found = names.collect::<Vec<_>>().join(", ");
-                    let expected = "logs and conf".to_owned();
-                    let kind = FaultKind::Field { what: "names of the buckets", expected, found };
-                    pages.page_fault(metas.used.root, kind).into()
-                }
-                None => not_found(path, "a BoltDB file without the buckets logs and conf", &list),
-            });
+        let misnamed = |what, name: &[u8]| {
+            let found = list.iter().find(|bucket| has_similar_name(bucket, name))?;
+            let [expected, found] = [name, &found.name].map(|it| it.escape_ascii().to_string());
+            Some(pages.page_fault(metas.used.root, FaultKind::Field { what, expected, found }))
         };
-        let (stable, stable_faults) = read_stable(&pages, &conf.root, ByteOrder::Big)?;
+        let (logs, (stable, stable_faults)) = match (named(LOGS), named(CONF)) {
+            (Some(logs), Some(conf)) => (logs, read_stable(&pages, &conf.root, ByteOrder::Big)?),
+            // The server goes on with its entries.
+            (Some(logs), None)
+                if bucket_faults.is_empty()
+                    && let Some(fault) = misnamed(NAME_OF_CONF, CONF) =>
+            {
+                (logs, (StableMap::new(), vec![fault]))
+            }
+            _ => {
+                let renamed = misnamed("name of the bucket with the entries", LOGS)
+                    .filter(|_| has_similar_bucket(&list, CONF));
+                return Err(match bucket_faults.into_iter().next().or(renamed) {
+                    Some(fault) => fault.into(),
+                    None => {
+                        not_found(path, "a BoltDB file without the buckets logs and conf", &list)
+                    }
+                });
+            }
+        };
         let mut faults = [metas.faults.clone(), bucket_faults, stable_faults].concat();
         let logs = logs.root.clone();
         let is_newest_lost = metas.is_newest_lost();

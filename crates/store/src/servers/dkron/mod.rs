@@ -17,6 +17,7 @@ use crate::servers::questions::{
     Case, Checkup, Claim, Effect, Kept, Objection, Observation, Outlook, Peers, RecoverySteps,
 };
 use crate::servers::releases::{LogStore, PeersFile, Releases, refuses_times};
+use crate::servers::replayed::{first_changed, stops_every_server};
 use crate::servers::{Facts, Owner, Questions, Recovers, Site, UNKNOWN_PROGRAM, decoders};
 use raftlog_model::bytes::fields;
 use raftlog_model::remedy::{Remedy, RepairEffect};
@@ -60,6 +61,9 @@ static FACTS: Facts = Facts {
         }),
         // Its API returns its jobs in this form, and `/v1/restore` accepts them.
         export: Some((&["schedule", "executor"], "jobs that were saved from Dkron, as JSON")),
+        changed_values: Some(|store, log, _, progress| {
+            first_changed(&FACTS, (store, log), progress, |_, _, _| None)
+        }),
         has_checked_state: true,
         ..Facts::NONE.files
     },
@@ -140,6 +144,7 @@ impl Questions for Dkron {
 
 fn effect(case: Case<'_>) -> Effect {
     match (case.code(), case.finding.remedy()) {
+        _ if stops_every_server(case.finding) => Effect::Fails,
         // It skips the entry.
         ((Rule::UNDECODABLE, true), _) if case.is_replayed && !case.is_log_damaged => Effect::Loses,
         (_, Some(Remedy::Repair(RepairEffect::RenewsFreelist))) => Effect::Refuses,

@@ -1,14 +1,16 @@
 //! Checks the files beside Nomad's log that can keep it from starting.
 
 use std::collections::BTreeSet;
+use std::io::ErrorKind;
 use std::path::Path;
 
 use serde_json::Value;
 
+use crate::api::place_of;
 use crate::servers::beside::{do_without, own_file, read, refused, unreadable};
 use crate::servers::{Commands, Recognised, is_uuid};
-use raftlog_model::Finding;
 use raftlog_model::remedy::{Loss, Procedure, Remedy};
+use raftlog_model::{Finding, Rule};
 use raftlog_vfs::Fs;
 
 /// The newest version of the protocol of hashicorp/raft.
@@ -41,6 +43,22 @@ fn key_id(file: &Path) -> Option<&str> {
 fn holds_key(fs: &dyn Fs, file: &Path, id: &str) -> bool {
     let key = read(fs, file).and_then(|bytes| serde_json::from_slice::<Value>(&bytes).ok());
     key.is_some_and(|key| key.pointer("/Meta/KeyID").and_then(Value::as_str) == Some(id))
+}
+
+/// The warning for a directory that has Nomad's other files, but no `node-id`. Before version 3 of the
+/// protocol, Raft knows a member by its address.
+pub(super) fn missing_id(
+    fs: &dyn Fs,
+    node: &Recognised,
+    _: Option<Commands<'_>>,
+) -> Option<Finding> {
+    let file = own_file(node, "node-id")?;
+    let is_missing = fs.metadata(&file).is_err_and(|error| error.kind() == ErrorKind::NotFound);
+    let is_whole = fs.metadata(&own_file(node, "serf/snapshot")?).is_ok();
+    let has_ids = read(fs, &own_file(node, "raft/version")?)?.trim_ascii() == b"3";
+    let found = "node-id is missing, so Nomad takes a new id, which is not a member";
+    (is_missing && is_whole && has_ids)
+        .then(|| Finding::note(Rule::REFUSED_DATA, found).at(place_of(&file)))
 }
 
 /// The error for a `raft/version` from which Nomad would have to downgrade. It ignores other contents.

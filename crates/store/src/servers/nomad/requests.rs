@@ -1,0 +1,75 @@
+//! What the requests of every release of Nomad look like (`nomad/structs`).
+
+use crate::api::{Store, StoreError};
+use crate::servers::Log;
+use crate::servers::nomad::root_keys::KeyUses;
+use crate::servers::replayed::{Progress, first_changed};
+use crate::servers::shapes::Shape::{Any, List, Number, OneOf, Optional, Struct, Text};
+use crate::servers::shapes::{Shape, flaw, foreign_field};
+use crate::servers::snapshots::Snapshots;
+use raftlog_model::Finding;
+
+/// This bit of the type byte lets a server skip a type that it lacks.
+const IGNORABLE: u8 = 0x80;
+const VARIABLE: u8 = 50;
+/// The request that adds a root key before Nomad 1.9, and from then on.
+const NEW_KEY: [u8; 2] = [51, 62];
+
+const TOKEN: Shape = Struct(&[("AccessorID", Text), ("SecretID", Text)]);
+const OPERATION: Shape =
+    OneOf(&["set", "delete", "delete-cas", "cas", "lock-acquire", "lock-release"]);
+const ENCRYPTED: Shape = Struct(&[
+    ("Namespace", Text),
+    ("Path", Text),
+    ("Data", Text),
+    ("KeyID", Text),
+    ("ModifyIndex", Number),
+    ("CreateIndex", Optional(&Number)),
+    ("CreateTime", Optional(&Number)),
+    ("ModifyTime", Optional(&Number)),
+]);
+
+/// See `changed_values` among the facts.
+pub(super) fn changed(
+    store: &dyn Store,
+    log: &Log,
+    snapshots: &Snapshots,
+    progress: &mut Progress<'_>,
+) -> Result<Option<Finding>, StoreError> {
+    let mut keys = KeyUses::default();
+    let changed = first_changed(&super::FACTS, (store, log), progress, |located, first, body| {
+        let kind = first & !IGNORABLE;
+        if NEW_KEY.contains(&kind) {
+            keys.add_key(body);
+        }
+        if kind == VARIABLE {
+            keys.add_variable(located, body);
+        } else if let Some(flaw) = foreign_field(body, "Var", "VarApplyState") {
+            return Some(flaw);
+        }
+        flaw(body, shape(kind)?)
+    })?;
+    match changed {
+        None => keys.unknown(log, snapshots, &mut || progress(log.payload_bytes)),
+        found => Ok(found),
+    }
+}
+
+/// `None` for the types of Enterprise and of newer releases.
+fn shape(kind: u8) -> Option<&'static Shape> {
+    Some(match kind {
+        0 => &Struct(&[("Node", Struct(&[("ID", Text)]))]),
+        4 => &Struct(&[("Job", Struct(&[("ID", Text), ("TaskGroups", Any)]))]),
+        5 => &Struct(&[("JobID", Text)]),
+        6 => &Struct(&[("Evals", Any)]),
+        19 => &Struct(&[("Policies", List(&Struct(&[("Name", Text), ("Rules", Text)])))]),
+        20 => &Struct(&[("Names", List(&Text))]),
+        21 => &Struct(&[("Tokens", List(&TOKEN))]),
+        22 => &Struct(&[("AccessorIDs", List(&Text))]),
+        23 => &Struct(&[("Token", TOKEN)]),
+        VARIABLE => &Struct(&[("Op", OPERATION), ("Var", ENCRYPTED)]),
+        64 => &Struct(&[("Namespaces", List(&Struct(&[("Name", Text)])))]),
+        63 | 66..=74 | 78.. => return None,
+        _ => &Any,
+    })
+}

@@ -1,0 +1,122 @@
+//! One changed byte in a `raft.db`, which has no checksums.
+
+use std::fs;
+
+use serde_json::{Value, json};
+
+use crate::support::problem_codes;
+use crate::troubles::Case;
+
+const CONSUL: &str = "raft/raft.db";
+const NOMAD: &str = "server/raft/raft.db";
+
+/// The report on the node if the byte at `offset` from the first `text` in entry `index` is changed.
+fn changed(case: &Case, (log, index): (&str, u64), text: &[u8], offset: usize, by: u8) -> Value {
+    let listing = case.says(&format!("inspect . --index {index} --json"), 0, &[]);
+    let entry: Value = listing.lines().nth(1).unwrap().parse().unwrap();
+    let start = usize::try_from(entry["place"]["offset_bytes"].as_u64().unwrap()).unwrap();
+    let flip_at = |at: usize| case.edit(log, |bytes| bytes[at] ^= by);
+    let bytes = fs::read(case.dir.join(log)).unwrap();
+    let at = start + bytes[start..].windows(text.len()).position(|it| it == text).unwrap() + offset;
+    flip_at(at);
+    let report = case.json("verify .");
+    flip_at(at);
+    report
+}
+
+fn answer(report: &Value) -> &Value {
+    &report["result"]["stores"][0]["start"]["answer"]
+}
+
+/// Each change is a text, an offset from it, the bits to flip, and the answer.
+#[track_caller]
+fn assert_found(name: &str, entry: (&str, u64), changes: &[(&[u8], usize, u8, &str)]) {
+    let case = Case::of(name);
+    for (text, offset, by, wanted) in changes {
+        let report = changed(&case, entry, text, *offset, *by);
+        let mut findings = report["findings"].as_array().unwrap().iter();
+        let found = findings.find(|it| it["code"] == "R122").unwrap_or(&Value::Null);
+        let severity = if *wanted == "no" { "error" } else { "warning" };
+        assert_eq!(
+            json!([answer(&report), found["index"], found["severity"]]),
+            json!([wanted, entry.1, severity]),
+            "{} {by}: {report}",
+            text.escape_ascii()
+        );
+    }
+}
+
+#[test]
+fn a_changed_request_of_consul_is_found() {
+    assert_found(
+        "keyring-consul",
+        (CONSUL, 20),
+        &[
+            (b"\xa4Data", 4, 1, "no"),
+            (b"\xa4Type", 5, 1, "no"),
+            (b"\xa4Type", 5, 2, "no"),
+            (b"\xa5Flags", 0, 1, "no"),
+            (b"\x02\x84", 0, 0x20, "no"),
+            (b"\x02\x84", 0, 0x40, "unknown"),
+            (b"DirEnt", 0, 0x40, "unknown"),
+            (b"\xa3set", 3, 0x10, "unknown"),
+        ],
+    );
+}
+
+#[test]
+fn a_changed_request_of_nomad_is_found() {
+    assert_found(
+        "value-nomad",
+        (NOMAD, 124),
+        &[
+            (b"\xa4Type", 5, 0x20, "no"),
+            (b"\x87\xa9Auth", 0, 0x20, "no"),
+            (b"\xa5KeyID", 12, 1, "unknown"),
+        ],
+    );
+    // The snapshot has the result of this one.
+    let report = changed(&Case::of("value-nomad"), (NOMAD, 119), b"\xa4Type", 5, 1);
+    assert_eq!(answer(&report), "yes");
+}
+
+#[test]
+fn an_only_voter_starts_although_an_entry_has_lost_its_term() {
+    let report = changed(&Case::of("keyring-consul"), (CONSUL, 20), b"\xa4Term", 3, 0x10);
+    assert_eq!((problem_codes(&report), answer(&report)), (vec!["R102"], &json!("yes")));
+}
+
+#[test]
+fn an_only_voter_starts_without_the_bucket_of_its_term() {
+    let case = Case::of("keyring-consul");
+    case.edit(CONSUL, |bytes| {
+        while let Some(at) = bytes.windows(5).position(|it| it == b"conf\0") {
+            bytes[at] ^= 1;
+        }
+    });
+    assert_eq!(case.verdict("."), "unknown yes repair unproven-entries");
+    assert!(case.shell("tar -cf node.tar raft serf node-id").status.success());
+    let remedy = case.json("verify node.tar")["findings"][0]["remedy"].take();
+    assert_eq!(remedy["name"], "unpack");
+    assert!(case.shell(remedy["steps"][0]["command"].as_str().unwrap()).status.success());
+    assert_eq!(case.start("node.tar.unpacked")["remedy"]["name"], "repair");
+}
+
+#[test]
+fn a_log_from_before_the_snapshot_has_lost_what_followed() {
+    let case = Case::of("value-nomad");
+    let old = case.dir.join("server/raft/snapshots/2-120-1798375089136");
+    let meta = fs::read_to_string(old.join("meta.json")).unwrap();
+    let meta = meta.replace("2-120-", "3-200-").replace(":120", ":200");
+    fs::write(old.join("meta.json"), meta.replace("Term\":2", "Term\":3")).unwrap();
+    fs::rename(&old, old.with_file_name("3-200-1798375089136")).unwrap();
+    assert_eq!(case.verdict("."), "no yes repair unproven-entries");
+}
+
+#[test]
+fn an_only_nomad_without_its_id_may_not_lead() {
+    let case = Case::of("value-nomad");
+    case.remove("server/node-id");
+    assert_eq!(problem_codes(&case.json("verify .")), ["R121"]);
+    case.says("compare .", 3, &["may lead: none"]);
+}
