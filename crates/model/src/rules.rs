@@ -203,7 +203,8 @@ impl<'s> Checker<'s> {
             return;
         }
         let message = format!("the membership in entry {} cannot be decoded", head.index);
-        let expected = format!("a {} that can be decoded", head.kind.as_str());
+        let expected =
+            format!("the members, as an entry of the type {} lists them", head.kind.as_str());
         findings.push(self.fault(Code::DOUBTFUL_MEMBERS, message, (expected, None), Some(head)));
     }
 

@@ -201,7 +201,7 @@ pub fn rejoin(is_only_voter: Option<bool>, other_logs: &[PathBuf]) -> String {
     }
     let advice = match is_only_voter {
         Some(true) => {
-            "This node is the only voter, so nobody else has the missing entries. Do not empty its \
+            "This node is the only voter, so no other node has its data. Do not empty its \
              directory: restore a backup"
         }
         Some(false) => {

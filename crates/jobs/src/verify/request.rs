@@ -7,10 +7,11 @@ use std::sync::Arc;
 use crate::backup::{self, Checked, Foreign, Innermost, Spooled};
 use crate::event::{Event, Observer};
 use crate::model::GroupId;
+use crate::model::remedy::{Advice, Loss, Procedure, Word};
 use crate::node::{Log, lock_note, watching};
 use crate::store::open::{Opener, recognise, snapshot_folders};
 use crate::store::servers::Advisor;
-use crate::store::{Found, Input, Level, OpenError, OpenOptions, StoreError, target};
+use crate::store::{Found, Input, Level, OpenError, OpenOptions, StoreError, quoted_path, target};
 use crate::verify::{
     Answer, Error, Problem, Report, Sizes, Start, access, read, verify_state_file,
 };
@@ -129,6 +130,23 @@ impl Request {
     }
 }
 
+/// The way to the remedies of a node in `archive`.
+fn unpacking(archive: &Path, is_tar: bool) -> Advice {
+    let (dir, name) = (|| Word::Unused(archive.to_owned(), ".unpacked"), quoted_path(archive));
+    let unpack = match archive.extension() {
+        _ if is_tar => Some(format!(" && tar -xf {name} -C ")),
+        Some(extension) if extension == "zip" => Some(format!(" && unzip -q {name} -d ")),
+        _ => None,
+    };
+    let command = unpack.map_or_else(Vec::new, |unpack| {
+        vec![Word::shell("mkdir "), dir(), Word::Shell(unpack), dir()]
+    });
+    let procedure = Procedure::new("unpack", Loss::Nothing)
+        .step("unpack the archive, because no remedy works inside it", command)
+        .step("run `raftlog verify` on the unpacked node for its remedy", []);
+    Advice::usual(procedure.local().into(), archive.into())
+}
+
 fn is_directory(archive: &Checked) -> bool {
     matches!(archive.foreign, Some(Foreign::Tree { .. }))
 }
@@ -232,6 +250,7 @@ impl Check<'_> {
         let innermost = request.archive(|| Innermost::of(fs, path, how, self.observer))?;
         let inner_path = innermost.path.clone();
         let mut node = innermost.is_unpacked_node.then(|| Arc::clone(&innermost.fs));
+        let is_wrapped = innermost.is_unpacked_node || inner_path != path;
         let mut archive = innermost.verify(request.level, self.observer)?;
         archive.archive_bytes = fs.metadata(path).map_or(archive.archive_bytes, |it| it.size_bytes);
         if inner_path != path {
@@ -248,11 +267,18 @@ impl Check<'_> {
         }
         if let Some(fs) = &node {
             let path = inner_path.as_path();
+            let is_tar = !is_wrapped && self.path != Path::new("-");
+            let unpack = unpacking(self.path, is_tar);
             let begun = Report { archive: report.archive.take(), ..Report::default() };
-            let inside = Check { request, fs, clock, path, observer: self.observer }
+            let mut inside = Check { request, fs, clock, path, observer: self.observer }
                 .report(begun, Check::only_store);
             // No remedy works on files inside an archive.
-            let start = inside.start.map(|start| Start { advice: None, then: Vec::new(), ..start });
+            let instead = |advice: Option<Advice>| advice.map(|_| unpack.clone());
+            inside.findings.update(|finding| finding.advice = instead(finding.advice.take()));
+            let start = inside.start.map(|mut start| {
+                (start.advice, start.then) = (instead(start.advice.take()), Vec::new());
+                start
+            });
             *report = Report { start, saving: None, ..inside };
         }
         report.add(findings);

@@ -267,7 +267,7 @@ impl<'a> Advisor<'a> {
 /// Moves the `log` of an only voter away, whose state file reaches the entry `last`.
 fn without_log(log: &Path, last: LogIndex) -> Remedy {
     let text = format!(
-        "This node is the only voter, and starts without its log. That gives up the entries after {last}. \
+        "Without its log, this only voter starts and gives up the entries after {last}. \
          Unless a backup reaches further, move the log away"
     );
     let moving = Word::Shell(format!(" && mv {} ", quoted_path(log)));
