@@ -28,6 +28,12 @@ pub fn differ_in_one_byte(one: &str, other: &str) -> bool {
         && one.chars().zip(other.chars()).filter(|(a, b)| a != b).count() == 1
 }
 
+/// Whether `copy` is the id `own` with a changed byte, and its form shows that it is the changed one.
+pub(super) fn is_damaged_copy(copy: &str, own: &str) -> bool {
+    let is_made_up = |id: &str| is_uuid(id) && !id.bytes().any(|byte| byte.is_ascii_uppercase());
+    is_made_up(own) && !is_made_up(copy) && differ_in_one_byte(copy, own)
+}
+
 /// The file's path and bytes, for the `server` whose log is `store`.
 fn read(fs: &dyn Fs, store: &Path, server: &Facts) -> Option<(PathBuf, Vec<u8>)> {
     let path = server.id_path(store)?;

@@ -7,15 +7,17 @@ use crate::servers::facts::{
     EntryFacts, FileFacts, LogFacts, MemberFacts, OperationFacts, StartupFacts,
 };
 use crate::servers::families::{by_commands, is_unclaimed};
-use crate::servers::questions::{Claim, Observation};
+use crate::servers::questions::{Claim, Observation, Problem};
 use crate::servers::releases::{LogStore, PeersFile, Release, Releases, refuses_times};
 use crate::servers::vault::{
-    RESERVED_BYTES, STATE_FILE, UNPROVEN_VALUES, VAULT, is_vault_command, lost_state, undo, values,
+    RESERVED_BYTES, STATE_FILE, UNPROVEN_VALUES, VAULT, is_vault_command, keep_node_id, lost_state,
+    undo, values,
 };
 use crate::servers::{Commands, Facts, IdFile, Owner, Questions, Recovers, decoders};
 use crate::servers::{Saved, SavedForm};
 use raftlog_model::TimeForm;
 use raftlog_model::bytes::{Field, fields};
+use raftlog_model::remedy::Remedy;
 
 static FACTS: Facts = Facts {
     id: "openbao",
@@ -106,6 +108,10 @@ impl Questions for OpenBao {
             _ => false,
         };
         is_own.then(by_commands)
+    }
+
+    fn remedy(&self, problem: &Problem<'_>) -> Option<Remedy> {
+        keep_node_id(problem)
     }
 }
 

@@ -1,19 +1,23 @@
 //! Vault with integrated storage. It keeps its log in `raft`, and its state in `vault.db`.
 
+mod barrier;
 mod deletions;
+mod flaws;
+mod seal;
 mod skip;
 pub(super) mod undo;
 pub(super) mod values;
 mod writes;
 
 use crate::api::{Format, place_of};
+use crate::formats::raft_wal::losses::cuts_tail;
 use crate::servers::facts::{
     EntryFacts, FileFacts, LogFacts, MemberFacts, OperationFacts, StartupFacts, StateFile,
 };
 use crate::servers::families::{by_commands, is_unclaimed, on_hashicorp_raft, raft_dir};
-use crate::servers::node_id::node_id;
+use crate::servers::node_id::{is_damaged_copy, node_id};
 use crate::servers::openbao::is_openbao_command;
-use crate::servers::questions::{Checkup, Claim, Effect, Observation, Outlook};
+use crate::servers::questions::{Case, Checkup, Claim, Effect, Observation, Outlook, Problem};
 use crate::servers::releases::{
     LogStore, PeersFile, Refusal, Release, Releases, Trouble, refuses_times,
 };
@@ -23,7 +27,7 @@ use crate::servers::{
 };
 use crate::servers::{Saved, SavedForm, applied_damage};
 use raftlog_model::bytes::{Field, fields};
-use raftlog_model::remedy::{Precaution, Rejoin, Remedy};
+use raftlog_model::remedy::{Loss, Precaution, Procedure, Rejoin, Remedy};
 use raftlog_model::{Finding, Rule, TimeForm};
 use raftlog_vfs::Fs;
 
@@ -164,9 +168,14 @@ impl Questions for Vault {
     fn start(&self, node: &Checkup<'_>) -> Outlook {
         applied_damage::outlook(node, |case| match (case.finding.code, case.finding.remedy()) {
             (Rule::REMOVED_NODE, _) => Effect::Refuses,
-            (Rule::CHANGED_VALUE, _) if values::is_log_proven(node.description.format) => {
-                Effect::Fails
+            (Rule::CHANGED_VALUE, _) => values::effect(case, node.description.format),
+            // The log reaches `vault.db`, and no write is acknowledged before that file has it.
+            (Rule::TORN_WRITE, _)
+                if case.has_snapshot && case.is_replayed && !case.finding.is_error() =>
+            {
+                Effect::Harmless
             }
+            (Rule::DAMAGE, _) if is_cut_before_first(node, case) => Effect::Fails,
             // The lost segment began beyond `vault.db`, so that is an older copy.
             (Rule::MISSING_FILES, Some(Remedy::Start(last)))
                 if case.finding.index > last.next() =>
@@ -184,6 +193,35 @@ impl Questions for Vault {
             _ => on_hashicorp_raft(case),
         })
     }
+
+    fn remedy(&self, problem: &Problem<'_>) -> Option<Remedy> {
+        keep_node_id(problem)
+    }
+}
+
+/// Whether raft-wal cuts its last segment among the entries that it has compacted. Its log then ends
+/// before it begins: "failed to get last log".
+fn is_cut_before_first(node: &Checkup<'_>, case: Case<'_>) -> bool {
+    const SEGMENT_HEADER_BYTES: u64 = 32;
+    let finding = case.finding;
+    node.description.format == Format::RaftWal
+        && finding.is_error()
+        && finding.index.is_none()
+        && !case.is_log_empty
+        && finding.place.as_ref().is_some_and(|it| it.offset_bytes > SEGMENT_HEADER_BYTES)
+        && cuts_tail(finding, &node.description.files)
+}
+
+/// Replaces the advice to write a member's id into `node-id`, if that id is the damaged one.
+pub(super) fn keep_node_id(problem: &Problem<'_>) -> Option<Remedy> {
+    let Remedy::WriteNodeId(_, ids) = &problem.general else { return None };
+    let own = problem.description.ownership.as_ref()?.node.as_ref()?;
+    let text = "Leave node-id as it is, because the id among the members is the damaged one. \
+                A peers.json with the true id replaces it at the next start";
+    ids.iter().any(|id| is_damaged_copy(id, own)).then(|| match ids.len() {
+        1 => Procedure::sentence("write-peers", Loss::Nothing, text).into(),
+        _ => Remedy::Rejoin(Rejoin::default()),
+    })
 }
 
 fn removal(log: &Log) -> Option<Finding> {

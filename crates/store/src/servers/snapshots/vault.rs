@@ -11,12 +11,21 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::api::{Level, StoreError, fault_with_message, io_error};
+use serde_json::json;
+
+use crate::api::{Level, StoreError, fault_with_message, io_error, place_of};
 use crate::containers::bolt::{Metas, Pages, Root, Visit, Walk, buckets, read_metas, survey};
+use crate::servers::Log;
+use crate::servers::beside::read;
+use crate::servers::node_id::is_damaged_copy;
+use crate::servers::snapshots::correction::writing;
 use crate::servers::snapshots::state::CheckResult;
-use crate::servers::snapshots::{Snapshot, VerifyMethod, is_absent};
+use crate::servers::snapshots::{Snapshot, Snapshots, VerifyMethod, is_absent, members};
 use raftlog_model::bytes::{Field, fields};
-use raftlog_model::{Code, Fault, FaultKind, LogIndex, Place, Server, Severity, Suffrage, Term};
+use raftlog_model::remedy::{Loss, Procedure, Remedy};
+use raftlog_model::{
+    Code, Fault, FaultKind, Finding, LogIndex, Place, Server, Severity, Suffrage, Term,
+};
 use raftlog_vfs::{FileKind, Fs, OpenMode};
 
 /// The name of the state file in the data directory.
@@ -108,6 +117,26 @@ pub(super) fn check(
     let fault = found.faults.iter().find(|fault| fault.severity == Severity::Error);
     let fault = fault.map(|fault| unreadable(path, fault).into());
     Ok(CheckResult { read_bytes: found.used_bytes, fault, ..CheckResult::default() })
+}
+
+/// The finding for an only member whose id is damaged in the state file, after the log has lost the
+/// entry with the true one.
+pub(crate) fn changed_own_id(all: &Snapshots, log: &Log) -> Option<Finding> {
+    let state = all.list.first().filter(|state| members::are_in_force(all, state, log))?;
+    let ([stored], []) = (state.servers.as_slice(), members::in_log(state, log)) else {
+        return None;
+    };
+    let own = String::from_utf8(read(all.fs(), &all.dir.join("node-id"))?).ok()?;
+    is_damaged_copy(&stored.id, &own).then(|| {
+        let peers = json!([{"id": own, "address": stored.address}]).to_string();
+        let command = writing(&all.dir.join("raft/peers.json"), &peers);
+        let procedure = Procedure::new("write-peers", Loss::Nothing).after_backup().local();
+        let remedy =
+            Remedy::from(procedure.step("name the only member for the next start", [command]));
+        members::changed(STATE, &state.servers)
+            .at(place_of(&all.path_of(state)))
+            .with_remedy(remedy)
+    })
 }
 
 /// Wraps a BoltDB `fault` in the fault for a damaged snapshot (R109).

@@ -1,23 +1,21 @@
-//! Compares the values in `vault.db`, which has no checksums, with their newest writes in the log.
+//! Judges the values in `vault.db`, which has no checksums: by their form, and by their newest writes in
+//! the log.
 
 use std::ops::ControlFlow;
 
 use crate::api::{Format, Store, StoreError, place_of};
-use crate::containers::bolt::{Leaf, Pages, Root, Visit, Walk, buckets};
+use crate::containers::bolt::{Pages, Root, Visit, Walk, buckets};
 use crate::servers::Log;
+use crate::servers::questions::{Case, Effect};
 use crate::servers::snapshots::Snapshots;
-use crate::servers::snapshots::vault::{DATA, STATE, open, snapshot};
+use crate::servers::snapshots::vault::{DATA, STATE, changed_own_id, open, snapshot};
+use crate::servers::vault::flaws::{Flaw, Harm, Scan};
 use crate::servers::vault::writes::{Write, Writes};
 use raftlog_model::remedy::{Loss, Lost, Precaution, Procedure, Rejoin, Remedy};
-use raftlog_model::{Finding, IndexRange, LogId, Place, Rule};
+use raftlog_model::{FaultKind, Finding, IndexRange, LogId, Place, Rule, Severity};
 
 /// How much of a key a message shows.
 const KEY_BYTES_SHOWN: usize = 200;
-
-/// The keys that decrypt all other values.
-const KEYRING: &[u8] = b"core/keyring";
-/// The server writes this after its keyring. A node that is still joining has neither.
-const MOUNTS: &[u8] = b"core/mounts";
 
 type Progress<'p> = dyn FnMut(u64) -> ControlFlow<()> + 'p;
 
@@ -30,8 +28,19 @@ struct Difference<'w> {
 }
 
 /// Whether a log of this format proves its own bytes, so that a difference is the fault of `vault.db`.
-pub(super) fn is_log_proven(format: Format) -> bool {
+fn is_log_proven(format: Format) -> bool {
     format == Format::RaftWal
+}
+
+/// The effect of an R135 beside a log of this `format`.
+pub(super) fn effect(case: Case<'_>, format: Format) -> Effect {
+    let is_visible = matches!(case.finding.facts, FaultKind::Broken { .. });
+    match case.file_name() {
+        STATE if case.finding.is_error() && (is_visible || is_log_proven(format)) => Effect::Fails,
+        STATE => Effect::Unknown,
+        _ if case.is_replayed => Effect::Unknown,
+        _ => Effect::Harmless,
+    }
 }
 
 /// See `changed_values` among the facts.
@@ -54,36 +63,81 @@ pub(in crate::servers) fn changed_values(
     let (all, _) = buckets(&pages, Root::Page(metas.used.root))?;
     // A file without this bucket is reported as damaged.
     let Some(data) = all.iter().find(|bucket| bucket.name == DATA) else { return Ok(None) };
-    let has = |key| has_key(&pages, &data.root, key);
-    if has(MOUNTS)? && !has(KEYRING)? && is_at_applied() {
-        return Ok(Some(lost_keyring(log).at(place_of(&path))));
+    let (mut found, scan) =
+        read_all(&pages, &data.root, &writes, &mut || progress(log.payload_bytes))?;
+    if !is_at_applied() {
+        return Ok(None);
     }
-    let mut found = differences(&pages, &data.root, &writes, &mut || progress(log.payload_bytes))?;
+    found.retain(|it| !it.write.has_zeros || it.stored_at.is_none());
     found.sort_by_key(|it| it.write.index);
-    let Some(first) = found.first().filter(|_| is_at_applied()) else { return Ok(None) };
-    let finding = Finding::note(Rule::CHANGED_VALUE, message(first, found.len(), store.format()));
-    let finding = finding.at(first.stored_at.clone().unwrap_or_else(|| place_of(&path)));
-    Ok(Some(finding.in_group(&log.group).at_index(first.write.index).with_remedy(remedy(
-        log,
-        &found,
-        store.format(),
-    ))))
+    let in_state = |finding: Finding, place: Option<Place>| {
+        finding.at(place.unwrap_or_else(|| place_of(&path)))
+    };
+    let flaw = scan.finish().map(|(flaw, count)| {
+        in_state(of_flaw(log, &flaw, count, writes.by_key.get(&flaw.key)), flaw.place)
+    });
+    let difference = found.first().map(|first| {
+        let finding =
+            Finding::note(Rule::CHANGED_VALUE, message(first, found.len(), store.format()));
+        let finding = finding.with_remedy(remedy(log, &found, store.format()));
+        in_state(finding.at_index(first.write.index), first.stored_at.clone())
+    });
+    // The worst comes first.
+    let finding = flaw.clone().filter(Finding::is_error);
+    let finding = finding.or_else(|| changed_own_id(snapshots, log)).or(difference).or(flaw);
+    Ok(finding.or_else(|| zeros_in_log(log, &writes)).map(|it| it.in_group(&log.group)))
 }
 
-fn has_key(pages: &Pages, root: &Root, key: &[u8]) -> Result<bool, StoreError> {
-    let leaf = leaf_reaching(pages, root, key)?;
-    Ok(leaf.is_some_and(|leaf| leaf.elements().any(|it| leaf.slice(&it.key) == key)))
+fn shown(key: &[u8]) -> String {
+    key.get(..KEY_BYTES_SHOWN).unwrap_or(key).escape_ascii().to_string()
 }
 
-fn lost_keyring(log: &Log) -> Finding {
+/// The finding for the worst of `count` flaws, whose key has this newest `write`.
+fn of_flaw(log: &Log, flaw: &Flaw, count: u64, write: Option<&Write>) -> Finding {
+    let key = shown(&flaw.key);
+    let what = match &flaw.what {
+        Some(what) => format!("the value of {key} in {STATE} {what}"),
+        None => format!("{STATE} lacks the key {key}"),
+    };
+    let all = if count > 1 { format!(" ({count} keys are damaged in all)") } else { String::new() };
+    let rejoin = Remedy::Rejoin(Rejoin::new(log.is_only_voter(), &[]));
+    // The log is applied only after the server is unsealed.
+    if flaw.harm == Harm::Seal {
+        let code = if flaw.what.is_some() { Rule::BROKEN_SNAPSHOT } else { Rule::STATE_MISMATCH };
+        return Finding::note(code, format!("{what}, so the server cannot be unsealed{all}"))
+            .with_precaution(Precaution::Refrain("initialize it"))
+            .with_remedy(rejoin);
+    }
+    let is_certain = flaw.harm > Harm::Unknown && !write.is_some_and(|it| it.is_pending);
+    let message = format!("{what}{all}");
+    let mut finding = Finding::expecting(Rule::CHANGED_VALUE, message, "what was written", None)
+        .as_severity(if is_certain { Severity::Error } else { Severity::Warning });
+    finding.index = write.map(|it| it.index);
+    if log.is_only_voter() != Some(true) || (is_certain && flaw.harm == Harm::Service) {
+        return finding.with_remedy(rejoin);
+    }
+    let mut procedure = write_again();
+    procedure.lost.extend(finding.index.map(|index| Lost::Range(IndexRange::single(index))));
+    finding.with_remedy(Remedy::from(procedure))
+}
+
+/// The finding for a value that is damaged in the log alone. One that may yet be applied comes first.
+fn zeros_in_log(log: &Log, writes: &Writes) -> Option<Finding> {
+    let damaged = writes.by_key.iter().filter(|(_, write)| write.has_zeros);
+    let (key, write) = damaged.max_by_key(|(_, write)| write.index)?;
+    let state = if write.is_pending { "may not have applied it yet" } else { "has no such run" };
     let found = format!(
-        "{STATE} lacks the key {}, so the server cannot be unsealed",
-        KEYRING.escape_ascii()
+        "the log's copy of {} is damaged: it has a run of zeros, and {STATE} {state}",
+        shown(key)
     );
-    Finding::note(Rule::STATE_MISMATCH, found)
-        .in_group(&log.group)
-        .with_precaution(Precaution::Refrain("initialize it"))
-        .with_remedy(Remedy::Rejoin(Rejoin::new(log.is_only_voter(), &[])))
+    let text = "This node is the only voter, so start it as it is, and write the secret again. \
+                Until then, a rewind or a new node may take the damaged copy";
+    let remedy = match log.is_only_voter() {
+        Some(true) if write.is_pending => write_again().into(),
+        Some(true) => Procedure::sentence("restore-or-continue", Loss::Nothing, text).into(),
+        is_only_voter => Remedy::Rejoin(Rejoin::new(is_only_voter, &[])),
+    };
+    Some(Finding::note(Rule::CHANGED_VALUE, found).at_index(write.index).with_remedy(remedy))
 }
 
 /// Empty unless the log holds the very entry that was `applied` last.
@@ -113,53 +167,46 @@ fn newest_writes(
     Ok(if has_applied { writes } else { Writes::default() })
 }
 
-/// Reads only the leaves in which the written keys belong.
-fn differences<'w>(
+/// Reads each leaf once.
+fn read_all<'w>(
     pages: &Pages,
     root: &Root,
     writes: &'w Writes,
     go_on: &mut dyn FnMut() -> ControlFlow<()>,
-) -> Result<Vec<Difference<'w>>, StoreError> {
-    let mut found = Vec::new();
+) -> Result<(Vec<Difference<'w>>, Scan), StoreError> {
+    let (mut found, mut scan) = (Vec::new(), Scan::default());
     let mut wanted = writes.by_key.iter().map(|(key, write)| (key.as_slice(), write)).peekable();
-    while let Some(&(next, _)) = wanted.peek() {
+    let mut walk = Walk::new(pages, root.clone());
+    while let Some(visit) = walk.step() {
         if go_on().is_break() {
             return Err(StoreError::Stopped);
         }
-        let Some(leaf) = leaf_reaching(pages, root, next)? else { break };
+        let leaf = match visit? {
+            Visit::Leaf(leaf) => leaf,
+            Visit::Branch(_) => continue,
+            Visit::Damaged(damaged) => return Err(StoreError::Fault(damaged.fault)),
+        };
         for element in leaf.elements() {
-            let stored_key = leaf.slice(&element.key);
+            let (stored_key, value) = (leaf.slice(&element.key), leaf.slice(&element.value));
+            let place = || pages.value_place(&leaf, &element);
+            if !element.is_bucket {
+                scan.add(stored_key, value, &place);
+            }
             while let Some((key, write)) = wanted.next_if(|(key, _)| *key <= stored_key) {
-                let stored = (key == stored_key).then(|| leaf.slice(&element.value));
+                let stored = (key == stored_key).then_some(value);
                 if write.contradicts(stored) {
-                    let stored_at = stored.map(|_| pages.value_place(&leaf, &element));
-                    found.push(Difference { key, write, stored_at });
+                    found.push(Difference { key, write, stored_at: stored.map(|_| place()) });
                 }
             }
         }
     }
     let after_last = wanted.filter(|(_, write)| write.contradicts(None));
     found.extend(after_last.map(|(key, write)| Difference { key, write, stored_at: None }));
-    Ok(found)
-}
-
-/// The first leaf with `key` or a later one.
-fn leaf_reaching(pages: &Pages, root: &Root, key: &[u8]) -> Result<Option<Leaf>, StoreError> {
-    let mut walk = Walk::new(pages, root.clone()).starting_at(key);
-    while let Some(visit) = walk.step() {
-        match visit? {
-            Visit::Leaf(leaf) if leaf.elements().any(|it| leaf.slice(&it.key) >= key) => {
-                return Ok(Some(leaf));
-            }
-            Visit::Leaf(_) | Visit::Branch(_) => {}
-            Visit::Damaged(damaged) => return Err(StoreError::Fault(damaged.fault)),
-        }
-    }
-    Ok(None)
+    Ok((found, scan))
 }
 
 fn message(first: &Difference<'_>, count: usize, format: Format) -> String {
-    let key = first.key.get(..KEY_BYTES_SHOWN).unwrap_or(first.key).escape_ascii();
+    let key = shown(first.key);
     let what = match (first.write.digest, &first.stored_at) {
         (None, _) => format!("still has the key {key}, which this entry deleted"),
         (_, None) => format!("lacks the key {key}, which this entry wrote"),
@@ -178,16 +225,17 @@ fn remedy(log: &Log, found: &[Difference<'_>], format: Format) -> Remedy {
     if log.is_only_voter() != Some(true) {
         return Remedy::Rejoin(Rejoin::new(log.is_only_voter(), &[]));
     }
-    let text = "This node is the only voter, so start it as it is, and write the secret again if it cannot be read. \
-                A backup is needed only if the server does not become active. Restoring one destroys every later write";
-    let mut procedure = match is_log_proven(format) {
-        true => Procedure::sentence("restore-or-continue", Loss::LaterWrites, text).after_backup(),
-        false => start_first(),
-    };
+    let mut procedure = if is_log_proven(format) { write_again() } else { start_first() };
     procedure.lost =
         found.iter().map(|it| Lost::Range(IndexRange::single(it.write.index))).collect();
     procedure.lost.dedup();
     procedure.into()
+}
+
+fn write_again() -> Procedure {
+    let text = "This node is the only voter, so start it as it is, and write the secret again if it cannot be read. \
+                A backup is needed only if the server does not become active. Restoring one destroys every later write";
+    Procedure::sentence("restore-or-continue", Loss::LaterWrites, text).after_backup()
 }
 
 /// Only the server can decrypt a value, and so tell which copy is true. Until then, nothing may rebuild

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::servers::decoders::VAULT;
+use crate::servers::vault::barrier::has_zeros;
 use raftlog_model::bytes::{Field, fields};
 use raftlog_model::{Entry, EntryKind, LogId, LogIndex};
 
@@ -31,6 +32,11 @@ pub(super) struct Write {
     pub index: LogIndex,
     /// The hash of the value; `None` for a delete.
     pub digest: Option<u64>,
+    /// Whether it comes after the last entry that `vault.db` records. A snapshot can set that index
+    /// back, so it may be applied all the same.
+    pub is_pending: bool,
+    /// Whether the log's copy of the value is visibly damaged.
+    pub has_zeros: bool,
     /// A transaction of OpenBao may have failed. Only this nonce in the stored value shows that it did not.
     if_nonce: Option<Nonce>,
 }
@@ -46,7 +52,7 @@ fn nonce_of(value: &[u8]) -> Option<Nonce> {
 impl Write {
     pub fn contradicts(&self, stored: Option<&[u8]>) -> bool {
         let was_applied = self.if_nonce.is_none() || self.if_nonce == stored.and_then(nonce_of);
-        was_applied && self.digest != stored.map(xxh3_64)
+        was_applied && !self.is_pending && self.digest != stored.map(xxh3_64)
     }
 }
 
@@ -114,10 +120,12 @@ impl Writes {
             match code {
                 PUT | DELETE => {
                     let if_nonce = nonce_of(value).filter(|_| may_fail);
-                    // A snapshot can set the recorded index back, so a later entry may be applied too.
-                    let is_provable = index <= applied && (!may_fail || if_nonce.is_some());
+                    let is_pending = index > applied;
+                    let is_known = is_pending || !may_fail || if_nonce.is_some();
                     let digest = (code == PUT).then(|| xxh3_64(value));
-                    self.set(key, is_provable.then_some(Write { index, digest, if_nonce }));
+                    let has_zeros = has_zeros(value);
+                    let write = Write { index, digest, is_pending, has_zeros, if_nonce };
+                    self.set(key, is_known.then_some(write));
                 }
                 BEGIN_TRANSACTION => may_fail = true,
                 _ if WITHOUT_EFFECT.contains(&code) => {}
@@ -186,9 +194,9 @@ mod tests {
     #[test]
     fn a_write_after_the_applied_index_makes_its_key_unknown() {
         let mut writes = Writes::default();
-        for (index, known) in [(1, 1), (2, 0)] {
+        for (index, is_known) in [(1, true), (2, false)] {
             writes.add_request(&put(&encrypted(1, 1)), LogIndex(index), LogIndex(1)).unwrap();
-            assert_eq!(writes.by_key.len(), known);
+            assert_eq!(writes.by_key.values().any(|it| it.contradicts(None)), is_known);
         }
     }
 }

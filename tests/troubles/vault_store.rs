@@ -1,0 +1,101 @@
+//! What the parts of `vault.db` that can be read without the unseal key prove.
+
+use std::os::unix::fs::FileExt;
+
+use super::Case;
+use crate::support::{problem_codes, used_len};
+
+/// Changes the bytes from each copy of `text` on.
+fn change(case: &Case, file: &str, text: &[u8], how: impl Fn(&mut [u8])) {
+    case.edit(file, |bytes| {
+        let is_copy = |at: &usize| bytes[*at] == text[0] && bytes[*at..].starts_with(text);
+        let copies: Vec<usize> = (0..used_len(bytes)).filter(is_copy).collect();
+        assert!(!copies.is_empty(), "{}", text.escape_ascii());
+        copies.into_iter().for_each(|at| how(&mut bytes[at..]));
+    });
+}
+
+/// The codes, the answer, whether it starts, and the remedy.
+fn outcome(case: &Case, node: &str) -> String {
+    let report = case.json(&format!("verify {node}"));
+    let start = &report["result"]["stores"][0]["start"];
+    let words = [&start["answer"], &start["starts"], &start["remedy"]["name"]];
+    let words = words.into_iter().filter_map(|word| word.as_str());
+    problem_codes(&report).into_iter().chain(words).collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn what_is_stored_in_the_clear_must_be_possible() {
+    // Its log no longer has these writes, and its key was rotated once.
+    let case = Case::of("value-vault-policy");
+    case.edit("vault.db", |bytes| bytes.truncate(1 << 20));
+    assert_eq!(outcome(&case, "."), "yes yes");
+    for (text, offset, bit, wanted) in [
+        ("\"secret_threshold\"", 3, 1, "R109 no no rejoin"),
+        ("\"secret_threshold\"", 0, 1, "R109 no no rejoin"),
+        ("\"stored_shares\"", 3, 1, "R135 unknown unknown restore-or-continue"),
+        ("\"stored_shares\"", 16, 1, "R135 unknown unknown restore-or-continue"),
+        ("core/seal-config{", 15, 1, "R118 no no rejoin"),
+        ("unseal-keys\nL", 12, 0x40, "R109 no no rejoin"),
+        ("unseal-keys\nL", 11, 0x10, "R109 no no rejoin"),
+        ("core/keyring\0", 12, 1, "R109 no no rejoin"),
+        ("core/keyring\0", 16, 1, "R109 no no rejoin"),
+        ("core/mounts\0", 10, 1, "R135 no unknown rejoin"),
+        ("core/mounts\0", 14, 2, "R135 no unknown rejoin"),
+        ("sys/token/salt\0", 13, 1, "R135 no unknown rejoin"),
+        ("sys/policy/default\0", 22, 4, "R135 no unknown restore-or-continue"),
+    ] {
+        let sound = std::fs::read(case.dir.join("vault.db")).unwrap();
+        change(&case, "vault.db", text.as_bytes(), |bytes| bytes[offset] ^= bit);
+        assert_eq!(outcome(&case, "."), wanted, "{text:?} + {offset}");
+        std::fs::write(case.dir.join("vault.db"), sound).unwrap();
+    }
+}
+
+#[test]
+fn zeros_show_which_copy_of_a_value_is_damaged() {
+    // The start of the value is the same in both files.
+    let stored = std::fs::read(Case::of("vault-writes").dir.join("good/vault.db")).unwrap();
+    let key = b"core/raft/autopilot/state\0";
+    let at = stored.windows(key.len()).position(|it| it == key).unwrap() + key.len() + 4;
+    for (file, text, wanted) in [
+        ("vault.db", &b"sys/policy/default\0"[..], "R135 no unknown restore-or-continue"),
+        ("raft/raft.db", &stored[at..at + 12], "R135 yes yes"),
+    ] {
+        let case = Case::of("vault-writes");
+        change(&case, &format!("good/{file}"), text, |bytes| bytes[40..60].fill(0));
+        assert_eq!(outcome(&case, "good"), wanted, "{file}");
+    }
+}
+
+#[test]
+fn a_damaged_id_is_replaced_and_not_copied() {
+    let case = Case::of("vault-writes");
+    let id = std::fs::read_to_string(case.dir.join("good/node-id")).unwrap();
+    // With the same change in the log, only the form of the id shows which one is true.
+    for file in ["good/vault.db", "good/raft/raft.db"] {
+        change(&case, file, id.as_bytes(), |bytes| bytes[23] ^= 1);
+    }
+    let report = case.json("verify good");
+    for finding in report["findings"].as_array().unwrap().iter().filter(|it| it["code"] == "R110") {
+        assert_eq!(finding["remedy"]["name"], "write-peers");
+    }
+    assert_eq!(case.verdict("good"), "no unknown write-peers nothing");
+    let steps = case.start("good")["remedy"]["steps"].take();
+    assert!(case.shell(steps[1]["command"].as_str().unwrap()).status.success());
+    assert!(std::fs::read_to_string(case.dir.join("good/raft/peers.json")).unwrap().contains(&id));
+}
+
+#[test]
+fn the_last_segment_counts_from_its_start_and_up_to_the_store() {
+    let segment = "raft/wal/00000000000000000001-0000000000000000.wal";
+    let case = Case::of("vault-wal");
+    let file = std::fs::File::options().write(true).open(case.dir.join(segment)).unwrap();
+    // The beginning of a frame, after the last commit.
+    file.write_all_at(&[1, 0, 0, 0, 64, 0, 0, 0, 7, 7, 7, 7], 133_528).unwrap();
+    assert_eq!(outcome(&case, "."), "R114 yes yes");
+    // Entries that were compacted away stay in the segment, and raft-wal walks their frames.
+    change(&case, "raft/wal/wal-meta.db", b"\"MinIndex\":1", |bytes| bytes[11] = b'9');
+    file.write_all_at(&[0; 512], 512).unwrap();
+    assert_eq!(case.start(".")["answer"], "no");
+}
