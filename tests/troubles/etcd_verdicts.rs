@@ -324,3 +324,94 @@ fn the_log_makes_up_for_a_damaged_meta_page() {
         assert_eq!(case.verdict("puts"), "yes yes", "{page} {part:?}");
     }
 }
+
+fn positions(bytes: &[u8], part: &[u8]) -> impl Iterator<Item = usize> {
+    (0..crate::support::used_len(bytes)).filter(move |at| bytes[*at..].starts_with(part))
+}
+
+/// The codes and the answer after a flip of `bit`, `offset` bytes from every `text` in the store of `node`.
+/// The store is then put back.
+fn after_flip(case: &Case, node: &str, text: &str, offset: isize, bit: u8) -> String {
+    let store = case.dir.join(node).join("member/snap/db");
+    let sound = fs::read(&store).unwrap();
+    let mut bytes = sound.clone();
+    for at in positions(&sound, text.as_bytes()) {
+        bytes[at.strict_add_signed(offset)] ^= bit;
+    }
+    fs::write(&store, bytes).unwrap();
+    let report = case.json(&format!("verify {node}"));
+    fs::write(store, sound).unwrap();
+    let start = &report["result"]["stores"][0]["start"];
+    let [answer, starts] = ["answer", "starts"].map(|it| start[it].as_str().unwrap());
+    format!("{} {answer} {starts}", problem_codes(&report).join(","))
+}
+
+#[test]
+fn the_log_confirms_the_switch_and_the_revision_of_authentication() {
+    let case = Case::of("etcd-secured");
+    for (node, text, offset, bit, wanted) in [
+        ("only", "authEnabled", 11, 1, "R135 no yes"),
+        ("n1", "authEnabled", 11, 2, "R135 no yes"),
+        ("only", "authRevision", 19, 0x40, "R135 yes yes"),
+        ("n1", "authRevision", 19, 0x40, "R135 no yes"),
+        ("n1", "authRevision", 11, 1, "R119 unknown unknown"),
+    ] {
+        assert_eq!(after_flip(&case, node, text, offset, bit), wanted, "{node} {text} {offset}");
+    }
+    let case = Case::of("etcd-values");
+    assert_eq!(after_flip(&case, "refused", "authEnabled", 11, 1), "R135 no yes");
+}
+
+#[test]
+fn a_small_bucket_counts_as_far_as_the_release_reads_it() {
+    let case = Case::of("etcd-secured");
+    for (node, text, offset, bit, wanted) in [
+        // `only` is of etcd 3.6, and `n1` of 3.4.
+        ("only", "{\"id\":", 0, 1, "R119 no unknown"),
+        ("n1", "{\"id\":", 0, 1, "R135 yes yes"),
+        ("only", "clusterVersion", 15, 1, "R119 no unknown"),
+        ("only", "clusterVersion", 16, 1, "R119 unknown unknown"),
+        ("only", "storageVersion", 13, 1, "R135 yes yes"),
+        ("only", "confState", 9, 1, "R135 yes yes"),
+    ] {
+        assert_eq!(after_flip(&case, node, text, offset, bit), wanted, "{node} {text} {offset}");
+    }
+}
+
+#[test]
+fn a_value_that_a_put_has_kept_is_compared_too() {
+    // Version 5 of a key, which a put with `--ignore-value` has written.
+    let case = Case::of("etcd-members");
+    assert_eq!(after_flip(&case, "auth", "\x20\x05\x2a\x09val-14166", 4, 1), "R135 no yes");
+}
+
+#[test]
+fn damage_that_may_cost_nothing_gets_no_no() {
+    let case = Case::of("etcd-values");
+    // The number of a row within its revision.
+    assert_eq!(after_flip(&case, "refused", "\n\x06key-05", -1, 1), "R119 unknown unknown");
+    // An only voter's store is ahead by the empty entry that begins its next term.
+    assert_eq!(after_flip(&case, "auth", "consistent_index", 23, 1), "R118 unknown yes");
+    assert_eq!(after_flip(&case, "auth", "consistent_index", 23, 2), "R118 no unknown");
+}
+
+#[test]
+fn a_malformed_certificate_is_noticed() {
+    use data_encoding::BASE64_MIME;
+    let case = Case::of("etcd-secured");
+    let file = case.dir.join("only/fixtures/peer/cert.pem");
+    let text = fs::read_to_string(&file).unwrap();
+    let body: String = text.lines().filter(|line| !line.starts_with('-')).collect();
+    let sound = BASE64_MIME.decode(body.as_bytes()).unwrap();
+    // The tag of the IP address, and a letter in the issuer's name.
+    for (part, bits, wanted) in
+        [(&b"\x87\x04\x7f"[..], 0x98, "no no"), (b"etcd", 0x80, "unknown unknown")]
+    {
+        let mut bytes = sound.clone();
+        bytes[positions(&sound, part).next().unwrap()] ^= bits;
+        let body = BASE64_MIME.encode(&bytes);
+        fs::write(&file, format!("-----BEGIN CERTIFICATE-----\n{body}-----END CERTIFICATE-----\n"))
+            .unwrap();
+        assert_eq!(case.verdict("only"), format!("{wanted} move-away nothing"));
+    }
+}

@@ -80,6 +80,16 @@ pub trait Store: LogSource + RecordScan {
     ) -> Result<Examined, StoreError> {
         Ok(Examined::of(self.check(level, progress)?, |fault| self.remedy(fault)))
     }
+    /// As [`Store::examine`], for a store that is compared with no other. It may save the time for a digest
+    /// of its state.
+    #[doc(hidden)]
+    fn examine_alone(
+        &self,
+        level: Level,
+        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
+    ) -> Result<Examined, StoreError> {
+        self.examine(level, progress)
+    }
     /// As [`Store::examine`], for [`Store::opening_faults`].
     #[doc(hidden)]
     fn opening_findings(&self) -> Vec<Finding> {

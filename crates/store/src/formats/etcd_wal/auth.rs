@@ -1,6 +1,8 @@
 //! The users and roles in the key-value store. etcd starts although they are damaged, and then turns
 //! clients away, or lets everyone in. The field numbers are those of `authpb/auth.proto`.
 
+mod requests;
+
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::path::Path;
@@ -11,14 +13,14 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 use crate::api::release::Release;
 use crate::api::{StoreError, place_of};
 use crate::formats::etcd_wal::db::{self, Database, ROWS_MAX};
-use crate::formats::etcd_wal::frames::EntryFrames;
 use crate::formats::etcd_wal::log::Log;
 use crate::formats::etcd_wal::request::bytes_in;
-use crate::io::sparse_index::Walk;
+use crate::formats::etcd_wal::settings::{is_misspelt, shown};
 use raftlog_model::bytes::{Field, fields};
 use raftlog_model::remedy::{Loss, Procedure};
 use raftlog_model::{Finding, IndexRange, Remedy, Rule};
 use raftlog_vfs::Fs;
+use requests::Requests;
 
 const SETTINGS: &str = "auth";
 const USERS: &str = "authUsers";
@@ -40,14 +42,14 @@ const LOGS_HASHES: Release = Release(3, 5, 0);
 /// A bcrypt hash is `$2a$`, the cost, `$`, the salt and the digest.
 const HASH_BYTES: usize = 60;
 const DIGEST_AT: usize = 29;
-/// A message shows so much of a name.
-const NAME_BYTES_SHOWN: usize = 200;
 const PROGRESS_ENTRIES: u64 = 1024;
 
-/// The first damage to the users and roles of a store whose pages are sound (R135).
+/// The first damage to the users and roles of a store whose pages are sound. It has applied the entries
+/// `applied` of `log`.
 pub(super) fn damage(
     database: &Database,
     log: &Log,
+    applied: Option<IndexRange>,
     for_damaged_store: &Remedy,
     progress: &mut dyn FnMut() -> ControlFlow<()>,
 ) -> Result<Option<Finding>, StoreError> {
@@ -57,23 +59,51 @@ pub(super) fn damage(
     if let Some(found) = changed_name(database)?.or(lost_root(database)?) {
         return Ok(Some(finding(found, for_damaged_store.clone())));
     }
-    Ok(changed_password(database, log, progress)?.map(|user| {
+    let users = database.rows_of(USERS)?;
+    let mut passwords = Passwords::of(&users, database);
+    // A store has this key only if authentication was ever on.
+    let enabled = database.value(SETTINGS, ENABLED)?;
+    let mut requests =
+        applied.filter(|_| enabled.is_some()).map(|it| Requests::new(database, it)).transpose()?;
+    if requests.is_some() || passwords.needs_log() {
+        for entry in log.all_entries().read() {
+            let entry = entry?;
+            if entry.index.0.is_multiple_of(PROGRESS_ENTRIES) && progress().is_break() {
+                return Ok(None);
+            }
+            passwords.see(entry.payload_bytes());
+            match &mut requests {
+                Some(requests) => requests.see(&entry),
+                None if passwords.needs_log() => {}
+                None => break,
+            }
+        }
+    }
+    let mut of_settings = None;
+    if let Some((requests, enabled)) = requests.zip(enabled) {
+        let switch = requests.changed_switch(&enabled, has_root(&users));
+        let revision = requests.raised_revision(database, log)?.filter(|_| enabled == [1]);
+        of_settings = switch.into_iter().chain(revision).max_by_key(|(harm, _)| *harm).map(
+            |(harm, found)| {
+                harm.finding(found)
+                    .at(place_of(&database.path()))
+                    .with_remedy(for_damaged_store.clone())
+            },
+        );
+    }
+    if of_settings.as_ref().is_some_and(Finding::is_error) {
+        return Ok(of_settings);
+    }
+    let of_password = passwords.changed().map(|user| {
         let text = "Start etcd. As a user with the role root, set this password again with `etcdctl user passwd`";
         let remedy = match user == ROOT {
             true => for_damaged_store.clone(),
             false => Procedure::sentence("set-password", Loss::Nothing, text).into(),
         };
-        let user = shown(&user);
+        let user = shown(user);
         finding(format!("the password hash of the user \"{user}\" is damaged, and etcd does not notice that"), remedy)
-    }))
-}
-
-fn shown(name: &[u8]) -> String {
-    name.get(..NAME_BYTES_SHOWN).unwrap_or(name).escape_ascii().to_string()
-}
-
-fn is_misspelt(found: &[u8], right: &str) -> bool {
-    found.len() == right.len() && right.bytes().zip(found).filter(|(a, b)| a != *b).count() == 1
+    });
+    Ok(of_password.or(of_settings))
 }
 
 fn repeated(message: &[u8], number: u64) -> impl Iterator<Item = &[u8]> {
@@ -83,20 +113,8 @@ fn repeated(message: &[u8], number: u64) -> impl Iterator<Item = &[u8]> {
     })
 }
 
-/// A bucket or a row that etcd no longer finds.
+/// A row that etcd no longer finds.
 fn changed_name(database: &Database) -> Result<Option<String>, StoreError> {
-    // etcd makes an empty bucket in the place of a missing one.
-    for bucket in [SETTINGS, USERS, ROLES, "lease"] {
-        if let Some(found) = database.bucket_names().find(|it| is_misspelt(it, bucket))
-            && database.rows_of(bucket)?.is_empty()
-            && !database.rows_of(found)?.is_empty()
-        {
-            let found = shown(found);
-            return Ok(Some(format!(
-                "the name of the bucket {bucket} has changed to {found}, so etcd ignores its rows"
-            )));
-        }
-    }
     let settings = database.rows_of(SETTINGS)?;
     if settings.iter().any(|(key, value)| is_misspelt(key, ENABLED) && *value == [1])
         && settings.iter().all(|(key, _)| key != ENABLED.as_bytes())
@@ -119,56 +137,57 @@ fn changed_name(database: &Database) -> Result<Option<String>, StoreError> {
     Ok(None)
 }
 
-fn lost_root(database: &Database) -> Result<Option<String>, StoreError> {
-    let (settings, users) = (database.rows_of(SETTINGS)?, database.rows_of(USERS)?);
-    let is_on = settings.iter().any(|(key, value)| key == ENABLED.as_bytes() && *value == [1]);
-    let has_root = users
+fn has_root(users: &[(Vec<u8>, Vec<u8>)]) -> bool {
+    users
         .iter()
-        .any(|(name, user)| name == ROOT && repeated(user, GRANTED_ROLE).any(|it| it == ROOT));
-    let found = "authentication is on, but the store has no user root with the role root";
-    Ok((is_on && !has_root && users.len() < ROWS_MAX).then(|| found.to_owned()))
+        .any(|(name, user)| name == ROOT && repeated(user, GRANTED_ROLE).any(|it| it == ROOT))
 }
 
-/// A user whose hash no entry has written, and is malformed or shares a half with a written one. No two
-/// hashes do that by chance, so the order of the entries does not matter.
-fn changed_password(
-    database: &Database,
-    log: &Log,
-    progress: &mut dyn FnMut() -> ControlFlow<()>,
-) -> Result<Option<Vec<u8>>, StoreError> {
+fn lost_root(database: &Database) -> Result<Option<String>, StoreError> {
     let users = database.rows_of(USERS)?;
-    // A client may set anything as a hash. Damage keeps the length.
-    let hashes = users.iter().filter_map(|(name, user)| {
-        let hash = bytes_in(user, PASSWORD).filter(|it| it.len() == HASH_BYTES)?;
-        Some((name.clone(), (hash, !is_bcrypt(hash))))
-    });
-    let mut unproven: BTreeMap<Vec<u8>, (&[u8], bool)> = hashes.collect();
-    if !unproven.is_empty() && database.release >= Some(LOGS_HASHES) {
-        let (start, first_segment) = (0, 0);
-        let entries = log.replay.entries_after(start, first_segment);
-        for located in
-            Walk::new(EntryFrames::new(&log.segments), &entries, &[], IndexRange::ALL).entries()
+    let is_on = database.value(SETTINGS, ENABLED)?.is_some_and(|it| it == [1]);
+    let found = "authentication is on, but the store has no user root with the role root";
+    Ok((is_on && !has_root(&users) && users.len() < ROWS_MAX).then(|| found.to_owned()))
+}
+
+/// Finds a user whose hash no entry has written, and is malformed or shares a half with a written one. No
+/// two hashes do that by chance, so the order of the entries does not matter.
+struct Passwords<'u> {
+    /// Each user with its hash, and whether that has changed.
+    unproven: BTreeMap<&'u [u8], (&'u [u8], bool)>,
+    are_logged: bool,
+}
+
+impl<'u> Passwords<'u> {
+    fn of(users: &'u [(Vec<u8>, Vec<u8>)], database: &Database) -> Passwords<'u> {
+        // A client may set anything as a hash. Damage keeps the length.
+        let hashes = users.iter().filter_map(|(name, user)| {
+            let hash = bytes_in(user, PASSWORD).filter(|it| it.len() == HASH_BYTES)?;
+            Some((name.as_slice(), (hash, !is_bcrypt(hash))))
+        });
+        Passwords { unproven: hashes.collect(), are_logged: database.release >= Some(LOGS_HASHES) }
+    }
+
+    fn needs_log(&self) -> bool {
+        self.are_logged && !self.unproven.is_empty()
+    }
+
+    fn see(&mut self, request: &[u8]) {
+        if self.needs_log()
+            && let Some((name, written)) = written_hash(request)
+            && let Some((stored, is_changed)) = self.unproven.get_mut(name)
         {
-            let entry = match located {
-                Ok(located) => located.entry,
-                Err(StoreError::Fault(_)) => continue,
-                Err(error) => return Err(error),
-            };
-            let is_stopped =
-                entry.index.0.is_multiple_of(PROGRESS_ENTRIES) && progress().is_break();
-            if is_stopped || unproven.is_empty() {
-                return Ok(None);
-            }
-            let Some((name, written)) = written_hash(entry.payload_bytes()) else { continue };
-            let Some((stored, is_changed)) = unproven.get_mut(name) else { continue };
             *is_changed |= stored.get(..DIGEST_AT) == written.get(..DIGEST_AT)
                 || stored.get(DIGEST_AT..) == written.get(DIGEST_AT..);
             if *stored == written.as_slice() {
-                unproven.remove(name);
+                self.unproven.remove(name);
             }
         }
     }
-    Ok(unproven.into_iter().find(|(_, (_, is_changed))| *is_changed).map(|(name, _)| name))
+
+    fn changed(self) -> Option<&'u [u8]> {
+        self.unproven.into_iter().find(|(_, (_, is_changed))| *is_changed).map(|(name, _)| name)
+    }
 }
 
 /// The user whose password a request sets, and the hash.

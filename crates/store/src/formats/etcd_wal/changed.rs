@@ -20,21 +20,21 @@ use crate::formats::etcd_wal::log::Log;
 use crate::formats::etcd_wal::procedures::{Patch, copy_from_log};
 use crate::formats::etcd_wal::replay::EntryFacts;
 use crate::formats::etcd_wal::request::{Operation, operations};
+use crate::formats::etcd_wal::settings::{Harm, shown};
 use crate::formats::etcd_wal::values::Change;
 use crate::io::sparse_index::{Pieces, Walk};
 use alignment::MISMATCHES_MAX;
 use matching::{Coverage, Evidence, Suspect, suspects};
 pub(super) use prints::Rows;
 use prints::{PROGRESS_ENTRIES, Print, Put, read_puts};
-use raftlog_model::{Finding, IndexRange, LogIndex, Place, Remedy, Rule, Severity};
+use raftlog_model::{Finding, IndexRange, LogIndex, Place, Remedy, Rule};
 
 /// Of several writes that may have made a row, the nearest is the true one only if all others differ
 /// from the row in this many times more bits.
 const MARGIN: u64 = 4;
-/// A message shows so much of a key.
-const KEY_BYTES_SHOWN: usize = 200;
 
 const UNWRITTEN: &str = "has a name or a value that no write in the log has. If the store comes from another cluster, a rebuilt one lacks its keys";
+const NOT_KEPT: &str = "has a new value, although its write in the log keeps the old one";
 const OUT_OF_ORDER: &str =
     "does not fit the order of the writes in the log, so it or a later row has changed";
 
@@ -80,6 +80,7 @@ impl<'c> ValueCheck<'c> {
             has_every_put: self.applied.first() == LogIndex(1) && !puts.is_cut,
             has_replaced_entries: self.log.replay.counts.entries > self.entries.entry_count(),
         };
+        rows.rule_out_repeats(&puts.list);
         let mut suspects = suspects(rows.list.make_contiguous(), &puts.list, coverage);
         // The comparison has ended early, so other values may have changed too, also current ones.
         let is_widespread = suspects.len() == MISMATCHES_MAX;
@@ -90,7 +91,8 @@ impl<'c> ValueCheck<'c> {
         let mut changed = Vec::new();
         for mut suspect in suspects {
             suspect.is_current |= is_widespread;
-            changed.extend(self.confirm(&suspect, rows.revision_of(suspect.row))?);
+            suspect.row.is_first &= !is_widespread;
+            changed.extend(self.confirm(&suspect, &mut rows)?);
         }
         if let Some((revision, print)) = rows.orphan
             && let Some((row, place)) = self.find_row(revision, print)?
@@ -165,12 +167,13 @@ impl<'c> ValueCheck<'c> {
     }
 
     /// The finding for a suspect, with a patch if its true bytes are beyond doubt. `None` if
-    /// fingerprints were equal only by chance.
+    /// fingerprints were equal only by chance. An orphan in `rows` that it explains is dropped.
     fn confirm(
         &self,
         suspect: &Suspect,
-        revision: u64,
+        rows: &mut Rows,
     ) -> Result<Option<(Finding, Option<Patch>)>, StoreError> {
+        let revision = rows.revision_of(suspect.row);
         let Some((row, place)) = self.find_row(revision, suspect.row.print)? else {
             return Ok(None);
         };
@@ -181,28 +184,46 @@ impl<'c> ValueCheck<'c> {
         originals.sort_by_key(|original| original.wrong_bits);
         let mut originals = originals.into_iter();
         let without_patch = |what| Some((about_row(&row, revision, what).at(place.clone()), None));
+        let may_be_repeat = suspect
+            .candidates
+            .iter()
+            .any(|it| it.keeps_value && it.print.key == suspect.row.print.key);
         let nearest = match (suspect.evidence, originals.next()) {
+            (Evidence::Unwritten, None) if may_be_repeat => {
+                let harm = if suspect.is_current { Harm::Loss } else { Harm::Nothing };
+                let found = of_row(&row, revision, NOT_KEPT);
+                return Ok(Some((harm.finding(found).at(place), None)));
+            }
             (Evidence::OutOfOrder, _) => return Ok(without_patch(OUT_OF_ORDER)),
             (Evidence::Unwritten, None) => return Ok(without_patch(UNWRITTEN)),
             (Evidence::Contradicted, None) => return Ok(None),
             (_, Some(nearest)) => nearest,
         };
         let is_clear = suspect.has_all_candidates
+            && !may_be_repeat
             && originals.all(|it| {
                 it.print == nearest.print || it.wrong_bits / MARGIN >= nearest.wrong_bits
             });
-        let (part, severity) = match suspect.is_current {
-            _ if nearest.print.key != suspect.row.print.key => ("the name", Severity::Error),
-            true => ("the value", Severity::Error),
-            false => ("an earlier value", Severity::Warning),
+        let (part, harm) = match nearest.print.key == suspect.row.print.key {
+            true if !suspect.is_current => ("an earlier value", Harm::Nothing),
+            true => ("the value", Harm::Loss),
+            // No current value is lost, but etcd serves a key that nobody has written.
+            false if rows.is_stray(suspect.row, nearest.print.key) => ("the name", Harm::Unknown),
+            false => ("the name", Harm::Loss),
         };
         let key = shown(&nearest.key);
         let found = format!(
             "{part} of the key \"{key}\" at revision {revision} differs from its write in the log, and \
              etcd does not notice that"
         );
-        let finding = Finding::note(Rule::CHANGED_VALUE, found).as_severity(severity);
-        Ok(Some((finding.at(place).at_index(nearest.index), nearest.patch.filter(|_| is_clear))))
+        let mut finding = harm.finding(found).at(place);
+        if harm == Harm::Unknown {
+            rows.orphan.take_if(|(_, orphan)| orphan.key == nearest.print.key);
+        } else {
+            // An index on a warning about the file says that the log makes up for it.
+            finding = finding.at_index(nearest.index);
+        }
+        Ok(Some((finding, nearest.patch.filter(|_| is_clear))))
     }
 
     /// Reads `put`, and compares it with the `row` at `place`.
@@ -245,17 +266,14 @@ impl<'c> ValueCheck<'c> {
     }
 }
 
-fn shown(key: &[u8]) -> String {
-    key.get(..KEY_BYTES_SHOWN).unwrap_or(key).escape_ascii().to_string()
+fn of_row(row: &[u8], revision: u64, what: &str) -> String {
+    let key = shown(Change::read(row).map(|it| it.key).unwrap_or_default());
+    format!("the row of the key \"{key}\" at revision {revision} {what}")
 }
 
 /// The error for a `row` whose true bytes are not known.
 fn about_row(row: &[u8], revision: u64, what: &str) -> Finding {
-    let key = shown(Change::read(row).map(|it| it.key).unwrap_or_default());
-    Finding::note(
-        Rule::CHANGED_VALUE,
-        format!("the row of the key \"{key}\" at revision {revision} {what}"),
-    )
+    Finding::note(Rule::CHANGED_VALUE, of_row(row, revision, what))
 }
 
 /// Where `field`, which is a slice of `message`, begins in it.

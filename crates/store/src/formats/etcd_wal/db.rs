@@ -17,6 +17,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use serde_json::Value;
+use xxhash_rust::xxh3::Xxh3;
 
 use crate::api::release::Release;
 use crate::api::{
@@ -58,6 +59,16 @@ type Row = (Vec<u8>, Vec<u8>);
 /// The first keys that one revision changes, each with its value unless it was deleted.
 pub type Revision = Vec<(Vec<u8>, Option<Vec<u8>>)>;
 
+/// Whether etcd takes its members and the cluster's version from the store. Through 3.5 it takes them from
+/// the `.snap` file and the log (`Recover` in `membership/cluster.go`).
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum MembersRead {
+    No,
+    /// A member that runs 3.6 in a cluster of 3.5 leaves the same store as one that runs 3.5.
+    Perhaps,
+    Yes,
+}
+
 /// An opened key-value store.
 pub struct Database {
     pages: Pages,
@@ -67,6 +78,7 @@ pub struct Database {
     pub applied: Option<u64>,
     /// The members after the last applied entry; empty if they cannot be read.
     pub members: Vec<Server>,
+    pub(super) members_read: MembersRead,
     /// The ids of former members.
     removed: Vec<String>,
     /// The etcd release that the file records, if it does. The release that actually wrote the file
@@ -113,7 +125,23 @@ pub fn open_file(fs: &dyn Fs, path: &Path) -> Result<Result<Database, Box<Fault>
             release = release.max(parse_release(&value));
         }
         let (members, removed) = buckets.members()?;
-        Ok(Database { pages, metas, list, applied, members, removed, release, faults })
+        // The term is written from 3.5 on.
+        let members_read = match buckets.value("meta", "term")? {
+            _ if release >= Some(Release(3, 6, 0)) => MembersRead::Yes,
+            None if release < Some(Release(3, 5, 0)) => MembersRead::No,
+            _ => MembersRead::Perhaps,
+        };
+        Ok(Database {
+            pages,
+            metas,
+            list,
+            applied,
+            members,
+            members_read,
+            removed,
+            release,
+            faults,
+        })
     });
     match opened {
         Ok(database) => Ok(Ok(database)),
@@ -277,6 +305,17 @@ impl Database {
         Ok(self.buckets().rows(bucket)?.0)
     }
 
+    pub(super) fn has_rows(&self, bucket: &[u8]) -> Result<bool, StoreError> {
+        let Some(bucket) = self.list.iter().find(|it| it.name == bucket) else { return Ok(false) };
+        let walk = Walk::new(&self.pages, bucket.root.clone());
+        Ok(walk.find_leaf(|leaf| leaf.elements().next().map(|_| ()))?.is_some())
+    }
+
+    /// The value of a key in a small bucket.
+    pub(super) fn value(&self, bucket: &str, key: &str) -> Result<Option<Vec<u8>>, StoreError> {
+        self.buckets().value(bucket, key)
+    }
+
     /// The revision before which old values may be gone, or 0.
     pub fn compacted_revision(&self) -> Result<u64, StoreError> {
         let value = self.buckets().value("meta", "scheduledCompactRev")?;
@@ -402,20 +441,23 @@ impl Database {
         Ok(newest)
     }
 
-    /// Checks all pages and values. Returns the number of bytes read and, if the store is sound, what
-    /// it is compared by. `None` if `progress` cancelled the check.
+    /// Checks all pages and values. Returns the number of bytes read and, if the store is sound, how
+    /// far it has come. `None` if `progress` cancelled the check.
     pub fn check(
         &self,
         faults: &mut Vec<Fault>,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<Option<(u64, Option<StateMark>)>, StoreError> {
-        self.check_and_collect(&mut Rows::default(), faults, progress)
+        let is_compared = false;
+        self.check_and_collect(&mut Rows::default(), is_compared, faults, progress)
     }
 
-    /// As [`Database::check`], and shows each change of a key to `rows`.
+    /// As [`Database::check`], and shows each change of a key to `rows`. Only a store that
+    /// `is_compared` gets the digest of its contents, which takes a fifth of the time.
     pub(super) fn check_and_collect(
         &self,
         rows: &mut Rows,
+        is_compared: bool,
         faults: &mut Vec<Fault>,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<Option<(u64, Option<StateMark>)>, StoreError> {
@@ -427,6 +469,8 @@ impl Database {
             (compaction("scheduledCompactRev")?, compaction("finishedCompactRev")?);
         let mut values =
             Values::new(&self.pages, compacted, Gaps::above(begun.max(compacted)), rows);
+        values.digest = (is_compared && begun <= compacted).then(Xxh3::new);
+        values.needs_members = self.members_read == MembersRead::Yes;
         let see = &mut |bucket: &[u8], leaf: &Leaf| values.see_leaf(bucket, leaf);
         let Some(mut found) = survey(&self.pages, &self.metas.used, see, progress)? else {
             return Ok(None);
@@ -441,7 +485,7 @@ impl Database {
             applied,
             // An empty store is at revision 1.
             revision: values.newest_revision.max(begun).max(compacted).max(1),
-            contents: (begun <= compacted).then(|| (compacted, values.digest())),
+            contents: values.digest.as_ref().map(|it| (compacted, it.digest())),
         });
         faults.extend(found.faults.into_iter().filter(|fault| !self.faults.contains(fault)));
         if found.unreported_faults > 0 {

@@ -8,7 +8,7 @@ use crate::formats::etcd_wal::frames::{EntryFrames, Frames, Stop};
 use crate::formats::etcd_wal::replay::{EntryFacts, LocatedMarker, Replay, SegmentTail, replay};
 use crate::formats::etcd_wal::segments::Segment;
 use crate::io::sparse_index::{FilePosition, Hole, PieceFacts, Pieces, Walk};
-use raftlog_model::{Code, Fault, IndexRange, LogIndex, Place, Term};
+use raftlog_model::{Code, Entry, Fault, IndexRange, LogIndex, Place, Term};
 use raftlog_vfs::parent_of;
 
 /// How many of the newest markers are compared with the terms of their entries.
@@ -23,6 +23,20 @@ pub struct Log {
     pub replay: Replay,
     /// The locations of the live entries in the segments.
     pub entries: Pieces<EntryFacts>,
+}
+
+/// The entries in the segments of a [`Log`], also those before its newest snapshot.
+pub struct AllEntries<'l> {
+    segments: &'l [Segment],
+    entries: Pieces<EntryFacts>,
+}
+
+impl AllEntries<'_> {
+    /// Leaves out those that are damaged.
+    pub fn read(&self) -> impl Iterator<Item = Result<Entry, StoreError>> {
+        let walk = Walk::new(EntryFrames::new(self.segments), &self.entries, &[], IndexRange::ALL);
+        walk.entries().filter(|it| !matches!(it, Err(StoreError::Fault(_)))).map(|it| Ok(it?.entry))
+    }
 }
 
 impl Log {
@@ -74,6 +88,14 @@ impl Log {
         faults: &'s [Fault],
     ) -> Walk<'s, EntryFacts, EntryFrames<'s>> {
         Walk::new(EntryFrames::new(&self.segments), &self.entries, faults, range)
+    }
+
+    pub fn all_entries(&self) -> AllEntries<'_> {
+        let (start, first_segment) = (0, 0);
+        AllEntries {
+            segments: &self.segments,
+            entries: self.replay.entries_after(start, first_segment),
+        }
     }
 
     /// The term of an entry; `None` if the log does not hold it.

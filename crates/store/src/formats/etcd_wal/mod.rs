@@ -29,6 +29,7 @@ mod salvage;
 mod saved;
 mod scan;
 mod segments;
+mod settings;
 mod start;
 mod tail;
 mod usage;

@@ -5,6 +5,7 @@ use crate::api::release::Release;
 use crate::formats::etcd_wal::db::parse_release;
 use crate::formats::etcd_wal::format::EntryParts;
 use raftlog_model::bytes::{Field, fields};
+use raftlog_model::{IndexRange, LogIndex};
 
 /// An entry that sets the cluster's version is shorter.
 const VERSION_ENTRY_BYTES_MAX: usize = 128;
@@ -49,6 +50,12 @@ impl Past {
     /// The newest version of the cluster, if the log still has the entry that set it.
     pub fn version(&self) -> Option<Release> {
         Some(self.versions.last()?.1)
+    }
+
+    /// Whether one of the `applied` entries sets the version, but no entry sets it to `stored`.
+    pub fn contradicts_version(&self, stored: Release, applied: IndexRange) -> bool {
+        self.versions.iter().any(|(index, _)| applied.contains(LogIndex(*index)))
+            && self.versions.iter().all(|(_, version)| *version != stored)
     }
 
     /// The last entry that sets a version above `release`, with that version. etcd dies with "invalid

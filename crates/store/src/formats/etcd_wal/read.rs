@@ -25,7 +25,7 @@ use crate::formats::etcd_wal::segments::{
 };
 use crate::formats::etcd_wal::start::{self, Start};
 use crate::formats::etcd_wal::tail::written_bytes;
-use crate::formats::etcd_wal::{CLUSTER_ID_KEY, NODE_ID_KEY, PROFILE, auth};
+use crate::formats::etcd_wal::{CLUSTER_ID_KEY, NODE_ID_KEY, PROFILE, auth, settings};
 use crate::io::sparse_index::FilePosition;
 use raftlog_model::remedy::{LostFile, Obstacle, Remedy, RepairEffect, WithoutBackup};
 use raftlog_model::{
@@ -222,6 +222,73 @@ impl EtcdWalStore {
         let finding = self.with_store_remedy(finding);
         self.faults.push(Fault::from(&finding));
         self.findings.push(finding);
+    }
+
+    /// Opening the store has checked every record, so both levels report the same log faults. The
+    /// full level also checks the key-value store; the quick level does so only if that store is
+    /// small.
+    fn examine_for(
+        &self,
+        level: Level,
+        is_compared: bool,
+        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
+    ) -> Result<Examined, StoreError> {
+        let counts = self.log.replay.counts;
+        let mut faults = self.faults.clone();
+        faults.extend(self.unfinished_write_fault()?);
+        faults.extend(self.missing_next_segment());
+        let (mut checked_bytes, mut state) = (counts.frame_bytes, None);
+        let (database, mut changed) = (self.database.as_ref(), Vec::new());
+        if let Some(database) = database.filter(|one| level.reads_whole(one.size_bytes())) {
+            let mut reached = |bytes: u64| progress(counts.frame_bytes.saturating_add(bytes));
+            let entry_count = self.applied_entries.map_or(0, IndexRange::count);
+            let mut rows = Rows::new(database, entry_count)?;
+            let (read, mark) = database
+                .check_and_collect(&mut rows, is_compared, &mut faults, &mut reached)?
+                .unwrap_or_default();
+            let is_sound = mark.is_some() && !self.findings.iter().any(Finding::is_error);
+            if let Some(applied) = self.applied_entries.filter(|_| is_sound) {
+                let check = ValueCheck::new(database, &self.log, applied);
+                changed = check.run(rows, &self.for_damaged_store, &mut || reached(read))?;
+            }
+            // These also explain a store that has lost its applied index.
+            if faults.iter().all(|it| it.severity < Severity::Error) {
+                let found = settings::damage(database, &self.log, self.applied_entries)?;
+                let is_explained = found.as_ref().is_some_and(Finding::is_error);
+                changed.extend(found.map(|it| it.with_remedy(self.for_damaged_store.clone())));
+                if is_sound && !is_explained {
+                    let (remedy, go_on) = (&self.for_damaged_store, &mut || reached(read));
+                    changed.extend(auth::damage(
+                        database,
+                        &self.log,
+                        self.applied_entries,
+                        remedy,
+                        go_on,
+                    )?);
+                }
+            }
+            (checked_bytes, state) = (checked_bytes.saturating_add(read), mark);
+        }
+        let _too_late_to_stop = progress(checked_bytes);
+        let later = faults.drain(self.findings.len()..).map(|it| self.with_store_remedy(it.into()));
+        let mut findings: Vec<Finding> =
+            self.findings.iter().cloned().chain(later).chain(changed).collect();
+        self.without_damaged_store(&mut findings);
+        findings.extend(database.map(|it| removal(it, &self.log)).transpose()?.flatten());
+        Ok(Examined {
+            findings,
+            checked_bytes,
+            state,
+            torn_bytes: self.torn_bytes()?,
+            counts: vec![
+                ("segments", self.log.segments.len() as u64),
+                ("records", counts.records),
+                ("stored entries", counts.entries),
+                ("states", counts.states),
+                ("snapshot markers", counts.markers),
+                (SUPERSEDED_RECORDS, counts.entries.saturating_sub(self.log.entries.entry_count())),
+            ],
+        })
     }
 
     /// Gives an error in the key-value store its remedy, unless it has one.
@@ -539,58 +606,20 @@ impl Store for EtcdWalStore {
         self.examine(level, progress).map(Checked::from)
     }
 
-    /// Opening the store has checked every record, so both levels report the same log faults. The
-    /// full level also checks the key-value store; the quick level does so only if that store is
-    /// small.
     fn examine(
         &self,
         level: Level,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<Examined, StoreError> {
-        let counts = self.log.replay.counts;
-        let mut faults = self.faults.clone();
-        faults.extend(self.unfinished_write_fault()?);
-        faults.extend(self.missing_next_segment());
-        let (mut checked_bytes, mut state) = (counts.frame_bytes, None);
-        let (database, mut changed) = (self.database.as_ref(), Vec::new());
-        if let Some(database) = database.filter(|one| level.reads_whole(one.size_bytes())) {
-            let mut reached = |bytes: u64| progress(counts.frame_bytes.saturating_add(bytes));
-            let entry_count = self.applied_entries.map_or(0, IndexRange::count);
-            let mut rows = Rows::new(database, entry_count)?;
-            let (read, mark) = database
-                .check_and_collect(&mut rows, &mut faults, &mut reached)?
-                .unwrap_or_default();
-            let is_sound = mark.is_some() && !self.findings.iter().any(Finding::is_error);
-            if let Some(applied) = self.applied_entries.filter(|_| is_sound) {
-                let check = ValueCheck::new(database, &self.log, applied);
-                changed = check.run(rows, &self.for_damaged_store, &mut || reached(read))?;
-            }
-            if is_sound {
-                let go_on = &mut || reached(read);
-                changed.extend(auth::damage(database, &self.log, &self.for_damaged_store, go_on)?);
-            }
-            (checked_bytes, state) = (checked_bytes.saturating_add(read), mark);
-        }
-        let _too_late_to_stop = progress(checked_bytes);
-        let later = faults.drain(self.findings.len()..).map(|it| self.with_store_remedy(it.into()));
-        let mut findings: Vec<Finding> =
-            self.findings.iter().cloned().chain(later).chain(changed).collect();
-        self.without_damaged_store(&mut findings);
-        findings.extend(database.map(|it| removal(it, &self.log)).transpose()?.flatten());
-        Ok(Examined {
-            findings,
-            checked_bytes,
-            state,
-            torn_bytes: self.torn_bytes()?,
-            counts: vec![
-                ("segments", self.log.segments.len() as u64),
-                ("records", counts.records),
-                ("stored entries", counts.entries),
-                ("states", counts.states),
-                ("snapshot markers", counts.markers),
-                (SUPERSEDED_RECORDS, counts.entries.saturating_sub(self.log.entries.entry_count())),
-            ],
-        })
+        self.examine_for(level, true, progress)
+    }
+
+    fn examine_alone(
+        &self,
+        level: Level,
+        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
+    ) -> Result<Examined, StoreError> {
+        self.examine_for(level, false, progress)
     }
 
     fn space(&self) -> Result<Space, StoreError> {

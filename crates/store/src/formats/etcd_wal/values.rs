@@ -11,7 +11,7 @@ use crate::formats::etcd_wal::changed::Rows;
 use crate::formats::etcd_wal::db;
 use crate::formats::etcd_wal::gaps::Gaps;
 use raftlog_model::bytes::{Field, fields};
-use raftlog_model::{Code, Fault};
+use raftlog_model::{Code, Fault, Severity};
 use raftlog_vfs::Fs;
 
 /// So many damaged values are reported.
@@ -24,9 +24,12 @@ pub struct Values<'p> {
     pages: &'p Pages,
     /// Releases differ in whether they keep the deletions up to this revision.
     compacted: u64,
-    digest: Xxh3,
+    /// `None` unless the store is compared with others.
+    pub digest: Option<Xxh3>,
     rows: &'p mut Rows,
     gaps: Gaps,
+    /// Whether etcd dies at a member that does not decode.
+    pub needs_members: bool,
     pub first_gap: Option<Fault>,
     pub newest_revision: u64,
     pub faults: Vec<Fault>,
@@ -39,36 +42,41 @@ impl<'p> Values<'p> {
             compacted,
             rows,
             gaps,
+            needs_members: true,
             first_gap: None,
-            digest: Xxh3::new(),
+            digest: None,
             newest_revision: 0,
             faults: Vec::new(),
         }
     }
 
-    pub fn digest(&self) -> u64 {
-        self.digest.digest()
-    }
-
     pub fn see_leaf(&mut self, bucket: &[u8], leaf: &Leaf) {
-        for row in leaf.elements().filter(|row| !row.is_bucket) {
+        for (position, row) in leaf.elements().filter(|row| !row.is_bucket).enumerate() {
             let (key, value) = (leaf.slice(&row.key), leaf.slice(&row.value));
             let (decodes, expected) = match bucket {
                 b"key" => (self.see_change(key, value), "a key with its revision and value"),
                 b"lease" => (has_only_numbers(value), "a lease"),
                 b"alarm" => (has_only_numbers(key), "an alarm"),
                 b"authUsers" | b"authRoles" => (is_message(value), "a user or a role"),
-                b"members" => (db::member(value).is_some(), "a member"),
+                b"members" if self.needs_members => (db::member(value).is_some(), "a member"),
                 _ => return,
             };
             if bucket == b"key"
-                && self.first_gap.is_none()
-                && let Some(missing) = revision_of(key).and_then(|it| self.gaps.see(it, key))
+                && self.first_gap.as_ref().is_none_or(|it| it.severity < Severity::Error)
+                && let Some(revision) = revision_of(key)
+                && let Some(missing) = self.gaps.see(revision, key)
             {
+                // A page loses rows at its end. Inside it, the number of a row within its revision has more
+                // likely changed, and that number only orders the rows.
+                let (verb, severity) = match missing == revision && position > 0 {
+                    true => ("may lack", Severity::Warning),
+                    false => ("lacks", Severity::Error),
+                };
                 let message = format!(
-                    "the key-value store lacks a write of revision {missing}, which no compaction has removed"
+                    "the key-value store {verb} a write of revision {missing}, which no compaction has removed"
                 );
-                let fault = fault_with_message(Code::DAMAGED_DATABASE, message);
+                let fault =
+                    fault_with_message(Code::DAMAGED_DATABASE, message).as_severity(severity);
                 self.first_gap = Some(fault.at(self.pages.value_place(leaf, &row)));
             }
             if !decodes && self.faults.len() < FAULTS_MAX {
@@ -91,9 +99,11 @@ impl<'p> Values<'p> {
             return true;
         }
         let is_deletion = key.len() > REVISION_BYTES;
-        if !is_deletion || revision > self.compacted {
-            self.digest.update(key);
-            self.digest.update(value);
+        if let Some(digest) =
+            self.digest.as_mut().filter(|_| !is_deletion || revision > self.compacted)
+        {
+            digest.update(key);
+            digest.update(value);
         }
         let Some(change) = Change::read(value) else { return false };
         self.rows.see(revision, &change);

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use data_encoding::BASE64_MIME_PERMISSIVE;
 
+use super::der;
 use crate::api::place_of;
 use crate::servers::beside::{do_without, own_file, read, refused, unreadable};
 use crate::servers::{Commands, Recognised};
@@ -56,14 +57,21 @@ fn check_pair(fs: &dyn Fs, folder: &Path, flag: &str) -> Option<Finding> {
         contents.push(block);
     }
     let [certificate, key] = contents.as_slice() else { return None };
+    let doubt = |what: &str| {
+        let found = format!("{what}, so etcd may not start with {flag}");
+        Finding::note(Rule::REFUSED_DATA, found).at(place_of(folder)).as_severity(Severity::Warning)
+    };
+    let Some(is_sound) = der::is_sound_certificate(certificate) else {
+        let found = format!("the certificate cannot be parsed, so etcd does not start with {flag}");
+        return Some(refused(&folder.join(CERTIFICATE.0), &found));
+    };
+    if !is_sound || !der::is_well_formed(key) {
+        return Some(doubt("cert.pem or key.pem is malformed"));
+    }
     // Go works the public key out again, so it does not notice damage to this copy.
     let point = key.last_chunk::<POINT_BYTES>().filter(|it| it.starts_with(&POINT_HEADER))?;
-    certificate.windows(POINT_BYTES).all(|it| it != point).then(|| {
-        let found = format!(
-            "cert.pem and key.pem have different public keys, so etcd may not start with {flag}"
-        );
-        Finding::note(Rule::REFUSED_DATA, found).at(place_of(folder)).as_severity(Severity::Warning)
-    })
+    let differs = certificate.windows(POINT_BYTES).all(|it| it != point);
+    differs.then(|| doubt("cert.pem and key.pem have different public keys"))
 }
 
 /// The first block whose label ends with `label`. Like Go, it skips other text and broken blocks.

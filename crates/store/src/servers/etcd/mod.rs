@@ -3,6 +3,7 @@
 
 mod certificates;
 mod cluster;
+mod der;
 mod history;
 mod kubernetes;
 mod new_member;
@@ -64,7 +65,8 @@ static FACTS: Facts = Facts {
         unread: &[],
         harmless: &[
             "the values in db, which have no checksums, except those that raftlog could trace to one of the last million writes in the log",
-            "whether its users, passwords, roles, leases and TLS keys are unchanged",
+            "whether its users, passwords, roles, leases, alarms, members' addresses, TLS keys and certificates are unchanged",
+            "the counters and switches in db that the log does not confirm",
         ],
         ..Facts::NONE.startup
     },
@@ -216,15 +218,21 @@ fn effect(case: Case<'_>) -> Effect {
     };
     // The reader gives a damaged meta page an index only if the log has every entry from there on.
     let is_replayed = case.file_name() == "db" && case.finding.index.is_some();
+    // An only voter begins its term with an empty entry, so the store then skips no write.
+    let skips_only_noop = case.is_only_voter
+        && !case.is_log_damaged
+        && case.file_name() == "db"
+        && case.last.is_some_and(|last| last.next() == case.finding.index);
     match case.code() {
         (Rule::OLDER_COMMIT | Rule::DAMAGED_DATABASE, false) if is_replayed => Effect::Harmless,
         // A restored member whose log still begins at entry 1 has started without its data.
         (Rule::BROKEN_SNAPSHOT, true) if lacks_file && case.is_log_damaged => Effect::Fails,
         (Rule::BROKEN_SNAPSHOT | Rule::STATE_MISMATCH, true) if lacks_file => Effect::Refuses,
+        (Rule::STATE_MISMATCH, true) if skips_only_noop => Effect::Torn,
         // It sets a damaged file aside, and takes an older one or the whole log.
         (Rule::BROKEN_SNAPSHOT, _) => Effect::Harmless,
         (Rule::CHANGED_VALUE, true) => Effect::Loses,
-        // Only a read of an old revision meets it.
+        // It is in an old revision, or in a row that etcd can do without.
         (Rule::CHANGED_VALUE, false) => Effect::Harmless,
         (Rule::REFUSED_DATA, true) if case.is_below(certificates::FIXTURES) => Effect::Refuses,
         (Rule::REMOVED_NODE, true) => Effect::Fails,

@@ -1,6 +1,6 @@
 //! Fingerprints of the newest rows of the store, and of the newest puts in the log.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::ControlFlow;
 
 use xxhash_rust::xxh3::xxh3_64;
@@ -15,6 +15,8 @@ use raftlog_model::EntryKind;
 
 /// So many rows are kept, and as many puts. Each list then takes 16 MiB.
 const PRINTS_MAX: usize = 1 << 20;
+/// So many rows of keys that are written with `ignore_value` are followed, in about 3 MiB.
+const REPEATS_MAX: usize = 1 << 16;
 /// Entries between two chances to cancel.
 pub const PROGRESS_ENTRIES: u64 = 256;
 /// A [`KeySet`] uses so many bits of a hash, and takes 2 MiB.
@@ -43,7 +45,7 @@ impl KeySet {
 }
 
 /// The hashes of a key and of its value.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Print {
     pub key: u32,
     pub value: u32,
@@ -63,6 +65,8 @@ pub struct Row {
     pub is_deletion: bool,
     /// Whether a put with `ignore_value` may have written it.
     may_repeat: bool,
+    /// Whether certainly no earlier row has its key.
+    pub is_first: bool,
 }
 
 /// The newest rows, collected while the pages of the store are checked.
@@ -98,13 +102,40 @@ impl Rows {
         let may_repeat = change.version > 1;
         // A compaction keeps the row that was current at its revision.
         let needs_earlier_row = revision > self.compacted && (is_deletion || change.version > 1);
-        if self.keys.add(key) && needs_earlier_row && self.orphan.is_none() {
+        let is_first = self.keys.add(key);
+        if is_first && needs_earlier_row && self.orphan.is_none() {
             self.orphan = Some((revision, print()));
         }
         let age = self.newest_revision.checked_sub(revision).filter(|age| *age < self.entry_count);
         if let Some(age) = age.and_then(|age| u32::try_from(age).ok()) {
-            push_bounded(&mut self.list, Row { print: print(), age, is_deletion, may_repeat });
+            push_bounded(
+                &mut self.list,
+                Row { print: print(), age, is_deletion, may_repeat, is_first },
+            );
         }
+    }
+
+    /// A put with `ignore_value` repeats the row before its own. So it explains no row with a new value, if
+    /// another put vouches for the row before that.
+    pub(super) fn rule_out_repeats(&mut self, puts: &[Put]) {
+        let repeats = puts.iter().rev().filter(|put| put.keeps_value);
+        let keys: BTreeSet<u32> = repeats.map(|put| put.print.key).take(REPEATS_MAX).collect();
+        let others =
+            puts.iter().rev().filter(|put| !put.keeps_value && keys.contains(&put.print.key));
+        let written: BTreeSet<Print> = others.map(|put| put.print).take(REPEATS_MAX).collect();
+        let (mut seen, mut is_last_written) = (BTreeSet::new(), BTreeMap::new());
+        for row in
+            self.list.iter_mut().filter(|row| keys.contains(&row.print.key)).take(REPEATS_MAX)
+        {
+            let before = is_last_written.insert(row.print.key, written.contains(&row.print));
+            let is_new = seen.insert(row.print);
+            row.may_repeat &= !(is_new && before == Some(true));
+        }
+    }
+
+    /// Whether `row` only adds a key: it hides no earlier row, and a later one replaces that of `true_key`.
+    pub(super) fn is_stray(&self, row: Row, true_key: u32) -> bool {
+        row.is_first && self.list.iter().any(|it| it.age < row.age && it.print.key == true_key)
     }
 
     /// Whether the store has older rows than `list`.
