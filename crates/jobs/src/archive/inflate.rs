@@ -18,7 +18,7 @@ use sha2::Digest as _;
 
 use crate::archive::decoder::Decoder;
 use crate::archive::{BLOCK_BYTES, Error, Sha};
-use crate::model::bytes::first_nonzero;
+use crate::model::bytes::{first_nonzero, set_len};
 use crate::model::{Code, Fault, FaultKind, IoError, Place, Severity};
 use crate::store::detect::Packing;
 
@@ -323,7 +323,7 @@ impl Worker {
                 return self.read_rest(offset_bytes, Rest::Anything);
             }
             let mut bytes = self.spare_blocks.try_recv().unwrap_or_default();
-            bytes.resize(BLOCK_BYTES, 0);
+            set_len(&mut bytes, BLOCK_BYTES);
             let filled = match fill(&mut self.source, &mut bytes) {
                 Ok(0) => return Ok(()),
                 Ok(filled) => filled,
@@ -346,7 +346,7 @@ impl Worker {
             // The decoder verifies the checksum only when it is asked for more bytes than the
             // member has. The buffer therefore has one extra byte, so that a member of exactly
             // `BLOCK_BYTES` is verified before its data is sent.
-            bytes.resize(BLOCK_BYTES + 1, 0);
+            set_len(&mut bytes, BLOCK_BYTES + 1);
             let filled = match fill(&mut decoder, &mut bytes) {
                 Ok(filled) => filled,
                 Err(error) => {

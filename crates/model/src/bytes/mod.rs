@@ -31,7 +31,7 @@ pub use error::BytesError;
 pub use le::{u16_at, u32_at, u64_at, u128_at};
 pub use protobuf::{Field, Fields, InvalidMessage, fields};
 pub use varint::{Overlong, VARINT_LEN_MAX, put_varint, split_varint, varint_len_bytes};
-pub use zeros::first_nonzero;
+pub use zeros::{first_nonzero, last_nonzero, set_len};
 
 #[doc(hidden)]
 pub use crate::compat::bytes::*;

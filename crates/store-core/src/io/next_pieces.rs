@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
 use std::thread::{Builder, JoinHandle};
 
-use crate::io::window::{ReadAt, set_len};
+use crate::io::window::ReadAt;
+use raftlog_model::bytes::set_len;
 
 /// Length of a piece. The thread reads one piece at a time.
 const PIECE_BYTES: u64 = 1 << 20;

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use crate::api::{StoreError, io_error};
 use crate::io::next_pieces::ReadAhead;
-use raftlog_model::bytes::first_nonzero;
+use raftlog_model::bytes::{first_nonzero, set_len};
 use raftlog_model::{IoError, Place, SharedBytes};
 use raftlog_vfs::{Fs, OpenMode, VfsFile, check_memory};
 
@@ -318,20 +318,6 @@ impl<'s> Window<'s> {
         }
         Ok(())
     }
-}
-
-/// Sets the length of a buffer. New bytes are zeros.
-pub fn set_len(bytes: &mut Vec<u8>, len: usize) {
-    if len > bytes.capacity() {
-        // `vec!` gets zeroed memory from the system. In unoptimised builds, such as tests, `resize`
-        // would write the zeros one by one.
-        let mut longer = vec![0; len];
-        if let Some(front) = longer.get_mut(..bytes.len()) {
-            front.copy_from_slice(bytes);
-        }
-        *bytes = longer;
-    }
-    bytes.resize(len, 0);
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::api::StoreError;
-use crate::io::window::set_len;
+use raftlog_model::bytes::set_len;
 use raftlog_model::{Code, Fault, FaultKind, IoError, Place, SharedBytes};
 use raftlog_vfs::{VfsFile, read_exact_at};
 

@@ -18,7 +18,7 @@ use crate::formats::etcd_wal::format::{
 };
 use crate::formats::etcd_wal::frames::{Frame, Frames, Stop};
 use crate::io::window::{Source, Window};
-use raftlog_model::bytes::{crc32c_resumed, u64_at};
+use raftlog_model::bytes::{crc32c_resumed, first_nonzero, last_nonzero, u64_at};
 use raftlog_model::{Code, Fault, FaultKind, Severity};
 
 /// How many bytes are searched for records at once.
@@ -313,6 +313,11 @@ fn search(
         let bytes = window.at(at, SEARCH_BYTES)?;
         let words = bytes.windows(ALIGNMENT).step_by(step);
         let searched = words.len() * step;
+        // Most of a segment is preallocated, and no record begins in zeros.
+        if searched > 0 && first_nonzero(bytes).is_none() {
+            at = at.saturating_add(searched as u64);
+            continue;
+        }
         let words = words.filter_map(|word| u64_at(word, 0));
         let lengths = (at..).step_by(step).zip(words).filter(|(begin, word)| {
             let length = FrameLength::of(*word);
@@ -405,8 +410,7 @@ pub fn written_bytes(source: &Source, at: u64) -> Result<u64, StoreError> {
     while next < source.size_bytes {
         let left = usize::try_from(source.size_bytes - next).unwrap_or(usize::MAX);
         let bytes = window.at(next, left.min(STEP_BYTES))?;
-        let last = bytes.iter().rposition(|byte| *byte != 0);
-        end = last.map_or(end, |last| next + last as u64 + 1);
+        end = last_nonzero(bytes).map_or(end, |last| next + last as u64 + 1);
         next += (bytes.len() as u64).max(1);
     }
     Ok(end.min(source.size_bytes) - at.min(end))

@@ -15,7 +15,7 @@ use crate::codec::read_wal_leading_fields;
 use crate::formats::raft_wal::format::{FRAME_HEAD_BYTES, FrameHeader};
 use crate::formats::raft_wal::frames::{Batch, End, Frames, Position, Stop};
 use crate::formats::raft_wal::segment::Segment;
-use raftlog_model::bytes::first_nonzero;
+use raftlog_model::bytes::last_nonzero;
 use raftlog_model::{Code, Fault, IndexRange, LogIndex};
 
 /// How many bytes are searched for entries at once.
@@ -61,9 +61,8 @@ pub fn examine_rest(
         }
         let next_at = at.saturating_add(bytes.len() as u64);
         let mut entries = Vec::new();
-        if first_nonzero(bytes).is_some() {
-            let written = bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
-            written_to = at.saturating_add(written as u64);
+        if let Some(last) = last_nonzero(bytes) {
+            written_to = at.saturating_add(last as u64 + 1);
             let heads = bytes.chunks_exact(8).zip((at..).step_by(8));
             entries.extend(heads.filter_map(|(head, at)| {
                 let head = FrameHeader::read(head.first_chunk()?);
