@@ -143,7 +143,19 @@ impl NodeState {
         visit: Option<&mut HeadVisitor<'_>>,
         observer: &mut dyn Observer,
     ) -> Result<NodeState, StoreError> {
-        reader::read(source, level, group, visit, observer)
+        let is_compared = true;
+        reader::read(source, level, is_compared, group, visit, observer)
+    }
+
+    /// As [`NodeState::read`], for a node that is compared with no other.
+    pub(crate) fn read_alone(
+        source: Input<'_>,
+        level: Level,
+        group: Option<&GroupId>,
+        observer: &mut dyn Observer,
+    ) -> Result<NodeState, StoreError> {
+        let is_compared = false;
+        reader::read(source, level, is_compared, group, None, observer)
     }
 
     /// All findings.

@@ -27,11 +27,12 @@ use crate::store::{Examined, Format, Input, Level, Snapshots, StateMark, StoreEr
 pub(super) fn read(
     source: Input<'_>,
     level: Level,
+    is_compared: bool,
     group: Option<&GroupId>,
     mut visit: Option<&mut HeadVisitor<'_>>,
     observer: &mut dyn Observer,
 ) -> Result<NodeState, StoreError> {
-    let mut reader = Reader::new(source, level, group, observer)?;
+    let mut reader = Reader::checking(source, level, is_compared, group, observer)?;
     reader.damage.findings.extend(source.description.findings.iter().cloned());
     let mut groups = match source.store.groups() {
         Ok(groups) => groups,
@@ -166,9 +167,24 @@ impl<'s> Reader<'s> {
         group: Option<&GroupId>,
         observer: &mut dyn Observer,
     ) -> Result<Reader<'s>, StoreError> {
+        let is_compared = false;
+        Reader::checking(source, level, is_compared, group, observer)
+    }
+
+    /// Only a node that `is_compared` with others needs the digest of its state.
+    fn checking(
+        source: Input<'s>,
+        level: Level,
+        is_compared: bool,
+        group: Option<&GroupId>,
+        observer: &mut dyn Observer,
+    ) -> Result<Reader<'s>, StoreError> {
         let store = source.store;
         let total = store.files().iter().map(|file| file.size_bytes).sum();
-        let check = |progress: &mut dyn FnMut(u64) -> _| store.examine(level, progress);
+        let check = |progress: &mut dyn FnMut(u64) -> _| match is_compared {
+            true => store.examine(level, progress),
+            false => store.examine_alone(level, progress),
+        };
         let mut checked = match Meter::over(Phase::Verifying, total, observer, check)
             .map_err(stopped)?
         {
