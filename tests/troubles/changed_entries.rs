@@ -64,6 +64,17 @@ fn a_changed_request_of_consul_is_found() {
     );
 }
 
+/// Consul 1.7.3 answers such a transaction with 409, but only after it has logged it.
+#[test]
+fn a_wrong_verb_in_a_transaction_may_be_the_mistake_of_a_client() {
+    let case = Case::of("consul-sessions");
+    case.edit("n1/raft/raft.db", |bytes| {
+        let at = bytes.windows(9).position(|it| it == b"\xa4Verb\xa3get").unwrap();
+        bytes[at + 6] = b'G';
+    });
+    assert_eq!(case.verdict("n1"), "yes yes");
+}
+
 #[test]
 fn a_changed_request_of_nomad_is_found() {
     assert_found(
@@ -95,11 +106,14 @@ fn an_only_voter_starts_without_the_bucket_of_its_term() {
         }
     });
     assert_eq!(case.verdict("."), "unknown yes repair unproven-entries");
-    assert!(case.shell("tar -cf node.tar raft serf node-id").status.success());
-    let remedy = case.json("verify node.tar")["findings"][0]["remedy"].take();
+    assert!(case.shell("tar -cf ./02:10.tar raft serf node-id").status.success());
+    let remedy = case.json("verify 02:10.tar")["findings"][0]["remedy"].take();
     assert_eq!(remedy["name"], "unpack");
-    assert!(case.shell(remedy["steps"][0]["command"].as_str().unwrap()).status.success());
-    assert_eq!(case.start("node.tar.unpacked")["remedy"]["name"], "repair");
+    let command = remedy["steps"][0]["command"].as_str().unwrap();
+    // Without the slash, tar would take the name for that of a file on another host.
+    assert!(command.contains("./02:10.tar"), "{command}");
+    assert!(case.shell(command).status.success());
+    assert_eq!(case.start("02:10.tar.unpacked")["remedy"]["name"], "repair");
 }
 
 #[test]

@@ -262,6 +262,9 @@ fn replace(case: &Case, node: &str, pairs: &[(String, String)]) {
 
 #[test]
 fn more_changed_rows_never_turn_no_into_yes() {
+    if crate::support::skip_if_quick() {
+        return;
+    }
     let (newest_first, oldest_first, scattered) = (99, 1, 37);
     for (node, stride, parts, most) in [
         ("creates", newest_first, &["VAL"][..], 100),
@@ -372,6 +375,8 @@ fn a_small_bucket_counts_as_far_as_the_release_reads_it() {
         ("only", "clusterVersion", 15, 1, "R119 no unknown"),
         ("only", "clusterVersion", 16, 1, "R119 unknown unknown"),
         ("only", "storageVersion", 13, 1, "R135 yes yes"),
+        ("only", "storageVersion", 14, 1, "R119 no unknown"),
+        ("only", "storageVersion", 16, 1, "R119 unknown unknown"),
         ("only", "confState", 9, 1, "R135 yes yes"),
     ] {
         assert_eq!(after_flip(&case, node, text, offset, bit), wanted, "{node} {text} {offset}");

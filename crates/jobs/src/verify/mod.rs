@@ -2,6 +2,7 @@
 //! whether its server will start.
 
 mod access;
+mod procedures;
 mod report;
 mod request;
 mod start;
@@ -141,7 +142,7 @@ pub(crate) fn read(
     {
         return Err(Error::NoSuchGroup { group: group.clone(), present });
     }
-    let node = NodeState::read(source, level, group, None, observer)?;
+    let node = NodeState::read_alone(source, level, group, observer)?;
     let findings = node.findings();
     let sum = |of: fn(&Log) -> u64| node.logs.iter().map(of).fold(0, u64::saturating_add);
     let verdict = Verdict {

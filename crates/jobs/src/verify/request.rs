@@ -7,11 +7,12 @@ use std::sync::Arc;
 use crate::backup::{self, Checked, Foreign, Innermost, Spooled};
 use crate::event::{Event, Observer};
 use crate::model::GroupId;
-use crate::model::remedy::{Advice, Loss, Procedure, Word};
+use crate::model::remedy::Advice;
 use crate::node::{Log, lock_note, watching};
 use crate::store::open::{Opener, recognise, snapshot_folders};
 use crate::store::servers::Advisor;
-use crate::store::{Found, Input, Level, OpenError, OpenOptions, StoreError, quoted_path, target};
+use crate::store::{Found, Input, Level, OpenError, OpenOptions, StoreError, target};
+use crate::verify::procedures::unpacking;
 use crate::verify::{
     Answer, Error, Problem, Report, Sizes, Start, access, read, verify_state_file,
 };
@@ -128,23 +129,6 @@ impl Request {
             None => Ok(check()?),
         }
     }
-}
-
-/// The way to the remedies of a node in `archive`.
-fn unpacking(archive: &Path, is_tar: bool) -> Advice {
-    let (dir, name) = (|| Word::Unused(archive.to_owned(), ".unpacked"), quoted_path(archive));
-    let unpack = match archive.extension() {
-        _ if is_tar => Some(format!(" && tar -xf {name} -C ")),
-        Some(extension) if extension == "zip" => Some(format!(" && unzip -q {name} -d ")),
-        _ => None,
-    };
-    let command = unpack.map_or_else(Vec::new, |unpack| {
-        vec![Word::shell("mkdir "), dir(), Word::Shell(unpack), dir()]
-    });
-    let procedure = Procedure::new("unpack", Loss::Nothing)
-        .step("unpack the archive, because no remedy works inside it", command)
-        .step("run `raftlog verify` on the unpacked node for its remedy", []);
-    Advice::usual(procedure.local().into(), archive.into())
 }
 
 fn is_directory(archive: &Checked) -> bool {

@@ -169,9 +169,12 @@ impl Questions for Vault {
         applied_damage::outlook(node, |case| match (case.finding.code, case.finding.remedy()) {
             (Rule::REMOVED_NODE, _) => Effect::Refuses,
             (Rule::CHANGED_VALUE, _) => values::effect(case, node.description.format),
-            // The log reaches `vault.db`, and no write is acknowledged before that file has it.
+            // An only voter acknowledges no write before `vault.db` has it. A follower does.
             (Rule::TORN_WRITE, _)
-                if case.has_snapshot && case.is_replayed && !case.finding.is_error() =>
+                if case.is_only_voter
+                    && case.has_snapshot
+                    && case.is_replayed
+                    && !case.finding.is_error() =>
             {
                 Effect::Harmless
             }

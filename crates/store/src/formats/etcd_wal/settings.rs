@@ -82,6 +82,7 @@ pub(super) fn damage(
     found.extend(malformed_values(database)?);
     found.extend(changed_members(database, log)?);
     found.extend(changed_lease(database)?);
+    found.extend(changed_layout(database)?);
     found.extend(changed_compaction(database, log)?);
     found.extend(applied.map(|it| changed_version(database, log, it)).transpose()?.flatten());
     let worst = found.into_iter().max_by_key(|(harm, _)| *harm);
@@ -119,10 +120,31 @@ fn changed_names(database: &Database) -> Result<Vec<Damage>, StoreError> {
             let found = shown(found);
             let text =
                 format!("the name of the key {key} has changed to {found}, so etcd ignores it");
-            changed.push((harm, text));
+            let is_read = key == "confState" && database.release >= Some(Release(3, 7, 0));
+            changed.push((if is_read { Harm::Unknown } else { harm }, text));
         }
     }
     Ok(changed)
+}
+
+/// etcd refuses a layout that it cannot migrate (`schema.Validate`).
+fn changed_layout(database: &Database) -> Result<Option<Damage>, StoreError> {
+    const OLDEST: Release = Release(3, 5, 0);
+    let release = |bucket, key| {
+        Ok::<_, StoreError>(database.value(bucket, key)?.and_then(|it| db::parse_release(&it)))
+    };
+    let Some(layout) = release("meta", "storageVersion")? else { return Ok(None) };
+    // A new or restored cluster begins at 3.0, and a downgrade lowers the cluster's version first.
+    let cluster = release("cluster", "clusterVersion")?.filter(|it| *it >= OLDEST);
+    let may_downgrade = database.value("cluster", "downgrade")?.is_some();
+    let harm = if layout < OLDEST {
+        Harm::Panic
+    } else if !may_downgrade && cluster.is_some_and(|it| it < layout) {
+        Harm::Unknown
+    } else {
+        return Ok(None);
+    };
+    Ok(Some((harm, format!("the value of storageVersion has changed to {layout}"))))
 }
 
 /// The harm of a value that etcd parses where it reads its members.

@@ -11,7 +11,23 @@ use raftlog_model::Finding;
 
 /// This bit of the type byte lets a server skip a type that it lacks.
 const IGNORABLE: u8 = 0x80;
+const REGISTER: u8 = 0;
+const DEREGISTER: u8 = 1;
 const KVS: u8 = 2;
+const SESSION: u8 = 3;
+const TOMBSTONE: u8 = 5;
+const PREPARED_QUERY: u8 = 7;
+const TRANSACTION: u8 = 8;
+const SET_TOKENS: u8 = 17;
+const DELETE_TOKENS: u8 = 18;
+const SET_POLICIES: u8 = 19;
+const DELETE_POLICIES: u8 = 20;
+const SET_ROLES: u8 = 23;
+const DELETE_ROLES: u8 = 24;
+/// From this type on, a request may be protobuf.
+const FIRST_PROTOBUF: u8 = 35;
+/// Records of a snapshot, for which the state machine has no command.
+const ONLY_IN_SNAPSHOTS: [u8; 7] = [14, 15, 16, 29, 32, 33, 34];
 
 #[rustfmt::skip]
 const VERB: Shape = OneOf(&[
@@ -39,7 +55,7 @@ pub(super) fn changed(
 }
 
 fn flaw_of(first: u8, body: &[u8]) -> Option<Flaw> {
-    if matches!(first, 14..=16 | 29 | 32..=34) {
+    if ONLY_IN_SNAPSHOTS.contains(&first) {
         return Some(Flaw::Fatal(format!("has the type {first}, which only snapshots use")));
     }
     let kind = first & !IGNORABLE;
@@ -50,25 +66,30 @@ fn flaw_of(first: u8, body: &[u8]) -> Option<Flaw> {
 /// `None` for the types that may be protobuf.
 fn shape(kind: u8) -> Option<&'static Shape> {
     Some(match kind {
-        0 => &Struct(&[("Node", Text), ("Address", Text), ("Service", Any), ("Check", Any)]),
-        1 => &Struct(&[("Node", Text), ("ServiceID", Text), ("CheckID", Text)]),
+        REGISTER => &Struct(&[("Node", Text), ("Address", Text), ("Service", Any), ("Check", Any)]),
+        DEREGISTER => &Struct(&[("Node", Text), ("ServiceID", Text), ("CheckID", Text)]),
         KVS => &Struct(&[("Op", VERB), ("DirEnt", KEY)]),
-        3 => {
+        SESSION => {
             &Struct(&[("Op", OneOf(&["create", "destroy"])), ("Session", Struct(&[("ID", Text)]))])
         }
-        5 => &Struct(&[("Op", OneOf(&["reap"])), ("ReapIndex", Number)]),
-        7 => &Struct(&[("Op", OneOf(&["create", "update", "delete"])), ("Query", Any)]),
-        8 => &Struct(&[(
+        TOMBSTONE => &Struct(&[("Op", OneOf(&["reap"])), ("ReapIndex", Number)]),
+        PREPARED_QUERY => {
+            &Struct(&[("Op", OneOf(&["create", "update", "delete"])), ("Query", Any)])
+        }
+        // Consul logs a transaction before it checks the verbs that the client has sent.
+        TRANSACTION => &Struct(&[(
             "Ops",
-            List(&Struct(&[("KV", Optional(&Struct(&[("Verb", VERB), ("DirEnt", KEY)])))])),
+            List(&Struct(&[("KV", Optional(&Struct(&[("Verb", Text), ("DirEnt", KEY)])))])),
         )]),
-        17 => &Struct(&[("Tokens", List(&Struct(&[("AccessorID", Text), ("SecretID", Text)])))]),
-        18 => &Struct(&[("TokenIDs", List(&Text))]),
-        19 => &Struct(&[("Policies", List(&Struct(&[("ID", Text), ("Rules", Text)])))]),
-        20 => &Struct(&[("PolicyIDs", List(&Text))]),
-        23 => &Struct(&[("Roles", List(&Struct(&[("ID", Text), ("Name", Text)])))]),
-        24 => &Struct(&[("RoleIDs", List(&Text))]),
-        35.. => return None,
+        SET_TOKENS => {
+            &Struct(&[("Tokens", List(&Struct(&[("AccessorID", Text), ("SecretID", Text)])))])
+        }
+        DELETE_TOKENS => &Struct(&[("TokenIDs", List(&Text))]),
+        SET_POLICIES => &Struct(&[("Policies", List(&Struct(&[("ID", Text), ("Rules", Text)])))]),
+        DELETE_POLICIES => &Struct(&[("PolicyIDs", List(&Text))]),
+        SET_ROLES => &Struct(&[("Roles", List(&Struct(&[("ID", Text), ("Name", Text)])))]),
+        DELETE_ROLES => &Struct(&[("RoleIDs", List(&Text))]),
+        FIRST_PROTOBUF.. => return None,
         _ => &Any,
     })
 }

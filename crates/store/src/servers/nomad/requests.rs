@@ -11,7 +11,17 @@ use raftlog_model::Finding;
 
 /// This bit of the type byte lets a server skip a type that it lacks.
 const IGNORABLE: u8 = 0x80;
+const REGISTER_NODE: u8 = 0;
+const REGISTER_JOB: u8 = 4;
+const DEREGISTER_JOB: u8 = 5;
+const UPDATE_EVALUATIONS: u8 = 6;
+const SET_POLICIES: u8 = 19;
+const DELETE_POLICIES: u8 = 20;
+const SET_TOKENS: u8 = 21;
+const DELETE_TOKENS: u8 = 22;
+const BOOTSTRAP_ACL: u8 = 23;
 const VARIABLE: u8 = 50;
+const SET_NAMESPACES: u8 = 64;
 /// The request that adds a root key before Nomad 1.9, and from then on.
 const NEW_KEY: [u8; 2] = [51, 62];
 
@@ -58,17 +68,17 @@ pub(super) fn changed(
 /// `None` for the types of Enterprise and of newer releases.
 fn shape(kind: u8) -> Option<&'static Shape> {
     Some(match kind {
-        0 => &Struct(&[("Node", Struct(&[("ID", Text)]))]),
-        4 => &Struct(&[("Job", Struct(&[("ID", Text), ("TaskGroups", Any)]))]),
-        5 => &Struct(&[("JobID", Text)]),
-        6 => &Struct(&[("Evals", Any)]),
-        19 => &Struct(&[("Policies", List(&Struct(&[("Name", Text), ("Rules", Text)])))]),
-        20 => &Struct(&[("Names", List(&Text))]),
-        21 => &Struct(&[("Tokens", List(&TOKEN))]),
-        22 => &Struct(&[("AccessorIDs", List(&Text))]),
-        23 => &Struct(&[("Token", TOKEN)]),
+        REGISTER_NODE => &Struct(&[("Node", Struct(&[("ID", Text)]))]),
+        REGISTER_JOB => &Struct(&[("Job", Struct(&[("ID", Text), ("TaskGroups", Any)]))]),
+        DEREGISTER_JOB => &Struct(&[("JobID", Text)]),
+        UPDATE_EVALUATIONS => &Struct(&[("Evals", Any)]),
+        SET_POLICIES => &Struct(&[("Policies", List(&Struct(&[("Name", Text), ("Rules", Text)])))]),
+        DELETE_POLICIES => &Struct(&[("Names", List(&Text))]),
+        SET_TOKENS => &Struct(&[("Tokens", List(&TOKEN))]),
+        DELETE_TOKENS => &Struct(&[("AccessorIDs", List(&Text))]),
+        BOOTSTRAP_ACL => &Struct(&[("Token", TOKEN)]),
         VARIABLE => &Struct(&[("Op", OPERATION), ("Var", ENCRYPTED)]),
-        64 => &Struct(&[("Namespaces", List(&Struct(&[("Name", Text)])))]),
+        SET_NAMESPACES => &Struct(&[("Namespaces", List(&Struct(&[("Name", Text)])))]),
         63 | 66..=74 | 78.. => return None,
         _ => &Any,
     })

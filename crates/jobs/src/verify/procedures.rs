@@ -1,0 +1,26 @@
+//! The steps that `verify` advises for any server.
+
+use std::path::Path;
+
+use crate::model::remedy::{Advice, Loss, Procedure, Word};
+use crate::store::quoted_path;
+
+/// The way to the remedies of a node in `archive`.
+pub(super) fn unpacking(archive: &Path, is_tar: bool) -> Advice {
+    let dir = || Word::Unused(archive.to_owned(), ".unpacked");
+    // GNU tar takes a colon before the first slash for the end of a host's name.
+    let has_colon = archive.as_os_str().as_encoded_bytes().contains(&b':');
+    let name = quoted_path(&Path::new(if has_colon { "." } else { "" }).join(archive));
+    let unpack = match archive.extension() {
+        _ if is_tar => Some(format!(" && tar -xf {name} -C ")),
+        Some(extension) if extension == "zip" => Some(format!(" && unzip -q {name} -d ")),
+        _ => None,
+    };
+    let command = unpack.map_or_else(Vec::new, |unpack| {
+        vec![Word::shell("mkdir "), dir(), Word::Shell(unpack), dir()]
+    });
+    let procedure = Procedure::new("unpack", Loss::Nothing)
+        .step("unpack the archive, because no remedy works inside it", command)
+        .step("run `raftlog verify` on the unpacked node for its remedy", []);
+    Advice::usual(procedure.local().into(), archive.into())
+}
