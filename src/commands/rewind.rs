@@ -7,8 +7,9 @@ use clap::{ArgGroup, Args};
 use crate::inspect::UtcTime;
 use crate::model::{LogIndex, Severity};
 use crate::rewind::{Cut, Error, Refusal, Request};
-use crate::store::OpenOptions;
+use crate::store::open::recognise;
 use crate::store::servers::usual_place_of_log;
+use crate::store::{Found, OpenOptions};
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{LiveArgs, StoreArgs, TargetArgs};
 use crate::ui::opening::source_at;
@@ -195,7 +196,17 @@ fn failure(session: &Session, arguments: &Rewind, error: Error) -> Box<Failure> 
     let with_base =
         |what: &str| Step::say(format!("give {what}: {}", context.rerun_with("--base BACKUP")));
     let hint = match error {
-        Error::Source(path, error) => return errors::for_store(*error, &session.context(&path)),
+        Error::Source(path, error) => {
+            let mut failure = errors::for_store(*error, &session.context(&path));
+            // The usual hints name files inside it, which no other program can open.
+            let found = recognise(&session.fs, &path, &OpenOptions::default());
+            if matches!(found, Ok(Found::Archive(_))) {
+                let unpack = "unpack the archive, and give the data directory in it instead, or \
+                              etcd's file member/snap/db if it holds no log";
+                (failure.hints, failure.advice) = (vec![Step::say(unpack)], None);
+            }
+            return failure;
+        }
         Error::Archive(path, error) => return errors::for_backup(*error, &session.context(&path)),
         Error::Live(error) => return errors::for_live(error, &context),
         Error::Store(error) => return errors::for_store(error, &context),

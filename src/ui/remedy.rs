@@ -215,8 +215,8 @@ fn in_paragraphs(advice: &Advice, flags: &str) -> WordedRemedy {
         ),
         Remedy::RestoreOrContinue => sentence(
             "restore-or-continue",
-            "this node is the only voter, so nobody else has the missing entries: restore a backup, \
-             or continue without them",
+            "this node is the only voter, so no other node can give back what it has lost: restore a \
+             backup, or continue without that",
         ),
         Remedy::StartAfterLeader { has_other_voters } => {
             let start = "start this node only when the others have a leader, which sends it the missing entries";

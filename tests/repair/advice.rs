@@ -52,7 +52,7 @@ fn the_only_voter_can_continue_without_the_missing_entries() {
         text(dir.path()),
         text(&out)
     );
-    assert!(output.contains("or continue without them") && output.contains(&command), "{output}");
+    assert!(output.contains("or continue without that") && output.contains(&command), "{output}");
     let moved = Command::new("sh").args(["-c", &command]).status();
     assert!(moved.expect("sh").success() && log.is_file());
 }

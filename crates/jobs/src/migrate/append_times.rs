@@ -60,12 +60,15 @@ impl AppendTimeCounts {
             (0, new) => (new, "new", TimeForm::New),
             (old, new) => {
                 return Some(format!(
-                    "append times: {old} in the old form and {new} in the new one, and not every \
-                     server reads both; --time-form writes all in one form"
+                    "{old} entries store the time of their append in the old form and {new} in the new \
+                     one, and not every server reads both; --time-form writes all in one form"
                 ));
             }
         };
-        Some(format!("append times: {count} in the {word} form, {}", readers_of_times(form)))
+        Some(format!(
+            "{count} entries store the time of their append in the {word} form, {}",
+            readers_of_times(form)
+        ))
     }
 
     /// If some releases of `server` cannot read the times, returns the reason and the form that
