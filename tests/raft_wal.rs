@@ -219,6 +219,9 @@ fn a_restored_directory_equals_the_original_byte_for_byte() {
 
 #[test]
 fn one_wrong_byte_in_a_converted_log_is_damage_and_not_a_torn_write() {
+    if support::skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     let churn = bolt::DUMPED.iter().find(|one| one.fixture == "bolt1-churn").expect("bundled");
     let wal = migrate(&bolt::file(churn, dir.path()), dir.path().join("wal"), "raft-wal", &[]);

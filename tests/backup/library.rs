@@ -209,6 +209,9 @@ fn an_operator_can_check_the_manifest_with_sed_and_sha256sum() {
 
 #[test]
 fn every_compression_level_reads_back() {
+    if support::skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().unwrap();
     let data = data_dir(dir.path());
     let mut sizes = Vec::new();
@@ -377,6 +380,9 @@ fn a_link_to_a_data_directory_is_followed() {
 
 #[test]
 fn names_that_an_archive_cannot_hold_are_restored() {
+    if support::skip_if_quick() {
+        return;
+    }
     use std::ffi::OsStr;
     use std::os::unix::ffi::OsStrExt;
     for name in [b"\xff\xfe".as_slice(), b"a\\b", b"a\nb"] {

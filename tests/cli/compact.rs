@@ -236,7 +236,8 @@ fn the_printed_commands_move_a_log_safely_between_disks() {
     // If the log's disk is full, the new log must be written to another disk.
     for command in ["inspect", "verify"] {
         let raft = text(&dir).to_owned() + "/raft";
-        let script = format!("cp -r {raft} \"$1/log\" && \"$RAFTLOG\" {command} \"$1/log\"");
+        let script =
+            format!("cp -r --sparse=never {raft} \"$1/log\" && \"$RAFTLOG\" {command} \"$1/log\"");
         let (_, out, err) = run_with_tmpfs(Path::new(disk), "17m", &script).expect("mounted");
         assert!(err.contains("--out /ANOTHER_DISK/"), "{out}{err}");
     }

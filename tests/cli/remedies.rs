@@ -122,6 +122,9 @@ fn a_lost_log_is_explained_in_these_words() {
 
 #[test]
 fn at_80_columns_no_command_breaks_a_word() {
+    if crate::support::skip_if_quick() {
+        return;
+    }
     if Command::new("script").args(["-qec", "true", "/dev/null"]).output().is_err() {
         return skipped_tests::skip("`script` is needed for a terminal");
     }

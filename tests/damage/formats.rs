@@ -452,6 +452,9 @@ fn dgraph_entries() {
 
 #[test]
 fn dgraph_state() {
+    if crate::support::skip_if_quick() {
+        return;
+    }
     damage(&FormatRules {
         can_damage: |path| !is_segment(path),
         // Length of the state, and index of the snapshot.

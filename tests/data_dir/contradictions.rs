@@ -80,6 +80,9 @@ fn a_missing_snapshot_is_an_error_in_every_command() {
 
 #[test]
 fn a_backup_verifies_both_logs_of_a_directory() {
+    if crate::support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     unpack("compacted-server", temp.path());
     let raft = temp.path().join("nomad/server/raft");

@@ -143,6 +143,9 @@ fn append_times_that_the_server_cannot_read_are_reported() {
 
 #[test]
 fn a_raft_wal_data_directory_is_recognised_and_backed_up() {
+    if crate::support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     let dir = unpack_dir(temp.path(), "nomad-wal", "nomad-wal");
     let (code, report) = run_json(&["inspect", text(&dir)]);
@@ -227,6 +230,9 @@ fn inspect_shows_what_the_next_start_does_with_peers_json() {
 
 #[test]
 fn a_directory_with_two_logs_is_refused_and_the_error_says_which_one_the_server_opens() {
+    if crate::support::skip_if_quick() {
+        return;
+    }
     let temp = tempfile::tempdir().expect("directory");
     let dir = unpack_dir(temp.path(), "nomad-bolt", "nomad-bolt");
     let other = unpack_dir(temp.path(), "nomad-wal", "nomad-wal");

@@ -30,6 +30,9 @@ fn the_newest_node_is_found_in_open_segments_and_from_summaries() {
 
 #[test]
 fn entries_that_have_shifted_are_noticed_and_only_their_node_is_blamed() {
+    if crate::support::skip_if_quick() {
+        return;
+    }
     for (name, nodes) in [
         ("conflict-resolved", &["n2", "n1", "n3"][..]),
         ("conflict-resolved", &["n2", "n1"]),

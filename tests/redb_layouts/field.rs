@@ -24,6 +24,9 @@ fn no_intact_log_is_called_damaged() {
 
 #[test]
 fn the_hints_lead_every_log_there_and_back() {
+    if crate::support::skip_if_quick() {
+        return;
+    }
     let asked = check_each(Sample::all(), |sample| {
         let (dir, source) = sample.unpack();
         let trail = convert(dir.path(), "");

@@ -27,9 +27,7 @@ impl Case {
     fn unpack(archive: &str, name: &'static str) -> Case {
         let dir = tempfile::tempdir().expect("directory");
         let path = fixtures().join(format!("repair/{archive}.tar.gz"));
-        let packed = fs::File::open(path).expect("fixture");
-        let mut archive = tar::Archive::new(flate2::read::GzDecoder::new(packed));
-        archive.unpack(dir.path()).expect("unpacked");
+        crate::support::archives::unpack_file(&path, dir.path());
         Case { dir, name }
     }
 

@@ -392,6 +392,9 @@ fn names_are_found_in_stale_table_lists() {
 
 #[test]
 fn an_older_state_of_a_log_is_not_recovered_as_another_log() {
+    if support::skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     let (open, path) = (dir.path().join("open.redb"), dir.path().join("copy.redb"));
     write_groups(&open);
@@ -426,6 +429,9 @@ fn an_older_state_of_a_log_is_not_recovered_as_another_log() {
 /// must find the newest vote even if there are many versions of a log with a large entry.
 #[test]
 fn the_newest_vote_is_found_after_many_old_versions_of_a_large_log() {
+    if support::skip_if_quick() {
+        return;
+    }
     const ENTRY_BYTES: usize = 1 << 20;
     let dir = tempfile::tempdir().expect("a directory");
     let [old, new] = [3, 9].map(|term| {

@@ -1,8 +1,64 @@
 //! Unpacks the compressed fixtures of several formats.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::io::Read;
-use std::path::Path;
+use std::os::unix::fs::{FileExt, PermissionsExt};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, OnceLock};
+use std::time::{Duration, UNIX_EPOCH};
+
+use super::used_len;
+
+/// A file or directory of a `.tar.gz`.
+struct Member {
+    path: PathBuf,
+    header: tar::Header,
+    size_bytes: u64,
+    /// The content without the zeros at its end, which are most of a preallocated file.
+    used: Vec<u8>,
+}
+
+/// The members of each archive that a test has asked for. Many tests unpack the same archive, and
+/// inflating it would take longer than the rest of such a test.
+static READ: Mutex<BTreeMap<PathBuf, Arc<OnceLock<Vec<Member>>>>> = Mutex::new(BTreeMap::new());
+
+fn members(archive: &Path) -> Vec<Member> {
+    let packed = fs::File::open(archive).unwrap_or_else(|it| panic!("{}: {it}", archive.display()));
+    let mut tar = tar::Archive::new(flate2::read::MultiGzDecoder::new(packed));
+    let read = tar.entries().expect("members").map(|member| {
+        let mut member = member.expect("member");
+        let size_bytes = member.size();
+        let mut bytes = vec![0; usize::try_from(size_bytes).expect("a size")];
+        member.read_exact(&mut bytes).expect("member's bytes");
+        let (path, header) = (member.path().expect("name").into_owned(), member.header().clone());
+        Member { path, header, size_bytes, used: bytes[..used_len(&bytes)].to_vec() }
+    });
+    read.collect()
+}
+
+/// Unpacks a `.tar.gz` into `dir`. The zeros at the end of a file become a hole.
+pub fn unpack_file(archive: &Path, dir: &Path) {
+    let read = READ.lock().expect("no panic").entry(archive.to_owned()).or_default().clone();
+    for member in read.get_or_init(|| members(archive)) {
+        let path = dir.join(&member.path);
+        let mode = fs::Permissions::from_mode(member.header.mode().expect("a mode") & 0o777);
+        if member.header.entry_type().is_dir() {
+            fs::create_dir_all(&path).expect("directory");
+            if path != dir {
+                fs::set_permissions(&path, mode).expect("permissions");
+            }
+            continue;
+        }
+        fs::create_dir_all(path.parent().expect("a parent")).expect("directory");
+        let file = fs::File::create(&path).expect("file");
+        file.write_all_at(&member.used, 0).expect("written");
+        file.set_len(member.size_bytes).expect("zeros");
+        file.set_permissions(mode).expect("permissions");
+        let modified = Duration::from_secs(member.header.mtime().expect("a time"));
+        file.set_modified(UNIX_EPOCH + modified).expect("time");
+    }
+}
 
 /// The decompressed contents of a gzip file.
 pub fn inflated(path: &Path) -> Vec<u8> {
@@ -29,7 +85,7 @@ pub fn unpack(name: &str, dir: &Path) {
         "d-engine",
     ];
     if let Some(tar) = folders.map(archive).into_iter().find(|tar| tar.is_file()) {
-        tar::Archive::new(&inflated(&tar)[..]).unpack(dir).expect("unpack");
+        unpack_file(&tar, dir);
     } else {
         let bytes = inflated(&super::fixtures().join("boltdb").join(format!("{name}.db.gz")));
         fs::write(dir.join(format!("{name}.db")), bytes).expect("write");

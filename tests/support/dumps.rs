@@ -8,8 +8,7 @@ use serde_json::{Value, json};
 /// Unpacks the store `name` from `fixtures/<folder>/` into `dir`, and returns its path.
 pub fn unpacked(folder: &str, name: &str, dir: &Path) -> PathBuf {
     let archive = super::fixtures().join(folder).join(format!("{name}.tar.gz"));
-    let bytes = super::archives::inflated(&archive);
-    tar::Archive::new(&bytes[..]).unpack(dir).expect("unpacked");
+    super::archives::unpack_file(&archive, dir);
     dir.join(name)
 }
 

@@ -40,21 +40,7 @@ pub fn unpacked(archive: &str) -> PathBuf {
 
 /// Unpacks an archive into `into`. Trailing zeros of a file become a sparse hole.
 pub fn unpack(archive: &str, into: &Path) {
-    let packed = fixtures().join("etcd").join(format!("{archive}.tar.gz"));
-    let packed = fs::File::open(packed).expect("fixture archive");
-    let mut tar = tar::Archive::new(flate2::read::GzDecoder::new(packed));
-    for member in tar.entries().expect("members") {
-        let mut member = member.expect("member");
-        let path = into.join(member.path().expect("name"));
-        if member.header().entry_type().is_dir() {
-            fs::create_dir_all(&path).expect("directory");
-            continue;
-        }
-        fs::create_dir_all(path.parent().expect("a parent")).expect("directory");
-        let mut bytes = Vec::new();
-        member.read_to_end(&mut bytes).expect("member's bytes");
-        write_sparse(&path, &bytes);
-    }
+    super::archives::unpack_file(&fixtures().join("etcd").join(format!("{archive}.tar.gz")), into);
 }
 
 /// Writes a file whose trailing zeros are a sparse hole.

@@ -77,11 +77,11 @@ fn fixture(name: &str) -> PathBuf {
 pub fn unpacked(bundled: &Bundled, dir: &Path) -> PathBuf {
     let path = dir.join(bundled.file);
     if !path.is_file() {
-        let bytes = super::archives::inflated(&fixture(bundled.fixture));
+        let packed = fixture(bundled.fixture);
         if bundled.fixture.ends_with(".tar.gz") {
-            tar::Archive::new(&bytes[..]).unpack(dir).expect("unpack");
+            super::archives::unpack_file(&packed, dir);
         } else {
-            fs::write(&path, bytes).expect("write");
+            fs::write(&path, super::archives::inflated(&packed)).expect("write");
         }
     }
     assert!(path.is_file(), "{} is not a fixture", path.display());

@@ -46,8 +46,7 @@ fn fixture(name: &str) -> PathBuf {
 pub fn unpacked(bundled: &Bundled, dir: &Path) -> PathBuf {
     let path = dir.join(bundled.dir);
     if !path.is_dir() {
-        let bytes = super::archives::inflated(&fixture(&format!("{}.tar.gz", bundled.fixture)));
-        tar::Archive::new(&bytes[..]).unpack(dir).expect("unpack");
+        super::archives::unpack_file(&fixture(&format!("{}.tar.gz", bundled.fixture)), dir);
     }
     assert!(path.is_dir(), "{} is no fixture", path.display());
     path

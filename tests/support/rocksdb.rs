@@ -1,6 +1,5 @@
 //! The RocksDB fixtures: the Raft logs of Nacos, old TiKV releases, openraft and d-engine.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::fixtures;
@@ -31,7 +30,6 @@ pub const ALL: [Bundled; 7] = [
 /// Unpacks a store into `dir` and returns its path.
 pub fn unpack((archive, path): (&str, &str), dir: &Path) -> PathBuf {
     let packed = fixtures().join("rocksdb").join(format!("{archive}.tar.gz"));
-    let packed = fs::File::open(packed).expect("an archive");
-    tar::Archive::new(flate2::read::GzDecoder::new(packed)).unpack(dir).expect("unpacked");
+    super::archives::unpack_file(&packed, dir);
     dir.join(path)
 }

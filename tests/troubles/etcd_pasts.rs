@@ -100,6 +100,9 @@ fn a_downgraded_member_does_not_replay_a_newer_version() {
 
 #[test]
 fn the_log_may_lie_in_a_directory_of_its_own() {
+    if crate::support::skip_if_quick() {
+        return;
+    }
     let case = Case::of("etcd-9-wal-dir-3.6");
     case.says("verify data", 10, &["raftlog takes the same flag"]);
     for flags in ["", " --before-start", " --live"] {

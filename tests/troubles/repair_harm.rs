@@ -11,8 +11,7 @@ impl Case {
     /// Unpacks a fixture from any folder.
     pub(super) fn at(archive: &str) -> Case {
         let temp = tempfile::tempdir().unwrap();
-        let file = fs::File::open(fixtures().join(format!("{archive}.tar.gz"))).unwrap();
-        tar::Archive::new(flate2::read::GzDecoder::new(file)).unpack(temp.path()).unwrap();
+        super::archives::unpack_file(&fixtures().join(format!("{archive}.tar.gz")), temp.path());
         Case { dir: temp.path().to_owned(), _temp: temp }
     }
 

@@ -139,6 +139,9 @@ fn a_skip_changes_one_entry_and_must_be_done_everywhere() {
 
 #[test]
 fn a_node_whose_snapshot_may_hold_a_skipped_command_is_named() {
+    if crate::support::skip_if_quick() {
+        return;
+    }
     let case = Case::of("etcd-10b-one-value-differs-3.6");
     case.says("backup n3 old.tar.gz", 0, &[]);
     case.says("rewind n3 --skip 90 --base old.tar.gz --out skipped", 0, &[]);

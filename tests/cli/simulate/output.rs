@@ -95,12 +95,13 @@ fn assumptions_are_reported_and_steps_can_be_left_out() {
     if support::skip_if_quick() {
         return;
     }
-    let value = json(&format!("{SMALL} --no-faults --jobs none --no-psow"), 0);
+    let small =
+        format!("{SMALL} --no-faults --jobs none {}", support::ci_or_deep("--durability 1", ""));
+    let value = json(&format!("{small} --no-psow"), 0);
     assert_eq!(value["result"]["assumptions"].as_array().map(Vec::len), Some(2));
-    let all_steps = json(&format!("{SMALL} --no-faults --jobs none"), 0);
+    let all_steps = json(&small, 0);
     assert_eq!(all_steps["result"]["assumptions"].as_array().map(Vec::len), Some(3));
-    let fewer_steps =
-        json(&format!("{SMALL} --no-faults --jobs none --without 5-20 --payload-max 10"), 0);
+    let fewer_steps = json(&format!("{small} --without 5-20 --payload-max 10"), 0);
     let count = |value: &Value, key: &str| value["result"]["workload"][key].as_u64();
     assert!(count(&fewer_steps, "ops") < count(&all_steps, "ops"), "{fewer_steps}");
     assert!(count(&fewer_steps, "bytes") < count(&all_steps, "bytes"), "{fewer_steps}");

@@ -97,7 +97,8 @@ fn verify_confirms_the_findings_in_the_files_that_a_replay_keeps() {
     if support::skip_if_quick() {
         return;
     }
-    let value = json("simulate --engine raft-fastlog --profile ext4-ordered --durability 0", 1);
+    let engine = "--engine raft-fastlog --profile ext4-ordered --durability 0";
+    let value = json(&format!("simulate {engine} {}", ci_or_deep("--images 8", "")), 1);
     let temp = tempfile::tempdir().expect("a directory");
     let (mut torn, mut resurrected) = (0, 0);
     let findings = value["findings"].as_array().expect("findings");
