@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 
 use super::Case;
 use crate::support::etcd_builder::{WalBuilder, change_members};
+use crate::support::stores::write_server_that_voted;
 use crate::support::{problem_codes, quick_or_ci};
 
 fn may_lead(case: &Case, nodes: &str) -> Value {
@@ -167,6 +168,57 @@ fn the_report_agrees_with_its_errors() {
 fn without_a_commit_index_a_short_majority_gets_a_caution() {
     let case = Case::of("nomad-old-majority");
     case.says("compare n1 n2 n3", 0, &["R128", "entries 31 to 62", "start only n3 and n1"]);
+}
+
+/// Three voters. Each has entries of term 1 up to 9, then up to its end in one later term, and a last vote.
+fn three_voters(nodes: [(u64, u64, (u64, &str)); 3]) -> Case {
+    let temp = tempfile::tempdir().unwrap();
+    let members = [("n1", 0), ("n2", 0), ("n3", 0)];
+    for ((name, _), (end, term, vote)) in members.into_iter().zip(nodes) {
+        let entries: Vec<_> = (2..=end).map(|at| (at, if at > 9 { term } else { 1 })).collect();
+        write_server_that_voted(&temp.path().join(name), &members, &entries, Some(vote));
+    }
+    Case { dir: temp.path().to_owned(), _temp: temp }
+}
+
+#[test]
+fn a_short_majority_with_a_proven_old_copy_gets_a_warning() {
+    for (n1, n3, wanted) in [
+        ((11, 2, (3, "n1")), (20, 4, (4, "n2")), "warning"),
+        ((11, 2, (3, "n1")), (20, 4, (4, "n3")), "warning"),
+        ((11, 4, (4, "n2")), (20, 4, (4, "n2")), "warning"),
+        // n3 has outlived its followers.
+        ((11, 4, (4, "n3")), (20, 4, (4, "n3")), "info"),
+        // n1 was killed between the two writes of its vote for n3.
+        ((11, 2, (3, "n2")), (20, 2, (3, "n3")), "info"),
+    ] {
+        let case = three_voters([n1, (9, 2, (2, "n2")), n3]);
+        let report = case.json("compare n1 n2 n3");
+        let finding = report["findings"].as_array().unwrap().iter().find(|it| it["code"] == "R128");
+        assert_eq!(finding.unwrap()["severity"], wanted, "{n1:?} {n3:?}");
+        assert_eq!(finding.unwrap()["remedy"]["name"], "start-in-order");
+    }
+}
+
+#[test]
+fn a_wrong_id_neither_makes_nor_hides_a_second_history() {
+    let (old, new) = ((11, 2, (2, "n1")), (20, 3, (3, "n2")));
+    for (nodes, kind) in [([old, new, new], "diverged"), ([new, old, old], "forked")] {
+        let case = three_voters(nodes);
+        // With this file it is a node of Consul, which reads `node-id`.
+        case.shell("for n in n1 n2 n3; do mkdir $n/serf; touch $n/serf/local.snapshot; done");
+        case.shell("for n in n1 n2; do printf $n > $n/node-id; done; printf x3 > n3/node-id");
+        let result = case.json("compare n3 n1 n2")["result"].take();
+        assert_eq!(result["nodes"][0]["no_member_since"], 1, "{result}");
+        assert_eq!(result["conflict"]["kind"], kind);
+    }
+    for change in ["sed -i 's/^[^0]/0/;t;s/^0/1/' n2/node-id", "rm n2/node-id"] {
+        let case = Case::of("consul-deposed-and-removed");
+        case.shell(change);
+        let report = case.json("compare n1 n2 n3");
+        assert_eq!(report["result"]["conflict"]["kind"], "diverged", "{change}");
+        assert_eq!(problem_codes(&report).contains(&"R110"), change.starts_with("sed"));
+    }
 }
 
 #[test]

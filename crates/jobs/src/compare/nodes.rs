@@ -40,13 +40,13 @@ use crate::compare::nodes::subject::{Entrant, Origin};
 use crate::compare::nodes::verdict::judge;
 use crate::compare::{Error, chosen_groups};
 use crate::event::{EntryCount, Meter, Observer, Phase, Stopped};
-use crate::model::remedy::Wording;
+use crate::model::remedy::{Loss, Procedure, Remedy, Wording};
 use crate::model::{
     Finding, Findings, GroupId, HardStateView, IndexRange, LogIndex, Rule, SnapshotView, Term,
 };
 use crate::node::{self, NodeState, advise};
-use crate::store::servers::Recovers;
 use crate::store::servers::questions::Objection;
+use crate::store::servers::{Recovers, differ_in_one_byte, is_uuid};
 use crate::store::{Format, StoreError};
 
 #[doc(hidden)]
@@ -460,6 +460,7 @@ fn compare_logs(
         if objections.iter().all(|it: &Objection| it.keep_only.is_none()) {
             objections.extend(lost_commits::check(nodes, &views, &mut verdict).map(Objection::of));
         }
+        objections.extend(changed_ids(nodes, &views).map(Objection::of));
         joint_groups.extend(joint.map(|joint| (group.clone(), joint)));
         cluster.nodes.extend(views);
         cluster.groups.push(verdict);
@@ -539,6 +540,25 @@ fn compare_logs(
             .collect(),
         without_voter: server.and_then(|server| server.operation.without_voter),
         has_outdated_voters,
+    })
+}
+
+/// A warning for each node that is no member only by one character of its id. Two UUIDs are never so alike.
+fn changed_ids(nodes: &[ComparedNode<'_>], views: &[NodeView]) -> impl Iterator<Item = Finding> {
+    nodes.iter().zip(views).filter_map(|(node, view)| {
+        let id = view.no_member_since.and(view.member.as_ref())?;
+        let servers = &node.content.log(&view.group)?.membership.as_ref()?.servers;
+        let is_meant = |other: &&String| is_uuid(other) && differ_in_one_byte(id, other);
+        let member = servers.iter().map(|it| &it.id).find(is_meant)?;
+        let found = format!(
+            "{}: its id {id} differs in one character from that of the member {member}, so it is most \
+             likely that member with a damaged id",
+            view.path
+        );
+        let text = format!("Keep its data, write {member} into its node-id, and compare again");
+        let remedy = Remedy::from(Procedure::sentence("write-id", Loss::Nothing, &text));
+        let is_new = servers.iter().all(|it| it.id != *id);
+        is_new.then(|| Finding::note(Rule::DOUBTFUL_MEMBERS, found).with_remedy(remedy).in_group(&view.group))
     })
 }
 

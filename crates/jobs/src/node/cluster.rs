@@ -147,6 +147,53 @@ impl Cluster {
         (!is_member).then_some(membership.since.index)
     }
 
+    /// Whether a node with this `log` is a member under a wrong id: no membership has ever listed its
+    /// id, and every server that it could be by its own log is still a member.
+    pub(crate) fn has_wrong_id(&self, node: usize, log: &Log) -> bool {
+        let Some((own, newest)) = log.membership.as_ref().zip(self.membership.as_ref()) else {
+            return false;
+        };
+        self.nodes.get(node).is_some_and(|it| it.id.is_some() && !it.is_listed)
+            && own.servers.iter().all(|one| newest.servers.iter().any(|it| it.id == one.id))
+    }
+
+    /// Whether the nodes that `is_counted` selects were a majority of `members` when they wrote their
+    /// logs. A node whose id is missing or was never listed is one of the members that no other node is.
+    pub(crate) fn were_majority_of(
+        &self,
+        members: &Membership,
+        is_counted: impl Fn(usize) -> bool,
+    ) -> bool {
+        let counted = self.nodes.iter().enumerate().filter(|(at, _)| is_counted(*at));
+        let (named, nameless): (Vec<_>, Vec<_>) =
+            counted.map(|(_, node)| node).partition(|node| node.is_listed);
+        let is = |node: &ElectionFacts, id: &str| node.likely_id.as_deref() == Some(id);
+        let ids = self.membership.iter().flat_map(|it| &it.servers).map(|it| it.id.as_str());
+        let free: Vec<&str> = ids.filter(|id| !self.nodes.iter().any(|it| is(it, id))).collect();
+        members.voter_sets().iter().all(|voters| {
+            let known = voters.iter().filter(|id| named.iter().any(|it| is(it, id))).count();
+            let free_voters = free.iter().filter(|id| voters.contains(*id)).count();
+            let others = nameless.len().saturating_sub(free.len() - free_voters).min(free_voters);
+            known + others > voters.len() / 2
+        })
+    }
+
+    /// Whether the files of a node end before `term`. A node stores a term before it votes in it, or
+    /// accepts an entry from its leader.
+    pub(crate) fn ends_before_term(&self, node: usize, term: Term) -> bool {
+        let own = self.nodes.get(node).and_then(|it| it.term);
+        own.is_some_and(|own| Term(0) < own && own < term)
+    }
+
+    /// Whether a node, by the given files, has not helped to elect a leader of `term`, although the
+    /// members were the same then.
+    pub(crate) fn elected_nobody_in(&self, node: usize, term: Term) -> bool {
+        let Some(facts) = self.nodes.get(node) else { return false };
+        let is_idle = |voted: Term| voted < term || voted == term && facts.has_vote_for_old_copy;
+        self.membership.as_ref().is_some_and(|it| it.since.term < term)
+            && facts.vote_term.is_some_and(is_idle)
+    }
+
     /// Number of servers from which a majority is computed: the number of voters in the newest
     /// membership, or the number of voters among the given nodes if that is larger.
     pub fn server_count(&self) -> usize {

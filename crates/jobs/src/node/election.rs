@@ -21,6 +21,8 @@ pub(super) struct ElectionFacts {
     pub likely_id: Option<String>,
     /// The id of the node, if it is known for certain.
     pub id: Option<String>,
+    /// Whether some membership, old or new, lists `likely_id`.
+    pub is_listed: bool,
     /// The non-voters that this node could be. Empty if its id is known.
     pub possible_nonvoters: BTreeSet<String>,
     /// Whether the node is unidentified and may be a copy of another given node.
@@ -33,6 +35,12 @@ pub(super) struct ElectionFacts {
     /// in this node's files. A candidate stores its term before it asks for votes, so if such a
     /// term exists, the node's files must be an old copy.
     pub later_candidacy: Option<Term>,
+    /// The node's current term.
+    pub term: Option<Term>,
+    /// The term of the node's last vote.
+    pub vote_term: Option<Term>,
+    /// Whether that vote names a given node whose files end in an earlier term.
+    pub has_vote_for_old_copy: bool,
     /// The term of the node's last entry, if the node lost its current term and vote. Only set if
     /// another node stores a current term.
     pub term_of_lost_vote: Option<Term>,
@@ -132,6 +140,7 @@ impl<'e> Electorate<'e> {
             ElectionFacts {
                 likely_id: likely_id.clone(),
                 id: id.clone(),
+                is_listed: likely_id.as_deref().is_some_and(|id| self.is_listed(id)),
                 possible_nonvoters: id
                     .as_ref()
                     .map_or_else(|| self.possible_nonvoters(*given), |_| BTreeSet::new()),
@@ -142,6 +151,9 @@ impl<'e> Electorate<'e> {
                     .as_deref()
                     .zip(log)
                     .and_then(|(id, log)| self.later_candidacy(id, log)),
+                term: log.and_then(|log| log.state.hard.term),
+                vote_term: log.and_then(|log| log.state.hard.vote.as_ref()?.term),
+                has_vote_for_old_copy: log.is_some_and(|log| self.has_vote_for_old_copy(log)),
                 term_of_lost_vote: log.and_then(|log| self.term_of_lost_vote(node, log)),
                 began_empty_log: given.began_empty_log() && self.voter_count != 1,
                 gaps: log.map(Log::gaps).unwrap_or_default(),
@@ -154,6 +166,11 @@ impl<'e> Electorate<'e> {
 
     fn logs(&self) -> impl Iterator<Item = &'e Log> {
         self.given.iter().filter_map(|given| given.log)
+    }
+
+    fn is_listed(&self, id: &str) -> bool {
+        let mut servers = self.membership.iter().flat_map(|it| &it.servers);
+        self.non_voters.contains_key(id) || servers.any(|it| it.id == id)
     }
 
     /// Whether the node is certainly the member `id`.
@@ -247,6 +264,20 @@ impl<'e> Electorate<'e> {
         let votes = self.logs().filter_map(|other| other.state.hard.vote.as_ref());
         let votes_for_node = votes.filter(|vote| is_vote_for(vote, server, is_hex));
         votes_for_node.filter_map(|vote| vote.term).max().filter(|voted| *voted > term)
+    }
+
+    /// See [`ElectionFacts::has_vote_for_old_copy`].
+    fn has_vote_for_old_copy(&self, log: &Log) -> bool {
+        let Some(vote) = &log.state.hard.vote else { return false };
+        let is_hex = self.logs().all(has_hex_ids);
+        let mut servers = self.membership.iter().flat_map(|it| &it.servers);
+        let Some(candidate) = servers.find(|it| is_vote_for(vote, it, is_hex)) else {
+            return false;
+        };
+        self.given.iter().zip(&self.ids).any(|(given, id)| {
+            let term = given.log.and_then(|log| log.state.hard.term);
+            id.as_ref() == Some(&candidate.id) && term.is_some() && term < vote.term
+        })
     }
 
     /// The term of the last entry, if the log has no current term and no vote although another one

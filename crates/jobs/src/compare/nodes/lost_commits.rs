@@ -8,7 +8,7 @@ use std::cmp::Reverse;
 use crate::compare::nodes::procedures::{mend_first, recover_from, start_in_order};
 use crate::compare::nodes::{ComparedNode, ConflictKind, GroupVerdict, NodeView, WhyNotKind};
 use crate::model::remedy::Remedy;
-use crate::model::{Finding, IndexRange, LogIndex, Rule, Term};
+use crate::model::{Finding, IndexRange, LogIndex, Rule, Severity, Term};
 use crate::node::{Cluster, Log};
 use crate::store::snapshots::is_hashicorp_format;
 
@@ -88,6 +88,10 @@ impl<'n> Holding<'n> {
                 .is_none_or(|why| matches!(why.kind, Incomplete | Outdated))
     }
 
+    fn is_outdated(&self) -> bool {
+        self.view.why_not.as_ref().is_some_and(|why| why.kind == WhyNotKind::Outdated)
+    }
+
     /// Whether it can lead, now or once it is mended.
     fn can_keep(&self) -> bool {
         self.view.why_not.is_none() || self.needs_mending
@@ -115,17 +119,15 @@ pub(super) fn check(
     proven_loss(&all, &cluster, verdict).or_else(|| possible_loss(&all, &cluster, verdict))
 }
 
-/// The caution for entries that a majority lacks, where no file says whether they were committed. It is no
-/// warning, because a leader that outlives its followers leaves the same.
+/// The caution for entries that a majority lacks, where no file says whether they were committed. A leader
+/// that outlives its followers leaves the same, so it is a warning only with the proof of an old copy.
 fn possible_loss(
     all: &[Holding<'_>],
     cluster: &Cluster,
     verdict: &GroupVerdict,
 ) -> Option<Finding> {
     let sound = all.iter().filter(|it| it.can_keep() && it.view.differs_from.is_none());
-    let keeper = sound
-        .min_by_key(|it| (Reverse(it.recency), it.needs_mending))
-        .filter(|it| !it.records_commits)?;
+    let keeper = sound.min_by_key(|it| (Reverse(it.recency), it.needs_mending))?;
     let last = keeper.end?;
     let is_end =
         |end: &LogIndex| cluster.is_majority(|at| all.get(at).is_some_and(|it| it.ends_by(*end)));
@@ -133,14 +135,52 @@ fn possible_loss(
     let (entries, before) = (IndexRange::new(end.next()?, last)?, last.previous()?);
     let behind: Vec<_> = all.iter().filter(|it| it.view.votes && it.ends_by(before)).collect();
     let (path, names) = (&keeper.view.path, paths(&behind));
-    let found = format!(
-        "{path} has {}, which a majority lacks, and no file records what was committed: if one of {names} is an \
-         old copy, they lose acknowledged writes when they run without {path}",
-        entries.words()
-    );
-    let finding =
-        Finding::note(Rule::UNCHECKED, found).with_remedy(order_of_starts(keeper, all, verdict));
+    let outdated: Vec<_> =
+        behind.iter().copied().filter(|it| it.is_outdated() && !it.is_live).collect();
+    let has_old_copy = proves_old_copy(keeper, all, cluster, !outdated.is_empty());
+    if keeper.records_commits && (outdated.is_empty() || !has_old_copy) {
+        return None;
+    }
+    let lacked = format!("{path} has {}, which a majority lacks", entries.words());
+    let finding = if has_old_copy {
+        let old = match outdated.as_slice() {
+            [only] => only.view.path.clone(),
+            _ => format!("at least one of {names}"),
+        };
+        let found = format!(
+            "{lacked}, and {old} is an old copy that may have acknowledged them, so {names} must not run \
+             without {path}: they would elect a leader and lose these writes"
+        );
+        let remedy = order_of_starts(keeper, all, verdict).unwrap_or_else(|| recover_from(path));
+        Finding::note(Rule::UNCHECKED, found).as_severity(Severity::Warning).with_remedy(remedy)
+    } else {
+        let found = format!(
+            "{lacked}, and no file records what was committed: if one of {names} is an old copy, they lose \
+             acknowledged writes when they run without {path}"
+        );
+        Finding::note(Rule::UNCHECKED, found).with_remedy(order_of_starts(keeper, all, verdict))
+    };
     Some(finding.at_index(entries.first()).in_group(&verdict.group))
+}
+
+/// Whether a majority shows no part in electing the leader that wrote the last entry of `keeper`. One of
+/// them has then forgotten it. A vote for an outdated node is no proof by itself: hashicorp/raft stores the
+/// term and the candidate of a vote in two writes (`persistVote`), and a kill can come between them.
+fn proves_old_copy(
+    keeper: &Holding<'_>,
+    all: &[Holding<'_>],
+    cluster: &Cluster,
+    has_outdated: bool,
+) -> bool {
+    let Some(term) = keeper.view.last_term else { return false };
+    // A running server may have voted just after it was copied.
+    let has_live_candidate = all.iter().any(|it| it.is_live && it.is_outdated());
+    let had_no_part = |at: usize| {
+        all.get(at).is_some_and(|it| !it.is_live)
+            && (cluster.ends_before_term(at, term)
+                || has_outdated && !has_live_candidate && cluster.elected_nobody_in(at, term))
+    };
+    cluster.membership.is_some() && cluster.is_majority(had_no_part)
 }
 
 fn proven_loss(

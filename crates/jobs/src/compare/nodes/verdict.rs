@@ -81,16 +81,27 @@ pub(super) fn judge(
     }
     let mut conflict = merge.impossible.or(merge.diverged);
     if let Some(conflict) = conflict.as_mut().filter(|one| one.kind == ConflictKind::Diverged) {
+        let log = |at: usize| nodes.get(at).and_then(|node| node.content.log(group));
+        let has_wrong_id = |at: usize| log(at).is_some_and(|log| cluster.has_wrong_id(at, log));
         // A former member that has entries at or after the conflict may have continued on its own.
         let continued_alone = |(at, view): (usize, &NodeView)| {
-            let log = nodes.get(at).and_then(|node| node.content.log(group));
             view.no_member_since.is_some()
                 && view.last_index >= Some(conflict.index)
-                && !log.is_some_and(|log| was_deposed(at, log, lanes, &cluster))
+                && !has_wrong_id(at)
+                && !log(at).is_some_and(|log| was_deposed(at, log, lanes, &cluster))
+        };
+        // A wrong id takes a node's vote from now on, but its entries have counted.
+        let were_majority = |holds: &NodeFilter<'_>| {
+            cluster.is_majority(holds)
+                || (0..nodes.len()).any(|at| holds(at) && has_wrong_id(at))
+                    && cluster
+                        .membership
+                        .as_ref()
+                        .is_some_and(|it| cluster.were_majority_of(it, holds))
         };
         let outvoted = merge.higher_term_in_minority.as_ref();
         if views.iter().enumerate().any(continued_alone)
-            || are_both_committed(lanes, outvoted, &cluster)
+            || are_both_committed(lanes, outvoted, &were_majority)
         {
             conflict.kind = ConflictKind::Forked;
             // Each side may have committed entries that the other side lacks. Whichever node leads,
@@ -146,22 +157,13 @@ pub(super) fn judge(
 fn was_deposed(at: usize, log: &Log, lanes: &[Lane<'_>], cluster: &Cluster) -> bool {
     let Some((lane, members)) = lanes.get(at).zip(log.membership.as_ref()) else { return false };
     let Some(own) = lane.first_difference else { return false };
-    let went_on = |(_, other): &(usize, &Lane<'_>)| {
+    let went_on = |other: &Lane<'_>| {
         let has_earlier_entries = other.compared_from.is_some_and(|first| first < own.index);
         let has_later_term = other.last.is_some_and(|last| last.term > own.term);
         has_earlier_entries && has_later_term && other.agrees_through >= Some(own.index)
     };
-    let others: Vec<&str> = lanes
-        .iter()
-        .enumerate()
-        .filter(went_on)
-        .filter_map(|(at, _)| cluster.likely_id(at))
-        .collect();
-    let has_majority = members
-        .voter_sets()
-        .iter()
-        .all(|voters| voters.iter().filter(|id| others.contains(id)).count() > voters.len() / 2);
-    has_majority && !lane.has_committed(own.index)
+    cluster.were_majority_of(members, |at| lanes.get(at).is_some_and(went_on))
+        && !lane.has_committed(own.index)
 }
 
 /// Whether two different histories were committed. Either of these cases proves it:
@@ -177,7 +179,7 @@ fn was_deposed(at: usize, log: &Log, lanes: &[Lane<'_>], cluster: &Cluster) -> b
 fn are_both_committed(
     lanes: &[Lane<'_>],
     outvoted: Option<&(Term, Vec<bool>)>,
-    cluster: &Cluster,
+    were_majority: &dyn Fn(&NodeFilter<'_>) -> bool,
 ) -> bool {
     let are_proven_by_two = lanes.iter().any(|lane| {
         let Some(index) = lane.first_difference.map(|id| id.index) else { return false };
@@ -191,7 +193,7 @@ fn are_both_committed(
     let is_proven_by_majority = outvoted.is_some_and(|(newer_term, holders)| {
         let holds_older = |at: usize| holders.get(at) == Some(&true);
         let last_term = |at: usize| lanes.get(at).and_then(|lane| lane.last).map(|id| id.term);
-        cluster.is_majority(holds_older)
+        were_majority(&holds_older)
             && !(0..lanes.len()).any(|at| holds_older(at) && last_term(at) > Some(*newer_term))
     });
     are_proven_by_two || is_proven_by_majority
