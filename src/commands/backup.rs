@@ -344,6 +344,9 @@ fn make_backup(
     if is_only_selection {
         answer.next.steps([Step::say("the store has no error: only this backup is incomplete")]);
     }
+    if whole.is_none() {
+        note_files_outside(session, arguments, &done.description, answer);
+    }
     answer.next.steps(whole);
     if verdict.sound != Some(true) && !is_only_selection {
         answer.next.push(verify_command(session, path, &logs));
@@ -368,9 +371,55 @@ fn plan_backup(
         + &archive::several_logs_text(&logs_in(session, path));
     answer.is_plan = true;
     let whole = step_to_pack_all(session, arguments, &plan.description, &plan.findings);
+    if whole.is_none() {
+        note_files_outside(session, arguments, &plan.description, answer);
+    }
     let as_planned = || Step::run(session.context(path).without_dry_run());
     answer.next.steps([whole.unwrap_or_else(as_planned)]);
     Ok((plan.result, plan.description, plan.findings))
+}
+
+/// Names the node's id and keys, if they lie outside the source. The log is whole without them, so
+/// this is no finding.
+fn note_files_outside(
+    session: &Session,
+    arguments: &Resolved<'_>,
+    description: &Recognised,
+    answer: &mut Answer<BackupResult>,
+) {
+    let resolved = |path: &Path| session.fs.canonicalize(path).ok();
+    let undo = description.server().and_then(|it| it.operation.undo);
+    let (Some(undo), Some(source), Some(dir)) =
+        (undo, resolved(&arguments.path), resolved(parent_of(&description.store)))
+    else {
+        return;
+    };
+    let is_outside = |name: &&str| {
+        let file = dir.with_file_name(name);
+        !file.starts_with(&source) && session.fs.metadata(&file).is_ok()
+    };
+    let names: Vec<&str> =
+        undo.carried.iter().chain(undo.keyrings).copied().filter(is_outside).collect();
+    if names.is_empty() {
+        return;
+    }
+    let names = names.join(", ");
+    answer.text.push_str(&format!("note  the backup LACKS these files of the node: {names}\n"));
+    let say = format!("to have {names} too, back up the whole data directory");
+    let command = command_to_pack_all(session, arguments, description);
+    answer.next.steps(command.map(|command| Step::both(say, command)));
+}
+
+fn command_to_pack_all(
+    session: &Session,
+    arguments: &Resolved<'_>,
+    description: &Recognised,
+) -> Option<String> {
+    let node = description.data_dir.as_deref().unwrap_or_else(|| parent_of(&description.store));
+    let command = remedy::backup_step(node).command?;
+    let flags = session.context(node).redb_flags();
+    let live = if arguments.flags.live.live { " --live" } else { "" };
+    Some(format!("{command}{flags}{live}"))
 }
 
 /// The step for a backup whose `findings` say that it leaves out Raft state.
@@ -386,15 +435,11 @@ fn step_to_pack_all(
     if lack.file().and_then(resolved) == resolved(&description.store) {
         return Some(Step::say("back up a directory that holds both the log and that state"));
     }
-    let node = description.data_dir.as_deref().unwrap_or_else(|| parent_of(&description.store));
-    let command = remedy::backup_step(node).command?;
-    let flags = session.context(node).redb_flags();
-    let live = if arguments.flags.live.live { " --live" } else { "" };
     let say = match arguments.flags.exclude.is_empty() {
         true => "back up the whole data directory",
         false => "back up the whole data directory, without that --exclude",
     };
-    Some(Step::both(say, format!("{command}{flags}{live}")))
+    Some(Step::both(say, command_to_pack_all(session, arguments, description)?))
 }
 
 /// Whether the store at `path` has no error when nothing is excluded. A running one is not read again.

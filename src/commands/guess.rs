@@ -16,7 +16,7 @@ use self::vocabulary::*;
 use crate::store::raft_fastlog::{PRECAUTIONS, RISKS};
 use crate::store::{Format, unused_name, with_suffix};
 use crate::ui::destination::is_new_archive;
-use crate::ui::errors::with_archives;
+use crate::ui::errors::{steps_to_copy, with_archives};
 use crate::ui::flags;
 use crate::ui::quote::{new_path, quoted, quoted_path};
 use crate::ui::step::Step;
@@ -139,6 +139,7 @@ fn corrected(program: &Command, arguments: &[OsString], is_misspelt: bool) -> Op
         return Some(steps);
     }
     guess.complete()?;
+    let (before, after) = (guess.copy_source(), guess.expiry());
     let view = meant.next();
     if view == Some("--entries") {
         guess.add_contents();
@@ -150,7 +151,8 @@ fn corrected(program: &Command, arguments: &[OsString], is_misspelt: bool) -> Op
     let mut line: Vec<String> = words.into_iter().map(|word| quoted(word.as_ref())).collect();
     // The shell would overwrite a file that exists.
     line.extend(guess.redirect.iter().map(|file| format!("> {}", new_path(Path::new(file), ""))));
-    Some(guess.reasons.into_iter().map(Step::say).chain([Step::run(line.join(" "))]).collect())
+    let reasons = guess.reasons.into_iter().map(Step::say);
+    Some(reasons.chain(before).chain([Step::run(line.join(" "))]).chain(after).collect())
 }
 
 /// Whether the format that `words` ask for is one that is printed, and not one of a log.
@@ -173,6 +175,10 @@ struct Guess<'c> {
     target: Option<String>,
     /// The file for standard output.
     redirect: Option<String>,
+    /// Whether the server runs, and the command cannot read beside it.
+    needs_copy: bool,
+    /// The age from which archives are to be deleted.
+    days_kept: Option<u32>,
     reasons: Vec<String>,
 }
 
@@ -187,6 +193,8 @@ impl<'c> Guess<'c> {
             has_source_flag: false,
             target: None,
             redirect: None,
+            needs_copy: false,
+            days_kept: None,
             reasons,
         }
     }
@@ -252,14 +260,14 @@ impl<'c> Guess<'c> {
                 self.flags.push("--live".to_owned());
             }
             (None, None) if command == "backup" && lists(RETENTION_FLAGS, &typed) => {
-                value()?;
-                let reasons = [
-                    "raftlog deletes no archive",
-                    "the next line deletes every .tar.gz in DIR that is older than 30 days, even the last one",
-                    "so run it only after a backup that has succeeded",
-                    "find DIR -maxdepth 1 -name '*.tar.gz' -mtime +30 -delete",
-                ];
-                self.reasons.extend(reasons.map(str::to_owned));
+                self.days_kept = Some(value()?.trim_end_matches('d').parse().unwrap_or(30));
+                self.reasons.push("raftlog deletes no archive".to_owned());
+            }
+            (None, None) if command == "simulate" && lists("measure measured", &typed) => {
+                self.take_disk("measured");
+            }
+            (None, None) if command == "simulate" && lists("live online hot running", &typed) => {
+                self.needs_copy = true;
             }
             // The flag may be a value itself, as `--csv` is.
             (None, None) => match self.choice(&typed) {
@@ -268,6 +276,31 @@ impl<'c> Guess<'c> {
             },
         }
         Some(())
+    }
+
+    /// Puts a copy in the place of a running source, and returns the steps that make it.
+    fn copy_source(&mut self) -> Vec<Step> {
+        let Some(source) = self.paths.first_mut().filter(|_| self.needs_copy) else {
+            return Vec::new();
+        };
+        let (steps, copy) = steps_to_copy(Path::new(source));
+        *source = copy.to_string_lossy().into_owned();
+        steps
+    }
+
+    /// The steps that delete old archives. The folder of a single archive may hold anything, so
+    /// only a directory that was given as the target is named.
+    fn expiry(&self) -> Vec<Step> {
+        let Some(days) = self.days_kept else { return Vec::new() };
+        let target = self.paths.get(1).filter(|it| it.ends_with('/') || Path::new(it).is_dir());
+        let dir = target.map_or("DIR".to_owned(), |dir| quoted_path(Path::new(dir)));
+        vec![
+            Step::say(format!(
+                "the next line deletes every .tar.gz in {dir} that is older than {days} days, however few remain"
+            )),
+            Step::say("so run it only after a backup that has succeeded"),
+            Step::run(format!("find {dir} -maxdepth 1 -name '*.tar.gz' -mtime +{days} -delete")),
+        ]
     }
 
     /// A disk that has no model can be measured.

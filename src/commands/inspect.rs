@@ -50,7 +50,8 @@ pub struct Inspect {
     pub path: PathBuf,
     /// List the entries, one per line; as text, with each request and its key
     ///
-    /// Every flag that selects entries implies this one.
+    /// Every flag that selects entries implies this one. CSV also has the request and the key. JSON
+    /// has them inside the decoded command, with --payload auto.
     #[arg(long)]
     pub entries: bool,
     /// Show term, vote, commit index and all other state keys

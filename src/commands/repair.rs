@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 
+use crate::backup::{self, Foreign};
 use crate::compact::resolve_link;
 use crate::model::GroupId;
 use crate::model::remedy::{Advice, Lost, Remedy};
@@ -16,7 +17,8 @@ use crate::store::open::{can_salvage, reads, recognise};
 use crate::store::redb::schemas;
 use crate::store::salvage::Salvage;
 use crate::store::{
-    DamagedStore, Format, Found, OpenError, OpenOptions, Recognised, Snapshots, StoreError,
+    DamagedStore, Format, Found, Level, OpenError, OpenOptions, Recognised, Snapshots, StoreError,
+    unused_name,
 };
 use crate::ui::errors;
 use crate::ui::failure::{Kind, Result};
@@ -225,10 +227,7 @@ fn open(
                 .push(Step::say(format!("if nothing of this log can be saved, {NO_LOG_LEFT}")));
         }
         match found {
-            Some(Found::Archive(_)) => {
-                failure.hints =
-                    vec![Step::say("raftlog restore ARCHIVE DIR, and then repair that directory")];
-            }
+            Some(Found::Archive(_)) => failure.hints = steps_for_archive(session, path),
             Some(Found::Store(found))
                 if failure.kind == Kind::Unsupported
                     && reads(found.format)
@@ -299,6 +298,25 @@ fn exit_of_repair(repair: &Repair, salvage: &dyn Salvage) -> Exit {
         Wholeness::Unsound => Exit::Findings,
         Wholeness::Unproven | Wholeness::Holes => Exit::Partial,
     }
+}
+
+/// The steps that get the files out of the archive at `path`, and repair them if they hold a log.
+fn steps_for_archive(session: &Session, path: &Path) -> Vec<Step> {
+    let check = || backup::verify(&session.fs, path, Level::Quick, &mut session.watch());
+    let foreign = match (!backup::begins_as_backup(session.fs.as_ref(), path)).then(check) {
+        Some(Ok(checked)) => checked.foreign,
+        Some(Err(backup::Error::Foreign { foreign, .. })) => Some(foreign),
+        _ => None,
+    };
+    let dir = unused_name(session.fs.as_ref(), Path::new("unpacked"), "");
+    let (archive, new) = (quoted_path(path), quoted_path(&dir));
+    let unpack = match foreign {
+        None => format!("raftlog restore {archive} {new}"),
+        Some(Foreign::Tree { .. }) => format!("mkdir {new} && tar -xf {archive} -C {new}"),
+        Some(other) => return errors::foreign_hints(path, &other),
+    };
+    let again = session.context(path).with_paths(&[&dir]);
+    [unpack].into_iter().chain(again).map(Step::run).collect()
 }
 
 /// The command that shows the entries after the damage, which are missing from the result.

@@ -284,8 +284,14 @@ fn failure(session: &Session, arguments: &Rewind, error: Error) -> Box<Failure> 
             let say = format!("{cause}. The last entries show their times");
             Step::both(say, context.on_path("inspect") + " --last 20")
         }
-        Error::Refused(Refusal::UnknownMember(_)) => {
-            Step::say("say which member the node is: --member ID")
+        Error::Refused(Refusal::UnknownMember(ids)) => {
+            let mut context = context.clone();
+            context.arguments = context.arguments_without(Some("--member"));
+            let steps = ids.iter().take(SHOWN_MAX).map(|id| {
+                let again = context.rerun_with(&format!("--member {}", quoted(id.as_ref())));
+                Step::both(format!("if this node is {id}"), again)
+            });
+            return Failure::new(Kind::Refused, message).hints(steps);
         }
         Error::Refused(Refusal::Apart(base)) => Step::say(format!(
             "take that backup as the node, with any earlier bases: raftlog rewind {} --before {} --out NEW",

@@ -186,10 +186,12 @@ pub fn run(session: &Session, arguments: &Simulate) -> Result<Exit> {
         let source = imitate_store(session, arguments, &mut options, &mut setting)?;
         if session.context(Path::new("")).has_flag("--raft-duration")
             && options.engine == Engine::Fastlog
+            // Otherwise the server is known, and may not be able to use raft-fastlog.
+            && setting.server_note.is_none()
         {
             let note =
                 "a server's --raft-duration is for raft-fastlog, but the table is for fastlog";
-            setting.server_note.get_or_insert_with(|| note.to_owned());
+            setting.server_note = Some(note.to_owned());
             setting.raft_fastlog_command = setting::raft_fastlog_command(arguments, &options);
         }
         let done = match &arguments.replay {

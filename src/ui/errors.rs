@@ -12,7 +12,7 @@ use std::sync::Arc;
 use crate::backup::{self, Foreign};
 use crate::migrate::{self, ACCEPTABLE};
 use crate::model::remedy::Remedy;
-use crate::model::{Code, Finding, Findings, GroupId, IoError};
+use crate::model::{Code, FaultKind, Finding, Findings, GroupId, IoError};
 use crate::store::detect::Packing;
 use crate::store::open::{Cause, recognise};
 use crate::store::redb::possible_logs;
@@ -109,22 +109,39 @@ fn hint_to_stop_server(path: &Path) -> String {
     }
 }
 
-/// The command that works beside the server, if there is one.
-fn hint_for_live(found: Option<&Recognised>, context: &Context) -> Option<Step> {
+/// The steps that copy the running node at `path`, and the place of the copy.
+pub fn steps_to_copy(path: &Path) -> (Vec<Step>, PathBuf) {
+    let (archive, copy) =
+        (new_path(Path::new("copy"), ".tar"), unused_name(&OsFs, Path::new("copy"), ""));
+    let steps = vec![
+        Step::say("while the server runs, use a copy:"),
+        Step::run(format!("raftlog backup {} {archive} --live", quoted_path(path))),
+        Step::run(format!("raftlog restore {archive} {}", quoted_path(&copy))),
+    ];
+    (steps, copy)
+}
+
+/// The commands that work beside the server, if there are any.
+fn hints_for_live(found: Option<&Recognised>, context: &Context) -> Vec<Step> {
     // A busy log may not be recognised.
     if found.is_some_and(|found| !found.format.can_be_caught()) {
-        return None;
+        return Vec::new();
+    }
+    if context.has("simulate") {
+        let (mut steps, copy) = steps_to_copy(&context.path);
+        steps.extend(context.with_paths(&[&copy]).map(Step::run));
+        return steps;
     }
     let command = context.arguments.iter().find_map(|word| {
         ["inspect", "verify", "backup", "summary", "compare"].into_iter().find(|name| word == name)
     });
-    match command? {
-        "compare" => Some(Step::both(
+    Vec::from_iter(command.map(|command| match command {
+        "compare" => Step::both(
             "to compare running nodes, give their summaries",
             context.on_path("summary") + " --live",
-        )),
-        _ => Some(Step::run(context.rerun_with("--live"))),
-    }
+        ),
+        _ => Step::run(context.rerun_with("--live")),
+    }))
 }
 
 pub fn for_live(error: live::Error, context: &Context) -> Box<Failure> {
@@ -226,7 +243,7 @@ pub fn for_store(error: impl Into<OpenError>, context: &Context) -> Box<Failure>
                 .hint("wait until that run has ended, or name another target")
         }
         StoreError::Locked { ref holder, .. } => Failure::new(Kind::Locked, error.to_string())
-            .hints(hint_for_live(found.as_ref(), context))
+            .hints(hints_for_live(found.as_ref(), context))
             .command(context.rerun_with("--lock-timeout 30s"))
             .hint(hint_to_stop_server(&context.path))
             .hints(hints_while_in_use(&context.path, found.as_ref(), holder)),
@@ -282,6 +299,10 @@ fn not_found(mut failure: Box<Failure>, path: &Path, context: &Context) -> Box<F
         let hints = remedy::hints(advice, "");
         return failure.hints(hints);
     }
+    if let Some(again) = on_member_of(&path.join("db"), context) {
+        failure.seen = vec!["it holds the store of an etcd member, whose log is elsewhere".into()];
+        return failure.command(again);
+    }
     let without_from = context.without("--from");
     if context.fs.metadata(path).is_err() {
         failure.command(format!("ls -la {}", quoted_path(parent_of(path))))
@@ -295,6 +316,17 @@ fn not_found(mut failure: Box<Failure>, path: &Path, context: &Context) -> Box<F
     } else {
         failure.hint(NO_LOG_LEFT)
     }
+}
+
+/// The command again for the whole data directory, if `file` is the store of an etcd member that has
+/// its log.
+pub fn on_member_of(file: &Path, context: &Context) -> Option<String> {
+    const STORE: &str = "member/snap/db";
+    let resolved = context.fs.canonicalize(file).ok()?;
+    let file = [file, &resolved].into_iter().find(|it| it.ends_with(STORE))?;
+    let node = parent_of(file.ancestors().nth(2)?);
+    let found = recognise(&context.fs, node, &OpenOptions::default());
+    context.with_paths(&[node]).filter(|_| matches!(found, Ok(Found::Store(_))))
 }
 
 /// The command again for the several `logs` in its directory, if it is one that only reads.
@@ -313,8 +345,24 @@ fn with_each_log(logs: &[PathBuf], context: &Context) -> Vec<Step> {
         (_, true) => 1,
         _ => return Vec::new(),
     };
-    let commands = nodes.chunks(per_command).filter_map(|nodes| context.with_paths(nodes));
-    commands.take(COMMANDS_MAX).map(Step::run).collect()
+    let steps = nodes.chunks(per_command).filter_map(|nodes| {
+        let instead = nodes.first().and_then(|node| instead_of_export(node, context));
+        instead.or_else(|| context.with_paths(nodes).map(Step::run))
+    });
+    steps.take(COMMANDS_MAX).collect()
+}
+
+/// The step for a `node` that `export` would refuse, if that is the command.
+fn instead_of_export(node: &Path, context: &Context) -> Option<Step> {
+    let found =
+        context.has("export").then(|| recognise(&context.fs, node, &OpenOptions::default()));
+    let Some(Ok(Found::Store(found))) = found else { return None };
+    let server = found.server().filter(|it| it.is_known && it.operation.state_machine.is_none())?;
+    let inspect = Context { path: node.to_owned(), ..context.clone() }.on_path("inspect");
+    Some(Step::both(
+        format!("the state of {} cannot be exported, but its entries can", server.name),
+        inspect + " --entries --payload auto --output json",
+    ))
 }
 
 /// The command that checks the archives in `dir`, if it has any.
@@ -473,6 +521,7 @@ pub fn for_migrate(
             let failure = Failure::new(Kind::Damaged, message);
             let failure = match acceptable_codes(&outcome.findings) {
                 Some(codes) => failure.command(context.rerun_with(&format!("--accept {codes}"))),
+                None if context.has("compact") => failure.hint("only a sound log can be compacted"),
                 None => {
                     failure.hint("convert a sound backup of this node, not the log of another node")
                 }
@@ -596,6 +645,10 @@ pub fn for_backup(error: backup::Error, context: &Context) -> Box<Failure> {
                 path.display()
             );
             let mut failure = Failure::new(Kind::Damaged, message);
+            let names_files = findings.iter().any(|it| {
+                matches!(it.facts, FaultKind::Checksum { .. })
+                    && it.file().is_some_and(|file| file != path)
+            });
             failure.findings = findings;
             let failure = failure.hint("use another copy of the archive");
             if !path.is_file() {
@@ -606,7 +659,17 @@ pub fn for_backup(error: backup::Error, context: &Context) -> Box<Failure> {
             let save = format!(
                 "mkdir {left}; tar -xf {archive} -C {left}; raftlog repair {left}/data --out {new}"
             );
-            failure.hints([Step::both("if there is no other copy, save what is left", save)])
+            let differ = match names_files {
+                true => "the files named above differ",
+                false => "the files in it may differ",
+            };
+            let caution = format!(
+                "{differ} from what was backed up, and `repair` and `verify` cannot find that \
+                 change in a format without checksums, such as BoltDB"
+            );
+            failure
+                .hint(caution)
+                .hints([Step::both("if there is no other copy, save what is left", save)])
         }
         backup::Error::Unsupported { .. } => Failure::new(Kind::Unsupported, message)
             .hint("use the version of raftlog that wrote it, or a newer one"),

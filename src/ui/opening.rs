@@ -159,7 +159,8 @@ impl Session {
                 let new = quoted_path(&restored);
                 failure.hints.push(Step::run(format!("raftlog restore {quoted} {new}")));
                 let context = self.context(path);
-                let again = context.with_paths(&[&restored]).filter(|_| context.has("migrate"));
+                let reads_copy = context.has("migrate") || context.has("simulate");
+                let again = context.with_paths(&[&restored]).filter(|_| reads_copy);
                 failure.hints.extend(again.map(Step::run));
             }
         }

@@ -119,6 +119,11 @@ impl Session {
             }
             // These hold no log.
             backup::Error::Foreign { path, foreign } => {
+                if let Some(again) = errors::on_member_of(&path, &self.context(&path)) {
+                    let what = "this is the store of an etcd member, and not its log";
+                    let message = format!("{}: {what}", words::path(&path));
+                    return Failure::new(Kind::Unsupported, message).command(again);
+                }
                 let verify = self.context(&path).on_path("verify");
                 let mut failure = errors::for_backup(
                     backup::Error::Foreign { path: path.clone(), foreign },

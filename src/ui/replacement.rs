@@ -88,5 +88,5 @@ pub fn replacement_commands(
     }
     // Run twice, or for two nodes, the line would overwrite the only copy of the old log. `&&` stops
     // it at the first failure.
-    format!("test ! -e {old} && {swap}")
+    format!("(test ! -e {old} || ! echo move {old} away first >&2) && {swap}")
 }

@@ -139,21 +139,20 @@ fn steps(rescue: &Rescue, flags: &str, out: &str) -> Vec<Step> {
         }
         (Some(last), Some(joined)) => {
             let shorter = format!(
-                "If your backup is refused although it reaches beyond entry {last}, follow the hints of that refusal"
+                "If `rewind` refuses a backup that reaches beyond entry {last}, do what it prints instead: the next command leaves out the entries after {last}"
             );
             let condition = format!(", and no backup reaches beyond entry {last}");
-            vec![joined, Step::say(shorter), loss(last), rewind(&condition, last, "")]
+            vec![joined, Step::say(shorter), rewind(&condition, last, "")]
         }
         (None, joined) => Vec::from_iter(joined),
     };
     let otherwise = match rescue.best_without_backup() {
-        Some(_) => "Follow the advice below only if no `rewind` works",
-        None => "Follow the advice below only if you have no such backup",
+        Some(_) => "no `rewind` works",
+        None => "you have no such backup",
     };
     let then = [
         "then run the step that `rewind` prints, which puts the result in place, and stop there",
-        "To restore a backup instead destroys every write after it",
-        otherwise,
+        &format!("A restore destroys every write after its backup, so read on only if {otherwise}"),
     ];
     steps.extend(then.map(Step::say));
     steps

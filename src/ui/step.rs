@@ -49,7 +49,14 @@ impl Step {
     /// The step from column `indent` on. On a terminal it is wrapped between words, and a command so
     /// that it can still be copied into a shell.
     pub fn wrapped(&self, indent: usize, paint: Paint) -> String {
-        let whole = self.to_string();
+        /// After so much text on its line, a command is hard to find.
+        const SAY_MAX: usize = 180;
+        let whole = match (&self.say, &self.command) {
+            (Some(say), Some(command)) if paint.width.is_none() && say.width() > SAY_MAX => {
+                format!("{say}:\n{:indent$}{command}", "")
+            }
+            _ => self.to_string(),
+        };
         let Some(width) = paint.width.filter(|width| indent + whole.width() > *width) else {
             return whole;
         };

@@ -12,7 +12,8 @@ const COMMANDS: [(&str, i32); 4] = [
     ("raftlog verify node", 1),
     ("raftlog repair node --out node.repaired", 0),
     (
-        "test ! -e ./raft.db.damaged && mv node/raft/raft.db ./raft.db.damaged && \
+        "(test ! -e ./raft.db.damaged || ! echo move ./raft.db.damaged away first >&2) && \
+         mv node/raft/raft.db ./raft.db.damaged && \
          mv node.repaired node/raft/raft.db",
         0,
     ),

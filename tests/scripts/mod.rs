@@ -1,6 +1,7 @@
 //! raftlog in cron jobs and maintenance scripts.
 
 mod archives;
+mod first_use;
 mod inputs;
 mod live;
 mod machines;

@@ -189,7 +189,8 @@ fn nightly_backups_get_a_directory_and_a_way_to_expire() {
     let printed =
         shell.run(2, "touch -d '40 days ago' nightly.d/*; raftlog backup d nightly.d --keep 7");
     shell.run(0, command_in(&printed, "raftlog backup d"));
-    shell.run(0, &command_in(&printed, "find ").replace("DIR", "nightly.d"));
+    assert!(printed.find("raftlog backup d") < printed.find("-mtime +7 "), "{printed}");
+    shell.run(0, command_in(&printed, "find "));
     assert_eq!(support::names_in(&shell.path("nightly.d")).len(), 1);
 }
 

@@ -26,7 +26,7 @@ fn the_remedy_has_only_the_commands_that_keep_most() {
     let order = [
         "restore that instead",
         rewinds[0],
-        "although it reaches beyond entry 37",
+        "refuses a backup that reaches beyond entry 37",
         "leaves out the entries after 37",
         rewinds[1],
         "stop there",

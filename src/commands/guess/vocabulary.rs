@@ -30,6 +30,7 @@ pub const FLAGS: Synonyms = &[
     ("from-format source-format input-format", "from"),
     ("to-format target-format", "to"),
     ("format output-format write-out w", "output"),
+    ("job variable", "key"),
     ("nodes", "cluster"),
     ("html", "report"),
     ("level", "compression"),

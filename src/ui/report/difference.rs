@@ -40,7 +40,7 @@ pub fn text(a: &str, b: &str, difference: &Difference, damage: &Findings, paint:
         .partition(|field| *field == "snapshot");
     if !fields.is_empty() {
         text.push_str(&format!(
-            "not compared, because one of the formats does not store it: {}\n",
+            "not compared, because at least one of the logs does not store it: {}\n",
             fields_in_words(&fields)
         ));
     }

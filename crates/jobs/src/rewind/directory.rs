@@ -1,5 +1,6 @@
 //! Writes the new data directory, and checks it.
 
+use std::collections::BTreeSet;
 use std::hash::{BuildHasher, RandomState};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -78,7 +79,15 @@ impl Directory {
         let known: Vec<&Server> =
             lists.flat_map(|it| &it.servers).chain(&plan.state.members).collect();
         let current = named_by.and_then(|log| log.last_known_membership());
-        let ids = || current.iter().flat_map(|it| &it.servers).map(|it| it.id.clone()).collect();
+        let any = known.first().ok_or(Refusal::NoMember)?;
+        let ids = || {
+            let servers = current.map_or(&plan.state.members[..], |it| &it.servers[..]);
+            let servers = if servers.is_empty() { known.clone() } else { servers.iter().collect() };
+            let ids: BTreeSet<String> = servers.into_iter().map(|it| it.id.clone()).collect();
+            ids.into_iter().collect()
+        };
+        // Copied from the help, this word would become the node's id.
+        let member = member.filter(|id| *id != "ID" || known.iter().any(|it| it.id == *id));
         let is_fixed = plan.server.members.id_file.is_some_and(|file| !file.can_be_configured);
         let fixed = node.identity.as_ref().filter(|it| is_fixed && it.evidence == Evidence::Files);
         if let Some(own) = fixed.filter(|own| member.is_some_and(|it| it != own.id)) {
@@ -87,7 +96,7 @@ impl Directory {
         let id = member.or(node.identity.as_ref().map(|identity| identity.id.as_str()));
         let id = id.ok_or_else(|| Refusal::UnknownMember(ids()))?;
         // A lone voter never dials its own address, so under a new id any address will do.
-        let own = known.iter().find(|it| it.id == id).or(known.first()).ok_or(Refusal::NoMember)?;
+        let own = known.iter().find(|it| it.id == id).unwrap_or(any);
         // The log of a base may have members that the node has forgotten.
         let is_alone =
             known.iter().all(|it| it.id == id) && plan.node().first() <= next(plan.after);

@@ -36,6 +36,9 @@ pub(crate) struct Answer {
     pub(super) next: Option<String>,
     #[serde(skip)]
     speed_heading: &'static str,
+    /// Stands above a table that is not about the given log.
+    #[serde(skip)]
+    caveat: Option<String>,
 }
 
 /// Something that the rows rest on.
@@ -54,7 +57,17 @@ impl Answer {
         let levels = levels(result, setting);
         let (disk, speed_heading) = disk_names(result, setting);
         let mut advice = advice_for(result, &levels, &disk, is_kept);
-        if setting.server_note.is_some() {
+        let has_other_engine =
+            setting.format == Some(Format::RaftFastlog) && !is_raft_fastlog(result);
+        let own = setting.format.filter(|_| has_other_engine);
+        let caveat = own.map(|own| format!("for {}, NOT for this {own} log", result.engine));
+        if has_other_engine && is_kept {
+            advice = vec![
+                "Choose no level by this table: it is for fastlog, and this log's engine is \
+                 raft-fastlog. Add --engine raft-fastlog."
+                    .to_owned(),
+            ];
+        } else if setting.server_note.is_some() {
             advice.push(format!("All this holds only for a program that uses {}.", result.engine));
         }
         Answer {
@@ -67,6 +80,7 @@ impl Answer {
             levels,
             next: setting.raft_fastlog_command.clone(),
             speed_heading,
+            caveat,
         }
     }
 
@@ -76,7 +90,9 @@ impl Answer {
         let has_batches = self.levels.iter().any(|level| level.flush != "immediate");
         let titled = |levels: &[Level]| {
             let first = levels.first().filter(|_| has_batches);
-            (first.map(|level| format!("flush {}", level.flush)), self.table(levels))
+            let flush = first.map(|level| format!("flush {}", level.flush));
+            let title = flush.into_iter().chain(self.caveat.clone());
+            (title.reduce(|flush, caveat| format!("{flush}, {caveat}")), self.table(levels))
         };
         self.levels.chunk_by(|one, other| one.flush == other.flush).map(titled).collect()
     }
