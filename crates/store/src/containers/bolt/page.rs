@@ -127,7 +127,9 @@ pub fn check_header(header: &PageHeader, id: PageId) -> Result<(), FaultKind> {
         |what, expected: String, found: String| Err(FaultKind::Field { what, expected, found });
     if header.flags != BRANCH && header.flags != LEAF {
         let expected = format!("{BRANCH:#x} (branch) or {LEAF:#x} (leaf)");
-        return field(PAGE_TYPE, expected, format!("{:#x}", header.flags));
+        let is_zeroed = header.flags == 0 && header.count == 0;
+        let likeness = if is_zeroed { ", as in a page of zeros" } else { "" };
+        return field(PAGE_TYPE, expected, format!("{:#x}{likeness}", header.flags));
     }
     if header.id != id {
         return field("number of a page", id.to_string(), header.id.to_string());
