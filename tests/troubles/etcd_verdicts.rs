@@ -186,10 +186,10 @@ fn the_revision_of_a_snapshot_counts_deletions() {
 
 #[test]
 fn damage_that_etcd_never_reads_is_a_warning() {
-    for name in ["etcd-harmless-cut", "etcd-harmless-flag"] {
+    for (name, answer) in [("etcd-harmless-cut", "unknown"), ("etcd-harmless-flag", "yes")] {
         let case = Case::of(name);
         case.says("verify .", 3, &["R119"]);
-        assert_eq!(case.start(".")["answer"], "unknown");
+        assert_eq!(case.start(".")["answer"], answer);
         edit(&case, "member/snap/db", |bytes| bytes.truncate(13 * PAGE_BYTES + 20));
         assert_eq!(case.start(".")["answer"], "no");
     }

@@ -12,6 +12,7 @@ mod kept_backups;
 mod least_loss;
 mod lost_commits;
 mod messages;
+mod one_wrong_byte;
 mod only_voters;
 mod other_servers;
 mod repair_harm;

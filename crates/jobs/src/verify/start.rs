@@ -182,6 +182,7 @@ impl Start {
         {
             start.not_checked.insert(usize::from(start.is_first_the_reason), UNCHECKED_AGE);
         }
+        let start = start.with_age_of_state(server);
         Some(if is_empty { Start { caveat: "has no data", ..start } } else { start })
     }
 
@@ -225,7 +226,18 @@ impl Start {
         if effect == Effect::Loses {
             start.starts = Answer::Unknown;
         }
-        Some(Start { advice: finding.advice.clone(), ..start })
+        Some(Start { advice: finding.advice.clone(), ..start }.with_age_of_state(server))
+    }
+
+    /// Adds what is not checked if the yes rests on a state file alone.
+    fn with_age_of_state(mut self, server: Owner) -> Start {
+        let is_alone = self.advice.as_ref().is_some_and(|it| matches!(it.remedy, Remedy::Start(_)));
+        if let Some(file) =
+            server.files.state_file.filter(|_| is_alone && self.answer == Answer::Yes)
+        {
+            self.not_checked.insert(0, file.unchecked_alone);
+        }
+        self
     }
 
     fn without_log(fs: &dyn Fs, path: &Path, error: &OpenError) -> Option<Start> {

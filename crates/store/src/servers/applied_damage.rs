@@ -4,7 +4,9 @@
 
 use crate::api::Format;
 use crate::formats::raft_wal::losses::cuts_tail;
-use crate::servers::damaged_pages::{are_all_covered, has_lost_end};
+use crate::servers::damaged_pages::{
+    are_all_covered, has_lost_end, ignores_command, is_still_decoded,
+};
 use crate::servers::questions::{Case, Checkup, Effect, Outlook};
 use raftlog_model::{FaultKind, Rule, Term};
 
@@ -15,17 +17,35 @@ pub(super) fn outlook(node: &Checkup<'_>, own: impl Fn(Case<'_>) -> Effect) -> O
     let are_all_listed = errors as u64 == node.findings.errors();
     let is_boltdb = node.description.format == Format::BoltDb;
     let fails_later = is_boltdb && are_all_listed && are_all_covered(node);
+    let has_state_file = node.description.server().is_some_and(|it| it.files.state_file.is_some());
     node.outlook(|case| match own(case) {
+        Effect::Fails
+            if is_boltdb
+                && are_all_listed
+                && case.code() == (Rule::DAMAGED_DATABASE, true)
+                && is_still_decoded(node, case) == Some(true) =>
+        {
+            Effect::Unknown
+        }
+        Effect::Torn
+            if is_boltdb
+                && !has_state_file
+                && case.is_only_voter
+                && case.finding.code == Rule::OLDER_COMMIT
+                && ignores_command(node, case) == Some(true) =>
+        {
+            Effect::Loses
+        }
         Effect::Unknown if is_boltdb && has_lost_end(case) => Effect::Fails,
         Effect::Unknown if fails_later && case.finding.code == Rule::DAMAGED_DATABASE => {
             Effect::Limited
         }
         Effect::Unknown if are_all_listed && case.is_covered => effect(node, case),
         Effect::Unknown if is_boltdb && is_older_copy(case) => {
-            let server = node.description.server();
-            match server.and_then(|it| it.files.state_file) {
-                Some(_) => Effect::Harmless,
-                None => Effect::Loses,
+            if has_state_file {
+                Effect::Harmless
+            } else {
+                Effect::Loses
             }
         }
         Effect::Unknown if is_boltdb && are_all_listed && has_no_term(case) => Effect::Harmless,

@@ -3,11 +3,12 @@
 
 use std::sync::Arc;
 
-use crate::containers::bolt::{is_no_tree_page, read_metas};
+use crate::containers::bolt::{Metas, PageId, Pages, is_no_tree_page, read_metas};
 use crate::containers::btree::KEY_OF_PAGE;
+use crate::formats::boltdb::{has_command_from, has_only_long_value};
 use crate::servers::questions::{Case, Checkup};
 use raftlog_model::{FaultKind, Rule};
-use raftlog_vfs::OpenMode;
+use raftlog_vfs::{OpenMode, VfsFile};
 
 /// Whether the server cannot find the entries at the end of its log. bbolt overlooks some other damage,
 /// such as a value that has grown into the next one.
@@ -33,10 +34,32 @@ pub(super) fn are_all_covered(node: &Checkup<'_>) -> bool {
         && has_freelist(node) == Some(true)
 }
 
+/// Whether it is about a leaf whose entries the server still decodes. It may crash when it rewrites
+/// that leaf, because bbolt then copies the whole of a value that is too long.
+pub(super) fn is_still_decoded(node: &Checkup<'_>, case: Case<'_>) -> Option<bool> {
+    let place = case.finding.place.as_ref().filter(|it| *it.file == *node.description.store)?;
+    let (file, metas) = open(node)?;
+    let size_bytes = file.size().ok()?;
+    let pages = Pages::new(file, Arc::clone(&place.file), size_bytes, &metas.used);
+    has_only_long_value(&pages, PageId(place.offset_bytes.checked_div(pages.page_bytes())?))
+}
+
+/// Whether the server ignores a complete commit with a command that the node has nowhere else.
+pub(super) fn ignores_command(node: &Checkup<'_>, case: Case<'_>) -> Option<bool> {
+    let (file, metas) = open(node)?;
+    let (newest, size_bytes) = (metas.corrected_newest(file.as_ref())?, file.size().ok()?);
+    let pages = Pages::new(file, Arc::from(node.description.store.as_path()), size_bytes, &newest);
+    has_command_from(&pages, newest.root, case.last?.next()?)
+}
+
 /// Without one, bbolt reads every page when it opens the file.
 fn has_freelist(node: &Checkup<'_>) -> Option<bool> {
+    Some(open(node)?.1.used.freelist.is_some())
+}
+
+fn open(node: &Checkup<'_>) -> Option<(Box<dyn VfsFile>, Metas)> {
     let path = node.description.store.as_path();
     let file = node.fs?.open(path, OpenMode::Read).ok()?;
     let metas = read_metas(file.as_ref(), &Arc::from(path), file.size().ok()?).ok()?;
-    Some(metas.used.freelist.is_some())
+    Some((file, metas))
 }

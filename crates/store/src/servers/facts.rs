@@ -264,6 +264,8 @@ pub struct StateFile {
     pub words: &'static str,
     /// Its format in the result of a check.
     pub format: &'static str,
+    /// What stays unchecked if the server starts on this file alone.
+    pub unchecked_alone: &'static str,
 }
 
 /// What a server asks of its file `node-id`.

@@ -132,6 +132,7 @@ pub(super) const STATE_FILE: StateFile = StateFile {
     log: "raft/raft.db",
     words: "the state machine of Vault or OpenBao",
     format: "vault-state",
+    unchecked_alone: "whether vault.db is an older copy: no log shows how far it should reach",
 };
 
 /// BoltDB grows a file by this much once its map is larger, and Vault maps 100 GiB.

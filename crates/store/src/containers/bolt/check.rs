@@ -7,14 +7,22 @@ use std::ops::ControlFlow;
 use crate::api::StoreError;
 use crate::containers::bolt::bucket::Bucket;
 use crate::containers::bolt::format::{FIRST_PAGE, Meta, PageId};
-use crate::containers::bolt::freelist::{NUMBER_BYTES, read_freelist};
-use crate::containers::bolt::page::Leaf;
+use crate::containers::bolt::freelist::{Freelist, NUMBER_BYTES, read_freelist};
+use crate::containers::bolt::page::{ELEMENT_FLAG, Leaf};
 use crate::containers::bolt::page_reader::{Pages, Root, Visit, Walk};
 use crate::containers::btree::{PageBuffer, PageSet};
 use raftlog_model::{Code, Fault, FaultKind, Severity};
 
 /// Maximum number of faults that are reported individually.
 const FAULTS_MAX: usize = 1 << 16;
+
+const FREE_COUNT: &str = "number of pages in the freelist";
+
+/// Whether `facts` are about damage that changes nothing that bbolt reads: it tests only the lowest bit
+/// of an element's flags, and a page that its freelist has lost merely stays unused.
+pub(crate) fn is_overlooked(facts: &FaultKind) -> bool {
+    matches!(facts, FaultKind::Field { what: ELEMENT_FLAG | FREE_COUNT, .. })
+}
 
 /// Result of checking a commit.
 #[derive(Default)]
@@ -213,13 +221,13 @@ impl Surveyor<'_> {
         let (pages, reached) = (self.pages, std::mem::take(&mut self.reached));
         list.collect(pages, &reached, &mut free, &mut |fault| self.add(fault))?;
         self.reached = reached;
-        self.report_lost_pages(&free);
+        self.report_lost_pages((page, &list), &free);
         Ok(())
     }
 
     /// Reports pages that are neither in use nor free. Either they have leaked, or a damaged page
     /// referred to them.
-    fn report_lost_pages(&mut self, free: &PageSet) {
+    fn report_lost_pages(&mut self, (page, list): (PageId, &Freelist), free: &PageSet) {
         let end = self.pages.end().0;
         let all = end.saturating_sub(FIRST_PAGE.0);
         let known = self.reached.len() + free.len();
@@ -228,9 +236,15 @@ impl Surveyor<'_> {
             && let Some(first) = (FIRST_PAGE.0..end).find(is_lost)
         {
             let count = all - known;
-            let found =
-                format!("pages neither in use nor free: {count}, the first is page {first}");
-            let fault = self.pages.page_fault(PageId(first), FaultKind::Note { found });
+            let is_free = |page: &u64| (FIRST_PAGE.0..end).contains(page) && is_lost(page);
+            let fault = if list.goes_on_with(self.pages, count, is_free) {
+                let [expected, found] = [list.count + count, list.count].map(|it| it.to_string());
+                self.pages.page_fault(page, FaultKind::Field { what: FREE_COUNT, expected, found })
+            } else {
+                let found =
+                    format!("pages neither in use nor free: {count}, the first is page {first}");
+                self.pages.page_fault(PageId(first), FaultKind::Note { found })
+            };
             self.add(fault.as_severity(Severity::Warning));
         }
     }

@@ -61,6 +61,21 @@ pub fn read_freelist(pages: &Pages, page: PageId) -> Result<Freelist, StoreError
 }
 
 impl Freelist {
+    /// Whether the numbers of `count` different pages that are `lost` follow the end of the list.
+    pub(super) fn goes_on_with(
+        &self,
+        pages: &Pages,
+        count: u64,
+        lost: impl Fn(&u64) -> bool,
+    ) -> bool {
+        let at = self.start.saturating_add(self.count * NUMBER_BYTES);
+        let bytes = pages.read(at, count.min(IDS_PER_READ) * NUMBER_BYTES).unwrap_or_default();
+        let numbers: Vec<u64> = bytes.chunks_exact(8).filter_map(|it| u64_at(it, 0)).collect();
+        numbers.len() as u64 == count
+            && numbers.is_sorted_by(|a, b| a < b)
+            && numbers.iter().all(lost)
+    }
+
     /// Adds every listed page to `free`. `reached` contains the pages in use. Calls `report` with a
     /// fault for each number that is out of range, and for each page that is listed twice or is in
     /// use.

@@ -94,6 +94,16 @@ impl Metas {
         sound.map(|meta| meta.transaction).find(|newest| *newest > self.used.transaction)
     }
 
+    /// The meta of the commit after the one that is read, if `file` has it with one wrong byte. An
+    /// interrupted write cannot leave that, so the commit was complete.
+    pub(crate) fn corrected_newest(&self, file: &dyn VfsFile) -> Option<Meta> {
+        let damaged = self.slots.iter().find(|slot| slot.meta().is_none())?;
+        let mut bytes = [0; META_BYTES];
+        file.read_at(damaged.place.offset_bytes, &mut bytes).ok()?;
+        let (_, _, meta) = wrong_byte(&bytes)?;
+        (Some(meta.transaction) == self.used.transaction.checked_add(1)).then_some(meta)
+    }
+
     /// Whether the newest commit is lost, because its meta is damaged. `None` if it is unknown
     /// whether the damaged meta was the newer one.
     pub fn is_newest_lost(&self) -> Option<bool> {

@@ -22,6 +22,7 @@ mod page_reader;
 mod write;
 
 pub use bucket::{Bucket, buckets, buckets_including};
+pub(crate) use check::is_overlooked;
 pub use check::{Survey, survey};
 pub(crate) use forecast::Forecast;
 pub use format::{ELEMENT_BYTES, HEADER_BYTES, LEAF, PageId};

@@ -115,6 +115,7 @@ pub fn used_bytes(header: &PageHeader, bytes: &[u8]) -> Option<usize> {
 }
 
 const PAGE_TYPE: &str = "type of a page";
+pub(super) const ELEMENT_FLAG: &str = "flag of an element";
 
 /// Whether `facts` say that a page of a tree is neither a branch nor a leaf.
 pub(crate) fn is_no_tree_page(facts: &FaultKind) -> bool {
@@ -236,7 +237,7 @@ impl Leaf {
         }
         let mut flags =
             (0..self.element_count).filter_map(|n| u32_at(&self.bytes, element_offset(n)?));
-        Some(field("flag of an element", "0 or 1 (a bucket)", flags.find(|it| *it > BUCKET_FLAG)?))
+        Some(field(ELEMENT_FLAG, "0 or 1 (a bucket)", flags.find(|it| *it > BUCKET_FLAG)?))
     }
 
     /// Number of elements.

@@ -5,9 +5,12 @@ use std::ops::Range;
 
 use crate::api::{Located, StoreError, fault_with_message};
 use crate::codec::{INDEX_USUAL_MIN, decode_in, entry_faults, usual_head};
-use crate::containers::bolt::{Element, Leaf, Pages, Root, Visit, Walk};
+use crate::containers::bolt::{Element, Leaf, PageId, Pages, Root, Visit, Walk, buckets_including};
 use crate::containers::btree::{HEAD_RUNS_MAX, add_to_runs};
-use raftlog_model::{Code, Fault, FaultKind, GroupId, HeadRun, IndexRange, LogIndex, Severity};
+use crate::formats::boltdb::LOGS;
+use raftlog_model::{
+    Code, EntryKind, Fault, FaultKind, GroupId, HeadRun, IndexRange, LogIndex, Severity,
+};
 
 /// The only Raft group in a raft-boltdb file.
 const GROUP: GroupId = GroupId::Unnamed;
@@ -182,6 +185,14 @@ pub fn bounds(pages: &Pages, logs: &Root) -> Result<Option<IndexRange>, StoreErr
     let first = walk().find_leaf(|leaf| indexes(leaf).next())?;
     let last = walk().backwards().find_leaf(|leaf| indexes(leaf).next_back())?;
     Ok(first.zip(last).and_then(|(first, last)| IndexRange::new(first, last)))
+}
+
+/// Whether the commit with this `root` has a command at `first` or later.
+pub(crate) fn has_command_from(pages: &Pages, root: PageId, first: LogIndex) -> Option<bool> {
+    let (buckets, _) = buckets_including(pages, Root::Page(root), &[LOGS]).ok()?;
+    let logs = buckets.iter().find(|bucket| bucket.name == LOGS)?;
+    let entries = EntryWalk::new(pages, &logs.root, IndexRange::new(first, LogIndex(u64::MAX))?);
+    Some(entries.map_while(Result::ok).any(|it| it.entry.kind == EntryKind::Command))
 }
 
 fn indexes(leaf: &Leaf) -> impl DoubleEndedIterator<Item = LogIndex> {

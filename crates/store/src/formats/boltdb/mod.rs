@@ -17,9 +17,11 @@ use crate::codec::{HASHICORP_KINDS, INDEX_USUAL_MIN};
 use crate::containers::bolt::Bucket;
 
 pub(crate) use driver::{BoltDbDriver, has_buckets};
+pub(crate) use entries::has_command_from;
 pub use read::BoltDbStore;
 pub(crate) use read::read_stable;
 pub use salvage::BoltDbSalvage;
+pub(crate) use salvage::correct::has_only_long_value;
 pub use write::BoltDbSink;
 
 /// The bucket that holds the entries.

@@ -13,7 +13,7 @@
 //!
 //! [`Recovered`] decides which of these entries still belong to the log.
 
-mod correct;
+pub(super) mod correct;
 
 use std::path::Path;
 use std::sync::Arc;

@@ -16,6 +16,7 @@ use std::ops::RangeInclusive;
 use std::path::Path;
 
 use crate::api::{Format, place_of};
+use crate::containers::bolt::is_overlooked;
 use crate::formats::etcd_wal::format::SEGMENT_BYTES;
 use crate::formats::etcd_wal::{
     Alarm, CLUSTER_ID_KEY, REFUSALS, RESTORE_FILE, alarms, lone_store, request, snap_dir,
@@ -225,6 +226,7 @@ fn effect(case: Case<'_>) -> Effect {
         && case.last.is_some_and(|last| last.next() == case.finding.index);
     match case.code() {
         (Rule::OLDER_COMMIT | Rule::DAMAGED_DATABASE, false) if is_replayed => Effect::Harmless,
+        (Rule::DAMAGED_DATABASE, false) if is_overlooked(&case.finding.facts) => Effect::Harmless,
         // A restored member whose log still begins at entry 1 has started without its data.
         (Rule::BROKEN_SNAPSHOT, true) if lacks_file && case.is_log_damaged => Effect::Fails,
         (Rule::BROKEN_SNAPSHOT | Rule::STATE_MISMATCH, true) if lacks_file => Effect::Refuses,

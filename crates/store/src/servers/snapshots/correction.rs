@@ -16,7 +16,7 @@ use raftlog_model::remedy::{Loss, Procedure, Remedy, Word};
 use raftlog_model::{Finding, Findings, Rule, Server, Severity, Suffrage};
 
 const CORRECT_META: &str = "correct-meta";
-const FIELDS: [&str; 8] =
+pub(super) const FIELDS: [&str; 8] =
     ["Version", "ID", "Index", "Term", "Configuration", "ConfigurationIndex", "Size", "CRC"];
 const SERVERS: &str = "/Configuration/Servers";
 /// Members are compared in pairs, and a cluster has a handful.
@@ -41,6 +41,7 @@ impl Snapshots {
     pub fn check_descriptions(&self, log: &Log, own_id: Option<&str>, findings: &mut Findings) {
         let is_explained =
             |it: &Finding| it.code == Rule::DOUBTFUL_MEMBERS && it.severity > Severity::Info;
+        self.check_unreadable(log, findings);
         for snapshot in &self.list {
             match &snapshot.verify_method {
                 Some(VerifyMethod::State(_)) => self.check_meta(snapshot, log, own_id, findings),
@@ -221,7 +222,7 @@ fn correct_position(object: &mut Value, meta: &Meta, folder: &str) {
 }
 
 /// Term and index in the name TERM-INDEX-TIME.
-fn position_in(name: &str) -> Option<(u64, u64)> {
+pub(super) fn position_in(name: &str) -> Option<(u64, u64)> {
     let parts: Vec<u64> = name.split('-').map(|part| part.parse().ok()).collect::<Option<_>>()?;
     let [term, index, _] = parts[..] else { return None };
     Some((term, index))
@@ -238,7 +239,7 @@ fn correct_suffrage(servers: &mut [Server], voters: &[String]) {
     }
 }
 
-fn rewrite(file: &Path, text: &str) -> Remedy {
+pub(super) fn rewrite(file: &Path, text: &str) -> Remedy {
     let procedure = Procedure::new(CORRECT_META, Loss::Nothing).after_backup().local();
     procedure.step("overwrite the file with the corrected text", [writing(file, text)]).into()
 }

@@ -27,6 +27,7 @@ mod procedures;
 pub(super) mod rqlite;
 mod state;
 pub mod state_file;
+mod unreadable;
 pub(super) mod vault;
 
 use std::io;

@@ -13,7 +13,8 @@ use std::sync::Arc;
 use crate::api::{StoreError, io_error};
 use crate::codec::decode_in;
 use crate::containers::bolt::{
-    ELEMENT_BYTES, HEADER_BYTES, LEAF, PAGE_BYTES_USUAL, Pages, Root, buckets_including, read_metas,
+    ELEMENT_BYTES, HEADER_BYTES, LEAF, PAGE_BYTES_USUAL, PageId, Pages, Root, buckets_including,
+    read_metas,
 };
 use crate::formats::boltdb::salvage::OVERFLOW_READS_MAX;
 use crate::formats::boltdb::{CONF, LOGS, has_similar_name};
@@ -104,6 +105,22 @@ pub fn wrong_bytes(
     Ok(wrong)
 }
 
+/// Whether all that is wrong with the leaf at `page` is one byte that makes a value longer than its
+/// entry. bbolt hands out such a value unchecked, and the server's decoder stops where the entry ends.
+pub(crate) fn has_only_long_value(pages: &Pages, page: PageId) -> Option<bool> {
+    /// Where an element has the length of its value.
+    const LENGTH_AT: usize = 12;
+    /// bbolt cuts a value from an array of 2 GiB, and panics beyond it.
+    const VALUE_BYTES_MAX: u32 = (1 << 31) - (16 << 20) - 1;
+    let (offset, len) = pages.locate(page, pages.header(page).ok()?.overflow).ok()?;
+    let bytes = pages.read(offset, len.min(LEAF_BYTES_MAX)).ok()?;
+    let (at, right) = wrong_byte(page.0, &bytes)?;
+    let element = at.checked_sub(HEADER_BYTES)? / ELEMENT_BYTES;
+    let length_at = HEADER_BYTES + element * ELEMENT_BYTES + LENGTH_AT;
+    let is_length = element < usize::from(u16_at(&bytes, 10)?) && at >= length_at;
+    Some(is_length && *bytes.get(at)? > right && u32_at(&bytes, length_at)? <= VALUE_BYTES_MAX)
+}
+
 /// Finds the only byte of a leaf that contradicts the others. Returns that byte's offset and
 /// correct value. Returns `None` if no byte is wrong, if several are, or if the page is not a leaf
 /// of a log.
@@ -165,7 +182,7 @@ fn differences(page: u64, bytes: &[u8], count: usize) -> Option<Vec<(usize, u8)>
 /// `start`. The end can be computed from the value size in this element, or from the key offset in
 /// the next element. Either field may be wrong, so an end is accepted only if the value decodes up
 /// to exactly that offset and has a higher index than `previous`, the index of the previous entry.
-/// Returns `None` if neither end is accepted.
+/// The last entry has no next element, but shows its own end. Returns `None` if no end is accepted.
 fn index_and_end_of_entry(
     buffer: &SharedBytes,
     (element, start): (usize, usize),
@@ -178,7 +195,7 @@ fn index_and_end_of_entry(
     let end_by_size = value_at.checked_add(number(element + 12)?);
     let next = element + ELEMENT_BYTES;
     let end_by_next = if is_last {
-        None
+        end_of_usual_entry(buffer, value_at, LogIndex(key))
     } else {
         number(next + 4).and_then(|distance| next.checked_add(distance))
     };
@@ -193,6 +210,15 @@ fn index_and_end_of_entry(
         }
     }
     None
+}
+
+/// Where the entry at `value_at` ends, if that is after the one byte of its type, as raft-boltdb writes
+/// it. An entry that ends otherwise may itself hold the wrong byte.
+fn end_of_usual_entry(buffer: &SharedBytes, value_at: usize, key: LogIndex) -> Option<usize> {
+    let decoded = decode_in(buffer, value_at..buffer.len(), key).ok()?;
+    let end = buffer.len().checked_sub(usize::try_from(decoded.trailing_bytes).ok()?)?;
+    let (_, before_type) = buffer.get(value_at..end)?.split_last()?;
+    (before_type.ends_with(b"\xa4Type") && decoded.index_inside == key).then_some(end)
 }
 
 #[cfg(test)]
@@ -229,9 +255,8 @@ mod tests {
         let sound = leaf(41, 6);
         assert_eq!(wrong_byte(7, &sound), None);
         let key_at = 16 + 16 * 6;
-        // No other field contradicts the number of overflow pages (bytes 12 to 15) or the length of
-        // the last value (the last 4 bytes of its element).
-        for at in (0..12).chain(16..key_at - 4) {
+        // No other field contradicts the number of overflow pages (bytes 12 to 15).
+        for at in (0..12).chain(16..key_at) {
             let mut wrong = sound.clone();
             wrong[at] ^= 0x11;
             assert_eq!(wrong_byte(7, &wrong), Some((at, sound[at])), "byte {at}");
