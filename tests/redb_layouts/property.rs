@@ -21,10 +21,12 @@ use super::rules::{
     convert, go_back, goes_on, logs_in_fastlog, named, read_fastlog,
 };
 use super::tables::Contents;
-use crate::support::{quick_or_ci, raftlog_in};
+use crate::support::{ci_or_deep, quick_or_ci, raftlog_in};
 
 fn seeds() -> Range<u64> {
-    let Ok(chosen) = env::var("RAFTLOG_LAYOUT_SEED") else { return 0..quick_or_ci(25, 300) };
+    let Ok(chosen) = env::var("RAFTLOG_LAYOUT_SEED") else {
+        return 0..ci_or_deep(quick_or_ci(25, 60), 300);
+    };
     let number = |text: &str| text.parse::<u64>().expect("a seed, or a range such as 100..200");
     match chosen.split_once("..") {
         Some((first, end)) => number(first)..number(end),

@@ -249,7 +249,7 @@ fn the_order_of_the_arguments_decides_nothing() {
         "raftlog summary $n > $n.summary; rm -r $n",
     ];
     let clusters = CLUSTERS[..quick_or_ci(3, CLUSTERS.len())].iter().cycle();
-    for (seed, name) in (0..quick_or_ci(6, 70)).zip(clusters) {
+    for (seed, name) in (0..crate::support::ci_or_deep(quick_or_ci(6, 28), 70)).zip(clusters) {
         let (case, mut random) = (Case::of(name), fastrand::Rng::with_seed(seed));
         for _ in 0..2 {
             case.shell(&format!("n=n{}; {}", random.u8(1..=3), random.choice(TROUBLES).unwrap()));

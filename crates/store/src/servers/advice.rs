@@ -142,8 +142,8 @@ impl<'a> Advisor<'a> {
         let case = Case::in_log(finding, self.log_of(finding)?);
         let effect = self.description.server()?.effect(self.description, case);
         let text = format!(
-            "It skips the entry, and this node is the only voter. Start it as it is, and repeat that write: a \
-             backup that reaches entry {index} shows what it was"
+            "It skips the entry, and this node is the only voter. Only that write is lost, so you may start it \
+             all the same, and repeat the write: a backup that reaches entry {index} shows what it was"
         );
         let remedy = Procedure::sentence("restore-or-continue", Loss::UnprovenEntries, &text);
         (case.is_only_voter && !case.is_log_damaged && effect == Effect::Loses)
