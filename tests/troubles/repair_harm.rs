@@ -246,3 +246,13 @@ fn a_result_that_needs_flags_comes_with_them() {
 fn no_member_is_made_from_a_store_that_is_not_there() {
     Case::of("repair-doubts").partial("no-store", "add-member-again");
 }
+
+/// The file ends in the unused part of the leaf with the entries 119 to 122, which only the previous commit reaches.
+#[test]
+fn the_entries_of_a_page_that_lacks_only_its_unused_end_are_saved() {
+    let case = Case::of("consul-cut-page");
+    let result = case.json("repair raft.db --out new.db")["result"].take();
+    assert_eq!(result["holes"][1], serde_json::json!({"first": 123, "last": 166}));
+    assert_eq!(result["entries"], 128);
+    case.says("inspect new.db --index 119", 0, &["key0104"]);
+}

@@ -70,7 +70,8 @@ impl Pages {
         page_bytes: u64,
     ) -> Pages {
         let page_bytes = page_bytes.max(1);
-        let geometry = Geometry { page_bytes, end: PageId(size_bytes / page_bytes) };
+        // A commit can read a last page that lacks only its unused end, so this must too.
+        let geometry = Geometry { page_bytes, end: PageId(size_bytes.div_ceil(page_bytes)) };
         Pages(btree::Pages::of_file(file, path, size_bytes, geometry))
     }
 

@@ -176,7 +176,15 @@ impl BoltDbSalvage {
             let is_in_run = run.range.contains(index) && located.entry.term == run.term;
             is_in_run.then_some(Ok(located))
         };
-        leaf.iter().flat_map(|leaf| sound_entries(pages, leaf)).filter_map(entry).collect()
+        let entries: Vec<_> =
+            leaf.iter().flat_map(|leaf| sound_entries(pages, leaf)).filter_map(entry).collect();
+        // The report has counted them as saved.
+        if (entries.len() as u64) < run.range.count() {
+            let found = "entries that were found here cannot be read a second time".to_owned();
+            let fault = Fault::new(Code::DAMAGED_DATABASE, FaultKind::Note { found });
+            return vec![Err(fault.at(pages.place(run.leaf.0, run.leaf.1)).into())];
+        }
+        entries
     }
 }
 
