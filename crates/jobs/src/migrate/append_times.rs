@@ -114,7 +114,7 @@ mod tests {
                 words.starts_with("1 append time is in the old form")
             })
         );
-        assert!(both.notes()[0].contains("3 in the old form and 2"));
+        assert!(both.notes()[0].contains("in the old form and 2 in the new one"));
         assert_eq!(AppendTimeCounts::default().notes(), Vec::<String>::new());
     }
 

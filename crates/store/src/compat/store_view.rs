@@ -80,6 +80,14 @@ impl Store for StoreView {
         self.store.examine(level, progress)
     }
 
+    fn examine_alone(
+        &self,
+        level: Level,
+        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
+    ) -> Result<Examined, StoreError> {
+        self.store.examine_alone(level, progress)
+    }
+
     fn opening_findings(&self) -> Vec<Finding> {
         self.store.opening_findings()
     }
