@@ -158,15 +158,32 @@ impl Core {
     ) -> Result<(), Error> {
         self.state().await_room(wanted_bytes);
         self.give_back(old_files);
-        let first = old_files.oldest;
-        let mut purged = self.purge_in_rounds(old_files, archive, wanted_bytes);
-        // The plan rested on estimates.
-        if purged.is_ok() && old_files.oldest > first && self.disk().lacking_for(wanted_bytes) > 0 {
-            purged = self.purge_in_rounds(old_files, archive, wanted_bytes);
-        }
-        let found = self.make_room(0, Proof::Allocation);
+        let lacks_room = || self.disk().lacking_for(wanted_bytes) > 0;
+        let (purged, found) = loop {
+            let (first, surveyed) = (old_files.oldest, self.state().counted.written_entries);
+            let mut purged = self.purge_in_rounds(old_files, archive, wanted_bytes);
+            // The plan rested on estimates.
+            if purged.is_ok() && old_files.oldest > first && lacks_room() {
+                purged = self.purge_in_rounds(old_files, archive, wanted_bytes);
+            }
+            // A plan knows only the entries that were written before it. Later ones take room too,
+            // and may be dead already.
+            let needs_new_plan = || purged.is_ok() && self.has_entries_after(surveyed);
+            if lacks_room() && needs_new_plan() {
+                continue;
+            }
+            let found = self.make_room(0, Proof::Allocation);
+            if found.is_ok() || !needs_new_plan() {
+                break (purged, found);
+            }
+        };
         self.state().stop_awaiting_room(found.is_ok());
         purged.and(found.map_err(|error| self.too_little_freed(error)))
+    }
+
+    /// Writes the queue, and tells whether the log has then written more than `entries` entries.
+    fn has_entries_after(&self, entries: u64) -> bool {
+        self.flush_all().is_ok() && self.state().counted.written_entries > entries
     }
 
     /// Frees the space that holds no frames.
