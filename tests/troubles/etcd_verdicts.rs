@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::Value;
 
 use super::Case;
-use crate::support::problem_codes;
+use crate::support::{archives, fixtures, problem_codes};
 
 const PAGE_BYTES: usize = 4096;
 
@@ -380,6 +380,84 @@ fn a_small_bucket_counts_as_far_as_the_release_reads_it() {
         ("only", "confState", 9, 1, "R135 yes yes"),
     ] {
         assert_eq!(after_flip(&case, node, text, offset, bit), wanted, "{node} {text} {offset}");
+    }
+}
+
+#[test]
+fn leases_compactions_and_members_count_as_etcd_reads_them() {
+    // `swaps` is of etcd 3.6, and `compacted` and `n1` are of 3.4.
+    let cases = ["etcd-values", "etcd-members", "etcd-secured"].map(Case::of);
+    for (node, text, offset, bit, wanted) in [
+        ("swaps", "430938110f0e3832{", 0, 0x80, "R119 no unknown"),
+        ("swaps", "430938110f0e3832{", 15, 1, "R119 unknown unknown"),
+        ("n1", "76bcb3c2a05c3fdf{", 15, 2, "R135 yes yes"),
+        // This also breaks the order of the keys.
+        ("n1", "76bcb3c2a05c3fdf{", 0, 0x80, "R119 unknown unknown"),
+        // The URL of another member, and its own.
+        ("n1", "https://127.0.0.1:26081", 0, 1, "R135 yes yes"),
+        ("n1", "https://127.0.0.1:26061", 0, 1, " yes yes"),
+        // The sign of the revision, its separator, and its lowest byte.
+        ("swaps", "scheduledCompactRev", 19, 0x80, "R119 no unknown"),
+        ("swaps", "finishedCompactRev", 26, 1, "R119 no unknown"),
+        ("compacted", "finishedCompactRev", 26, 1, "R119 unknown unknown"),
+        ("swaps", "finishedCompactRev", 25, 2, "R119 unknown unknown"),
+        ("compacted", "scheduledCompactRev", 26, 4, "R119 unknown unknown"),
+        ("swaps", "scheduledCompactRev", 18, 1, "R135 yes yes"),
+        // The key of the lease 4.
+        ("compacted", "\0\x04\x08\x04\x10", 1, 1, "R119 unknown unknown"),
+        ("compacted", "lease\0", 4, 1, "R135 no yes"),
+    ] {
+        let case = cases.iter().find(|case| case.dir.join(node).exists()).unwrap();
+        assert_eq!(after_flip(case, node, text, offset, bit), wanted, "{node} {text} {offset}");
+    }
+}
+
+#[test]
+fn the_members_in_the_store_count_for_etcd_3_7() {
+    let temp = tempfile::tempdir().unwrap();
+    archives::unpack_file(&fixtures().join("etcd/etcd37-five-two-left.tar.gz"), temp.path());
+    let case = Case { dir: temp.path().join("five"), _temp: temp };
+    edit(&case, "m1/member/snap/db", |bytes| bytes.truncate(1 << 16));
+    // The name, the value, and the URL of another member.
+    for (text, offset) in [("confState", 8), ("confState", 9), ("http://127.0.0.1:42080", 0)] {
+        assert_eq!(after_flip(&case, "m1", text, offset, 1), "R119 unknown unknown", "{text}");
+    }
+}
+
+/// The offset of each page of the type `flags` in a store.
+fn pages(bytes: &[u8], flags: u8) -> Vec<usize> {
+    let has_type =
+        |at: &usize| bytes[*at..][..8] == (at / PAGE_BYTES).to_le_bytes() && bytes[at + 8] == flags;
+    (2 * PAGE_BYTES..bytes.len()).step_by(PAGE_BYTES).filter(has_type).collect()
+}
+
+/// etcd 3.4.16 serves every key of such a store, and 3.6 panics when it opens the file.
+#[test]
+fn a_page_that_does_not_fit_its_parent_may_have_all_rows() {
+    // As before a compaction, the first leaf begins below the key that its parent has for it.
+    fn raise_first_key(bytes: &mut [u8]) {
+        for at in pages(bytes, 1) {
+            let key = usize::from(u16::from_le_bytes([bytes[at + 16], bytes[at + 17]]));
+            bytes[at + 16 + key + 7] += 1;
+        }
+    }
+    // In `n1`, the page 2 has the revisions 2 and 3, the page 11 has 4 and 5, and the page 3 has 6 and 7.
+    fn replace_page_11(bytes: &mut [u8], by: usize) {
+        bytes.copy_within(by * PAGE_BYTES + 8..(by + 1) * PAGE_BYTES, 11 * PAGE_BYTES + 8);
+    }
+    type Change = fn(&mut [u8]);
+    let changes: [(&str, &str, Change, &str); 4] = [
+        ("etcd-secured", "n1", raise_first_key, "unknown"),
+        ("etcd-secured", "n1", |bytes| replace_page_11(bytes, 2), "no"),
+        ("etcd-secured", "n1", |bytes| replace_page_11(bytes, 3), "no"),
+        ("etcd-restores", "puts", raise_first_key, "no"),
+    ];
+    for (name, node, change, answer) in changes {
+        let case = Case::of(name);
+        edit(&case, &format!("{node}/member/snap/db"), |bytes| change(bytes));
+        let report = case.json(&format!("verify {node}"));
+        assert_eq!(problem_codes(&report), ["R119"], "{report}");
+        assert_eq!(report["result"]["stores"][0]["start"]["answer"], answer, "{report}");
     }
 }
 

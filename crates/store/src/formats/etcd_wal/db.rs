@@ -288,6 +288,14 @@ impl Database {
         *place.file == *self.path() && page == Some(u64::from(self.metas.used_slot == 0))
     }
 
+    pub(super) fn has_freelist(&self) -> bool {
+        self.metas.used.freelist.is_some()
+    }
+
+    pub(super) fn tree_of(&self, bucket: &[u8]) -> Option<(&Pages, Root)> {
+        Some((&self.pages, self.list.iter().find(|it| it.name == bucket)?.root.clone()))
+    }
+
     pub fn is_etcds(&self) -> Result<bool, StoreError> {
         is_etcd_database(&self.pages, &self.list)
     }

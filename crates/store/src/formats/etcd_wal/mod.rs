@@ -17,6 +17,7 @@ mod frames;
 mod gaps;
 mod log;
 mod member;
+mod misplaced;
 mod outdated;
 mod past;
 mod procedures;
@@ -47,6 +48,7 @@ pub(crate) use driver::EtcdWalDriver;
 pub use format::{Metadata, is_segment};
 pub use member::etcd_restore;
 pub(crate) use member::{REFUSALS, reads_snap_files};
+pub(crate) use misplaced::misplaced_leaves;
 #[doc(hidden)]
 pub use procedures::RESTORE_FILE;
 pub use read::EtcdWalStore;

@@ -17,9 +17,11 @@ use std::path::Path;
 
 use crate::api::{Format, place_of};
 use crate::containers::bolt::is_overlooked;
+use crate::containers::btree::KEY_OF_PAGE;
 use crate::formats::etcd_wal::format::SEGMENT_BYTES;
 use crate::formats::etcd_wal::{
-    Alarm, CLUSTER_ID_KEY, REFUSALS, RESTORE_FILE, alarms, lone_store, request, snap_dir,
+    Alarm, CLUSTER_ID_KEY, REFUSALS, RESTORE_FILE, alarms, lone_store, misplaced_leaves, request,
+    snap_dir,
 };
 use crate::servers::facts::{
     EntryFacts, Expected, FileFacts, LogFacts, MemberFacts, OperationFacts, Spot, StartupFacts,
@@ -35,7 +37,7 @@ use procedures::{
     MOVE_AWAY, add_member_again, clear, from_store, moving_away, new_member, without_log,
 };
 use raftlog_model::remedy::Remedy;
-use raftlog_model::{Finding, Rule};
+use raftlog_model::{FaultKind, Finding, Rule};
 use raftlog_vfs::Fs;
 
 static FACTS: Facts = Facts {
@@ -111,6 +113,8 @@ static FACTS: Facts = Facts {
 };
 
 const LOG: &str = "member/wal";
+const MISPLACED: &str = "whether its release stops at a page of db whose keys are out of order, and \
+                         whether that page has replaced other rows: older releases read it as it is";
 
 /// From the fields of `InternalRaftRequest` in `api/etcdserverpb/raft_internal.proto`, where each
 /// field is annotated with its release.
@@ -156,6 +160,15 @@ impl Questions for Etcd {
         let is_in_doubt = *format == Format::EtcdWal && !store.ends_with(LOG) && store != path;
         let unread =
             is_in_doubt.then_some("whether it is etcd at all: other programs use its format");
+        let misplaced = misplaced(node).unwrap_or_default();
+        let unread = unread.or((!misplaced.is_empty()).then_some(MISPLACED));
+        let is_misplaced = |case: Case<'_>| {
+            let offset = case.finding.place.as_ref().map(|place| place.offset_bytes);
+            is_about_key_of_page(case)
+                && offset.is_some_and(|it| misplaced.binary_search(&it).is_ok())
+        };
+        let effect =
+            |case: Case<'_>| if is_misplaced(case) { Effect::Unknown } else { effect(case) };
         Outlook { unread, ..node.outlook(effect) }
     }
 
@@ -249,6 +262,17 @@ fn effect(case: Case<'_>) -> Effect {
         (Rule::STRAY_FILES, false) if case.is_below("snap") => Effect::Harmless,
         _ => case.effect_of_leftover(),
     }
+}
+
+fn is_about_key_of_page(case: Case<'_>) -> bool {
+    case.file_name() == "db"
+        && matches!(case.finding.facts, FaultKind::Field { what: KEY_OF_PAGE, .. })
+}
+
+/// The offsets of the damaged pages in the key-value store with which etcd may still serve every key.
+fn misplaced(node: &Checkup<'_>) -> Option<Vec<u64>> {
+    let case = node.cases.iter().find(|it| is_about_key_of_page(**it))?;
+    misplaced_leaves(node.fs?, case.finding.file()?).ok()
 }
 
 /// The warning for the worst alarm in the key-value store.
