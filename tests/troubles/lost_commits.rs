@@ -211,6 +211,8 @@ fn a_wrong_id_neither_makes_nor_hides_a_second_history() {
         let result = case.json("compare n3 n1 n2")["result"].take();
         assert_eq!(result["nodes"][0]["no_member_since"], 1, "{result}");
         assert_eq!(result["conflict"]["kind"], kind);
+        let shown = String::from_utf8(case.shell("raftlog compare n3 n1 n2").stdout).unwrap();
+        assert!(shown.contains("n3 has an id that no member has"), "{shown}");
     }
     for change in ["sed -i 's/^[^0]/0/;t;s/^0/1/' n2/node-id", "rm n2/node-id"] {
         let case = Case::of("consul-deposed-and-removed");

@@ -143,10 +143,11 @@ fn verdict_text(
     paint: Paint,
 ) -> String {
     let mut text = format!(
-        "{}{}{}may lead: {}\n{}   on all of these nodes: {}   known to be committed: {}\n",
+        "{}{}{}{}may lead: {}\n{}   on all of these nodes: {}   known to be committed: {}\n",
         most_complete((verdict, joint), nodes, paint),
         joint.map(voter_sets).unwrap_or_default(),
         missing_voters((verdict, joint), nodes, has_left_out, paint),
+        possibly_missing_voters(verdict, nodes),
         possible_leaders((verdict, joint), nodes),
         entries_on_majority(verdict, joint),
         up_to(verdict.common_through, "none"),
@@ -326,6 +327,25 @@ fn missing_voters(
          committed more entries\n",
         paint.warning("NO MAJORITY")
     )
+}
+
+/// Names the nodes that may be missing voters under another id. Checksums protect the id of etcd, and a
+/// node with many groups need not be a member of each.
+fn possibly_missing_voters(verdict: &GroupVerdict, nodes: &[&NodeView]) -> String {
+    if verdict.given >= verdict.servers || verdict.group.name().is_some() {
+        return String::new();
+    }
+    let is_stranger = |node: &&&NodeView| {
+        node.no_member_since.is_some() && !node.is_left_out_by_file && !node.is_etcds
+    };
+    let line = |node: &&NodeView| {
+        format!(
+            "{} has an id that no member has: unless it was removed, it may be a missing voter \
+             with a damaged or wrong id\n",
+            words::escaped_except_backslashes(&node.path)
+        )
+    };
+    nodes.iter().filter(is_stranger).map(line).collect()
 }
 
 /// Formats index ranges: `4, 9 … 40`.
