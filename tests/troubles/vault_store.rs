@@ -99,3 +99,18 @@ fn the_last_segment_counts_from_its_start_and_up_to_the_store() {
     file.write_all_at(&[0; 512], 512).unwrap();
     assert_eq!(case.start(".")["answer"], "no");
 }
+
+#[test]
+fn a_follower_gets_a_torn_batch_again_from_its_leader() {
+    let case = Case::of("vault-compare-another-cluster");
+    let done = case
+        .shell("raftlog migrate n1/raft/raft.db n1/raft/wal --to raft-wal && rm n1/raft/raft.db");
+    assert!(done.status.success(), "{done:?}");
+    let segment = case.dir.join("n1/raft/wal/00000000000000000001-0000000000000000.wal");
+    let file = std::fs::File::options().read(true).write(true).open(segment).unwrap();
+    let mut bytes = vec![0; 1 << 17];
+    let length = file.read_at(&mut bytes, 0).unwrap();
+    let end = used_len(&bytes[..length]).next_multiple_of(8) as u64;
+    file.write_all_at(&[1, 0, 0, 0, 64, 0, 0, 0, 7, 7, 7, 7], end).unwrap();
+    assert_eq!(outcome(&case, "n1"), "R114 yes yes");
+}

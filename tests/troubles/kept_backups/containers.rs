@@ -214,3 +214,26 @@ fn the_temporary_copy_has_no_name_and_a_stream_can_do_without_it() {
     let streamed = shell(&case, 0, "TMPDIR=missing raftlog verify -v - < snapshot");
     assert!(streamed.contains("only the SHA-256"), "{streamed}");
 }
+
+#[test]
+fn a_node_in_a_zip_is_unpacked_before_its_remedy() {
+    let case = Case::of("keyring-consul");
+    if !case.shell("command -v unzip").status.success() {
+        return skipped_tests::skip("there is no unzip");
+    }
+    // The name of the bucket with the term and the vote.
+    case.edit("raft/raft.db", |bytes| {
+        while let Some(at) = bytes.windows(5).position(|it| it == b"conf\0") {
+            bytes[at] ^= 1;
+        }
+    });
+    let names = ["raft/raft.db", "raft/peers.info", "serf/local.snapshot", "node-id"];
+    let contents = names.map(|name| fs::read(case.dir.join(name)).unwrap());
+    let files: Vec<(&str, &[u8])> =
+        names.into_iter().zip(contents.iter().map(Vec::as_slice)).collect();
+    fs::write(case.dir.join("node.zip"), zipped(Stored, &files)).unwrap();
+    let remedy = case.json("verify node.zip")["findings"][0]["remedy"].take();
+    assert_eq!(remedy["name"], "unpack");
+    shell(&case, 0, remedy["steps"][0]["command"].as_str().unwrap());
+    assert_eq!(case.start("node.zip.unpacked")["remedy"]["name"], "repair");
+}
