@@ -30,10 +30,9 @@ fn answer(report: &Value) -> &Value {
 
 /// Each change is a text, an offset from it, the bits to flip, and the answer.
 #[track_caller]
-fn assert_found(name: &str, entry: (&str, u64), changes: &[(&[u8], usize, u8, &str)]) {
-    let case = Case::of(name);
+fn assert_found(case: &Case, entry: (&str, u64), changes: &[(&[u8], usize, u8, &str)]) {
     for (text, offset, by, wanted) in changes {
-        let report = changed(&case, entry, text, *offset, *by);
+        let report = changed(case, entry, text, *offset, *by);
         let mut findings = report["findings"].as_array().unwrap().iter();
         let found = findings.find(|it| it["code"] == "R122").unwrap_or(&Value::Null);
         let severity = if *wanted == "no" { "error" } else { "warning" };
@@ -49,7 +48,7 @@ fn assert_found(name: &str, entry: (&str, u64), changes: &[(&[u8], usize, u8, &s
 #[test]
 fn a_changed_request_of_consul_is_found() {
     assert_found(
-        "keyring-consul",
+        &Case::of("keyring-consul"),
         (CONSUL, 20),
         &[
             (b"\xa4Data", 4, 1, "no"),
@@ -62,6 +61,68 @@ fn a_changed_request_of_consul_is_found() {
             (b"\xa3set", 3, 0x10, "unknown"),
         ],
     );
+}
+
+/// The fixture `name`, with its `node` as the working directory.
+fn inside(name: &str, node: &str) -> Case {
+    let case = Case::of(name);
+    Case { dir: case.dir.join(node), ..case }
+}
+
+#[test]
+fn a_changed_session_of_consul_is_found() {
+    assert_found(
+        &inside("skips", "c-query2"),
+        (CONSUL, 7),
+        &[
+            (b"create", 0, 1, "unknown"),
+            (b"\xa2ID", 1, 1, "unknown"),
+            (b"\xa7Session", 8, 0x20, "no"),
+        ],
+    );
+}
+
+#[test]
+fn a_changed_acl_of_consul_is_found() {
+    // Later entries are large, and would slow each check down.
+    let case = Case::of("consul-sessions");
+    case.says("rewind n1 --before 8 --out short", 0, &[]);
+    let case = Case { dir: case.dir.join("short"), ..case };
+    // A changed type makes it a deletion of tokens or policies, or a change or deletion of roles.
+    let (tokens, policies) = (b"\x11\x84", b"\x13\x81");
+    assert_found(
+        &case,
+        (CONSUL, 6),
+        &[(b"SecretID", 0, 1, "unknown"), (tokens, 0, 17 ^ 18, "unknown")],
+    );
+    assert_found(
+        &case,
+        (CONSUL, 4),
+        &[
+            (b"Rules", 0, 1, "unknown"),
+            (policies, 0, 19 ^ 20, "unknown"),
+            (policies, 0, 19 ^ 23, "unknown"),
+            (policies, 0, 19 ^ 24, "unknown"),
+        ],
+    );
+}
+
+#[test]
+fn dkron_skips_a_command_that_has_become_a_noop_and_stops_at_other_changes() {
+    let case = inside("dkron-damage", "healthy");
+    for (text, offset, by, starts) in [
+        (b"\xa4Type", 5, 1, "yes"),
+        (b"\xa4Type", 5, 0x20, "unknown"),
+        (b"\xa4Data", 4, 1, "unknown"),
+    ] {
+        let report = changed(&case, ("raft/raft.db", 55), text, offset, by);
+        let start = &report["result"]["stores"][0]["start"];
+        assert_eq!(
+            json!([problem_codes(&report).contains(&"R122"), start["answer"], start["starts"]]),
+            json!([true, "no", starts]),
+            "{report}"
+        );
+    }
 }
 
 /// Consul 1.7.3 answers such a transaction with 409, but only after it has logged it.
@@ -78,7 +139,7 @@ fn a_wrong_verb_in_a_transaction_may_be_the_mistake_of_a_client() {
 #[test]
 fn a_changed_request_of_nomad_is_found() {
     assert_found(
-        "value-nomad",
+        &Case::of("value-nomad"),
         (NOMAD, 124),
         &[
             (b"\xa4Type", 5, 0x20, "no"),
