@@ -84,6 +84,9 @@ fn a_changed_session_of_consul_is_found() {
 
 #[test]
 fn a_changed_acl_of_consul_is_found() {
+    if crate::support::skip_if_quick() {
+        return;
+    }
     // Later entries are large, and would slow each check down.
     let case = Case::of("consul-sessions");
     case.says("rewind n1 --before 8 --out short", 0, &[]);
