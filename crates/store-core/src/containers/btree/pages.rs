@@ -64,14 +64,14 @@ impl PageBuffer {
     }
 
     /// Empties the buffer, and returns memory that no page shares any more. New memory would cost a
-    /// page fault for every page that is read.
+    /// page fault for every page that is read, and the newest is most likely still in the processor's
+    /// cache.
     fn take_unused(&mut self) -> Vec<u8> {
         const EARLIER_MAX: usize = 64;
         self.earlier.push_back(std::mem::take(&mut self.bytes));
-        let is_full = self.earlier.len() > EARLIER_MAX;
-        let is_unused = self.earlier.front().is_some_and(|bytes| Arc::strong_count(bytes) == 1);
-        let oldest = if is_full || is_unused { self.earlier.pop_front() } else { None };
-        oldest.and_then(Arc::into_inner).unwrap_or_default()
+        let unused = self.earlier.iter().rposition(|bytes| Arc::strong_count(bytes) == 1);
+        let taken = unused.or((self.earlier.len() > EARLIER_MAX).then_some(0));
+        taken.and_then(|at| self.earlier.remove(at)).and_then(Arc::into_inner).unwrap_or_default()
     }
 
     fn slice(&self, offset_bytes: u64, len_bytes: u64) -> Option<SharedBytes> {

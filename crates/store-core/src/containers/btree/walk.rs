@@ -142,6 +142,15 @@ fn separator<T: Tree>(branch: &T::Branch, n: usize) -> Option<&[u8]> {
     (key < branch.key_count()).then(|| branch.key(key))
 }
 
+impl<T: Tree> Level<T> {
+    /// The lower and the upper bound of the keys of child `n`.
+    fn bounds_of(&self, n: usize) -> [Option<&[u8]>; 2] {
+        let lower = separator::<T>(&self.branch, n).or(self.bounds.lower.as_deref());
+        let upper = separator::<T>(&self.branch, n + 1).or(self.bounds.upper.as_deref());
+        [lower, upper]
+    }
+}
+
 fn child_count<T: Tree>(branch: &T::Branch) -> usize {
     branch.key_count() + usize::from(T::BRANCH_KEYS == BranchKeys::Highest)
 }
@@ -217,7 +226,7 @@ impl<T: Tree> Walk<T> {
     /// a failure to read the file is an error.
     pub fn step(&mut self) -> Option<Result<VisitOf<T>, StoreError>> {
         if let Some(root) = self.root.take() {
-            return Some(self.enter(root, Bounds::default()));
+            return Some(self.enter(root, 0));
         }
         loop {
             let level = self.stack.last_mut()?;
@@ -227,12 +236,7 @@ impl<T: Tree> Walk<T> {
                 continue;
             };
             level.next = if self.is_backwards { at.checked_sub(1) } else { Some(at + 1) };
-            let bound = |n, outer: &Option<Vec<u8>>| {
-                separator::<T>(&level.branch, n).map(<[u8]>::to_vec).or_else(|| outer.clone())
-            };
-            let lower = bound(at, &level.bounds.lower);
-            let upper = bound(at + 1, &level.bounds.upper);
-            return Some(self.enter(child, Bounds { lower, upper }));
+            return Some(self.enter(child, at));
         }
     }
 
@@ -283,20 +287,34 @@ impl<T: Tree> Walk<T> {
         self.stack.len()
     }
 
-    /// Reads a page. If it is a branch, its children are the next pages.
-    fn enter(&mut self, child: T::Child, bounds: Bounds) -> Result<VisitOf<T>, StoreError> {
-        match self.read(&child, &bounds) {
+    /// The bounds of the child `at` of the deepest branch. The root has none.
+    fn bounds_of(&self, at: usize) -> [Option<&[u8]>; 2] {
+        self.stack.last().map(|parent| parent.bounds_of(at)).unwrap_or_default()
+    }
+
+    fn copied_bounds_of(&self, at: usize) -> Bounds {
+        let [lower, upper] = self.bounds_of(at).map(|bound| bound.map(<[u8]>::to_vec));
+        Bounds { lower, upper }
+    }
+
+    /// Reads a page, which has the position `at` in its parent. If it is a branch, its children are
+    /// the next pages.
+    fn enter(&mut self, child: T::Child, at: usize) -> Result<VisitOf<T>, StoreError> {
+        match self.read(&child, at) {
             Ok(Node::Leaf(leaf)) => {
                 self.stack.last_mut().into_iter().for_each(|level| level.has_leaves = true);
                 Ok(Visit::Leaf(leaf))
             }
             Ok(Node::Branch(branch)) => {
-                let next = Some(self.start_position(&branch));
+                let (next, bounds) =
+                    (Some(self.start_position(&branch)), self.copied_bounds_of(at));
                 let level = Level { branch: branch.clone(), bounds, next, has_leaves: false };
                 self.stack.push(level);
                 Ok(Visit::Branch(branch))
             }
-            Err(StoreError::Fault(fault)) => Ok(Visit::Damaged(Damaged { child, fault, bounds })),
+            Err(StoreError::Fault(fault)) => {
+                Ok(Visit::Damaged(Damaged { child, fault, bounds: self.copied_bounds_of(at) }))
+            }
             Err(error) => Err(error),
         }
     }
@@ -304,7 +322,7 @@ impl<T: Tree> Walk<T> {
     fn read(
         &mut self,
         child: &T::Child,
-        bounds: &Bounds,
+        at: usize,
     ) -> Result<Node<T::Leaf, T::Branch>, StoreError> {
         if self.stack.len() >= DEPTH_MAX {
             let (value, limit) = (self.stack.len() as u64 + 1, DEPTH_MAX as u64);
@@ -316,7 +334,7 @@ impl<T: Tree> Walk<T> {
         let parent = self.stack.last().filter(|level| level.has_leaves && !self.is_backwards);
         let needed = || parent.map_or(0, |parent| bytes_to_next_gap(&self.tree, parent, child));
         let node = self.tree.read(child, &mut self.buffer, &needed)?;
-        match self.key_fault(&node, bounds) {
+        match self.key_fault(&node, self.bounds_of(at)) {
             Some(kind) => Err(self.tree.fault(child, kind).into()),
             None => Ok(node),
         }
@@ -345,7 +363,11 @@ impl<T: Tree> Walk<T> {
 
     /// Checks that a page has keys, that they ascend, and that they are inside the bounds set by
     /// its parents. Only a root leaf may be empty.
-    fn key_fault(&self, node: &Node<T::Leaf, T::Branch>, bounds: &Bounds) -> Option<FaultKind> {
+    fn key_fault(
+        &self,
+        node: &Node<T::Leaf, T::Branch>,
+        [lower, upper]: [Option<&[u8]>; 2],
+    ) -> Option<FaultKind> {
         let keys: &dyn Keys = match node {
             Node::Leaf(leaf) if leaf.key_count() == 0 => {
                 return (!self.stack.is_empty()).then(|| FaultKind::Field {
@@ -371,9 +393,9 @@ impl<T: Tree> Walk<T> {
             previous = key;
         }
         let last = previous;
-        let compare = |bound: &Option<Vec<u8>>, key| self.tree.compare(bound.as_deref()?, key);
+        let compare = |bound: Option<&[u8]>, key| self.tree.compare(bound?, key);
         let has_lowest_keys = T::BRANCH_KEYS == BranchKeys::Lowest;
-        match (compare(&bounds.lower, first), compare(&bounds.upper, last)) {
+        match (compare(lower, first), compare(upper, last)) {
             (Some(Ordering::Greater), _) => wrong("not below the key of its parent", first),
             (Some(Ordering::Equal), _) if !has_lowest_keys => {
                 wrong("above the key of its parent", first)

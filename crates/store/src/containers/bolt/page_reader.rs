@@ -159,8 +159,10 @@ impl Pages {
         check_header(&header, page).map_err(fault)?;
         let extent = self.locate_present(page, header.overflow).map_err(fault)?;
         if header.overflow > 0 {
+            // While the first page is held, its buffer cannot be filled again.
+            drop(bytes);
             let used = |bytes: &[u8]| used_bytes(&header, bytes);
-            bytes = self.read_page(extent, buffer, &|| 0, &used)?;
+            bytes = self.read_page(extent, buffer, needed_bytes, &used)?;
         }
         let or_cut = |kind| self.locate(page, header.overflow).err().unwrap_or(kind);
         check_page(bytes, &header, extent).map_err(or_cut).map_err(fault)
