@@ -44,7 +44,13 @@ impl<'b> Fields<'b> {
         self.is_unfinished
     }
 
+    #[inline]
     fn varint(&mut self) -> Option<u64> {
+        // Nearly all tags, and most lengths and numbers, have one byte.
+        if let [byte @ 0..0x80, rest @ ..] = self.rest {
+            self.rest = rest;
+            return Some(u64::from(*byte));
+        }
         let decoded = decode(self.rest);
         self.is_unfinished = matches!(decoded, Decoded::Unfinished);
         let Decoded::Value { value, len_bytes } = decoded else { return None };
@@ -52,6 +58,7 @@ impl<'b> Fields<'b> {
         Some(value)
     }
 
+    #[inline]
     fn take(&mut self, len: usize) -> Option<&'b [u8]> {
         self.is_unfinished = len > self.rest.len();
         let (taken, rest) = self.rest.split_at_checked(len)?;
@@ -59,6 +66,7 @@ impl<'b> Fields<'b> {
         Some(taken)
     }
 
+    #[inline]
     fn field(&mut self) -> Option<(u64, Field<'b>)> {
         let tag = self.varint()?;
         let (number, wire_type) = (tag >> 3, tag & 7);

@@ -80,6 +80,7 @@ impl<'c> ValueCheck<'c> {
             has_every_put: self.applied.first() == LogIndex(1) && !puts.is_cut,
             has_replaced_entries: self.log.replay.counts.entries > self.entries.entry_count(),
         };
+        rows.settle();
         rows.rule_out_repeats(&puts.list);
         let mut suspects = suspects(rows.list.make_contiguous(), &puts.list, coverage);
         // The comparison has ended early, so other values may have changed too, also current ones.
@@ -94,8 +95,8 @@ impl<'c> ValueCheck<'c> {
             suspect.row.is_first &= !is_widespread;
             changed.extend(self.confirm(&suspect, &mut rows)?);
         }
-        if let Some((revision, print)) = rows.orphan
-            && let Some((row, place)) = self.find_row(revision, print)?
+        if let Some((revision, key)) = rows.orphan
+            && let Some((row, place)) = self.find_row(revision, |it| it.key == key)?
             && !changed.iter().any(|(finding, _)| finding.is_error())
         {
             let what = "replaces or deletes a key that the store never had, so the name of a key has changed";
@@ -161,9 +162,9 @@ impl<'c> ValueCheck<'c> {
     fn find_row(
         &self,
         revision: u64,
-        print: Print,
+        is_wanted: impl Fn(Print) -> bool,
     ) -> Result<Option<(Vec<u8>, Place)>, StoreError> {
-        self.database.find_row(revision, |it| Print::of(it.key, it.value) == print)
+        self.database.find_row(revision, |it| is_wanted(Print::of(it.key, it.value)))
     }
 
     /// The finding for a suspect, with a patch if its true bytes are beyond doubt. `None` if
@@ -174,7 +175,7 @@ impl<'c> ValueCheck<'c> {
         rows: &mut Rows,
     ) -> Result<Option<(Finding, Option<Patch>)>, StoreError> {
         let revision = rows.revision_of(suspect.row);
-        let Some((row, place)) = self.find_row(revision, suspect.row.print)? else {
+        let Some((row, place)) = self.find_row(revision, |it| it == suspect.row.print)? else {
             return Ok(None);
         };
         let mut originals = Vec::new();
@@ -218,7 +219,7 @@ impl<'c> ValueCheck<'c> {
         );
         let mut finding = harm.finding(found).at(place);
         if harm == Harm::Unknown {
-            rows.orphan.take_if(|(_, orphan)| orphan.key == nearest.print.key);
+            rows.orphan.take_if(|(_, key)| *key == nearest.print.key);
         } else {
             // An index on a warning about the file says that the log makes up for it.
             finding = finding.at_index(nearest.index);

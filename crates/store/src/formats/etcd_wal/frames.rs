@@ -83,7 +83,8 @@ pub struct Frames<'s> {
 impl<'s> Frames<'s> {
     /// Starts with the frame at the offset `at`.
     pub fn new(source: &'s Source, at: u64) -> Frames<'s> {
-        Frames { window: Window::reading_ahead(source), at }
+        // What another thread reads ahead is not in this core's cache, which costs more than the read.
+        Frames { window: Window::new(source), at }
     }
 
     /// Start of the next frame.

@@ -159,6 +159,22 @@ fn put(message: &[u8]) -> Operation<'_> {
     Operation::Put { key, value, lease, needs_key: keeps_value || keeps_lease }
 }
 
+/// Also in one pass: Kubernetes gives every put a condition.
+fn condition(message: &[u8]) -> Operation<'_> {
+    let (mut first, mut end, mut created, mut modified) = (None, None, None, None);
+    for field in fields(message).map_while(Result::ok) {
+        match field {
+            (3, Field::Bytes(key)) => first = first.or(Some(key)),
+            (5, Field::Number(revision)) => created = created.or(Some(revision)),
+            (6, Field::Number(revision)) => modified = modified.or(Some(revision)),
+            (64, Field::Bytes(key)) => end = end.or(Some(key)),
+            _ => {}
+        }
+    }
+    let keys = Keys { first: first.unwrap_or_default(), end: end.unwrap_or_default() };
+    Operation::Compare(keys, created.max(modified).unwrap_or_default())
+}
+
 /// `kind` is the number of the field in a `RequestOp`.
 fn add<'r>(kind: u64, message: &'r [u8], depth: usize, found: &mut Vec<Operation<'r>>) {
     match kind {
@@ -169,10 +185,7 @@ fn add<'r>(kind: u64, message: &'r [u8], depth: usize, found: &mut Vec<Operation
         TRANSACTION => {
             for field in fields(message).map_while(Result::ok) {
                 match field {
-                    (CONDITION, Field::Bytes(test)) => {
-                        let revision = number_in(test, 5).max(number_in(test, 6));
-                        found.push(Operation::Compare(Keys::of(test, [3, 64]), revision));
-                    }
+                    (CONDITION, Field::Bytes(test)) => found.push(condition(test)),
                     (ON_SUCCESS | ON_FAILURE, Field::Bytes(inner)) => {
                         if let Some(Ok((kind, Field::Bytes(inner)))) = fields(inner).next() {
                             add(kind, inner, depth + 1, found);

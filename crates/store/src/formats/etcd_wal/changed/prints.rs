@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::ControlFlow;
 
-use xxhash_rust::xxh3::xxh3_64;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use crate::api::{StoreError, indexes};
 use crate::formats::etcd_wal::changed::ValueCheck;
@@ -12,6 +12,7 @@ use crate::formats::etcd_wal::db::Database;
 use crate::formats::etcd_wal::request::{Operation, operations};
 use crate::formats::etcd_wal::values::Change;
 use raftlog_model::EntryKind;
+use raftlog_model::bytes::crc32;
 
 /// So many rows are kept, and as many puts. Each list then takes 16 MiB.
 const PRINTS_MAX: usize = 1 << 20;
@@ -21,9 +22,20 @@ const REPEATS_MAX: usize = 1 << 16;
 pub const PROGRESS_ENTRIES: u64 = 256;
 /// A [`KeySet`] uses so many bits of a hash, and takes 2 MiB.
 const KEY_BITS: u32 = 24;
+/// The keys of so many rows are looked up together. Reading the store pushes the [`KeySet`] out of the
+/// processor's cache, and only lookups in a row wait for memory at the same time.
+const WAITING_MAX: usize = 1 << 10;
 
 fn hash(bytes: &[u8]) -> u32 {
     (xxh3_64(bytes) >> 32) as u32
+}
+
+/// A CRC is faster than XXH3 on long input. But it is the same for all values that end with their own
+/// CRC, so it leaves the end to XXH3.
+fn hash_of_value(value: &[u8]) -> u32 {
+    const END_BYTES: usize = 64;
+    let Some((body, end)) = value.split_last_chunk::<END_BYTES>() else { return hash(value) };
+    (xxh3_64_with_seed(end, crc32(body).into()) >> 32) as u32
 }
 
 /// Hashes of keys. A new one may pass for known, which only forgoes a proof.
@@ -53,7 +65,7 @@ pub struct Print {
 
 impl Print {
     pub fn of(key: &[u8], value: &[u8]) -> Print {
-        Print { key: hash(key), value: hash(value) }
+        Print { key: hash(key), value: hash_of_value(value) }
     }
 }
 
@@ -69,6 +81,15 @@ pub struct Row {
     pub is_first: bool,
 }
 
+/// A row whose key was not looked up yet.
+struct Waiting {
+    revision: u64,
+    key: u32,
+    needs_earlier_row: bool,
+    /// `None` if it is older than the log.
+    row: Option<Row>,
+}
+
 /// The newest rows, collected while the pages of the store are checked.
 #[derive(Default)]
 pub struct Rows {
@@ -79,8 +100,9 @@ pub struct Rows {
     pub(super) compacted: u64,
     seen_count: usize,
     keys: KeySet,
-    /// The first row that replaces or deletes a key which no earlier row has, with its revision.
-    pub(super) orphan: Option<(u64, Print)>,
+    waiting: Vec<Waiting>,
+    /// The revision and the key of the first row that replaces or deletes a key which no earlier row has.
+    pub(super) orphan: Option<(u64, u32)>,
 }
 
 impl Rows {
@@ -98,20 +120,30 @@ impl Rows {
         }
         self.seen_count += 1;
         let (key, is_deletion) = (hash(change.key), change.revision == 0);
-        let print = || Print { key, value: hash(change.value) };
         let may_repeat = change.version > 1;
         // A compaction keeps the row that was current at its revision.
         let needs_earlier_row = revision > self.compacted && (is_deletion || change.version > 1);
-        let is_first = self.keys.add(key);
-        if is_first && needs_earlier_row && self.orphan.is_none() {
-            self.orphan = Some((revision, print()));
-        }
         let age = self.newest_revision.checked_sub(revision).filter(|age| *age < self.entry_count);
-        if let Some(age) = age.and_then(|age| u32::try_from(age).ok()) {
-            push_bounded(
-                &mut self.list,
-                Row { print: print(), age, is_deletion, may_repeat, is_first },
-            );
+        let row = age.and_then(|age| u32::try_from(age).ok()).map(|age| {
+            let print = Print { key, value: hash_of_value(change.value) };
+            Row { print, age, is_deletion, may_repeat, is_first: false }
+        });
+        self.waiting.push(Waiting { revision, key, needs_earlier_row, row });
+        if self.waiting.len() == WAITING_MAX {
+            self.settle();
+        }
+    }
+
+    /// Brings `list` and `orphan` up to date with all rows that were seen.
+    pub(super) fn settle(&mut self) {
+        let are_first: Vec<bool> = self.waiting.iter().map(|it| self.keys.add(it.key)).collect();
+        for (waiting, is_first) in self.waiting.drain(..).zip(are_first) {
+            if is_first && waiting.needs_earlier_row {
+                self.orphan.get_or_insert((waiting.revision, waiting.key));
+            }
+            if let Some(row) = waiting.row {
+                push_bounded(&mut self.list, Row { is_first, ..row });
+            }
         }
     }
 
