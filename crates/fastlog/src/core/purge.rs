@@ -26,6 +26,8 @@ use raftlog_model::IoError;
 /// How long a purge leaves the log to the writers that it has held up.
 const WRITERS_TURN: Duration = Duration::from_micros(500);
 const STEP_BYTES_MAX: usize = 512 << 10;
+/// How often a purge for room plans again, so that busy writers cannot keep it going for ever.
+const NEW_PLANS_MAX: u32 = 8;
 
 /// What one purge leaves for the next.
 pub(super) struct Purges {
@@ -159,16 +161,18 @@ impl Core {
         self.state().await_room(wanted_bytes);
         self.give_back(old_files);
         let lacks_room = || self.disk().lacking_for(wanted_bytes) > 0;
+        let mut new_plans = 0;
         let (purged, found) = loop {
-            let (first, surveyed) = (old_files.oldest, self.state().counted.written_entries);
+            let (first, surveyed) = (old_files.oldest, self.last_surveyed());
             let mut purged = self.purge_in_rounds(old_files, archive, wanted_bytes);
             // The plan rested on estimates.
             if purged.is_ok() && old_files.oldest > first && lacks_room() {
                 purged = self.purge_in_rounds(old_files, archive, wanted_bytes);
             }
-            // A plan knows only the entries that were written before it. Later ones take room too,
-            // and may be dead already.
-            let needs_new_plan = || purged.is_ok() && self.has_entries_after(surveyed);
+            // Batches that were written after the plan have taken room, or have removed entries.
+            let may_plan_again = purged.is_ok() && new_plans < NEW_PLANS_MAX;
+            let needs_new_plan = || may_plan_again && self.has_moved_past(surveyed);
+            new_plans += 1;
             if lacks_room() && needs_new_plan() {
                 continue;
             }
@@ -181,9 +185,15 @@ impl Core {
         purged.and(found.map_err(|error| self.too_little_freed(error)))
     }
 
-    /// Writes the queue, and tells whether the log has then written more than `entries` entries.
-    fn has_entries_after(&self, entries: u64) -> bool {
-        self.flush_all().is_ok() && self.state().counted.written_entries > entries
+    /// The last operation that a survey sees now, both in the segments and in the index.
+    fn last_surveyed(&self) -> OpNo {
+        self.state().marks.at(self.promise.visible.max(Ack::Written))
+    }
+
+    /// Writes the queue of a log that still runs, and tells whether a survey would then see more.
+    fn has_moved_past(&self, surveyed: OpNo) -> bool {
+        let flushed = self.check_running().and_then(|()| self.flush_all());
+        flushed.is_ok() && self.last_surveyed() > surveyed
     }
 
     /// Frees the space that holds no frames.
