@@ -442,14 +442,15 @@ fn a_page_that_does_not_fit_its_parent_may_have_all_rows() {
         }
     }
     // In `n1`, the page 2 has the revisions 2 and 3, the page 11 has 4 and 5, and the page 3 has 6 and 7.
-    fn replace_page_11(bytes: &mut [u8], by: usize) {
-        bytes.copy_within(by * PAGE_BYTES + 8..(by + 1) * PAGE_BYTES, 11 * PAGE_BYTES + 8);
+    fn replace_page(bytes: &mut [u8], page: usize, by: usize) {
+        bytes.copy_within(by * PAGE_BYTES + 8..(by + 1) * PAGE_BYTES, page * PAGE_BYTES + 8);
     }
     type Change = fn(&mut [u8]);
-    let changes: [(&str, &str, Change, &str); 4] = [
+    let changes: [(&str, &str, Change, &str); 5] = [
         ("etcd-secured", "n1", raise_first_key, "unknown"),
-        ("etcd-secured", "n1", |bytes| replace_page_11(bytes, 2), "no"),
-        ("etcd-secured", "n1", |bytes| replace_page_11(bytes, 3), "no"),
+        ("etcd-secured", "n1", |bytes| replace_page(bytes, 11, 2), "no"),
+        ("etcd-secured", "n1", |bytes| replace_page(bytes, 11, 3), "no"),
+        ("etcd-secured", "n1", |bytes| replace_page(bytes, 2, 11), "no"),
         ("etcd-restores", "puts", raise_first_key, "no"),
     ];
     for (name, node, change, answer) in changes {

@@ -198,7 +198,8 @@ impl NodeState {
         is_hashicorp && is_empty && snapshot_term > Some(log.state.hard.term.unwrap_or_default())
     }
 
-    /// Asks the server for [`NodeState::against_start`], as `verify` does for its answer.
+    /// Asks the server for [`NodeState::against_start`], as `verify` does for its answer. It opens no file
+    /// again, so damage counts even where a closer look would leave `verify` in doubt.
     fn ask_server(&self, description: &Recognised) -> BTreeSet<Rule> {
         let Some(server) = self.server.filter(|it| it.is_known) else { return BTreeSet::new() };
         let findings = &self.findings();

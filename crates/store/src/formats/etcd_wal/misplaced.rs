@@ -10,6 +10,7 @@ use std::path::Path;
 use crate::api::StoreError;
 use crate::api::release::Release;
 use crate::containers::bolt::{Leaf, Root, Visit, Walk};
+use crate::containers::btree::Damaged;
 use crate::formats::etcd_wal::db::{self, Database, MembersRead};
 use crate::formats::etcd_wal::gaps::Gaps;
 use crate::formats::etcd_wal::values::{Change, revision_of};
@@ -53,8 +54,9 @@ fn among_revisions(database: &Database) -> Result<Vec<u64>, StoreError> {
             Visit::Damaged(damaged) => {
                 let Root::Page(page) = damaged.child else { return Ok(Vec::new()) };
                 let leaf = pages.read_orphan(page).ok().and_then(|(leaf, _)| leaf);
-                // Without a newer row, it has replaced all the rows that belong here.
-                let fits = |it: &Leaf| is_sound(it) && last_key(it) > newest.as_slice();
+                // Otherwise it has replaced all the rows that belong here.
+                let belongs_here = |key: &[u8]| key > newest.as_slice() && is_within(key, &damaged);
+                let fits = |it: &Leaf| is_sound(it) && keys(it).any(belongs_here);
                 let Some(leaf) = leaf.filter(fits) else { return Ok(Vec::new()) };
                 offsets.push(leaf.offset_bytes);
                 leaf
@@ -70,6 +72,12 @@ fn among_revisions(database: &Database) -> Result<Vec<u64>, StoreError> {
 
 fn keys(leaf: &Leaf) -> impl Iterator<Item = &[u8]> {
     leaf.elements().map(|row| leaf.slice(&row.key))
+}
+
+/// Whether the parent of the page expects `key` there.
+fn is_within(key: &[u8], Damaged { bounds, .. }: &Damaged<Root>) -> bool {
+    bounds.lower.as_deref().is_none_or(|lower| key >= lower)
+        && bounds.upper.as_deref().is_none_or(|upper| key < upper)
 }
 
 fn last_key(leaf: &Leaf) -> &[u8] {
