@@ -26,8 +26,11 @@ fn carry_out(dir: &Path, remedy: &Value) {
     let path = format!("{}:{}", tools.display(), std::env::var("PATH").unwrap());
     for step in remedy["steps"].as_array().unwrap() {
         let command = step["command"].as_str().expect("a command");
-        let done =
-            Command::new("sh").args(["-c", command]).env("PATH", &path).current_dir(dir).output();
+        let done = crate::support::shell("sh")
+            .args(["-c", command])
+            .env("PATH", &path)
+            .current_dir(dir)
+            .output();
         assert!(matches!(done.unwrap().status.code(), Some(0 | 3 | 4)), "{command}");
     }
 }
@@ -39,7 +42,12 @@ fn nodes(trouble: &str) -> tempfile::TempDir {
     let script =
         format!("mv dkron-3node/n3 other && mv dkron-3node/n1 'a b' && cd 'a b' && {trouble}");
     assert!(
-        Command::new("sh").args(["-c", &script]).current_dir(&temp).status().unwrap().success()
+        crate::support::shell("sh")
+            .args(["-c", &script])
+            .current_dir(&temp)
+            .status()
+            .unwrap()
+            .success()
     );
     temp
 }

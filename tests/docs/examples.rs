@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use crate::docs::readme::{blocks, without_time};
 use crate::support::{archives, result_of};
@@ -51,7 +50,7 @@ fn zero_page(path: &Path, page: usize) {
 pub fn run(command: &str, temp: &Path) -> String {
     let binary = Path::new(env!("CARGO_BIN_EXE_raftlog")).parent().expect("a directory");
     let path = format!("{}:{}", binary.display(), std::env::var("PATH").unwrap_or_default());
-    let mut shell = Command::new("sh");
+    let mut shell = crate::support::shell("sh");
     shell.args(["-c", command]).current_dir(temp).env("PATH", &path).env("COLUMNS", "120");
     let (code, out, err) = result_of(&shell.output().expect("sh runs"));
     let comment = command.split_once("(exit ").and_then(|(_, rest)| rest.split_once(')'));

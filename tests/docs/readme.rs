@@ -4,7 +4,7 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::Output;
 
 use raftlog::fastlog::policy::{Ack, Flush, Loss, Promise, QUEUE_ENTRIES, Strategy};
 use raftlog::model::Durability;
@@ -42,7 +42,7 @@ fn run_script(script: &str, data: &Path, backups: &Path) -> Output {
     );
     let file = backups.join("script.sh");
     fs::write(&file, script).expect("script");
-    Command::new("sh")
+    support::shell("sh")
         .arg("-eu")
         .arg(&file)
         .env("PATH", path)
@@ -141,7 +141,7 @@ fn the_first_command_runs_on_the_bundled_fixture() {
         .trim_start_matches("$ ")
         .replace("cargo run --locked --quiet --", binary)
         .replace("target/demo", &temp.path().join("demo").to_string_lossy());
-    let output = Command::new("sh")
+    let output = support::shell("sh")
         .args(["-c", &command])
         .current_dir(env!("CARGO_MANIFEST_DIR"))
         .output()

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::{dump, dumped_entries, entries, single};
 use crate::support::dumps::unpacked;
-use crate::support::{names_in, quick_or_ci, raftlog_in, run_json, text};
+use crate::support::{names_in, raftlog_in, run_json, text};
 
 /// The size of a batch with one row.
 const BATCH: u64 = 8_280;
@@ -148,9 +148,12 @@ fn last_of_sound(node: &Path, written: &[Value]) -> u64 {
 
 #[test]
 fn verify_predicts_the_start_and_the_remedy_loses_least() {
+    if crate::support::skip_if_quick() {
+        return;
+    }
     let written = dumped_entries(&dump("single"), &json!("n1"));
     let mut wrong = Vec::new();
-    for (name, damage, server, remedy_name, last) in TABLE.into_iter().step_by(quick_or_ci(3, 1)) {
+    for (name, damage, server, remedy_name, last) in TABLE {
         let dir = tempfile::tempdir().expect("directory");
         let node = single(dir.path());
         damage(&node);

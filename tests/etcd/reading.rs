@@ -77,6 +77,9 @@ fn assert_same_entry(dumped: &DumpedEntry, entry: &Value, decoded: &Value, is_cu
 
 #[test]
 fn entries_agree_with_etcd_dump_logs_one_by_one() {
+    if support::skip_if_quick() {
+        return;
+    }
     let archives = [
         (BASIC, "basic", 0),
         (SNAP, "snap", 0),
@@ -84,7 +87,7 @@ fn entries_agree_with_etcd_dump_logs_one_by_one() {
         (INSTALLED, "a3", 0),
         (TORN, "kill", 3),
     ];
-    for (archive, name, exit_code) in archives.into_iter().step_by(support::quick_or_ci(2, 1)) {
+    for (archive, name, exit_code) in archives {
         let dir = unpacked(archive);
         let (head, dumped) = dump(name);
         let found = inspect_entries(&dir, &["--payload", "base64"], &[exit_code]);

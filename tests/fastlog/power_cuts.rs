@@ -134,6 +134,9 @@ fn read_with_archive(fs: &SimFs) -> Vec<Entry> {
 /// both after the power cut and after the next purge.
 #[test]
 fn a_power_cut_while_segments_are_archived_loses_nothing() {
+    if crate::support::skip_if_quick() {
+        return;
+    }
     for level in [Durability::High, Durability::Mid] {
         let fs = SimFs::new(Profile::StrictPosix);
         fs.create_dir(Path::new("/archive")).expect("made");

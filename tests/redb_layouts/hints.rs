@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use crate::support::result_of;
 
@@ -35,7 +35,7 @@ impl Trail {
         assert!(is_new && self.commands.len() < 8, "the hints make no progress\n{self}");
         let binaries = Path::new(env!("CARGO_BIN_EXE_raftlog")).parent().unwrap();
         let path = format!("{}:{}", binaries.display(), std::env::var("PATH").unwrap());
-        let mut shell = Command::new("sh");
+        let mut shell = crate::support::shell("sh");
         shell.args(["-c", command]).current_dir(dir).env("PATH", path).stdin(Stdio::null());
         let (code, out, err) = result_of(&shell.output().unwrap());
         self.commands.push(command.to_owned());

@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use super::rules::{FASTLOG, SOURCE, goes_on, logs_in_fastlog};
 use super::samples::Sample;
@@ -55,7 +54,7 @@ fn the_scripts_take_a_layout_there_and_back() {
     fs::write(dir.join("raft.layout"), LAYOUT).unwrap();
     let binaries = Path::new(env!("CARGO_BIN_EXE_raftlog")).parent().unwrap();
     for script in ["to-fastlog.sh", "to-redb.sh"] {
-        let mut shell = Command::new("sh");
+        let mut shell = crate::support::shell("sh");
         shell.arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("packaging/scripts").join(script));
         shell.env("PATH", format!("{}:{}", binaries.display(), std::env::var("PATH").unwrap()));
         shell.envs([("DATA", "data"), ("LOG", "data/raft.redb"), ("BACKUPS", "backups")]);

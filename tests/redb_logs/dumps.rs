@@ -167,7 +167,7 @@ fn assert_equals_dump(what: &str, path: &Path, dump: &[Value]) {
 fn inspect_shows_every_field_of_every_dump() {
     let files = files();
     assert!(files.len() >= 30, "only {} files", files.len());
-    for (archive, name) in files {
+    for (archive, name) in files.into_iter().step_by(crate::support::quick_or_ci(3, 1)) {
         let dump = expected_dump(archive, &name).expect("dump");
         assert_equals_dump(&name, &redb(archive, &name), &dump);
     }

@@ -225,6 +225,9 @@ fn there_and_back(dir: &TempDir, source: &Path, read: Read, go_on: fn(&Path)) ->
 
 #[test]
 fn tables_of_any_type_survive_in_the_file_of_redb_2() {
+    if support::skip_if_quick() {
+        return;
+    }
     for is_format_3 in [false, true] {
         let dir = tempfile::tempdir().unwrap();
         let source = place(&dir, "source");

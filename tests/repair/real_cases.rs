@@ -66,7 +66,7 @@ impl Case {
         let steps: Vec<&str> = steps.map(|line| line.trim_start_matches("next:")).collect();
         let binary = Path::new(env!("CARGO_BIN_EXE_raftlog")).parent().expect("directory");
         let path = format!("{}:{}", text(binary), std::env::var("PATH").expect("PATH"));
-        let mut shell = std::process::Command::new("sh");
+        let mut shell = crate::support::shell("sh");
         let shell = shell.arg("-c").arg(steps.join(" &&\n")).env("PATH", &path);
         let output = shell.current_dir(self.dir.path()).output().expect("a shell");
         output.status.code().expect("an exit code")

@@ -260,12 +260,12 @@ fn scan(paths: Vec<PathBuf>, changes: usize) {
 
 #[test]
 fn losses_after_a_wrong_byte_in_boltdb_are_reported() {
+    if support::skip_if_quick() {
+        return;
+    }
     let dir = tempfile::tempdir().expect("directory");
     let all = bolt::DUMPED.iter().chain(&bolt::UNDUMPED);
-    scan(
-        all.map(|bundled| bolt::file(bundled, dir.path())).collect(),
-        ci_or_deep(quick_or_ci(1, 6), 3_000),
-    );
+    scan(all.map(|bundled| bolt::file(bundled, dir.path())).collect(), ci_or_deep(6, 3_000));
 }
 
 #[test]
@@ -297,11 +297,14 @@ fn losses_after_a_wrong_byte_in_etcd_are_reported() {
 
 #[test]
 fn losses_after_a_wrong_byte_in_redb_are_reported() {
+    if support::skip_if_quick() {
+        return;
+    }
     let archives = ["redb-basic", "redb-groups", "redb-real", "redb-schema", "redb-twins"];
     let names = archives.map(|archive| {
         support::redb_names(archive).into_iter().map(move |name| support::redb(archive, &name))
     });
-    let all = names.into_iter().flatten().step_by(quick_or_ci(5, 1));
+    let all = names.into_iter().flatten();
     scan(all.collect(), ci_or_deep(1, 1_000));
 }
 

@@ -17,7 +17,6 @@ use std::fs;
 use std::io::Write;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use crate::support;
 use crate::support::archives::unpack;
@@ -175,7 +174,7 @@ impl Cluster {
             self.temp.path().join("shims").display(),
             std::env::var("PATH").expect("PATH")
         );
-        let output = Command::new("sh")
+        let output = support::shell("sh")
             .arg("-eu")
             .arg(&file)
             .args(steps)

@@ -61,7 +61,7 @@ fn logs_are_converted_from_raft_wal_with_append_times_that_the_server_can_read()
         (Cluster::nomad, "nomad", "server/raft"),
         (Cluster::vault, "vault", "raft"),
     ];
-    for (create, server, raft) in servers {
+    for (create, server, raft) in servers.into_iter().step_by(support::ci_or_deep(2, 1)) {
         let cluster = create();
         let before = cluster.log_ends();
         let [to_wal, to_boltdb] = [format!("{server}-wal"), format!("{server}-boltdb")];

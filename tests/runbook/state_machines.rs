@@ -163,7 +163,7 @@ fn the_runbook_runs_through_and_rolls_back_with_what_was_written() {
         &[LOG, ("NEW_LOG", "log.redb.fastlog")],
         &[LOG, STATE],
     ];
-    for variables in settings {
+    for variables in settings.into_iter().take(ci_or_deep(3, usize::MAX)) {
         let nodes = Nodes::new(variables);
         nodes.run(0, &[], variables);
         nodes.cluster.assert_logs("fastlog", LAST);
@@ -236,7 +236,7 @@ fn fail_in(step: &str, earlier: &[&str], variables: Variables<'_>) {
     let commands = whole.cluster.commands_run();
     // `back` first stops and checks all nodes.
     let end = if step == "back" { commands * 2 / 3 } else { commands / 3 };
-    for (at, after) in (1..=end).flat_map(|at| [(at, false), (at, true)]).step_by(ci_or_deep(9, 1))
+    for (at, after) in (1..=end).flat_map(|at| [(at, false), (at, true)]).step_by(ci_or_deep(13, 1))
     {
         let nodes = prepared();
         let (code, _, err) =

@@ -36,7 +36,7 @@ impl Shell {
 
     fn command(&self, script: &str) -> Command {
         let binaries = Path::new(env!("CARGO_BIN_EXE_raftlog")).parent().unwrap().display();
-        let mut command = Command::new("bash");
+        let mut command = support::shell("bash");
         command.args(["-c", script]).current_dir(self.0.path());
         command.env("PATH", format!("{binaries}:{}", std::env::var("PATH").unwrap()));
         command

@@ -113,6 +113,13 @@ pub fn text(path: &Path) -> &str {
     path.to_str().expect("a path in UTF-8")
 }
 
+/// A shell that may get its own `PATH`. With a bare name, `Command` would then fork this large process.
+pub fn shell(name: &str) -> Command {
+    let dirs = std::env::var_os("PATH").expect("PATH");
+    let found = std::env::split_paths(&dirs).map(|dir| dir.join(name)).find(|it| it.is_file());
+    Command::new(found.expect("the shell"))
+}
+
 /// The directory of the fixtures in the source tree.
 pub fn fixtures() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures")

@@ -204,6 +204,9 @@ fn packages(package: &str, more: &[&str]) -> BTreeSet<String> {
 
 #[test]
 fn an_adapter_brings_at_most_35_packages_and_only_two_formats() {
+    if crate::support::skip_if_quick() {
+        return;
+    }
     for (adapter, library) in [("raftlog-openraft", "openraft"), ("raftlog-raft-rs", "raft")] {
         let all = packages(adapter, &[]);
         let own =

@@ -65,7 +65,7 @@ fn a_tail_that_a_later_leader_replaced_is_no_loss() {
     let script = case.says("runbook vault-wal --nodes n", 0, &[]);
     fs::write(case.dir.join("switch.sh"), script).unwrap();
     let programs = std::path::Path::new(env!("CARGO_BIN_EXE_raftlog")).parent().unwrap();
-    let output = std::process::Command::new("sh")
+    let output = crate::support::shell("sh")
         .args(["switch.sh", "back"])
         .current_dir(&case.dir)
         .env("PATH", format!("{}:{}", programs.display(), std::env::var("PATH").unwrap()))

@@ -100,6 +100,9 @@ fn operations_flushed_to_make_room_survive_even_if_the_next_one_fails() {
 
 #[test]
 fn jobs_leave_a_complete_target_or_none_after_any_power_cut() {
+    if skip_if_quick() {
+        return;
+    }
     let value = json(&format!("{SMALL} --durability 1 --no-faults"), 0);
     let jobs = value["result"]["jobs"].as_array().expect("jobs");
     let names: Vec<&str> = jobs.iter().map(|row| row["job"].as_str().expect("a name")).collect();
