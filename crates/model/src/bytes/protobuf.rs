@@ -51,6 +51,11 @@ impl<'b> Fields<'b> {
             self.rest = rest;
             return Some(u64::from(*byte));
         }
+        self.long_varint()
+    }
+
+    #[inline(never)]
+    fn long_varint(&mut self) -> Option<u64> {
         let decoded = decode(self.rest);
         self.is_unfinished = matches!(decoded, Decoded::Unfinished);
         let Decoded::Value { value, len_bytes } = decoded else { return None };

@@ -3,6 +3,7 @@
 
 use std::collections::VecDeque;
 use std::io;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -69,8 +70,8 @@ impl ReadAt for LazyFile {
         self.files.get(&self.path)?.read_at(offset, buf)
     }
 
-    fn data_from(&self, offset: u64) -> io::Result<Option<u64>> {
-        Ok(self.files.get(&self.path)?.stored_from(offset)?.map(|data| data.start))
+    fn data_from(&self, offset: u64) -> io::Result<Option<Range<u64>>> {
+        self.files.get(&self.path)?.stored_from(offset)
     }
 }
 

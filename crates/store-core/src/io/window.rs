@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 use std::io;
 use std::mem;
-use std::ops::{ControlFlow, Deref};
+use std::ops::{ControlFlow, Deref, Range};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -37,10 +37,10 @@ const SECTOR_BYTES: u64 = 512;
 pub trait ReadAt: Send + Sync {
     /// Like [`VfsFile::read_at`].
     fn read_at(&self, offset: u64, buf: &mut [u8]) -> io::Result<usize>;
-    /// The first offset at or after `offset` that is not in a hole. A hole is a part of the file
+    /// The first range at or after `offset` that is not in a hole. A hole is a part of the file
     /// that takes no space on the disk and reads as zeros. `None` if only a hole follows.
-    fn data_from(&self, offset: u64) -> io::Result<Option<u64>> {
-        Ok(Some(offset))
+    fn data_from(&self, offset: u64) -> io::Result<Option<Range<u64>>> {
+        Ok(Some(offset..u64::MAX))
     }
 }
 
@@ -49,8 +49,8 @@ impl<F: Deref<Target = dyn VfsFile> + Send + Sync> ReadAt for F {
         self.deref().read_at(offset, buf)
     }
 
-    fn data_from(&self, offset: u64) -> io::Result<Option<u64>> {
-        Ok(self.deref().stored_from(offset)?.map(|data| data.start))
+    fn data_from(&self, offset: u64) -> io::Result<Option<Range<u64>>> {
+        self.deref().stored_from(offset)
     }
 }
 
@@ -79,6 +79,18 @@ impl Source {
         self.place(offset_bytes, self.size_bytes.saturating_sub(offset_bytes))
     }
 
+    /// The first offset from `at` on that is not in a hole; `None` if only a hole follows. `data_end`
+    /// begins as 0 and remembers the last answer, because the system may walk all of a range to find
+    /// its end.
+    pub fn skip_hole(&self, at: u64, data_end: &mut u64) -> Result<Option<u64>, StoreError> {
+        if at < *data_end {
+            return Ok(Some(at));
+        }
+        let data = self.file.data_from(at).map_err(io_error("access", &self.path))?;
+        *data_end = data.as_ref().map_or(0, |data| data.end);
+        Ok(data.map(|data| data.start))
+    }
+
     /// The offset of the first non-zero byte at or after `at`. `progress` is called with the
     /// current offset, and can stop the search.
     pub fn nonzero_from(
@@ -86,7 +98,7 @@ impl Source {
         mut at: u64,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<Option<u64>, StoreError> {
-        let mut window = Window::new(self);
+        let (mut window, mut data_end) = (Window::new(self), 0);
         while at < self.size_bytes {
             if progress(at).is_break() {
                 return Err(StoreError::Stopped);
@@ -98,8 +110,7 @@ impl Source {
             at = at.saturating_add(bytes.len().max(1) as u64);
             // Skip holes, but always read the last byte of the file. That read fails if the file
             // has been truncated since it was opened.
-            let data = self.file.data_from(at).map_err(io_error("access", &self.path))?;
-            at = at.max(data.unwrap_or(self.size_bytes - 1));
+            at = at.max(self.skip_hole(at, &mut data_end)?.unwrap_or(self.size_bytes - 1));
         }
         Ok(None)
     }
@@ -424,7 +435,7 @@ mod tests {
             Ok(buf.len())
         }
 
-        fn data_from(&self, _offset: u64) -> io::Result<Option<u64>> {
+        fn data_from(&self, _offset: u64) -> io::Result<Option<Range<u64>>> {
             Ok(None)
         }
     }
@@ -440,6 +451,29 @@ mod tests {
             if steps > 2 { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         });
         assert_eq!(found.unwrap(), None);
+    }
+
+    /// Zeros that take space, and how often their range was asked for.
+    struct Zeros(std::sync::atomic::AtomicU32);
+
+    impl ReadAt for Zeros {
+        fn read_at(&self, offset: u64, buf: &mut [u8]) -> io::Result<usize> {
+            Hole.read_at(offset, buf)
+        }
+
+        fn data_from(&self, offset: u64) -> io::Result<Option<Range<u64>>> {
+            self.0.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
+            Ok(Some(offset..u64::MAX))
+        }
+    }
+
+    #[test]
+    fn a_search_asks_once_for_each_range_of_data() {
+        let zeros = Arc::new(Zeros(0.into()));
+        let (file, path) = (Arc::clone(&zeros), Arc::from(Path::new("file")));
+        let source = Source { file, path, size_bytes: 1 << 20 };
+        assert_eq!(source.nonzero_from(0, &mut |_| ControlFlow::Continue(())).unwrap(), None);
+        assert_eq!(zeros.0.load(std::sync::atomic::Ordering::Relaxed), 1);
     }
 
     #[test]

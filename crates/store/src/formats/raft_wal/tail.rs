@@ -10,7 +10,7 @@
 //! If there is an intact batch after the kept ones, the cause is damage rather than a torn write,
 //! and raftlog resumes reading at that batch.
 
-use crate::api::{StoreError, fault_with_expected, fault_with_message, indexes, io_error};
+use crate::api::{StoreError, fault_with_expected, fault_with_message, indexes};
 use crate::codec::read_wal_leading_fields;
 use crate::formats::raft_wal::format::{FRAME_HEAD_BYTES, FrameHeader};
 use crate::formats::raft_wal::frames::{Batch, End, Frames, Position, Stop};
@@ -50,9 +50,10 @@ pub fn examine_rest(
     let last = last.min(segment.max.unwrap_or(u64::MAX));
     // Entries before `examined_to` belong to batches that were already examined.
     let (mut at, mut written_to, mut examined_to) = (from, from, end.head_end);
+    let mut data_end = 0;
     while at < file.size_bytes {
         // Skips what was never written, which is most of a segment. Frames begin at multiples of 8.
-        let data = file.file.data_from(at).map_err(io_error("access", &file.path))?;
+        let data = file.skip_hole(at, &mut data_end)?;
         at = at.max(data.unwrap_or(file.size_bytes) & !7);
         let bytes = frames.window.at(at, SEARCH_BYTES)?;
         let bytes = bytes.get(..SEARCH_BYTES).unwrap_or(bytes);
