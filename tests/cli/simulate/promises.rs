@@ -100,7 +100,7 @@ fn operations_flushed_to_make_room_survive_even_if_the_next_one_fails() {
 
 #[test]
 fn jobs_leave_a_complete_target_or_none_after_any_power_cut() {
-    if skip_if_quick() {
+    if support::skip_if_quick() {
         return;
     }
     let value = json(&format!("{SMALL} --durability 1 --no-faults"), 0);
