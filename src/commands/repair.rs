@@ -16,6 +16,7 @@ use crate::store::codec::ValueCodec;
 use crate::store::open::{can_salvage, reads, recognise};
 use crate::store::redb::schemas;
 use crate::store::salvage::Salvage;
+use crate::store::snapshots::corrects_state;
 use crate::store::{
     DamagedStore, Format, Found, Level, OpenError, OpenOptions, Recognised, Snapshots, StoreError,
     unused_name,
@@ -90,7 +91,16 @@ fn repair(session: &Session, arguments: &Arguments, answer: &mut Answer<Outcome>
     })?;
     let usual_steps = next_steps(session, arguments, &damaged, &request, &repaired);
     let Repaired { repair, findings, advice, account, .. } = repaired;
-    let inherited = advice.is_none().then(|| advice_of_verify(session, path, &repair)).flatten();
+    // A corrected snapshot may hold what the log lacks, so it comes before any remedy for that.
+    let may_correct = (advice.is_some() || !repair.is_needed())
+        && findings.iter().any(|it| it.remedy().is_some_and(corrects_state));
+    let correction = may_correct.then(|| advice_of_verify(session, path)).flatten();
+    let correction = correction.filter(|it| corrects_state(&it.remedy));
+    let advice = advice.filter(|_| correction.is_none());
+    // The copy of an intact log that breaks a rule of Raft breaks the same rule.
+    let is_unsound = advice.is_none() && repair.wholeness() == Wholeness::Unsound;
+    let inherited =
+        correction.or_else(|| is_unsound.then(|| advice_of_verify(session, path)).flatten());
     let without_new_log = match &inherited {
         Some(advice) => Some(remedy_in_full(advice, &session.context(path).redb_flags())),
         None => advice.as_ref().and_then(steps_without_log),
@@ -132,12 +142,8 @@ fn repair(session: &Session, arguments: &Arguments, answer: &mut Answer<Outcome>
     Ok(())
 }
 
-/// The remedy for an intact log that breaks a rule of Raft. Its copy breaks the same rule, and only
-/// the whole directory shows the way out.
-fn advice_of_verify(session: &Session, path: &Path, repair: &Repair) -> Option<Advice> {
-    if repair.wholeness() != Wholeness::Unsound {
-        return None;
-    }
+/// The remedy that only the whole directory shows.
+fn advice_of_verify(session: &Session, path: &Path) -> Option<Advice> {
     let mut request = verify::Request::default();
     request.open = session.open_options();
     let start = request.run(&session.fs, &session.clock, path, &mut session.watch()).start?;

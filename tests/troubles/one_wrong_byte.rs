@@ -70,6 +70,34 @@ fn a_meta_json_that_does_not_decode_is_corrected_or_its_state_is_kept() {
 }
 
 #[test]
+fn one_wrong_byte_in_the_state_of_a_snapshot_is_corrected() {
+    let case = Case::of("value-nomad");
+    let state = META.replace("meta.json", "state.bin");
+    let files = || [state.as_str(), META, LOG].map(|it| fs::read(case.dir.join(it)).unwrap());
+    let good = files();
+    let last = good[0].len() - 1;
+    for (at, by) in [(0, 0x80), (20_003, 1), (last, 0xff)] {
+        case.edit(&state, |bytes| bytes[at] ^= by);
+        let start = case.start(".");
+        let remedy = &start["remedy"];
+        let found = json!([start["answer"], remedy["name"], remedy["loses"]]);
+        assert_eq!(found, json!(["no", "correct-state", "nothing"]), "{at}: {start}");
+        let steps = remedy["steps"].as_array().unwrap().iter();
+        let commands: Vec<_> = steps.filter_map(|it| it["command"].as_str()).collect();
+        let [backup, correct] = commands[..] else { panic!("{remedy}") };
+        assert!(backup.starts_with("raftlog backup"), "{backup}");
+        if at == 0 {
+            case.says("repair . --out ../repaired.db", 1, &[correct]);
+        }
+        assert!(case.shell(correct).status.success(), "{correct}");
+        assert!(files() == good, "{at}");
+    }
+    assert_eq!(case.verdict("."), "yes yes");
+    case.edit(&state, |bytes| [9, last].into_iter().for_each(|at| bytes[at] ^= 1));
+    assert_eq!(case.start(".")["remedy"]["name"], "rebuild");
+}
+
+#[test]
 fn a_state_file_without_its_log_may_be_an_older_copy() {
     let case = Case::of("vault-writes");
     case.remove("good/raft/raft.db");

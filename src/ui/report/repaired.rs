@@ -7,7 +7,7 @@ use crate::model::remedy::{Advice, Remedy};
 use crate::model::{Code, Findings, GroupId};
 use crate::repair::{Account, GroupRepair, Repair, Wholeness};
 use crate::store::Format;
-use crate::store::snapshots::is_hashicorp_format;
+use crate::store::snapshots::{corrects_state, is_hashicorp_format};
 use crate::ui::remedy::last_sentence;
 use crate::ui::report::table::detail;
 use crate::ui::report::{Paint, findings, words};
@@ -192,7 +192,12 @@ pub(crate) fn text_with_advice(
     }
     if repair.broken_rules > 0 {
         let count = words::count(repair.broken_rules, "error", "errors");
-        let effect = "carried over from the source; repair cannot correct such errors";
+        let effect = match found.iter().any(|it| it.remedy().is_some_and(corrects_state)) {
+            true => {
+                "carried over from the source, whose snapshot has one wrong byte that can be corrected"
+            }
+            false => "carried over from the source; repair cannot correct such errors",
+        };
         line("not sound", &format!("{count} {effect}"));
     }
     if repair.dropped_total > 0 {

@@ -14,6 +14,7 @@ use crate::model::{Finding, Findings, Rule, Severity};
 use crate::node::{Log, NodeState};
 use crate::store::servers::questions::{Case, Checkup, Effect};
 use crate::store::servers::{differ_in_one_byte, is_uuid};
+use crate::store::snapshots::corrects_state;
 use crate::store::{Format, Level, OpenError, Owner, Recognised, Snapshots};
 use crate::verify::access;
 use crate::vfs::{Fs, parent_of};
@@ -176,6 +177,11 @@ impl Start {
         {
             let mut advice = findings.iter().filter_map(|it| it.advice.as_ref());
             start.advice = advice.find(|it| matches!(it.remedy, Remedy::Repair(_))).cloned();
+        }
+        // So can a snapshot that the start does without.
+        if start.answer != Answer::No && start.advice.is_none() {
+            let mut advice = findings.iter().filter_map(|it| it.advice.as_ref());
+            start.advice = advice.find(|it| corrects_state(&it.remedy)).cloned();
         }
         if now_unix_s.is_none()
             && server.startup.valid_until.is_some_and(|until| until(fs, description).is_some())

@@ -41,6 +41,7 @@ impl Snapshots {
     pub fn check_descriptions(&self, log: &Log, own_id: Option<&str>, findings: &mut Findings) {
         let is_explained =
             |it: &Finding| it.code == Rule::DOUBTFUL_MEMBERS && it.severity > Severity::Info;
+        self.share_correction(log, findings);
         self.check_unreadable(log, findings);
         for snapshot in &self.list {
             match &snapshot.verify_method {

@@ -29,6 +29,7 @@ mod state;
 pub mod state_file;
 mod unreadable;
 pub(super) mod vault;
+mod wrong_byte;
 
 use std::io;
 use std::ops::ControlFlow;
@@ -56,6 +57,8 @@ use raftlog_model::{
     SnapshotNote, Term,
 };
 use raftlog_vfs::{FileKind, Fs, parent_of};
+#[doc(hidden)]
+pub use wrong_byte::corrects_state;
 
 /// The snapshot directory, next to the log.
 const DIR: &str = "snapshots";
@@ -483,8 +486,9 @@ impl Snapshots {
         // R109 is the code for damaged snapshots.
         let broken = checked.findings.iter_mut().find(|fault| fault.code == Rule::BROKEN_SNAPSHOT);
         // If no snapshot is valid, add advice to the first fault, unless a fault already suggests a
-        // command that restores a snapshot.
-        if let (None, Some(broken), false) = (&checked.newest, broken, suggests_fix) {
+        // command that restores a snapshot. A correction keeps its remedy, and gets only the words.
+        let broken = broken.filter(|it| !suggests_fix || it.remedy().is_some_and(corrects_state));
+        if let (None, Some(broken)) = (&checked.newest, broken) {
             let file = broken.place.as_ref().map(|place| &*place.file);
             if file.is_some_and(|file| file.ends_with(vault::STATE)) {
                 *broken = self.without_state(broken);
@@ -533,7 +537,9 @@ impl Snapshots {
             None => FaultKind::Note { found },
         };
         let all = self.list.iter().map(|snapshot| self.dir.join(&snapshot.id)).collect();
-        let remedy = self.move_away_or_rejoin(Obstacle::BrokenSnapshots, all);
+        let correction = broken.remedy().filter(|it| corrects_state(it)).cloned();
+        let remedy =
+            correction.unwrap_or_else(|| self.move_away_or_rejoin(Obstacle::BrokenSnapshots, all));
         with_facts(broken, kind).with_remedy(remedy)
     }
 

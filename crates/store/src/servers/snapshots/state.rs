@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use crate::api::{Level, StoreError, io_error};
 use crate::servers::snapshots::is_absent;
+use crate::servers::snapshots::wrong_byte::WrongByte;
 use raftlog_model::bytes::Crc64;
 use raftlog_model::remedy::{Disorder, FileChange, Remedy};
 use raftlog_model::{FaultKind, Finding, Place, Rule};
@@ -47,7 +48,7 @@ pub(super) struct CheckResult {
 
 impl StateDescription {
     /// Compares the state with `meta.json`. `Level::Quick` does not read a large state of the right
-    /// size. `progress` is called with the number of bytes read so far, and can stop the check.
+    /// size. `progress` is called with the number of bytes handled so far, and can stop the check.
     ///
     /// # Errors
     /// When the state exists but cannot be read.
@@ -112,14 +113,25 @@ impl StateDescription {
                 found: size_bytes,
             }));
         }
-        let fault = (found != expected).then(|| {
-            self.fault(FaultKind::Checksum {
-                what: "the snapshot state",
-                expected: format!("crc64 {expected:016x}"),
-                found: format!("crc64 {found:016x}"),
-            })
+        let read = CheckResult { read_bytes: at, ..CheckResult::default() };
+        if found == expected {
+            return Ok(read);
+        }
+        // The search is a second pass, so its progress begins at 0 again.
+        let ControlFlow::Continue(wrong) = WrongByte::locate(found ^ expected, at, progress) else {
+            return Ok(CheckResult { stopped: true, ..read });
+        };
+        let remedy = wrong.filter(|_| at == self.size_bytes).and_then(|wrong| {
+            let mut byte = [0];
+            file.read_at(wrong.offset, &mut byte).ok().filter(|len| *len == 1)?;
+            Some(wrong.remedy(path, u8::from_le_bytes(byte)))
         });
-        Ok(CheckResult { read_bytes: at, fault, ..CheckResult::default() })
+        let fault = self.fault(FaultKind::Checksum {
+            what: "the snapshot state",
+            expected: format!("crc64 {expected:016x}"),
+            found: format!("crc64 {found:016x}"),
+        });
+        Ok(CheckResult { fault: Some(fault.with_remedy(remedy)), ..read })
     }
 
     /// The fault for a damaged state.
