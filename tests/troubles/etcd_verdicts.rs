@@ -499,3 +499,31 @@ fn a_malformed_certificate_is_noticed() {
         assert_eq!(case.verdict("only"), format!("{wanted} move-away nothing"));
     }
 }
+
+#[test]
+fn a_restore_by_etcd_3_4_leaves_the_old_members_in_the_store() {
+    let case = Case::of("etcd-old-members");
+    case.says("verify fresh", 0, &[]);
+    assert_eq!(case.verdict("fresh"), "yes yes");
+    // This only member has a second row with its address.
+    case.says("verify without-log", 10, &["--data-dir without-log.restored"]);
+    case.shell("cp without-log/member/snap/db fresh/member/snap/");
+    assert_eq!(problem_codes(&case.json("verify fresh")), ["R110"]);
+    assert_eq!(case.start("fresh")["answer"], "no");
+}
+
+#[test]
+fn a_store_that_lacks_a_write_of_the_log_is_not_ahead_of_it() {
+    let case = Case::of("etcd-restores");
+    case.shell("cp lacks-last.db puts/member/snap/db");
+    edit(&case, "puts/member/snap/db", |bytes| {
+        let keys: Vec<usize> = positions(bytes, b"consistent_index").collect();
+        for at in keys {
+            bytes[at + 22] ^= 4;
+        }
+    });
+    assert_eq!(problem_codes(&case.json("verify puts")), ["R119"]);
+    assert_eq!(case.verdict("puts"), "no unknown move-away nothing");
+    case.says("repair puts --out new", 1, &["R119", "mv puts/member/snap/db"]);
+    follow_remedy(&case, "puts");
+}

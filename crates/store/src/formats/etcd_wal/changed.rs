@@ -5,6 +5,7 @@
 //! explains, and `matching` those of them that have changed. Only for these are the bytes read again, here.
 
 mod alignment;
+mod applied;
 mod matching;
 mod missing;
 mod prints;
@@ -24,6 +25,7 @@ use crate::formats::etcd_wal::settings::{Harm, shown};
 use crate::formats::etcd_wal::values::Change;
 use crate::io::sparse_index::{Pieces, Walk};
 use alignment::MISMATCHES_MAX;
+pub(super) use applied::changed_applied_index;
 use matching::{Coverage, Evidence, Suspect, suspects};
 pub(super) use prints::Rows;
 use prints::{PROGRESS_ENTRIES, Print, Put, read_puts};

@@ -32,16 +32,19 @@ pub fn has_newest_revisions(log: &Log, database: &Database) -> Result<bool, Stor
 
 /// Whether each revision after `start` has an entry of its own, in order, which explains its rows.
 fn has_revisions_after(start: u64, log: &Log, database: &Database) -> Result<bool, StoreError> {
-    let Some(all) = log.entries.bounds() else { return Ok(false) };
-    let mut writes = log.walk(all, &[]).entries().filter(|located| match located {
-        Ok(it) => operations(it.entry.payload_bytes()).into_iter().any(Operation::may_write),
+    if log.replay.counts.entries == 0 {
+        return Ok(false);
+    }
+    let all = log.all_entries();
+    let mut writes = all.read().filter(|entry| match entry {
+        Ok(it) => operations(it.payload_bytes()).into_iter().any(Operation::may_write),
         Err(_) => true,
     });
     let (mut reached, mut request) = (start, Vec::new());
     let mut advance_to = |revision: u64, row: Option<&Change<'_>>| -> Result<bool, StoreError> {
         while reached < revision || row.is_some_and(|row| !explains(&request, row)) {
-            let Some(located) = writes.next().transpose()? else { return Ok(false) };
-            request = located.entry.payload_bytes().to_vec();
+            let Some(entry) = writes.next().transpose()? else { return Ok(false) };
+            request = entry.payload_bytes().to_vec();
             reached = revision.min(reached.saturating_add(1));
         }
         Ok(true)

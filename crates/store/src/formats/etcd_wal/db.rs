@@ -30,6 +30,8 @@ use crate::containers::etcd_snap as etcd;
 use crate::formats::etcd_wal::changed::Rows;
 use crate::formats::etcd_wal::gaps::Gaps;
 use crate::formats::etcd_wal::log::Log;
+use crate::formats::etcd_wal::old_members;
+use crate::formats::etcd_wal::saved::contradicts;
 use crate::formats::etcd_wal::values::{Change, Values, revision_of};
 use crate::io::files::metadata;
 use raftlog_model::bytes::{Field, fields};
@@ -94,7 +96,11 @@ pub fn open(fs: &dyn Fs, snap: &Path) -> Result<Option<Result<Database, Box<Faul
     let path = snap.join(NAME);
     match metadata(fs, &path)? {
         Some(found) if found.kind == FileKind::File && found.size_bytes > 0 => {
-            open_file(fs, &path).map(Some)
+            let mut opened = open_file(fs, &path)?;
+            if let Ok(database) = &mut opened {
+                old_members::drop_replaced(fs, snap, database)?;
+            }
+            Ok(Some(opened))
         }
         _ => Ok(None),
     }
@@ -528,11 +534,14 @@ impl Database {
     /// The fault (R110) for a key-value store that belongs to a different cluster than the log.
     /// Such a store does not list the member that wrote the log, even though the store's applied
     /// index is at or after the entry that added this member. `None` if nothing shows that the
-    /// store is foreign.
+    /// store is foreign. The fault has an index only if the files also prove that etcd would lack writes.
     pub fn fault_if_foreign(&self, log: &Log) -> Result<Option<Fault>, StoreError> {
         let member = log.replay.metadata.map_or(0, |metadata| metadata.node);
         let (id, applied) = (format!("{member:x}"), self.applied.unwrap_or_default());
         if member == 0 || self.knows_member(member) || self.members.is_empty() {
+            return Ok(None);
+        }
+        if old_members::may_be_only_rows(self, log)? {
             return Ok(None);
         }
         // A store that has not yet applied the entry that added the member cannot list the member
@@ -563,8 +572,23 @@ impl Database {
             format!("member {id}"),
             Some(ids.join(", ")),
         );
-        let fault = fault.at(self.pages.place(0, self.size_bytes()));
-        Ok(Some(fault.as_severity(Severity::Error)))
+        let fault = fault.at(self.pages.place(0, self.size_bytes())).as_severity(Severity::Error);
+        Ok(Some(if self.skips_writes(log)? { fault.at_index(LogIndex(applied)) } else { fault }))
+    }
+
+    /// Whether the applied index makes etcd skip writes that this store lacks. Other members alone do not
+    /// prove that, because one changed digit of an id looks the same.
+    fn skips_writes(&self, log: &Log) -> Result<bool, StoreError> {
+        let applied = self.applied.unwrap_or_default();
+        // The next term begins with an empty entry.
+        if applied > log.last_index().saturating_add(1) {
+            return Ok(true);
+        }
+        let has_every_write = log.entries.complete_after() == 0
+            && log.entries.bounds().is_some_and(|bounds| bounds.first().0 == 1)
+            && log.replay.past.restored_at.is_none();
+        let entries = indexes(1, applied).into_iter().flat_map(|it| log.walk(it, &[]).entries());
+        Ok(has_every_write && contradicts(self, entries.map(|it| Ok(it?.entry)))?)
     }
 
     /// The fault (R118) for a store that has applied entries after the log's last index `last`, or

@@ -75,6 +75,12 @@ impl Log {
         self.replay.state.map_or(0, |state| state.commit)
     }
 
+    /// The index of the last entry, or of a committed snapshot that reaches further.
+    pub fn last_index(&self) -> u64 {
+        let marker = self.committed_snapshot_markers().next_back().map_or(0, |it| it.index);
+        self.entries.bounds().map_or(0, |bounds| bounds.last().0).max(marker)
+    }
+
     /// The markers of committed snapshots, in ascending order.
     pub fn committed_snapshot_markers(&self) -> impl DoubleEndedIterator<Item = &LocatedMarker> {
         let commit = self.commit_index();

@@ -12,10 +12,12 @@ use crate::api::StoreError;
 use crate::api::release::{Refusal, Release, Releases, Trouble};
 use crate::api::{indexes, place_of};
 use crate::containers::etcd_snap as etcd;
+use crate::formats::etcd_wal::changed::changed_applied_index;
 use crate::formats::etcd_wal::db::{self, Database};
 use crate::formats::etcd_wal::format::{ENTRY, FIELD_1_VARINT, FIELD_2_VARINT};
 use crate::formats::etcd_wal::frames::{Frame, Frames, Stop};
 use crate::formats::etcd_wal::log::Log;
+use crate::formats::etcd_wal::old_members;
 use crate::formats::etcd_wal::outdated::{
     log_from_before_restore, log_of_unknown_restore, remedy_for_old_log, snapshots_beyond_log,
 };
@@ -71,6 +73,8 @@ pub struct MemberFiles {
     pub for_damaged_store: Remedy,
     /// The entries in the segments that the store has applied, up to its last one and without a gap.
     pub applied_entries: Option<IndexRange>,
+    /// Whether one of `findings` says that the store's applied index is damaged.
+    pub has_wrong_index: bool,
 }
 
 impl MemberFiles {
@@ -90,7 +94,10 @@ impl MemberFiles {
             _ => None,
         };
         let (database, mut faults) = match opened {
-            Some(Ok(database)) => {
+            Some(Ok(mut database)) => {
+                if old_members::may_be_only_rows(&database, log)? {
+                    database.members.clear();
+                }
                 match database.fault_if_foreign(log)?.filter(|_| old_log.is_none()) {
                     Some(fault) => {
                         let remedy = Remedy::RestoreFile(
@@ -112,6 +119,12 @@ impl MemberFiles {
         let applied = database.as_ref().and_then(|database| database.applied);
         let is_foreign = faults.iter().any(|fault| fault.code == Rule::DOUBTFUL_MEMBERS);
         let is_damaged = !faults.is_empty() && !is_foreign && applied.is_none();
+        let wrong_index = match &database {
+            Some(database) => changed_applied_index(database, log)?,
+            None => None,
+        };
+        let has_wrong_index = wrong_index.is_some();
+        faults.extend(wrong_index);
         // A start that fails leaves a blank store, which names no release.
         let release = database.as_ref().and_then(|it| it.release).or(log.replay.past.version());
         let uses_markers = match release {
@@ -139,7 +152,9 @@ impl MemberFiles {
         let without_store = Member { database: None, is_damaged: true, ..member };
         let for_damaged_store =
             match member.newest_marker() == 0 && without_store.can_replay_after(0)? {
-                _ if applied > Some(member.last_index()) => without_store.restoring(&start),
+                _ if applied > Some(member.last_index()) && !has_wrong_index => {
+                    without_store.restoring(&start)
+                }
                 true => Remedy::MoveAway(Obstacle::EtcdStore, vec![member.snap.join(db::NAME)]),
                 false => without_store.remedy(&start)?,
             };
@@ -177,7 +192,14 @@ impl MemberFiles {
         if applied_entries.is_some() {
             member.mark_replayable_commit(&mut faults)?;
         }
-        Ok(MemberFiles { database, start, findings: faults, for_damaged_store, applied_entries })
+        Ok(MemberFiles {
+            database,
+            start,
+            findings: faults,
+            for_damaged_store,
+            applied_entries,
+            has_wrong_index,
+        })
     }
 }
 
@@ -258,7 +280,7 @@ struct Member<'m> {
 
 impl Member<'_> {
     fn last_index(&self) -> u64 {
-        self.log.entries.bounds().map_or(0, |bounds| bounds.last().0).max(self.newest_marker())
+        self.log.last_index()
     }
 
     /// Whether the log is undamaged, and reaches as far as the store.

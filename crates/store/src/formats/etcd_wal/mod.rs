@@ -18,6 +18,7 @@ mod gaps;
 mod log;
 mod member;
 mod misplaced;
+mod old_members;
 mod outdated;
 mod past;
 mod procedures;

@@ -162,6 +162,7 @@ impl EtcdWalStore {
             findings: of_member,
             for_damaged_store,
             applied_entries,
+            has_wrong_index,
         } = MemberFiles::of(fs.as_ref(), dir, snap.as_deref(), &log, reads_all)?;
         let snapshot_index = start.index();
         let mut faults = std::mem::take(&mut log.replay.faults);
@@ -213,7 +214,8 @@ impl EtcdWalStore {
             files,
             _lock: lock,
         };
-        findings.extend(store.database.as_ref().and_then(|it| store.database_ahead_finding(it)));
+        let database = store.database.as_ref().filter(|_| !has_wrong_index);
+        findings.extend(database.and_then(|it| store.database_ahead_finding(it)));
         findings.into_iter().for_each(|finding| store.add(finding.in_group(&GroupId::Unnamed)));
         Ok(store)
     }

@@ -23,6 +23,7 @@ use crate::api::{
     indexes, io_error,
 };
 use crate::containers::etcd_snap;
+use crate::formats::etcd_wal::changed::changed_applied_index;
 use crate::formats::etcd_wal::db::{self, Database};
 use crate::formats::etcd_wal::etcd_restore;
 use crate::formats::etcd_wal::read::{EtcdWalStore, OtherFiles};
@@ -433,13 +434,14 @@ impl Reader<'_, '_> {
         Ok(sound)
     }
 
-    /// etcd's key-value store; `None` if it is missing, cannot be opened, or belongs to another
-    /// cluster than `log`.
+    /// etcd's key-value store; `None` if it is missing, cannot be opened, belongs to another
+    /// cluster than `log`, or has a damaged applied index.
     fn database(&self, log: Option<&EtcdWalStore>) -> Result<Option<Database>, StoreError> {
         let Some(snap) = start::snap_dir(self.fs.as_ref(), self.dir) else { return Ok(None) };
         let database = db::open(self.fs.as_ref(), &snap)?.and_then(Result::ok);
         if let (Some(log), Some(found)) = (log, &database)
-            && found.fault_if_foreign(log.log())?.is_some()
+            && (found.fault_if_foreign(log.log())?.is_some()
+                || changed_applied_index(found, log.log())?.is_some())
         {
             return Ok(None);
         }

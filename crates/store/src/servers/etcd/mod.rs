@@ -250,6 +250,12 @@ fn effect(case: Case<'_>) -> Effect {
         // It is in an old revision, or in a row that etcd can do without.
         (Rule::CHANGED_VALUE, false) => Effect::Harmless,
         (Rule::REFUSED_DATA, true) if case.is_below(certificates::FIXTURES) => Effect::Refuses,
+        // The reader gives a store of another cluster an index only if etcd would skip writes.
+        (Rule::DOUBTFUL_MEMBERS, true)
+            if case.file_name() == "db" && case.finding.index.is_some() =>
+        {
+            Effect::Fails
+        }
         (Rule::REMOVED_NODE, true) => Effect::Fails,
         // It ignores a snapshot that its log does not name.
         (Rule::STATE_MISMATCH, true) if case.file_name().ends_with(".snap") => Effect::Loses,

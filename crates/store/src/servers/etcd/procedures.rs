@@ -17,7 +17,7 @@ pub(super) const MOVE_AWAY: &str = "move-away";
 const ADD_MEMBER: &str = "remove this member and add it again with an empty directory";
 const STORE_IS_AHEAD: &str = "etcd's key-value store has applied more entries, and etcd would drop new \
                               writes until the log catches up";
-const FROM_STORE: &str = "The store has everything that was applied, and this is the only member: \
+const FROM_STORE: &str = "The store records more entries than the log has, and this is the only member: \
                           create a new member from it";
 
 pub(crate) fn add_member_again() -> Remedy {
@@ -119,6 +119,7 @@ pub(crate) fn only_member(
         vec![Word::Shell(format!(" && mv {dir}/*.wal ")), old, new_log]
     });
     let mut text = format!("{FROM_STORE}. That loses the entries after {applied}");
+    text += ". No checksum covers that number, so keep what is left of the log: it may have earlier writes that the store lacks";
     if release < Some(Release(3, 6, 0)) {
         text = format!("{text}. {NOT_IN_STORE}");
     }
