@@ -255,7 +255,7 @@ fn in_paragraphs(advice: &Advice, flags: &str) -> WordedRemedy {
         Remedy::WriteNodeId(file, ids) => {
             let step = match ids.as_slice() {
                 [id] => Step::both(
-                    "write the id of the only member into the file",
+                    "unless the log is another cluster's, write the id of its only member into the file",
                     format!("printf %s {} > {}", quoted(id.as_ref()), quoted_path(file)),
                 ),
                 ids => Step::say(format!(

@@ -386,3 +386,34 @@ fn a_vault_without_its_log_must_still_open_its_other_files() {
     follow(&case, &case.start("good")["remedy"]["steps"]);
     assert_eq!(case.start("good")["answer"], "yes");
 }
+
+#[test]
+fn a_log_or_a_snapshot_of_another_cluster_is_named() {
+    let (case, other) = (Case::of("only-voters"), Case::of("keyring-consul"));
+    let take = |file: &str| fs::copy(other.dir.join(file), case.dir.join("consul").join(file));
+    for (taken, foreign) in [("raft/raft.db", "raft.db"), ("node-id", "2-16-1798448239464")] {
+        take(taken).unwrap();
+        let finding = error(&case, "consul", "R108");
+        assert_eq!(case.verdict("consul"), "no unknown keep-one own-copy-or-later-writes");
+        let reason = case.start("consul")["reason"].take();
+        assert_eq!(reason, format!("R108 in {foreign}"), "{finding}");
+    }
+}
+
+#[test]
+fn consul_without_its_log_gets_a_no_only_if_it_was_a_server() {
+    let case = Case::of("only-voters");
+    case.remove("consul/raft");
+    case.says("verify consul", 10, &["do not start"]);
+    write(&case, "consul/serf/remote.snapshot", "");
+    error(&case, "consul", "R119");
+    assert_eq!(case.start("consul")["answer"], "no");
+}
+
+#[test]
+fn the_answer_names_the_broken_snapshot_that_leaves_a_gap() {
+    let case = Case::of("value-nomad");
+    write(&case, "server/raft/snapshots/2-120-1798375089136/state.bin", "cut");
+    let reason = case.start(".")["reason"].take();
+    assert!(reason.as_str().unwrap().starts_with("R109"), "{reason}");
+}

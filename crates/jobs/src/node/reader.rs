@@ -379,6 +379,7 @@ impl<'s> Reader<'s> {
         node.broken.extend(of_snapshots.chain(contradictions));
         if let Some((snapshots, log)) = snapshots.zip(node.logs.first()) {
             let own_id = description.ownership.as_ref().and_then(|it| it.node.as_deref());
+            snapshots.check_origin(description, log, &mut node.broken);
             snapshots.check_descriptions(log, own_id, &mut node.broken);
         }
         let removal = node.server.and_then(|server| server.files.removal);

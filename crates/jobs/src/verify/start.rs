@@ -23,7 +23,7 @@ use crate::vfs::{Fs, parent_of};
 const NEVER_CHECKED: [&str; 3] = [
     "whether it can apply every entry: a request may meet a bug in the server",
     "its configuration and release: the answer is for those that it last ran with",
-    "whether the log is an older copy: only the other nodes can show that",
+    "whether the log is an older copy: only another node or a later backup can show that",
 ];
 
 const UNPROVEN_ENTRIES: &str = "the contents of the log's entries, which have no checksums";
@@ -125,7 +125,15 @@ impl Start {
         let effects = checkup.cases.iter().zip(outlook.effects);
         let mut doubts: Vec<Doubt> = effects
             .filter_map(|(case, effect)| {
-                doubt_of(server, description, case.finding, effect, log_of(case.finding))
+                let doubt =
+                    doubt_of(server, description, case.finding, effect, log_of(case.finding))?;
+                let cause = checkup.cases.iter().find(|it| it.is_cause_of(case.finding));
+                Some(match cause.map(|it| reason_of(it.finding)) {
+                    Some(cause) => {
+                        Doubt { reason: format!("{cause}, and so {}", doubt.reason), ..doubt }
+                    }
+                    None => doubt,
+                })
             })
             .collect();
         // A repair writes only the log, which is of no use without the server's state file.

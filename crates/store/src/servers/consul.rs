@@ -47,8 +47,18 @@ static FACTS: Facts = Facts {
         ],
         why_not_other_formats: "by nobody: Consul has no backend for this format",
         with_two_logs: "Consul opens raft.db, whatever raft_logstore says",
-        // A client has no `raft` directory.
-        expects: &[Expected { dir: None, has: &[&["node-id"], &["raft"]], log: "raft/raft.db" }],
+        // A client has no `raft` directory, and no gossip between data centres. A server opens its log
+        // before it starts that gossip.
+        expects: &[Expected {
+            dir: None,
+            has: &[&["node-id"], &["raft", "serf/remote.snapshot"]],
+            log: "raft/raft.db",
+        }],
+        may_be_lost: Some((
+            &["node-id", "serf/local.snapshot"],
+            "these are a Consul agent's files, without the directory raft. A client has none. If this \
+             was a server, do not start it: it would begin with no data",
+        )),
         ..Facts::NONE.log
     },
     files: FileFacts {

@@ -66,6 +66,8 @@ pub struct LogFacts {
     pub homes: &'static [Spot],
     /// How its directory shows where a log should be.
     pub expects: &'static [Expected],
+    /// Files that leave open whether their directory ever had a log, and what to say if it has none.
+    pub may_be_lost: Option<(&'static [&'static str], &'static str)>,
     /// Whether it takes its directory to be its own only if a file gives the node an id.
     pub needs_id_as_proof: bool,
     /// A log in this format is its own, whatever lies around it.
@@ -247,7 +249,7 @@ pub struct Spot {
 pub struct Expected {
     /// The name of that directory, if it matters.
     pub dir: Option<&'static str>,
-    /// It has one of these names for each list.
+    /// It has one of these names or relative paths for each list.
     pub has: &'static [&'static [&'static str]],
     pub log: &'static str,
 }
@@ -322,6 +324,7 @@ impl Facts {
             kept_copies: &[],
             homes: &[],
             expects: &[],
+            may_be_lost: None,
             needs_id_as_proof: false,
             sole_format: None,
             usual_format: None,

@@ -230,6 +230,20 @@ impl<'c> Case<'c> {
 
     /// Whether it is about a snapshot whose name, TERM-INDEX-TIME, reaches beyond all that can be read.
     pub(super) fn is_snapshot_ahead(self) -> bool {
+        self.snapshot_index().zip(self.last).is_some_and(|(index, last)| index > last.0)
+    }
+
+    /// Whether it is about a broken snapshot that has the entries which are missing at `gap`.
+    #[doc(hidden)]
+    pub fn is_cause_of(self, gap: &Finding) -> bool {
+        let last_missing = gap.index.and_then(LogIndex::previous);
+        self.code() == (Rule::BROKEN_SNAPSHOT, true)
+            && matches!(gap.code, Rule::HOLE | Rule::GAP_AFTER_SNAPSHOT)
+            && self.snapshot_index().zip(last_missing).is_some_and(|(index, last)| index >= last.0)
+    }
+
+    /// The index in the name of the snapshot that it is about.
+    fn snapshot_index(self) -> Option<u64> {
         let index_in = |dir: &Path| {
             let name = dir.file_name()?.to_str()?;
             let parts = name.split('-').map(|part| part.parse::<u64>().ok());
@@ -238,8 +252,7 @@ impl<'c> Case<'c> {
         };
         let index =
             self.finding.file().and_then(|file| file.ancestors().take(2).find_map(index_in));
-        self.is_below("snapshots")
-            && index.zip(self.last).is_some_and(|(index, last)| index > last.0)
+        index.filter(|_| self.is_below("snapshots"))
     }
 
     /// The same for the folder of an unfinished snapshot, by the `meta.json` that is written first.

@@ -345,7 +345,11 @@ fn no_log_error(
     let unrelated = unrelated
         .iter()
         .map(|(file, kind)| format!("{}: {}", file.path.display(), kind.describe()));
-    let seen = contents.seen.into_iter().chain(unrelated).collect();
+    let doubts = servers::all()
+        .filter_map(|server| server.log.may_be_lost)
+        .filter(|(names, _)| names.iter().all(|name| fs.metadata(&path.join(name)).is_ok()))
+        .map(|(_, words)| words.to_owned());
+    let seen = doubts.chain(contents.seen).chain(unrelated).collect();
     not_found(path, "no Raft log in this directory", seen)
 }
 

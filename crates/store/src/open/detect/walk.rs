@@ -181,7 +181,7 @@ impl DirectoryContents {
                 return Ok(());
             }
         }
-        self.expected_log_paths.extend(expected_log_path(dir, &names));
+        self.expected_log_paths.extend(expected_log_path(fs, dir, &names));
         let has_own_log = |server: &servers::Owner| {
             let is_there = |log: &str| fs.metadata(&dir.join(log)).is_ok();
             server.files.raft_state.is_empty()
@@ -309,9 +309,12 @@ impl DirectoryContents {
 }
 
 /// The path where a server expects its log, if the files in `dir` identify such a server.
-fn expected_log_path(dir: &Path, names: &[PathBuf]) -> Option<PathBuf> {
+fn expected_log_path(fs: &dyn Fs, dir: &Path, names: &[PathBuf]) -> Option<PathBuf> {
     let absolute = std::path::absolute(dir).ok()?;
-    let has = |name: &str| names.iter().any(|path| path.ends_with(name));
+    let has = |name: &str| match name.contains('/') {
+        true => fs.metadata(&dir.join(name)).is_ok(),
+        false => names.iter().any(|path| path.ends_with(name)),
+    };
     let own_name = absolute.file_name()?.to_str()?;
     let log = servers::all().find_map(|server| server.expected_log(own_name, &has));
     // The directory of a program on d-engine can have any name.

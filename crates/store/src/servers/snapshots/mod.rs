@@ -22,6 +22,7 @@ pub(super) mod correction;
 pub mod etcd;
 mod members;
 mod meta;
+pub(super) mod origin;
 mod peers;
 mod procedures;
 pub(super) mod rqlite;

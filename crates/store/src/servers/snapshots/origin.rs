@@ -1,0 +1,151 @@
+//! Finds a log and a snapshot of hashicorp/raft that come from two clusters. The library records no
+//! cluster id, and applies any log to any snapshot. Only the members can show the mix-up.
+
+use crate::api::place_of;
+use crate::servers::beside::read;
+use crate::servers::node_id::{differ_in_one_byte, is_uuid};
+use crate::servers::snapshots::{META, Snapshot, Snapshots, is_hashicorp_format, members, meta};
+use crate::servers::{Log, Membership, Recognised};
+use raftlog_model::remedy::{Loss, Procedure, Remedy};
+use raftlog_model::{EntryKind, Finding, Findings, LogIndex, Rule, Server, Severity};
+
+const KEEP_ONE: &str = "keep-one";
+/// Members are compared in pairs, and a cluster has a handful.
+const MEMBERS_MAX: usize = 256;
+/// What else a mix-up causes. Their usual remedies would build on the wrong file.
+const FOLLOW: [Rule; 6] = [
+    Rule::HOLE,
+    Rule::LOW_TERM,
+    Rule::GAP_AFTER_SNAPSHOT,
+    Rule::TERM_MISMATCH,
+    Rule::DOUBTFUL_MEMBERS,
+    Rule::CHANGED_VALUE,
+];
+
+/// Whether `finding` says that log and snapshot come from two clusters.
+pub(in crate::servers) fn is_mix_up(finding: &Finding) -> bool {
+    finding.code == Rule::TERM_MISMATCH
+        && finding.index.is_none()
+        && matches!(finding.remedy(), Some(Remedy::Procedure(it)) if it.name == KEEP_ONE)
+}
+
+impl Snapshots {
+    /// Adds an error to `findings` if `log` and the snapshot in use come from two clusters.
+    #[doc(hidden)]
+    pub fn check_origin(&self, node: &Recognised, log: &Log, findings: &mut Findings) {
+        let Some(finding) = self.mix_up(node, log) else { return };
+        findings.update(|it| {
+            if it.severity > Severity::Info && FOLLOW.contains(&it.code) {
+                *it = it.clone().with_remedy(finding.remedy().cloned());
+            }
+        });
+        findings.push(finding);
+    }
+
+    fn mix_up(&self, node: &Recognised, log: &Log) -> Option<Finding> {
+        // A start with a `peers.json` may have stopped between its snapshot and the log's deletion.
+        if !is_hashicorp_format(node.format) || self.recovery_servers().is_some() {
+            return None;
+        }
+        // Beside a second backend, the server may never open this log. R117 says that.
+        if !node.other_logs.is_empty() {
+            return None;
+        }
+        let snapshot = self.list.iter().find(|it| members::is_used(it, log))?;
+        let logged = strangers(snapshot, log)?;
+        // Without `Peers`, the file is not from hashicorp/raft, and its members may be meant to differ.
+        let described = read(self.fs(), &self.path_of(snapshot).join(META));
+        if described.is_some_and(|bytes| meta::peers(&bytes).is_none_or(|all| all.is_empty())) {
+            return None;
+        }
+        let own_id = node.ownership.as_ref().and_then(|it| it.node.as_deref());
+        let has_node = |servers: &[Server]| servers.iter().any(|it| Some(it.id.as_str()) == own_id);
+        let (file, which, remedy) = if has_node(&snapshot.servers) {
+            (node.store.clone(), "the log belongs to another cluster", own_log(snapshot.index))
+        } else if has_node(&logged.servers) {
+            let steps =
+                "Put this node's own snapshot or state back in the place of the foreign one";
+            (self.path_of(snapshot), "the snapshot belongs to another cluster", keep_one(steps))
+        } else {
+            let steps = "Find out by the members which of the two belongs here, and replace the other with this node's own";
+            (node.store.clone(), "log and snapshot belong to two clusters", keep_one(steps))
+        };
+        let found = format!(
+            "{which}: entry {} names {}, but {} names {} since entry {}, and no member is in both",
+            logged.since.index,
+            ids(&logged.servers),
+            snapshot.id,
+            ids(&snapshot.servers),
+            snapshot.membership_index
+        );
+        Some(Finding::note(Rule::TERM_MISMATCH, found).at(place_of(&file)).with_remedy(remedy))
+    }
+}
+
+/// The newest members in `log`, if it should know one of those in `snapshot`, and knows none.
+///
+/// Lists that merely differ prove nothing: each founder writes its own entry 1, a recovery claims that
+/// index for its members, and a follower keeps uncommitted entries beside a snapshot that it receives.
+fn strangers<'l>(snapshot: &Snapshot, log: &'l Log) -> Option<&'l Membership> {
+    let stored = Membership::of_snapshot(snapshot).filter(is_comparable)?;
+    let logged: Vec<&Membership> =
+        log.membership.iter().chain(&log.earlier).filter(|it| **it != stored).collect();
+    // An entry that was not read may have the common member.
+    let mut counts = EntryKind::ALL.into_iter().zip(log.by_kind);
+    let are_all_read = counts.any(|it| it == (EntryKind::Configuration, logged.len() as u64));
+    let is_strange = |it: &&Membership| {
+        is_comparable(it)
+            && it.servers.iter().all(|one| !stored.servers.iter().any(|other| may_be(one, other)))
+    };
+    let newest = logged.first().copied()?;
+    let since = stored.since.index;
+    // One entry changes one member, so entries that continue a list have a member of it.
+    let is_continued = newest.since.index > since && !log.is_damaged && log.gaps().is_empty();
+    // A follower that has slept through a recovery gets its snapshot from a leader that it never knew.
+    let may_have_slept = since.0 == 1 && newest.servers.len() > 1 && !holds(log, snapshot.index);
+    let is_proof = (holds(log, since) || is_continued) && since.0 > 0 && !may_have_slept;
+    (is_proof && are_all_read && logged.iter().all(is_strange)).then_some(newest)
+}
+
+/// Before version 3 of the protocol, the id of a member is its address, which may change.
+fn is_comparable(members: &Membership) -> bool {
+    members.servers.len() <= MEMBERS_MAX && members.has_ids()
+}
+
+/// Whether both may be one member, of whose id one copy is damaged, or is its address.
+fn may_be(one: &Server, other: &Server) -> bool {
+    one.id == other.id
+        || differ_in_one_byte(&one.id, &other.id)
+        || one.address == other.address && !(is_uuid(&one.id) && is_uuid(&other.id))
+}
+
+fn holds(log: &Log, index: LogIndex) -> bool {
+    log.first.zip(log.last).is_some_and(|(first, last)| (first.index..=last.index).contains(&index))
+        && log.holes.len() as u64 == log.holes_total
+        && !log.holes.iter().any(|hole| hole.contains(index))
+}
+
+fn ids(servers: &[Server]) -> String {
+    Vec::from_iter(servers.iter().map(|it| it.id.as_str())).join(", ")
+}
+
+fn own_log(snapshot: LogIndex) -> Remedy {
+    keep_one(&format!(
+        "Put this node's own log back in the place of the foreign one. If an only voter has neither \
+         that log nor a backup that reaches beyond entry {snapshot}, move the foreign log out of the \
+         directory and verify again: the writes after that entry are lost"
+    ))
+}
+
+fn keep_one(steps: &str) -> Remedy {
+    let without = "Without the right file, wait until the other voters have a leader, then move the data \
+                   directory away and let the node join again. An only voter restores a backup, which \
+                   loses every write since then";
+    Procedure::new(KEEP_ONE, Loss::OwnCopyOrLaterWrites)
+        .ending(". Do not start the server before both are this node's own")
+        .step("Do not start the server: it would mix the data of two clusters", [])
+        .step(steps, [])
+        .step(without, [])
+        .after_backup()
+        .into()
+}
