@@ -18,6 +18,7 @@ mod other_servers;
 mod repair_harm;
 mod secured_servers;
 mod set_aside;
+mod stale_pages;
 mod undo;
 mod undo_harm;
 mod undo_proofs;

@@ -321,9 +321,16 @@ fn choose(mut slots: [Slot; 2]) -> Metas {
     // From 1.3.7 on, bbolt (the maintained fork of BoltDB) refuses a meta without a checksum and
     // uses the other one.
     let rank = |slot: &Slot| slot.meta().map(|meta| (meta.has_checksum, meta.transaction));
-    let used_transaction =
-        slots.iter().filter_map(rank).max().map_or(0, |(_, transaction)| transaction);
+    let (is_checked, used_transaction) = slots.iter().filter_map(rank).max().unwrap_or_default();
     for slot in &mut slots {
+        // A meta ends with its transaction and its checksum, so zeros at its end leave it well-formed.
+        if let Some((false, transaction)) = rank(slot)
+            && is_checked
+            && transaction < used_transaction.saturating_sub(1)
+        {
+            let found = format!("it has no checksum, and the outdated transaction {transaction}");
+            slot.state = SlotState::Broken(FaultKind::Note { found }, None);
+        }
         if let SlotState::Broken(_, transaction) = &mut slot.state {
             // The two metas belong to consecutive transactions. If the damaged meta's transaction
             // number is not next to that of the sound meta, the number is itself corrupt.

@@ -51,8 +51,10 @@ impl<'p> Values<'p> {
     }
 
     pub fn see_leaf(&mut self, bucket: &[u8], leaf: &Leaf) {
-        for (position, row) in leaf.elements().filter(|row| !row.is_bucket).enumerate() {
-            let (key, value) = (leaf.slice(&row.key), leaf.slice(&row.value));
+        for (position, row) in leaf.elements().enumerate() {
+            // etcd nests no buckets, but a stale page may. bbolt then returns a row without a value.
+            let value = if row.is_bucket { &[] } else { leaf.slice(&row.value) };
+            let key = leaf.slice(&row.key);
             let (decodes, expected) = match bucket {
                 b"key" => (self.see_change(key, value), "a key with its revision and value"),
                 b"lease" => (has_only_numbers(value), "a lease"),
@@ -62,6 +64,7 @@ impl<'p> Values<'p> {
                 _ => return,
             };
             if bucket == b"key"
+                && !row.is_bucket
                 && self.first_gap.as_ref().is_none_or(|it| it.severity < Severity::Error)
                 && let Some(revision) = revision_of(key)
                 && let Some(missing) = self.gaps.see(revision, key)
