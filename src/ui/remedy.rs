@@ -592,7 +592,7 @@ fn restoring(lost: LostFile, otherwise: WithoutBackup) -> (&'static str, String)
         WithoutBackup::NewMember(command, applied) => format!(
             ". This is the only member, so you can also make a new member from the store, with \
              `{command}` and --skip-hash-check (from 3.5.10 on also --bump-revision 1000000000 \
-             --mark-compacted): the store has everything that was applied, up to {applied}"
+             --mark-compacted): the store records that it has applied the entries up to {applied}"
         ),
         WithoutBackup::Nothing => {
             ". This is the only member, so no other node has the data. An older backup loses every later write, \
