@@ -4,12 +4,12 @@
 use crate::api::place_of;
 use crate::servers::beside::read;
 use crate::servers::node_id::{differ_in_one_byte, is_uuid};
+use crate::servers::snapshots::procedures::{KEEP_ONE, keep_one, own_log};
 use crate::servers::snapshots::{META, Snapshot, Snapshots, is_hashicorp_format, members, meta};
 use crate::servers::{Log, Membership, Recognised};
-use raftlog_model::remedy::{Loss, Procedure, Remedy};
+use raftlog_model::remedy::Remedy;
 use raftlog_model::{EntryKind, Finding, Findings, LogIndex, Rule, Server, Severity};
 
-const KEEP_ONE: &str = "keep-one";
 /// Members are compared in pairs, and a cluster has a handful.
 const MEMBERS_MAX: usize = 256;
 /// What else a mix-up causes. Their usual remedies would build on the wrong file.
@@ -127,25 +127,4 @@ fn holds(log: &Log, index: LogIndex) -> bool {
 
 fn ids(servers: &[Server]) -> String {
     Vec::from_iter(servers.iter().map(|it| it.id.as_str())).join(", ")
-}
-
-fn own_log(snapshot: LogIndex) -> Remedy {
-    keep_one(&format!(
-        "Put this node's own log back in the place of the foreign one. If an only voter has neither \
-         that log nor a backup that reaches beyond entry {snapshot}, move the foreign log out of the \
-         directory and verify again: the writes after that entry are lost"
-    ))
-}
-
-fn keep_one(steps: &str) -> Remedy {
-    let without = "Without the right file, wait until the other voters have a leader, then move the data \
-                   directory away and let the node join again. An only voter restores a backup, which \
-                   loses every write since then";
-    Procedure::new(KEEP_ONE, Loss::OwnCopyOrLaterWrites)
-        .ending(". Do not start the server before both are this node's own")
-        .step("Do not start the server: it would mix the data of two clusters", [])
-        .step(steps, [])
-        .step(without, [])
-        .after_backup()
-        .into()
 }

@@ -1,8 +1,14 @@
 //! The steps around a start on a snapshot.
 
+use std::path::Path;
+
+use crate::io::shell::quoted_path;
 use crate::servers::snapshots::rqlite::COPY_DATABASE;
 use raftlog_model::LogIndex;
-use raftlog_model::remedy::{Loss, Lost, Procedure, Remedy};
+use raftlog_model::remedy::{Loss, Lost, Procedure, Remedy, Word};
+
+pub(super) const CORRECT_STATE: &str = "correct-state";
+pub(super) const KEEP_ONE: &str = "keep-one";
 
 /// What an only voter on hashicorp/raft must do if it starts on its snapshot alone.
 pub const TERM_BEGINS_ANEW: &str = "Without its log it begins again in term 1, and CAN LOSE NEW WRITES at its next \
@@ -39,4 +45,40 @@ pub(super) fn save_database() -> Remedy {
                 still start on db.sqlite: save its data at once with `.backup` in rqlite's shell, and load that into \
                 a new node with `.boot`";
     Procedure::sentence("save-database", Loss::OwnCopyOrLaterWrites, text).after_backup().into()
+}
+
+/// Puts the byte `right` at `offset` in the state of a snapshot.
+pub(super) fn correct_state(file: &Path, offset: u64, right: u8) -> Remedy {
+    let file = quoted_path(file);
+    let say = format!("correct byte {offset} of the snapshot, which its checksum locates");
+    // Without the test, `dd` would create a file that has gone since.
+    let command = format!(
+        "test -f {file} && printf '\\{right:03o}' | dd of={file} bs=1 seek={offset} conv=notrunc,fsync"
+    );
+    let procedure = Procedure::new(CORRECT_STATE, Loss::Nothing).after_backup().local();
+    let procedure = procedure.step(&say, [Word::Shell(command)]);
+    procedure.step("then run `raftlog verify` on the data directory again", []).into()
+}
+
+/// For a node whose log is another cluster's, and whose own snapshot reaches the entry `snapshot`.
+pub(super) fn own_log(snapshot: LogIndex) -> Remedy {
+    keep_one(&format!(
+        "Put this node's own log back in the place of the foreign one. If an only voter has neither \
+         that log nor a backup that reaches beyond entry {snapshot}, move the foreign log out of the \
+         directory and verify again: the writes after that entry are lost"
+    ))
+}
+
+/// For a log and a snapshot from two clusters.
+pub(super) fn keep_one(steps: &str) -> Remedy {
+    let without = "Without the right file, wait until the other voters have a leader, then move the data \
+                   directory away and let the node join again. An only voter restores a backup, which \
+                   loses every write since then";
+    Procedure::new(KEEP_ONE, Loss::OwnCopyOrLaterWrites)
+        .ending(". Do not start the server before both are this node's own")
+        .step("Do not start the server: it would mix the data of two clusters", [])
+        .step(steps, [])
+        .step(without, [])
+        .after_backup()
+        .into()
 }

@@ -10,14 +10,13 @@
 use std::ops::ControlFlow;
 use std::path::Path;
 
-use crate::io::shell::quoted_path;
 use crate::servers::Log;
+use crate::servers::snapshots::procedures::{CORRECT_STATE, correct_state};
 use crate::servers::snapshots::state::PIECE_BYTES;
 use crate::servers::snapshots::{STATE, Snapshots};
-use raftlog_model::remedy::{Loss, Procedure, Remedy, Word};
+use raftlog_model::remedy::Remedy;
 use raftlog_model::{Finding, Findings, Rule};
 
-const CORRECT_STATE: &str = "correct-state";
 /// That of CRC-64/XZ, reflected.
 const POLYNOMIAL: u64 = 0xc96c_5795_d787_0f42;
 
@@ -69,15 +68,7 @@ impl WrongByte {
 
     /// The steps for the `file` in which this byte reads as `found`.
     pub(super) fn remedy(&self, file: &Path, found: u8) -> Remedy {
-        let (file, offset, right) = (quoted_path(file), self.offset, found ^ self.bits);
-        let say = format!("correct byte {offset} of the snapshot, which its checksum locates");
-        // Without the test, `dd` would create a file that has gone since.
-        let command = format!(
-            "test -f {file} && printf '\\{right:03o}' | dd of={file} bs=1 seek={offset} conv=notrunc,fsync"
-        );
-        let procedure = Procedure::new(CORRECT_STATE, Loss::Nothing).after_backup().local();
-        let procedure = procedure.step(&say, [Word::Shell(command)]);
-        procedure.step("then run `raftlog verify` on the data directory again", []).into()
+        correct_state(file, self.offset, found ^ self.bits)
     }
 }
 
