@@ -527,3 +527,19 @@ fn a_store_that_lacks_a_write_of_the_log_is_not_ahead_of_it() {
     case.says("repair puts --out new", 1, &["R119", "mv puts/member/snap/db"]);
     follow_remedy(&case, "puts");
 }
+
+#[test]
+fn a_put_that_a_compaction_has_removed_does_not_count_against_the_store() {
+    let case = Case::of("etcd-compacted-put");
+    assert_eq!(problem_codes(&case.json("verify deleted")), ["R118"]);
+}
+
+#[test]
+fn damage_in_the_log_of_a_restored_member_does_not_make_its_store_foreign() {
+    let case = Case::of("etcd-old-members");
+    let segment = "fresh/member/wal/0000000000000000-0000000000000000.wal";
+    edit(&case, segment, |bytes| bytes[250] ^= 0xff);
+    let report = case.json("verify fresh");
+    let codes = problem_codes(&report);
+    assert!(codes.contains(&"R115") && !codes.contains(&"R110"), "{report}");
+}

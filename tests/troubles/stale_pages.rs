@@ -25,7 +25,7 @@ fn an_old_list_of_buckets_in_place_of_etcds_revisions_keeps_it_from_starting() {
     }
     fs::write(&path, bytes).unwrap();
     let report = case.json("verify n1");
-    assert!(problem_codes(&report).iter().any(|code| *code == "R119"), "{report}");
+    assert!(problem_codes(&report).contains(&"R119"), "{report}");
     assert_eq!(report["result"]["stores"][0]["start"]["answer"], "no", "{report}");
 }
 

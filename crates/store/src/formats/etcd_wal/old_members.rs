@@ -9,6 +9,7 @@ use crate::api::StoreError;
 use crate::containers::etcd_snap as etcd;
 use crate::formats::etcd_wal::db::{Database, MembersRead};
 use crate::formats::etcd_wal::log::Log;
+use crate::formats::etcd_wal::replay::is_damage;
 use crate::formats::etcd_wal::request::bytes_in;
 use raftlog_model::Server;
 use raftlog_vfs::Fs;
@@ -20,11 +21,14 @@ const V2_PATH: u64 = 3;
 pub(super) fn may_be_only_rows(database: &Database, log: &Log) -> Result<bool, StoreError> {
     let Some(own) = log.replay.metadata else { return Ok(false) };
     let applied = database.applied.unwrap_or_default();
-    if database.members_read == MembersRead::Yes
-        || log.replay.past.restored_at.is_none()
-        || database.knows_member(own.node)
-        || applied > log.last_index()
-    {
+    if database.members_read == MembersRead::Yes || database.knows_member(own.node) {
+        return Ok(false);
+    }
+    // The damage may hide the restore.
+    if database.members_read == MembersRead::No && log.replay.faults.iter().any(is_damage) {
+        return Ok(true);
+    }
+    if log.replay.past.restored_at.is_none() || applied > log.last_index() {
         return Ok(false);
     }
     let announcement = format!("/0/members/{:x}/attributes", own.node);

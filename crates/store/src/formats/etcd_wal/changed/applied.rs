@@ -10,7 +10,7 @@ use crate::formats::etcd_wal::db::Database;
 use crate::formats::etcd_wal::log::Log;
 use crate::formats::etcd_wal::replay::is_damage;
 use crate::formats::etcd_wal::request::{Operation, operations};
-use crate::formats::etcd_wal::values::Change;
+use crate::formats::etcd_wal::values::{Change, revision_of};
 use raftlog_model::{EntryKind, Finding, LogIndex, Rule, Severity};
 
 /// So many puts are looked for in the store. One that it lacks is enough.
@@ -52,7 +52,11 @@ fn certain_puts_after_newest_row(
     database: &Database,
     log: &Log,
 ) -> Result<BTreeMap<Print, LogIndex>, StoreError> {
-    let Some((_, row)) = database.newest_remaining_put()? else { return Ok(BTreeMap::new()) };
+    let Some((key, row)) = database.newest_remaining_put()? else { return Ok(BTreeMap::new()) };
+    // A compaction beyond that row may have removed the rows of later puts.
+    if revision_of(&key) < Some(database.compacted_revision()?) {
+        return Ok(BTreeMap::new());
+    }
     let Some(newest) = Change::read(&row) else { return Ok(BTreeMap::new()) };
     let (mut restrictions, last) = (Restrictions::of(database)?, log.last_index());
     let age = |index: LogIndex| u32::try_from(last.saturating_sub(index.0)).unwrap_or(u32::MAX);
