@@ -391,13 +391,34 @@ fn a_vault_without_its_log_must_still_open_its_other_files() {
 fn a_log_or_a_snapshot_of_another_cluster_is_named() {
     let (case, other) = (Case::of("only-voters"), Case::of("keyring-consul"));
     let take = |file: &str| fs::copy(other.dir.join(file), case.dir.join("consul").join(file));
-    for (taken, foreign) in [("raft/raft.db", "raft.db"), ("node-id", "2-16-1798448239464")] {
+    let name = "2-16-1798448239464";
+    for (taken, foreign, loss) in
+        [("raft/raft.db", "raft.db", "own-copy-or-later-writes"), ("node-id", name, "nothing")]
+    {
         take(taken).unwrap();
         let finding = error(&case, "consul", "R108");
-        assert_eq!(case.verdict("consul"), "no unknown keep-one own-copy-or-later-writes");
+        assert_eq!(case.verdict("consul"), format!("no unknown keep-one {loss}"));
         let reason = case.start("consul")["reason"].take();
         assert_eq!(reason, format!("R108 in {foreign}"), "{finding}");
     }
+
+    // A second foreign snapshot reaches beyond the log.
+    let old = case.dir.join("consul/raft/snapshots").join(name);
+    let new = "consul/raft/snapshots/2-99-1798448239464";
+    let meta = fs::read_to_string(old.join("meta.json")).unwrap();
+    let meta = meta.replace("2-16-", "2-99-").replace("\"Index\":16", "\"Index\":99");
+    write(&case, &format!("{new}/meta.json"), &meta);
+    fs::copy(old.join("state.bin"), case.dir.join(new).join("state.bin")).unwrap();
+    assert_eq!(case.verdict("consul"), "no unknown keep-one nothing");
+    let steps = case.start("consul")["remedy"]["steps"].take();
+
+    // Without an id, nothing shows which is foreign, but a start is still not the remedy.
+    case.remove("consul/node-id");
+    assert_eq!(case.verdict("consul"), "unknown unknown keep-one own-copy-or-later-writes");
+
+    take("node-id").unwrap();
+    follow(&case, &steps);
+    case.says("verify consul", 0, &[]);
 }
 
 #[test]

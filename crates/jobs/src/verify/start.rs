@@ -14,7 +14,7 @@ use crate::model::{Finding, Findings, Rule, Severity};
 use crate::node::{Log, NodeState};
 use crate::store::servers::questions::{Case, Checkup, Effect};
 use crate::store::servers::{differ_in_one_byte, is_uuid};
-use crate::store::snapshots::corrects_state;
+use crate::store::snapshots::{corrects_state, ends_mix_up};
 use crate::store::{Format, Level, OpenError, Owner, Recognised, Snapshots};
 use crate::verify::access;
 use crate::vfs::{Fs, parent_of};
@@ -354,6 +354,10 @@ impl Start {
 fn plan(doubts: &[Doubt], answer: Answer) -> Vec<Advice> {
     let is_decisive = |doubt: &&Doubt| answer != Answer::No || doubt.effect >= Effect::Loses;
     let advice = || doubts.iter().filter_map(|doubt| Some((doubt, doubt.advice.as_ref()?)));
+    // Every other remedy may build on the file of the other cluster.
+    if let Some((_, mix_up)) = advice().find(|(_, advice)| ends_mix_up(&advice.remedy)) {
+        return vec![mix_up.clone()];
+    }
     // To start as it is mends nothing, so it is the plan only if nothing else is wrong.
     let is_possible = |(doubt, advice): &(&Doubt, &Advice)| {
         let stops = |other: &Doubt| other.effect > doubt.effect.max(Effect::Unknown);

@@ -8,7 +8,7 @@ use crate::formats::boltdb::NAME_OF_CONF;
 use crate::formats::raft_wal::losses::LostTail;
 use crate::servers::questions::{Case, Claim, Effect, Need, Problem};
 use crate::servers::snapshots::correction::is_corrected;
-use crate::servers::snapshots::origin::is_mix_up;
+use crate::servers::snapshots::origin::{is_foreign_snapshot, is_mix_up};
 use crate::servers::snapshots::{META, vault};
 use crate::servers::{Owner, Site, UNKNOWN_PROGRAM, differ_in_one_byte};
 use raftlog_model::remedy::{Obstacle, Remedy};
@@ -25,6 +25,8 @@ pub(super) fn raft_dir(site: Site<'_>) -> Option<&Path> {
 pub(super) fn on_hashicorp_raft(case: Case<'_>) -> Effect {
     match case.code() {
         _ if case.is_log_gone() => Effect::Loses,
+        // It loads the state of the other cluster, whose members do not include it.
+        _ if is_foreign_snapshot(case.finding) => Effect::Fails,
         // It applies the entries of one cluster to the state of another, if there are any after that.
         _ if is_mix_up(case.finding) && case.ends_before_snapshot => Effect::Unknown,
         _ if is_mix_up(case.finding) => Effect::Fails,

@@ -49,9 +49,9 @@ use crate::servers::snapshots::peers::Recovery;
 use crate::servers::snapshots::state::{CheckResult, StateDescription};
 pub use meta::{Meta, read as read_meta};
 pub use peers::{peers_objection, undialable};
-#[doc(hidden)]
-pub use procedures::TERM_BEGINS_ANEW;
 pub(crate) use procedures::start_without_log;
+#[doc(hidden)]
+pub use procedures::{TERM_BEGINS_ANEW, ends_mix_up};
 use raftlog_model::remedy::{Disorder, FileChange, Obstacle, Rejoin, Remedy};
 use raftlog_model::{
     FaultKind, Finding, LogId, LogIndex, LogState, Place, Rule, Server, Severity, SharedBytes,

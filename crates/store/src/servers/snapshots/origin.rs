@@ -4,11 +4,13 @@
 use crate::api::place_of;
 use crate::servers::beside::read;
 use crate::servers::node_id::{differ_in_one_byte, is_uuid};
-use crate::servers::snapshots::procedures::{KEEP_ONE, keep_one, own_log};
-use crate::servers::snapshots::{META, Snapshot, Snapshots, is_hashicorp_format, members, meta};
+use crate::servers::snapshots::procedures::{ends_mix_up, keep_one, own_log, without_snapshots};
+use crate::servers::snapshots::{
+    DIR, META, Snapshot, Snapshots, VerifyMethod, is_hashicorp_format, members, meta, vault,
+};
 use crate::servers::{Log, Membership, Recognised};
-use raftlog_model::remedy::Remedy;
 use raftlog_model::{EntryKind, Finding, Findings, LogIndex, Rule, Server, Severity};
+use raftlog_vfs::parent_of;
 
 /// Members are compared in pairs, and a cluster has a handful.
 const MEMBERS_MAX: usize = 256;
@@ -26,7 +28,15 @@ const FOLLOW: [Rule; 6] = [
 pub(in crate::servers) fn is_mix_up(finding: &Finding) -> bool {
     finding.code == Rule::TERM_MISMATCH
         && finding.index.is_none()
-        && matches!(finding.remedy(), Some(Remedy::Procedure(it)) if it.name == KEEP_ONE)
+        && finding.remedy().is_some_and(ends_mix_up)
+}
+
+/// Whether `finding` says so, and that the snapshot is the foreign one.
+pub(in crate::servers) fn is_foreign_snapshot(finding: &Finding) -> bool {
+    is_mix_up(finding)
+        && finding
+            .file()
+            .is_some_and(|it| it.ends_with(vault::STATE) || parent_of(it).ends_with(DIR))
 }
 
 impl Snapshots {
@@ -65,7 +75,15 @@ impl Snapshots {
         } else if has_node(&logged.servers) {
             let steps =
                 "Put this node's own snapshot or state back in the place of the foreign one";
-            (self.path_of(snapshot), "the snapshot belongs to another cluster", keep_one(steps))
+            // Vault and rqlite keep their state in a database, which the log does not replace.
+            let is_plain = matches!(snapshot.verify_method, Some(VerifyMethod::State(_)));
+            let has_all = |last: &LogIndex| {
+                self.list.iter().all(|it| it.index <= *last || !has_node(&it.servers))
+            };
+            let last = end_if_whole(log).filter(|last| is_plain && has_all(last));
+            let remedy =
+                last.map_or_else(|| keep_one(steps), |last| without_snapshots(&self.dir, last));
+            (self.path_of(snapshot), "the snapshot belongs to another cluster", remedy)
         } else {
             let steps = "Find out by the members which of the two belongs here, and replace the other with this node's own";
             (node.store.clone(), "log and snapshot belong to two clusters", keep_one(steps))
@@ -117,6 +135,12 @@ fn may_be(one: &Server, other: &Server) -> bool {
     one.id == other.id
         || differ_in_one_byte(&one.id, &other.id)
         || one.address == other.address && !(is_uuid(&one.id) && is_uuid(&other.id))
+}
+
+/// The last entry of `log`, if it has all from entry 1 on.
+fn end_if_whole(log: &Log) -> Option<LogIndex> {
+    let is_whole = log.first?.index == LogIndex(1) && log.holes_total == 0 && !log.is_damaged;
+    log.last.filter(|_| is_whole).map(|last| last.index)
 }
 
 fn holds(log: &Log, index: LogIndex) -> bool {

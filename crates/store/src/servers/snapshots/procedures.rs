@@ -8,7 +8,7 @@ use raftlog_model::LogIndex;
 use raftlog_model::remedy::{Loss, Lost, Procedure, Remedy, Word};
 
 pub(super) const CORRECT_STATE: &str = "correct-state";
-pub(super) const KEEP_ONE: &str = "keep-one";
+const KEEP_ONE: &str = "keep-one";
 
 /// What an only voter on hashicorp/raft must do if it starts on its snapshot alone.
 pub const TERM_BEGINS_ANEW: &str = "Without its log it begins again in term 1, and CAN LOSE NEW WRITES at its next \
@@ -67,6 +67,30 @@ pub(super) fn own_log(snapshot: LogIndex) -> Remedy {
          that log nor a backup that reaches beyond entry {snapshot}, move the foreign log out of the \
          directory and verify again: the writes after that entry are lost"
     ))
+}
+
+/// For a node whose own log has every entry from 1 to `last`, and so needs none of the snapshots in
+/// `dir`. All of them go, because the server would fall back on an older one, which may be foreign too.
+pub(super) fn without_snapshots(dir: &Path, last: LogIndex) -> Remedy {
+    let say = format!(
+        "This node's own log has every entry from 1 to {last}, so it needs no snapshot. Move them all \
+         out of the directory, because older ones may be foreign too"
+    );
+    let moving = Word::Shell(format!(" && mv {} ", quoted_path(dir)));
+    let command = [Word::shell("mkdir -p "), Word::Aside, moving, Word::Aside, Word::shell("/")];
+    Procedure::new(KEEP_ONE, Loss::Nothing)
+        .ending(". Do not start the server before the foreign snapshots are moved away")
+        .step("Do not start the server yet: it would load the data of another cluster", [])
+        .step(&say, command)
+        .step("then run `raftlog verify` on the data directory again", [])
+        .after_backup()
+        .local()
+        .into()
+}
+
+/// Whether `remedy` is for a log and a snapshot from two clusters.
+pub fn ends_mix_up(remedy: &Remedy) -> bool {
+    matches!(remedy, Remedy::Procedure(it) if it.name == KEEP_ONE)
 }
 
 /// For a log and a snapshot from two clusters.
