@@ -543,3 +543,28 @@ fn damage_in_the_log_of_a_restored_member_does_not_make_its_store_foreign() {
     let codes = problem_codes(&report);
     assert!(codes.contains(&"R115") && !codes.contains(&"R110"), "{report}");
 }
+
+#[test]
+fn what_etcd_3_4_has_just_restored_serves_as_a_base() {
+    let case = Case::of("etcd-old-members");
+    case.shell("cp -r fresh lost && rm lost/member/snap/db");
+    case.says("rewind lost --before 2 --base fresh --out new", 0, &[]);
+    assert_eq!(case.verdict("new"), "yes yes");
+    // The store of another cluster does not pass for a restored one.
+    case.shell("cp without-log/member/snap/db fresh/member/snap/");
+    assert_ne!(case.json("rewind lost --before 2 --base fresh --out other")["exit_code"], 0);
+    assert!(!case.dir.join("other").exists());
+}
+
+#[test]
+fn a_segment_that_was_cut_may_have_lost_acknowledged_writes() {
+    let case = Case::of("etcd-old-members");
+    edit(&case, "fresh/member/wal/0000000000000000-0000000000000000.wal", |bytes| {
+        let last = bytes.iter().rposition(|byte| *byte != 0).unwrap();
+        bytes.truncate((last + 1).next_multiple_of(8));
+        // The length of an entry's record, and its first bytes.
+        bytes.extend(200_u64.to_le_bytes());
+        bytes.extend([0x08, 0x02, 0x10]);
+    });
+    assert_eq!(case.verdict("fresh"), "unknown unknown repair unproven-entries");
+}

@@ -238,7 +238,11 @@ fn refuses(release: Release, trouble: Trouble) -> bool {
 
 /// Warns (R121) if the torn last record at `at` is of a kind that some releases reject at startup
 /// instead of removing.
-pub fn torn_record_warning(newest: &Segment, at: u64) -> Result<Option<Finding>, StoreError> {
+pub fn torn_record_warning(
+    log: &Log,
+    newest: &Segment,
+    at: u64,
+) -> Result<Option<Finding>, StoreError> {
     let trouble = match Frames::new(&newest.source, at).step()? {
         Err(Stop::PastEnd { .. }) => Trouble::RecordPastEnd,
         Err(Stop::NoRecord { length, .. }) => {
@@ -251,6 +255,8 @@ pub fn torn_record_warning(newest: &Segment, at: u64) -> Result<Option<Finding>,
         }
         _ => return Ok(None),
     };
+    // Only a crash proves that the record was never acknowledged, and that none followed it.
+    let effect = if log.was_cut() { RepairEffect::Saves } else { RepairEffect::DropsRecord };
     Ok(REFUSALS.iter().find(|refusal| refusal.trouble == trouble).map(|refusal| {
         let found = format!(
             "etcd {}, and programs that embed it, {} on such a last record; other releases remove \
@@ -259,7 +265,7 @@ pub fn torn_record_warning(newest: &Segment, at: u64) -> Result<Option<Finding>,
         );
         Finding::note(Rule::REFUSED_DATA, found)
             .at(newest.source.rest(at))
-            .with_remedy(Remedy::Repair(RepairEffect::DropsRecord))
+            .with_remedy(Remedy::Repair(effect))
     }))
 }
 

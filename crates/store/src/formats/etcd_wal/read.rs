@@ -168,7 +168,8 @@ impl EtcdWalStore {
         let mut faults = std::mem::take(&mut log.replay.faults);
         let is_torn = faults.last().is_some_and(|fault| fault.code == Code::TORN_WRITE);
         let torn = log.segments.last().zip(log.replay.ends.last()).filter(|_| is_torn);
-        let torn = torn.map(|(newest, end)| torn_record_warning(newest, end.at)).transpose()?;
+        let torn =
+            torn.map(|(newest, end)| torn_record_warning(&log, newest, end.at)).transpose()?;
         let of_records = faults.len();
         faults.extend(log_faults(&log, &faults, snapshot_index)?);
         let first = log.first_segment(snapshot_index);

@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use crate::api::StoreError;
+use crate::containers::etcd_snap;
 use crate::formats::etcd_wal::write::{MemberChange, State, WalWriter};
 use crate::formats::etcd_wal::{CLUSTER_ID_KEY, Metadata, NODE_ID_KEY};
 use crate::servers::undo::{Content, Database, Draft, NewNode, OwnLayout, Unfit};
-use raftlog_model::{Candidate, Entry, LogId, LogIndex, SnapshotNote, Suffrage, Term};
+use raftlog_model::{Candidate, Entry, LogId, LogIndex, Server, SnapshotNote, Suffrage, Term};
 use raftlog_vfs::Fs;
 
 pub(super) static LAYOUT: OwnLayout = OwnLayout {
@@ -80,8 +81,8 @@ fn leaving_alone(draft: &Draft<'_>, node: u64, term: Term) -> Result<Vec<Entry>,
 /// The members after the last entry that is kept, and whether each is a voter. If the server has refused
 /// to add one, it also refuses to remove it, which does no harm.
 fn members_at_end(draft: &Draft<'_>) -> BTreeMap<u64, bool> {
-    let listed = draft.state_members.iter();
-    let mut members: BTreeMap<u64, bool> = listed
+    let mut members: BTreeMap<u64, bool> = members_of_state(draft)
+        .iter()
         .filter_map(|it| {
             Some((u64::from_str_radix(&it.id, 16).ok()?, it.suffrage == Suffrage::Voter))
         })
@@ -94,6 +95,21 @@ fn members_at_end(draft: &Draft<'_>) -> BTreeMap<u64, bool> {
         }
     }
     members
+}
+
+/// Through 3.4, the store that a restore has just made lists no member of the new cluster. The server takes
+/// them from the `.snap` file of the restore, the only one of term 1.
+fn members_of_state(draft: &Draft<'_>) -> Vec<Server> {
+    match draft.database {
+        Some(Database::InPlace(_, Some(snapshot)))
+            if draft.state_members.is_empty()
+                && snapshot.term == Term(1)
+                && snapshot.index == draft.state_index =>
+        {
+            etcd_snap::members(&snapshot.note)
+        }
+        _ => draft.state_members.to_vec(),
+    }
 }
 
 impl Member {
