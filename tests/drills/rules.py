@@ -104,8 +104,8 @@ class Drill:
         scene, cluster = self.scene, self.cluster
         others = cluster.others(1) if with_others else []
         cluster.start_all(others)
-        if len(others) > 1 and scene.shape.server == "dqlite":
-            # A node that has forgotten what it confirmed must not take part in the election.
+        if len(others) > 1 and (scene.shape.server == "dqlite" or self.case.has("lagging") or self.case.has("older")):
+            # A node that has forgotten what it confirmed must not take part in the election, as `compare` says.
             cluster.takes_writes(2)
         has_started = cluster.start_all([1])
         is_condemned = start["answer"] == "no" and scene.is_alone
