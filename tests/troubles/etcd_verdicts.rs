@@ -5,6 +5,8 @@ use std::fs;
 use serde_json::Value;
 
 use super::Case;
+use crate::support::etcd::{frames, segment};
+use crate::support::etcd_builder::{bytes as field, numbers};
 use crate::support::{archives, fixtures, problem_codes};
 
 const PAGE_BYTES: usize = 4096;
@@ -567,4 +569,85 @@ fn a_segment_that_was_cut_may_have_lost_acknowledged_writes() {
         bytes.extend([0x08, 0x02, 0x10]);
     });
     assert_eq!(case.verdict("fresh"), "unknown unknown repair unproven-entries");
+    assert!(case.start("fresh")["reason"].as_str().unwrap().starts_with("R114"));
+}
+
+/// Lets `change` edit the types and the data of the records in the log of `node`, and renews the checksums.
+fn edit_log(case: &Case, node: &str, change: impl FnOnce(&mut Vec<(u8, Vec<u8>)>)) {
+    edit(case, &format!("{node}/member/wal/0000000000000000-0000000000000000.wal"), |bytes| {
+        let mut records = frames(bytes).into_iter().map(|it| (it.kind, it.data)).collect();
+        change(&mut records);
+        let records: Vec<_> = records.iter().map(|(kind, data)| (*kind, data.as_slice())).collect();
+        let written = segment(&mut 0, &records);
+        bytes.fill(0);
+        bytes[..written.len()].copy_from_slice(&written);
+    });
+}
+
+/// The record of an entry in term 2.
+fn entry(index: u64, request: &[u8]) -> (u8, Vec<u8>) {
+    (2, [numbers(&[(1, 0), (2, 2), (3, index)]), field(4, request)].concat())
+}
+
+#[test]
+fn a_changed_block_with_its_own_valid_crc_is_a_changed_value() {
+    let case = Case::of("etcd-restores");
+    let value = |block: &[u8]| [block, &crc32fast::hash(block).to_le_bytes(), &[b'-'; 64]].concat();
+    let (written, changed) = (value(b"balance=100"), value(b"balance=999"));
+    // The newest write and its row, which is the last one in its page, get that value.
+    edit_log(&case, "puts", |records| {
+        let put = [field(1, b"/status"), field(2, &written)].concat();
+        *records.iter_mut().rfind(|it| it.0 == 2).unwrap() = entry(105, &field(4, &put));
+    });
+    let (old, new) = (field(5, b"ok"), field(5, &written));
+    edit(&case, "puts/member/snap/db", |bytes| {
+        for at in positions(bytes, &old).collect::<Vec<_>>() {
+            bytes[at..][..new.len()].copy_from_slice(&new);
+            let page = &mut bytes[at - at % PAGE_BYTES..];
+            let value_len_at = 16 * usize::from(page[10]) + 12;
+            page[value_len_at] += u8::try_from(new.len() - old.len()).unwrap();
+        }
+    });
+    assert_eq!(case.verdict("puts"), "yes yes");
+    edit(&case, "puts/member/snap/db", |bytes| {
+        for at in positions(bytes, &written).collect::<Vec<_>>() {
+            bytes[at..][..changed.len()].copy_from_slice(&changed);
+        }
+    });
+    assert_eq!(problem_codes(&case.json("verify puts")), ["R135"]);
+}
+
+#[test]
+fn an_applied_index_that_skips_a_conditional_write_is_noticed() {
+    let case = Case::of("etcd-restores");
+    edit(&case, "swaps/member/snap/db", |bytes| {
+        for at in positions(bytes, b"consistent_index").collect::<Vec<_>>() {
+            bytes[at + 23] = 104;
+        }
+    });
+    // The key was last changed at revision 200, and before that at 100.
+    let (equal, not_equal) = (&[][..], &[(1, 3)][..]);
+    for (result, revision, lease, answer) in [
+        (equal, 200, 0, "no"),
+        (equal, 100, 0, "yes"),
+        (equal, 201, 0, "yes"),
+        (not_equal, 200, 0, "yes"),
+        (equal, 200, 7, "yes"),
+    ] {
+        let key = b"/k098";
+        let test = [numbers(result), numbers(&[(2, 2)]), field(3, key), numbers(&[(6, revision)])];
+        let put = [field(1, key), field(2, b"new"), numbers(&[(3, lease)])].concat();
+        let read = field(3, &field(1, &field(1, key)));
+        let swap = [field(1, &test.concat()), field(2, &field(2, &put)), read].concat();
+        let log = case.dir.join("swaps/member/wal/0000000000000000-0000000000000000.wal");
+        let sound = fs::read(&log).unwrap();
+        edit_log(&case, "swaps", |records| {
+            let mut state = records.iter().rfind(|it| it.0 == 3).unwrap().clone();
+            // The commit index.
+            *state.1.last_mut().unwrap() = 104;
+            records.extend([entry(104, &field(6, &swap)), state]);
+        });
+        assert_eq!(case.start("swaps")["answer"], answer, "{result:?} {revision} {lease}");
+        fs::write(log, sound).unwrap();
+    }
 }

@@ -195,7 +195,8 @@ impl Check<'_> {
         let (Request { level, group, open, with_sizes, .. }, fs) = (self.request, self.fs.as_ref());
         report.found = Some(found.clone());
         let opener = Opener { fs: self.fs, clock: self.clock, options: open, with_archive: true };
-        let opened = watching(self.observer, |watch| opener.open_found(self.path, found, watch))?;
+        let opened =
+            watching(self.observer, |watch| opener.open_for(*level, self.path, found, watch))?;
         let source = Input::from(&opened);
         report.found = Some(Found::Store(Box::new(opened.description.clone())));
         let before_stream = false;

@@ -185,6 +185,15 @@ pub trait Driver: Sync {
         self.open(opening).map(Ok)
     }
 
+    /// As [`Driver::open_or_find`], for a caller that goes on with a full check. A format that reads its
+    /// files when it opens them can then collect what the check needs, and read them only once.
+    fn open_for_check(
+        &self,
+        opening: &mut Opening<'_>,
+    ) -> Result<Result<Box<dyn Store>, Box<Finding>>, StoreError> {
+        self.open_or_find(opening)
+    }
+
     /// Opens a damaged store and reads all data that is provably correct.
     ///
     /// # Errors

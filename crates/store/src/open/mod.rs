@@ -159,8 +159,19 @@ impl Opener<'_> {
         found: Found,
         watch: &mut OpeningWatch<'_>,
     ) -> Result<OpenStore, OpenError> {
+        self.open_for(Level::Quick, path, found, watch)
+    }
+
+    /// The same for a caller that goes on with a check at this `level`.
+    pub fn open_for(
+        self,
+        level: Level,
+        path: &Path,
+        found: Found,
+        watch: &mut OpeningWatch<'_>,
+    ) -> Result<OpenStore, OpenError> {
         let opened = match &found {
-            Found::Store(description) => self.read((**description).clone(), watch),
+            Found::Store(description) => self.read(level, (**description).clone(), watch),
             Found::Archive(_) => Err(OpenError::from(StoreError::Unsupported {
                 path: path.to_owned(),
                 what: "this is an archive, not a store".to_owned(),
@@ -196,6 +207,7 @@ impl Opener<'_> {
 
     fn read(
         self,
+        level: Level,
         mut description: Recognised,
         watch: &mut OpeningWatch<'_>,
     ) -> Result<OpenStore, OpenError> {
@@ -203,8 +215,10 @@ impl Opener<'_> {
         if options.live && !format.can_be_followed() {
             return Err(not_followable(format, &description.store).into());
         }
-        let store =
-            self.drive(&mut description, watch, |opening| driver_of(format).open_or_find(opening))?;
+        let store = self.drive(&mut description, watch, |opening| match level == Level::Full {
+            true => driver_of(format).open_for_check(opening),
+            false => driver_of(format).open_or_find(opening),
+        })?;
         let store = store.map_err(|finding| *finding)?;
         if format.facts().is_directory {
             add_linked_files(fs.as_ref(), store.as_ref(), &mut description);

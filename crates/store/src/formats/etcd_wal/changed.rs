@@ -20,20 +20,23 @@ use crate::formats::etcd_wal::frames::{EntryFrames, Frames};
 use crate::formats::etcd_wal::log::Log;
 use crate::formats::etcd_wal::procedures::{Patch, copy_from_log};
 use crate::formats::etcd_wal::replay::EntryFacts;
-use crate::formats::etcd_wal::request::{Operation, operations};
+use crate::formats::etcd_wal::request::{Operation, operations, swap};
 use crate::formats::etcd_wal::settings::{Harm, shown};
 use crate::formats::etcd_wal::values::Change;
 use crate::io::sparse_index::{Pieces, Walk};
 use alignment::MISMATCHES_MAX;
 pub(super) use applied::changed_applied_index;
 use matching::{Coverage, Evidence, Suspect, suspects};
-pub(super) use prints::Rows;
 use prints::{PROGRESS_ENTRIES, Print, Put, read_puts};
+pub(super) use prints::{PutReader, Puts, Rows};
 use raftlog_model::{Finding, IndexRange, LogIndex, Place, Remedy, Rule};
+use success::Success;
 
 /// Of several writes that may have made a row, the nearest is the true one only if all others differ
 /// from the row in this many times more bits.
 const MARGIN: u64 = 4;
+/// So many conditional puts after the newest row are held against the store. Each may cost a search in it.
+const SWAPS_MAX: usize = 8;
 
 const UNWRITTEN: &str = "has a name or a value that no write in the log has. If the store comes from another cluster, a rebuilt one lacks its keys";
 const NOT_KEPT: &str = "has a new value, although its write in the log keeps the old one";
@@ -71,13 +74,16 @@ impl<'c> ValueCheck<'c> {
     }
 
     /// A finding for each changed row. `for_damaged_store` is the remedy that replaces the whole store.
+    /// Without `puts`, the log is read again for them.
     pub fn run(
         &self,
         mut rows: Rows,
+        puts: Option<&Puts>,
         for_damaged_store: &Remedy,
         progress: &mut dyn FnMut() -> ControlFlow<()>,
     ) -> Result<Vec<Finding>, StoreError> {
-        let Some(puts) = read_puts(self, progress)? else { return Ok(Vec::new()) };
+        let read = if puts.is_some() { None } else { read_puts(self, progress)? };
+        let Some(puts) = puts.or(read.as_ref()) else { return Ok(Vec::new()) };
         let coverage = Coverage {
             has_every_put: self.applied.first() == LogIndex(1) && !puts.is_cut,
             has_replaced_entries: self.log.replay.counts.entries > self.entries.entry_count(),
@@ -105,7 +111,7 @@ impl<'c> ValueCheck<'c> {
             changed.push((about_row(&row, revision, what).at(place), None));
         }
         if !changed.iter().any(|(finding, _)| finding.is_error()) {
-            changed.extend(self.missing_row(&rows, &puts.list, coverage).map(|it| (it, None)));
+            changed.extend(self.missing_row(&rows, &puts.list, coverage)?.map(|it| (it, None)));
         }
         let (findings, patches): (Vec<Finding>, Vec<Option<Patch>>) = changed.into_iter().unzip();
         // A store that etcd builds again from the log is also rid of damage that nothing shows.
@@ -119,15 +125,39 @@ impl<'c> ValueCheck<'c> {
         Ok(findings.into_iter().map(|finding| finding.with_remedy(remedy.clone())).collect())
     }
 
-    fn missing_row(&self, rows: &Rows, puts: &[Put], coverage: Coverage) -> Option<Finding> {
+    fn missing_row(
+        &self,
+        rows: &Rows,
+        puts: &[Put],
+        coverage: Coverage,
+    ) -> Result<Option<Finding>, StoreError> {
         let what = if missing::lacks_oldest_rows(rows, puts, coverage) {
             "the first write in the log".to_owned()
         } else {
-            let put = missing::put_after_newest_row(rows, puts, coverage)?;
+            let later = missing::puts_after_newest_row(rows, puts, coverage).unwrap_or_default();
+            let Some(put) = self.successful_put(later)? else { return Ok(None) };
             format!("a write of entry {}", self.index_of(put))
         };
         let found = format!("the key-value store lacks {what}, and etcd does not notice that");
-        Some(Finding::note(Rule::CHANGED_VALUE, found).at(place_of(&self.database.path())))
+        Ok(Some(Finding::note(Rule::CHANGED_VALUE, found).at(place_of(&self.database.path()))))
+    }
+
+    /// One that etcd has carried out, of `puts` that follow every put in the store.
+    fn successful_put(&self, puts: &[Put]) -> Result<Option<Put>, StoreError> {
+        if let Some(put) = puts.iter().find(|it| it.success == Success::Certain) {
+            return Ok(Some(*put));
+        }
+        for put in puts.iter().filter(|it| it.is_permitted_swap).take(SWAPS_MAX) {
+            let located = self.walk(IndexRange::single(self.index_of(*put))).entries().next();
+            // The key had that revision before the swap and still has it, so the condition held.
+            if let Some(located) = located.transpose()?
+                && let Some((key, revision)) = swap(located.entry.payload_bytes())
+                && missing::is_newest_row_of_key(self.database, key, revision)?
+            {
+                return Ok(Some(*put));
+            }
+        }
+        Ok(None)
     }
 
     fn index_of(&self, put: Put) -> LogIndex {

@@ -6,8 +6,10 @@ use crate::api::{Format, Profile, SinkOptions, Store, StoreError};
 use crate::formats::content::{Content, SEGMENTS_PROBED, content};
 use crate::formats::driver::{Driver, FileStart, Opening, UsualPlace, Writing};
 use crate::formats::etcd_wal::format::SegmentName;
+use crate::formats::etcd_wal::read::OtherFiles;
 use crate::formats::etcd_wal::{EtcdWalSalvage, EtcdWalStore, PROFILE, is_segment, segment_paths};
 use crate::salvage::Salvage;
+use raftlog_model::Finding;
 use raftlog_vfs::{Fs, Held};
 
 pub(crate) struct EtcdWalDriver;
@@ -67,6 +69,25 @@ impl Driver for EtcdWalDriver {
         };
         opening.evidence.extend(store.evidence());
         Ok(Box::new(store))
+    }
+
+    fn open_for_check(
+        &self,
+        opening: &mut Opening<'_>,
+    ) -> Result<Result<Box<dyn Store>, Box<Finding>>, StoreError> {
+        if opening.options.live || opening.options.alone {
+            return self.open_or_find(opening);
+        }
+        let (fs, path, lock) = (opening.fs, opening.store, lock_out_etcd(opening)?);
+        let store = EtcdWalStore::open_and_report_foreign_segments(
+            fs,
+            path,
+            OtherFiles::AllForCheck,
+            lock,
+            opening.watch,
+        )?;
+        opening.evidence.extend(store.evidence());
+        Ok(Ok(Box::new(store)))
     }
 
     fn salvage(&self, opening: &mut Opening<'_>) -> Result<Box<dyn Salvage>, StoreError> {

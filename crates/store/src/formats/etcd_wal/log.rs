@@ -5,7 +5,9 @@
 use crate::api::{OpeningWatch, StoreError, fault_with_expected, indexes};
 use crate::formats::etcd_wal::format::SEGMENT_BYTES;
 use crate::formats::etcd_wal::frames::{EntryFrames, Frames, Stop};
-use crate::formats::etcd_wal::replay::{EntryFacts, LocatedMarker, Replay, SegmentTail, replay};
+use crate::formats::etcd_wal::replay::{
+    EntryFacts, EntryVisitor, LocatedMarker, Replay, SegmentTail, replay_visiting,
+};
 use crate::formats::etcd_wal::segments::Segment;
 use crate::io::sparse_index::{FilePosition, Hole, PieceFacts, Pieces, Walk};
 use raftlog_model::{Code, Entry, Fault, IndexRange, LogIndex, Place, Term};
@@ -41,8 +43,12 @@ impl AllEntries<'_> {
 
 impl Log {
     /// Reads all records of the segments.
-    pub fn read(segments: Vec<Segment>, watch: &mut OpeningWatch<'_>) -> Result<Log, StoreError> {
-        let replay = replay(&segments, watch)?;
+    pub fn read(
+        segments: Vec<Segment>,
+        visit: Option<EntryVisitor<'_>>,
+        watch: &mut OpeningWatch<'_>,
+    ) -> Result<Log, StoreError> {
+        let replay = replay_visiting(&segments, visit, watch)?;
         let (start, first_segment) = (0, 0);
         let entries = replay.entries_after(start, first_segment);
         Ok(Log { segments, replay, entries })

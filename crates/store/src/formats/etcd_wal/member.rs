@@ -29,7 +29,7 @@ use crate::formats::etcd_wal::start::{self, Start};
 use crate::formats::etcd_wal::tail::has_zero_sector;
 use crate::io::files::metadata;
 use raftlog_model::remedy::{Loss, LostFile, Obstacle, Remedy, RepairEffect, WithoutBackup};
-use raftlog_model::{Finding, IndexRange, LogIndex, Place, Rule, Severity, Term};
+use raftlog_model::{FaultKind, Finding, IndexRange, LogIndex, Place, Rule, Severity, Term};
 use raftlog_vfs::{Fs, parent_of};
 
 /// etcd's message if the key-value store is older than the snapshot.
@@ -234,6 +234,18 @@ fn is_from_before_3_7(segment: &Segment) -> Result<bool, StoreError> {
 /// Whether `trouble` keeps this release of etcd from starting.
 fn refuses(release: Release, trouble: Trouble) -> bool {
     REFUSALS.iter().any(|refusal| refusal.trouble == trouble && refusal.releases.has(release))
+}
+
+/// Adds to the finding for a `torn` last record (R114) that no crash has caused it.
+pub fn cut_segment(torn: &Finding) -> Finding {
+    let found = format!(
+        "{}. A server reserves the space of a segment, so this file was cut, and may have lost \
+         acknowledged entries",
+        torn.facts
+    );
+    let mut cut = torn.clone().with_remedy(Remedy::Repair(RepairEffect::Saves));
+    cut.facts = FaultKind::Note { found };
+    cut
 }
 
 /// Warns (R121) if the torn last record at `at` is of a kind that some releases reject at startup

@@ -11,12 +11,12 @@ use crate::api::{
     OpeningWatch, Profile, Reach, Record, RecordScan, SUPERSEDED_RECORDS, Space, Store, StoreError,
     StoreFile, fault_with_message, reject_named_group,
 };
-use crate::formats::etcd_wal::changed::{Rows, ValueCheck};
+use crate::formats::etcd_wal::changed::{PutReader, Puts, Rows, ValueCheck};
 use crate::formats::etcd_wal::db::{self, Database};
 use crate::formats::etcd_wal::follow::{EtcdWalFollower, Position};
 use crate::formats::etcd_wal::format::{SEGMENT_BYTES, State};
 use crate::formats::etcd_wal::log::Log;
-use crate::formats::etcd_wal::member::{MemberFiles, torn_record_warning};
+use crate::formats::etcd_wal::member::{MemberFiles, cut_segment, torn_record_warning};
 use crate::formats::etcd_wal::removed::removal;
 use crate::formats::etcd_wal::replay::{SegmentTail, is_damage};
 use crate::formats::etcd_wal::scan::scan;
@@ -49,6 +49,8 @@ pub(super) enum OtherFiles {
     Snapshots,
     /// Snapshots, the key-value store and leftover files.
     All,
+    /// The same for a full check, which would otherwise read the segments a second time for their puts.
+    AllForCheck,
 }
 
 /// An etcd log, opened read-only.
@@ -65,6 +67,8 @@ pub struct EtcdWalStore {
     for_damaged_store: Remedy,
     /// See [`MemberFiles::applied_entries`].
     applied_entries: Option<IndexRange>,
+    /// The puts of these entries, if they were collected while the log was opened.
+    puts: Option<Puts>,
     files: Vec<StoreFile>,
     /// Keeps the server from writing while the log is read.
     _lock: Option<Box<dyn Held>>,
@@ -119,7 +123,7 @@ impl EtcdWalStore {
     }
 
     /// Opens the log in `dir`, and reports the segments there that belong to other logs.
-    fn open_and_report_foreign_segments(
+    pub(super) fn open_and_report_foreign_segments(
         fs: &Arc<dyn Fs>,
         dir: &Path,
         other_files: OtherFiles,
@@ -153,9 +157,19 @@ impl EtcdWalStore {
         lock: Option<Box<dyn Held>>,
         watch: &mut OpeningWatch<'_>,
     ) -> Result<EtcdWalStore, StoreError> {
-        let mut log = Log::read(segments, watch)?;
         let snap = start::snap_dir(fs.as_ref(), dir).filter(|_| other_files != OtherFiles::Nothing);
-        let reads_all = other_files == OtherFiles::All;
+        let reads_all = matches!(other_files, OtherFiles::All | OtherFiles::AllForCheck);
+        // `MemberFiles` reports a store that does not open.
+        let mut puts = snap
+            .as_deref()
+            .filter(|_| other_files == OtherFiles::AllForCheck)
+            .and_then(|snap| PutReader::new(&db::open(fs.as_ref(), snap).ok()??.ok()?).ok());
+        let mut log = match &mut puts {
+            Some(puts) => {
+                Log::read(segments, Some(&mut |index, kind, it| puts.see(index, kind, it)), watch)?
+            }
+            None => Log::read(segments, None, watch)?,
+        };
         let MemberFiles {
             database,
             start,
@@ -189,6 +203,11 @@ impl EtcdWalStore {
             .filter(|fault| is_damage(fault))
             .for_each(|fault| mention_snapshot(fault, covered));
         let mut findings: Vec<Finding> = faults.into_iter().map(Finding::from).collect();
+        if let Some(torn) =
+            findings.iter_mut().take(of_records).next_back().filter(|_| is_torn && log.was_cut())
+        {
+            *torn = cut_segment(torn);
+        }
         findings.splice(of_records..of_records, torn.flatten());
         findings.extend(of_member);
         if reads_all {
@@ -212,6 +231,7 @@ impl EtcdWalStore {
             faults: Vec::new(),
             for_damaged_store,
             applied_entries,
+            puts: puts.zip(applied_entries).and_then(|(puts, applied)| puts.finish(applied)),
             files,
             _lock: lock,
         };
@@ -252,7 +272,10 @@ impl EtcdWalStore {
             let is_sound = mark.is_some() && !self.findings.iter().any(Finding::is_error);
             if let Some(applied) = self.applied_entries.filter(|_| is_sound) {
                 let check = ValueCheck::new(database, &self.log, applied);
-                changed = check.run(rows, &self.for_damaged_store, &mut || reached(read))?;
+                changed =
+                    check.run(rows, self.puts.as_ref(), &self.for_damaged_store, &mut || {
+                        reached(read)
+                    })?;
             }
             // These also explain a store that has lost its applied index.
             if faults.iter().all(|it| it.severity < Severity::Error) {

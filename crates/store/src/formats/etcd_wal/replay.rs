@@ -27,7 +27,9 @@ use crate::formats::etcd_wal::segments::Segment;
 use crate::formats::etcd_wal::tail;
 use crate::io::sparse_index::{Builder, FilePosition, Piece, PieceFacts, Pieces};
 use raftlog_model::bytes::crc32c_resumed;
-use raftlog_model::{Code, Fault, FaultKind, HeadRun, IndexRange, Severity, SharedBytes, Term};
+use raftlog_model::{
+    Code, EntryKind, Fault, FaultKind, HeadRun, IndexRange, Severity, SharedBytes, Term,
+};
 
 pub use mistyped::fault_if_not_entry;
 
@@ -252,12 +254,25 @@ pub fn is_damage(fault: &Fault) -> bool {
     matches!(fault.code, Code::DAMAGE | Code::MISSING_FILES) && fault.severity == Severity::Error
 }
 
+/// Gets the index, the kind and the payload of each sound entry, also of one that is replaced later.
+pub type EntryVisitor<'v> = &'v mut dyn FnMut(u64, EntryKind, &[u8]);
+
 /// Reads all records and reports progress to `watch`. Damage is returned in the result, not as an
 /// error.
 pub fn replay(segments: &[Segment], watch: &mut OpeningWatch<'_>) -> Result<Replay, StoreError> {
+    replay_visiting(segments, None, watch)
+}
+
+/// As [`replay`], and shows the entries to `visit`.
+pub fn replay_visiting(
+    segments: &[Segment],
+    visit: Option<EntryVisitor<'_>>,
+    watch: &mut OpeningWatch<'_>,
+) -> Result<Replay, StoreError> {
     let sizes = segments.iter().map(|segment| segment.source.size_bytes);
     let total_bytes = sizes.fold(0, u64::saturating_add);
-    let (mut replayer, mut before_bytes, mut reported_bytes) = (Replayer::default(), 0u64, 0);
+    let mut replayer = Replayer { visit, ..Replayer::default() };
+    let (mut before_bytes, mut reported_bytes) = (0u64, 0);
     for (at, segment) in segments.iter().enumerate() {
         let is_last = at + 1 == segments.len();
         replayer.read_segment((at, segment), is_last, &mut |offset| {
@@ -275,7 +290,8 @@ pub fn replay(segments: &[Segment], watch: &mut OpeningWatch<'_>) -> Result<Repl
 }
 
 #[derive(Default)]
-struct Replayer {
+struct Replayer<'v> {
+    visit: Option<EntryVisitor<'v>>,
     replay: Replay,
     entries: Builder<EntryFacts>,
     /// Position in [`Replay::faults`] of the damage found since the previous entry, if any.
@@ -299,7 +315,7 @@ struct Replayer {
     members_bytes: usize,
 }
 
-impl Replayer {
+impl Replayer<'_> {
     /// Stores finished pieces. Whenever the number of pieces has doubled since the previous
     /// pruning, this also removes the pieces that no reader needs.
     fn keep_pieces(&mut self, pieces: impl IntoIterator<Item = (u64, Piece<EntryFacts>)>) {
@@ -484,6 +500,10 @@ impl Replayer {
                 fault_if_not_entry(&parts, state, reached).map_or(Ok(()), Err)?;
                 self.replay.counts.entries += 1;
                 self.replay.past.see_entry(&parts, data);
+                if let Some(visit) = &mut self.visit {
+                    let payload = parts.payload.clone().and_then(|it| data.get(it));
+                    visit(parts.index, parts.kind(), payload.unwrap_or_default());
+                }
                 let index = Some(parts.index);
                 self.reached = Reached { entry: index, entry_or_snapshot: index };
                 let run = Some(frame.entry(&parts).run());

@@ -136,6 +136,35 @@ pub(super) fn is_batch_of_puts(request: &[u8]) -> bool {
     })
 }
 
+/// The key and the revision, if `request` only puts a key on the condition that it was last changed at that
+/// revision, and nothing else in it can fail. Kubernetes updates its objects like this.
+pub(super) fn swap(request: &[u8]) -> Option<(&[u8], u64)> {
+    let (mut condition, mut written) = (None, None);
+    for field in fields(bytes_in(request, TRANSACTION_REQUEST)?) {
+        match field.ok()? {
+            (CONDITION, Field::Bytes(it)) if condition.is_none() => condition = Some(it),
+            (ON_SUCCESS, Field::Bytes(it)) if written.is_none() => written = Some(only(it, PUT)?),
+            (ON_FAILURE, Field::Bytes(it)) if only(it, RANGE).is_some() => {}
+            _ => return None,
+        }
+    }
+    let Operation::Put { key, lease: 0, needs_key: false, .. } = put(written?) else { return None };
+    // The target is `MOD`. The result is `EQUAL`, which is 0 and so left out.
+    match fields(condition?).take(4).collect::<Result<Vec<_>, _>>().ok()?.as_slice() {
+        [
+            (2, Field::Number(2)),
+            (3, Field::Bytes(compared)),
+            (6, Field::Number(revision @ 1..)),
+        ] if *compared == key => Some((key, *revision)),
+        _ => None,
+    }
+}
+
+/// The message in a `RequestOp` that has only the field `kind`.
+fn only(operation: &[u8], kind: u64) -> Option<&[u8]> {
+    bytes_in(operation, kind).filter(|_| fields(operation).count() == 1)
+}
+
 /// Whether `request` can raise the revision of the users and roles.
 pub(super) fn changes_auth(request: &[u8]) -> bool {
     fields(request).map_while(Result::ok).any(|(number, _)| AUTH_CHANGES.contains(&number))

@@ -264,6 +264,10 @@ fn effect(case: Case<'_>) -> Effect {
         (Rule::DAMAGE | Rule::MISSING_FILES | Rule::STATE_MISMATCH, true) => Effect::Fails,
         (Rule::HARMFUL_START, true) => Effect::Fails,
         (Rule::ALARM, _) => Effect::Limited,
+        // The reader asks for a repair if the segment was cut. Not even a leader may make up for that.
+        (Rule::TORN_WRITE, false) if matches!(case.finding.remedy(), Some(Remedy::Repair(_))) => {
+            Effect::Unknown
+        }
         (Rule::TORN_WRITE, false) => Effect::Torn,
         (Rule::STRAY_FILES, false) if case.is_below("snap") => Effect::Harmless,
         _ => case.effect_of_leftover(),

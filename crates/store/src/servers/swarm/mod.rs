@@ -116,6 +116,10 @@ fn effect(case: Case<'_>) -> Effect {
         {
             Effect::Harmless
         }
+        // The reader asks for a repair if the segment was cut.
+        (Rule::TORN_WRITE, false) if matches!(case.finding.remedy(), Some(Remedy::Repair(_))) => {
+            Effect::Unknown
+        }
         (Rule::TORN_WRITE, false) => Effect::Torn,
         _ => case.effect_of_leftover(),
     }

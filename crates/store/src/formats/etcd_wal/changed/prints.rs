@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::ControlFlow;
 
-use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+use xxhash_rust::xxh3::xxh3_64;
 
 use crate::api::{StoreError, indexes};
 use crate::formats::etcd_wal::changed::ValueCheck;
@@ -11,8 +11,7 @@ use crate::formats::etcd_wal::changed::success::{Restrictions, Success};
 use crate::formats::etcd_wal::db::Database;
 use crate::formats::etcd_wal::request::{Operation, operations};
 use crate::formats::etcd_wal::values::Change;
-use raftlog_model::EntryKind;
-use raftlog_model::bytes::crc32;
+use raftlog_model::{EntryKind, IndexRange};
 
 /// So many rows are kept, and as many puts. Each list then takes 16 MiB.
 const PRINTS_MAX: usize = 1 << 20;
@@ -26,16 +25,9 @@ const KEY_BITS: u32 = 24;
 /// processor's cache, and only lookups in a row wait for memory at the same time.
 const WAITING_MAX: usize = 1 << 10;
 
+/// Not a CRC: it is the same for all blocks that end with their own CRC, and values may hold such blocks.
 fn hash(bytes: &[u8]) -> u32 {
     (xxh3_64(bytes) >> 32) as u32
-}
-
-/// A CRC is faster than XXH3 on long input. But it is the same for all values that end with their own
-/// CRC, so it leaves the end to XXH3.
-fn hash_of_value(value: &[u8]) -> u32 {
-    const END_BYTES: usize = 64;
-    let Some((body, end)) = value.split_last_chunk::<END_BYTES>() else { return hash(value) };
-    (xxh3_64_with_seed(end, crc32(body).into()) >> 32) as u32
 }
 
 /// Hashes of keys. A new one may pass for known, which only forgoes a proof.
@@ -65,7 +57,7 @@ pub struct Print {
 
 impl Print {
     pub fn of(key: &[u8], value: &[u8]) -> Print {
-        Print { key: hash(key), value: hash_of_value(value) }
+        Print { key: hash(key), value: hash(value) }
     }
 }
 
@@ -125,7 +117,7 @@ impl Rows {
         let needs_earlier_row = revision > self.compacted && (is_deletion || change.version > 1);
         let age = self.newest_revision.checked_sub(revision).filter(|age| *age < self.entry_count);
         let row = age.and_then(|age| u32::try_from(age).ok()).map(|age| {
-            let print = Print { key, value: hash_of_value(change.value) };
+            let print = Print { key, value: hash(change.value) };
             Row { print, age, is_deletion, may_repeat, is_first: false }
         });
         self.waiting.push(Waiting { revision, key, needs_earlier_row, row });
@@ -188,6 +180,8 @@ pub struct Put {
     pub success: Success,
     /// Whether it has `ignore_value`.
     pub keeps_value: bool,
+    /// Whether its transaction compares a revision, and no alarm or permission can have stopped it.
+    pub is_permitted_swap: bool,
 }
 
 impl Put {
@@ -222,46 +216,99 @@ pub struct Puts {
     pub is_cut: bool,
 }
 
-/// `None` if `progress` has stopped the reading.
+/// Collects the puts of the entries that a store has applied.
+pub struct PutReader {
+    restrictions: Restrictions,
+    last_applied: u64,
+    puts: VecDeque<Put>,
+    dropped: Option<Put>,
+    /// The index of the first entry with a request.
+    first_request: Option<u64>,
+    last_seen: u64,
+    /// Whether an entry has replaced one that was seen before.
+    is_void: bool,
+}
+
+impl PutReader {
+    pub fn new(database: &Database) -> Result<PutReader, StoreError> {
+        Ok(PutReader {
+            restrictions: Restrictions::of(database)?,
+            last_applied: database.applied.unwrap_or_default(),
+            puts: VecDeque::new(),
+            dropped: None,
+            first_request: None,
+            last_seen: 0,
+            is_void: false,
+        })
+    }
+
+    /// It must also see the entries after the applied index. Before 3.5 only a write of a key records that
+    /// index, so they may have lifted a restriction in the store.
+    pub fn see(&mut self, index: u64, kind: EntryKind, request: &[u8]) {
+        self.is_void |= index <= self.last_seen;
+        self.last_seen = index;
+        if self.is_void || kind != EntryKind::Command {
+            return;
+        }
+        self.first_request.get_or_insert(index);
+        let age = u32::try_from(self.last_applied.saturating_sub(index)).unwrap_or(u32::MAX);
+        let operations = if index <= self.last_applied { operations(request) } else { Vec::new() };
+        if !operations.iter().any(|it| matches!(it, Operation::Put { .. })) {
+            return self.restrictions.see(request, age);
+        }
+        let success = self.restrictions.success_of(request, &operations);
+        let is_permitted_swap = success == Success::Likely;
+        for operation in operations {
+            if let Operation::Put { key: key @ [_, ..], value, .. } = operation {
+                let print = Print::of(key, value.unwrap_or_default());
+                let put =
+                    Put { print, age, success, keeps_value: value.is_none(), is_permitted_swap };
+                self.dropped = push_bounded(&mut self.puts, put);
+            }
+        }
+    }
+
+    /// `None` if it has seen a replaced entry, or a request from before the `applied` entries.
+    pub fn finish(self, applied: IndexRange) -> Option<Puts> {
+        if self.is_void
+            || self.last_applied != applied.last().0
+            || self.first_request.is_some_and(|it| it < first_with_age(applied))
+        {
+            return None;
+        }
+        let PutReader { restrictions, mut puts, dropped, .. } = self;
+        // Half of an entry would not explain all rows of its revision.
+        let rest =
+            puts.iter().take_while(|put| dropped.is_some_and(|it| it.age == put.age)).count();
+        puts.drain(..rest);
+        for put in &mut puts {
+            put.success = restrictions.in_hindsight(put.success, put.age);
+            put.is_permitted_swap &=
+                restrictions.in_hindsight(Success::Certain, put.age) == Success::Certain;
+        }
+        Some(Puts { list: puts.into(), is_cut: dropped.is_some() })
+    }
+}
+
+/// The first of the `applied` entries whose age fits a [`Put`].
+fn first_with_age(applied: IndexRange) -> u64 {
+    applied.first().0.max(applied.last().0.saturating_sub(u32::MAX.into()))
+}
+
+/// Reads the log again. `None` if `progress` has stopped the reading.
 pub(super) fn read_puts(
     check: &ValueCheck<'_>,
     progress: &mut dyn FnMut() -> ControlFlow<()>,
 ) -> Result<Option<Puts>, StoreError> {
-    let mut restrictions = Restrictions::of(check.database)?;
-    let (mut puts, mut dropped) = (VecDeque::new(), None);
-    let last = check.applied.last().0;
-    let first = check.applied.first().0.max(last.saturating_sub(u32::MAX.into()));
-    // Before 3.5 only a write of a key records the applied index, so later entries may have lifted a
-    // restriction in the store.
-    let end = check.entries.bounds().map_or(last, |bounds| bounds.last().0);
-    for located in indexes(first, end).into_iter().flat_map(|range| check.walk(range).entries()) {
+    let mut reader = PutReader::new(check.database)?;
+    let end = check.entries.bounds().unwrap_or(check.applied).last().0;
+    let range = indexes(first_with_age(check.applied), end);
+    for located in range.into_iter().flat_map(|range| check.walk(range).entries()) {
         let entry = located?.entry;
-        let age = u32::try_from(last.saturating_sub(entry.index.0)).unwrap_or(u32::MAX);
         if entry.index.0.is_multiple_of(PROGRESS_ENTRIES) && progress().is_break() {
             return Ok(None);
         }
-        let request = if entry.kind == EntryKind::Command { entry.payload_bytes() } else { &[] };
-        let operations = if entry.index.0 <= last { operations(request) } else { Vec::new() };
-        if !operations.iter().any(|it| matches!(it, Operation::Put { .. })) {
-            restrictions.see(request, age);
-            continue;
-        }
-        let success = restrictions.success_of(request, &operations);
-        for operation in operations {
-            if let Operation::Put { key: key @ [_, ..], value, .. } = operation {
-                let print = Print::of(key, value.unwrap_or_default());
-                dropped = push_bounded(
-                    &mut puts,
-                    Put { print, age, success, keeps_value: value.is_none() },
-                );
-            }
-        }
+        reader.see(entry.index.0, entry.kind, entry.payload_bytes());
     }
-    // Half of an entry would not explain all rows of its revision.
-    let rest = puts.iter().take_while(|put| dropped.is_some_and(|it| it.age == put.age)).count();
-    puts.drain(..rest);
-    for put in &mut puts {
-        put.success = restrictions.in_hindsight(put.success, put.age);
-    }
-    Ok(Some(Puts { list: puts.into(), is_cut: dropped.is_some() }))
+    Ok(reader.finish(check.applied))
 }

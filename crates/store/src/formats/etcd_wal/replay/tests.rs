@@ -135,7 +135,7 @@ fn records_of_removed_pieces_are_listed_as_superseded() {
     let (name, bytes) = &wal.segments[0];
     fs::write(wal.dir().join(name), bytes).expect("written");
     let os: Arc<dyn Fs> = Arc::new(OsFs);
-    let log = Log::read(open_segments(&os, &wal.dir()).expect("opened").0, &mut unwatched);
+    let log = Log::read(open_segments(&os, &wal.dir()).expect("opened").0, None, &mut unwatched);
     let mut entries = Vec::new();
     scan(&log.expect("read"), 0, &[], &mut |record| {
         entries.extend((record.kind == "entry").then_some(record.status));
