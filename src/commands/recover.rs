@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 use clap::Args;
 
 use crate::commands::compare::{self, Compare, node_called};
-use crate::compare::addresses::{Address, new_members};
+use crate::compare::addresses::{self, Address, new_members};
 use crate::compare::nodes::Comparison;
 use crate::compare::recover::{self, Peers, Plan, Recovery, Refusal, Survivor};
 use crate::compare::summary::relocated;
@@ -224,7 +224,11 @@ fn plan(
     views.sort_by_key(|view| view.path != best.path);
     let members = (!arguments.address.is_empty())
         .then(|| new_members(verdict, &views, &node, member, &arguments.address));
-    let members = members.transpose().map_err(refused)?;
+    let members = members.transpose().map_err(|error| match error {
+        addresses::Error::Refused(why) => refused(why),
+        shared => Failure::new(Kind::Refused, shared.to_string())
+            .hint("give each of them its own --address ID=HOST:PORT"),
+    })?;
     let staying =
         views.iter().skip(1).filter(|_| members.as_ref().is_some_and(|all| all.len() > 1));
     let staying: Vec<Recognised> =

@@ -157,3 +157,27 @@ fn each_meaning_of_r121_has_its_cause_and_its_remedy() {
     let text = printed(Path::new("."), &["explain", "R121"]);
     assert_in_order(&text, &[&meanings[..], &["remedy"], &meanings].concat());
 }
+
+#[test]
+fn a_command_with_one_result_names_the_shapes_that_it_has() {
+    for (command, shapes) in [
+        ("verify", "text, json or prometheus"),
+        ("export", "json"),
+        ("summary", "json"),
+        ("compare", "text or json"),
+    ] {
+        let (code, _, err) = raftlog_in(Path::new("."), &[command, "n1", "--output", "csv"]);
+        assert!(code == 2 && err.contains(&format!("--output is {shapes}\n")), "{command}: {err}");
+    }
+}
+
+#[test]
+fn one_address_for_two_members_names_them() {
+    let case = Case::of("dkron-3node");
+    let command = "recover n1 n2 n3 --address n1=10.0.0.1:6868,n3=10.0.0.1:6868";
+    let report = case.json(command);
+    let [message, hint] = ["message", "hint"].map(|it| report["error"][it].as_str().unwrap());
+    assert_eq!(report["exit_code"], 12);
+    assert!(["n1", "n3", "10.0.0.1:6868"].iter().all(|it| message.contains(it)), "{message}");
+    assert!(hint.contains("--address"), "{hint}");
+}

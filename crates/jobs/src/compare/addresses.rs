@@ -57,14 +57,48 @@ impl Comparison {
     }
 }
 
+/// Why the members cannot have the addresses that they were given.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Error {
+    /// The nodes or the ids do not allow it.
+    #[error(transparent)]
+    Refused(#[from] Refusal),
+    /// Two members would have one address.
+    #[error("the members {} would both have the address {address}", .ids.join(" and "))]
+    Shared {
+        /// Ids of the two members.
+        ids: [String; 2],
+        /// Their address.
+        address: String,
+    },
+}
+
 /// The members from now on, beginning with the `given` nodes in their order, as far as their ids are
 /// known. The first of them was read as `node`, and the operator may have called it `member`.
 ///
 /// One address for a node without a majority makes that node the only member. Otherwise all members stay.
 ///
 /// # Errors
-/// See [`Refusal`].
+/// See [`Error`](enum@Error).
 pub fn new_members(
+    verdict: &GroupVerdict,
+    given: &[&NodeView],
+    node: &NodeState,
+    member: Option<&str>,
+    addresses: &[Address],
+) -> Result<Vec<Server>, Error> {
+    let members = moved_members(verdict, given, node, member, addresses)?;
+    for (at, one) in members.iter().enumerate() {
+        if let Some(other) = members.iter().take(at).find(|it| it.address == one.address) {
+            let ids = [other.id.clone(), one.id.clone()];
+            return Err(Error::Shared { ids, address: one.address.clone() });
+        }
+    }
+    Ok(members)
+}
+
+fn moved_members(
     verdict: &GroupVerdict,
     given: &[&NodeView],
     node: &NodeState,
@@ -139,13 +173,6 @@ pub fn new_members(
     // dqlite's steps pair each directory with a member.
     if server.files.peers.is_none() && members.iter().filter_map(position).count() < given.len() {
         return Err(doubtful("each node must keep its id, and its files must say which that is"));
-    }
-    if members
-        .iter()
-        .enumerate()
-        .any(|(at, one)| members.iter().take(at).any(|it| it.address == one.address))
-    {
-        return Err(doubtful("two members would have the same address"));
     }
     Ok(members)
 }
