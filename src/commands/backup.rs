@@ -7,23 +7,21 @@ use clap::Args;
 
 use crate::backup::{
     self, BackupOptions, BackupResult, Compression, Destination, Exclusion, Request, Selection,
-    Stop,
+    Stop, is_named_as_tar,
 };
-use crate::model::Findings;
 use crate::model::remedy::Remedy;
+use crate::model::{Findings, Rule, Severity};
 use crate::node::NodeState;
 use crate::store::open::recognise;
 use crate::store::{
     Found, Level, OpenOptions, OpenStore, Recognised, StoreError, servers, unused_name,
 };
-use crate::ui::destination::{
-    archive_for, dated_name_in, is_named_as_tar, is_new_archive, refuse_false_promise,
-};
+use crate::ui::destination::{archive_for, dated_name_in, is_new_archive, refuse_false_promise};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{TargetArgs, *};
 use crate::ui::opening::{is_stream, source_at, source_of};
-use crate::ui::quote::{new_path, quoted_path};
+use crate::ui::quote::{exclude_flag, new_path, quoted_path};
 use crate::ui::remedy;
 use crate::ui::report::output::{Watched, tell};
 use crate::ui::report::{Exit, Sources, archive, words};
@@ -351,6 +349,7 @@ fn make_backup(
     if verdict.sound != Some(true) && !is_only_selection {
         answer.next.push(verify_command(session, path, &logs));
     }
+    offer_exclusion(session, arguments, &done.findings, answer);
     Ok((done.result, done.description, findings))
 }
 
@@ -376,7 +375,44 @@ fn plan_backup(
     }
     let as_planned = || Step::run(session.context(path).without_dry_run());
     answer.next.steps([whole.unwrap_or_else(as_planned)]);
+    offer_exclusion(session, arguments, &plan.findings, answer);
     Ok((plan.result, plan.description, plan.findings))
+}
+
+/// Offers `--exclude` for what could not be packed, because it makes every backup exit with 3.
+fn offer_exclusion(
+    session: &Session,
+    arguments: &Resolved<'_>,
+    findings: &Findings,
+    answer: &mut Answer<BackupResult>,
+) {
+    const FLAGS_MAX: usize = 20;
+    let Resolved { path, dest, .. } = arguments;
+    let resolved = session.fs.canonicalize(path).unwrap_or_default();
+    let left_out = findings
+        .iter()
+        .filter(|it| it.code == Rule::STRAY_FILES && it.severity == Severity::Warning);
+    let below = left_out.filter_map(|it| {
+        let file = it.file()?;
+        file.strip_prefix(path).or_else(|_| file.strip_prefix(&resolved)).ok()
+    });
+    let flags: Vec<String> = below.take(FLAGS_MAX).map(exclude_flag).collect();
+    if flags.is_empty() {
+        return;
+    }
+    let mut context = session.context(path);
+    // This run has taken the name of the archive.
+    let name = context.arguments.iter_mut().rfind(|word| Path::new(word) == dest);
+    if let Some(name) = name.filter(|_| !is_stream(dest)) {
+        *name = unused_name(session.fs.as_ref(), dest, "").into();
+    }
+    let say = "if the server does not need what was left out, exclude it";
+    let step = Step::both(say, context.rerun_with(&flags.join(" ")));
+    // A nightly run is quiet, and so prints no next steps.
+    if session.flags.messages.quiet {
+        answer.text.push_str(&step.lines("next:", session.out));
+    }
+    answer.next.steps([step]);
 }
 
 /// Names the node's id and keys, if they lie outside the source. The log is whole without them, so

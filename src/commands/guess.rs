@@ -6,22 +6,23 @@ mod vocabulary;
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use clap::error::{ContextKind, ErrorKind};
 use clap::{Arg, Command};
 
 use self::vocabulary::*;
+use super::restore::NO_LATEST;
 use crate::store::raft_fastlog::{PRECAUTIONS, RISKS};
 use crate::store::{Format, unused_name, with_suffix};
-use crate::ui::destination::is_new_archive;
-use crate::ui::errors::{steps_to_copy, with_archives};
+use crate::ui::destination::{PIPEFAIL, is_new_archive};
+use crate::ui::errors::with_archives;
 use crate::ui::flags;
 use crate::ui::quote::{new_path, quoted, quoted_path};
 use crate::ui::step::Step;
-use crate::vfs::Fs;
 use crate::vfs::os::OsFs;
+use crate::vfs::{Fs, parent_of};
 
 /// The lines to print below a usage error. Takes the tips that they replace out of `error`.
 pub(super) fn hints(error: &mut clap::Error, arguments: &[OsString]) -> Vec<Step> {
@@ -53,9 +54,14 @@ pub(super) fn hints(error: &mut clap::Error, arguments: &[OsString]) -> Vec<Step
     ]
 }
 
-/// The help of the command that another tool's name stands for.
+/// The help of the command that another tool's name stands for, or that comes closest.
 fn help_of_meant(program: &Command, arguments: &[OsString]) -> Option<Vec<Step>> {
-    let typed = arguments.iter().find(|word| *word != "help")?.to_str()?;
+    let mut words = arguments.iter().filter_map(|word| word.to_str());
+    let typed = words.clone().find(|word| *word != "help")?;
+    let name = words.find(|word| !lists(COMMAND_GROUPS, word)).unwrap_or(typed);
+    if let Some((_, reason, closest)) = ABSENT.iter().find(|(names, ..)| lists(names, name)) {
+        return Some(vec![Step::say(*reason), Step::run(format!("raftlog {closest}"))]);
+    }
     let meant = synonym(COMMANDS, typed)?;
     let name = program.find_subcommand(meant.split(' ').next()?)?.get_name();
     let help = format!("raftlog {name} --help");
@@ -91,7 +97,8 @@ fn corrected(program: &Command, arguments: &[OsString], is_misspelt: bool) -> Op
     };
     // A conversion to JSON is a dump, and so is the export of a state that raftlog cannot read.
     let is_dump = lists("migrate convert", name) && asks_for_text(rest)
-        || name == "export" && rest.first().is_some_and(|it| format::has_no_export(it.as_ref()));
+        || lists("export jobs", name)
+            && rest.first().is_some_and(|it| format::has_no_export(it.as_ref()));
     let is_head = name == "head";
     let own_flag = |flag| match flag {
         "to" if is_dump => "format",
@@ -127,10 +134,18 @@ fn corrected(program: &Command, arguments: &[OsString], is_misspelt: bool) -> Op
             guess.take_flag(own_flag(flag), || words.next_if(|next| !next.starts_with("--")))?;
         }
     }
-    // The only path of `snapshot save` is its target.
-    if typed.windows(2).any(|words| words == ["snapshot", "save"])
-        && matches!(guess.paths.as_slice(), [only] if !Path::new(only).exists())
+    if lists("grep search", name) {
+        guess.place_pattern()?;
+    }
+    // The tools that ask a server for a backup have only one path, which is the target.
+    let is_save = typed.windows(2).any(|words| words == ["snapshot", "save"]);
+    if let [only] = guess.paths.as_slice()
+        && guess.command.get_name() == "backup"
+        && (is_save || guess.has_address)
+        && !guess.has_source_flag
         && guess.target.is_none()
+        && !Path::new(only).is_dir()
+        && !format::is_store(only.as_ref())
     {
         guess.target = guess.paths.pop();
     }
@@ -139,8 +154,9 @@ fn corrected(program: &Command, arguments: &[OsString], is_misspelt: bool) -> Op
         return Some(steps);
     }
     guess.complete()?;
-    let (before, after) = (guess.copy_source(), guess.expiry());
-    let view = meant.next();
+    let encrypted = guess.encrypted_target();
+    // `tail -n +60` has all entries from there on.
+    let view = meant.next().filter(|_| name != "tail" || !guess.has("--index"));
     if view == Some("--entries") {
         guess.add_contents();
     }
@@ -151,8 +167,10 @@ fn corrected(program: &Command, arguments: &[OsString], is_misspelt: bool) -> Op
     let mut line: Vec<String> = words.into_iter().map(|word| quoted(word.as_ref())).collect();
     // The shell would overwrite a file that exists.
     line.extend(guess.redirect.iter().map(|file| format!("> {}", new_path(Path::new(file), ""))));
+    line.extend(encrypted.map(|file| format!("| age -r RECIPIENT > {}", new_path(&file, ""))));
+    guess.reasons.dedup();
     let reasons = guess.reasons.into_iter().map(Step::say);
-    Some(reasons.chain(before).chain([Step::run(line.join(" "))]).chain(after).collect())
+    Some(reasons.chain([Step::run(line.join(" "))]).collect())
 }
 
 /// Whether the format that `words` ask for is one that is printed, and not one of a log.
@@ -175,10 +193,10 @@ struct Guess<'c> {
     target: Option<String>,
     /// The file for standard output.
     redirect: Option<String>,
-    /// Whether the server runs, and the command cannot read beside it.
-    needs_copy: bool,
-    /// The age from which archives are to be deleted.
-    days_kept: Option<u32>,
+    /// Whether one of [`ADDRESS_FLAGS`] was given.
+    has_address: bool,
+    /// Whether the archive is to be encrypted.
+    is_secret: bool,
     reasons: Vec<String>,
 }
 
@@ -193,8 +211,8 @@ impl<'c> Guess<'c> {
             has_source_flag: false,
             target: None,
             redirect: None,
-            needs_copy: false,
-            days_kept: None,
+            has_address: false,
+            is_secret: false,
             reasons,
         }
     }
@@ -230,6 +248,9 @@ impl<'c> Guess<'c> {
             .filter(|it| command != "backup" || !matches!(it.get_long(), Some("data-dir" | "out")));
         let needless =
             NEEDLESS.iter().find(|(of, flags, _)| lists(of, command) && lists(flags, &typed));
+        let mut with_value = NEEDLESS_WITH_VALUE.iter();
+        let with_value =
+            with_value.find(|(of, flags, _)| lists(of, command) && lists_beginning(flags, &typed));
         match (known, needless) {
             (Some(flag), _) => {
                 // The values of `--group-of` could not be told from paths.
@@ -240,6 +261,10 @@ impl<'c> Guess<'c> {
                         self.flags.extend(["--lock-timeout", "30s"].map(str::to_owned));
                     }
                     None => self.flags.push(format!("--{name}")),
+                    Some(value) if name == "last" && value.starts_with('+') => {
+                        let first = value.trim_start_matches('+');
+                        self.flags.extend(["--index".to_owned(), format!("{first}..")]);
+                    }
                     Some(value) if name == "disk" => self.take_disk(value),
                     Some(value) if name == "engine" && spelled_for(flag, value).is_none() => {
                         self.drop_engine(value)?;
@@ -255,19 +280,23 @@ impl<'c> Guess<'c> {
             (None, Some(&(_, _, reason))) => self.reasons.push(reason.to_owned()),
             (None, None) if lists(ADDRESS_FLAGS, &typed) => {
                 value()?;
-                let reason = "raftlog reads the node's files, so run it on the node's machine";
+                let reason =
+                    "raftlog reads the node's data directory, so run it on the node's machine";
+                self.has_address = true;
                 self.reasons.push(reason.to_owned());
                 self.flags.push("--live".to_owned());
             }
-            (None, None) if command == "backup" && lists(RETENTION_FLAGS, &typed) => {
-                self.days_kept = Some(value()?.trim_end_matches('d').parse().unwrap_or(30));
-                self.reasons.push("raftlog deletes no archive".to_owned());
+            (None, None) if let Some(&(_, _, reason)) = with_value => {
+                value();
+                self.reasons.push(reason.to_owned());
+            }
+            (None, None) if command == "backup" && typed == "encrypt" => self.is_secret = true,
+            (None, None) if command == "backup" && lists(SECRET_FLAGS, &typed) => {
+                value();
+                self.is_secret = true;
             }
             (None, None) if command == "simulate" && lists("measure measured", &typed) => {
                 self.take_disk("measured");
-            }
-            (None, None) if command == "simulate" && lists("live online hot running", &typed) => {
-                self.needs_copy = true;
             }
             // The flag may be a value itself, as `--csv` is.
             (None, None) => match self.choice(&typed) {
@@ -278,29 +307,27 @@ impl<'c> Guess<'c> {
         Some(())
     }
 
-    /// Puts a copy in the place of a running source, and returns the steps that make it.
-    fn copy_source(&mut self) -> Vec<Step> {
-        let Some(source) = self.paths.first_mut().filter(|_| self.needs_copy) else {
-            return Vec::new();
-        };
-        let (steps, copy) = steps_to_copy(Path::new(source));
-        *source = copy.to_string_lossy().into_owned();
-        steps
+    /// Puts standard output in the place of an archive that is to be encrypted, and returns a name
+    /// for the encrypted file.
+    fn encrypted_target(&mut self) -> Option<PathBuf> {
+        let [source, target] = self.paths.as_mut_slice() else { return None };
+        if !self.is_secret {
+            return None;
+        }
+        let target = PathBuf::from(std::mem::replace(target, "-".to_owned()));
+        let dir = if target.is_dir() { &target } else { parent_of(&target) };
+        let name = Path::new(source).file_name().unwrap_or("raft".as_ref());
+        self.reasons.extend(["raftlog does not encrypt, but age can", PIPEFAIL].map(str::to_owned));
+        Some(with_suffix(&dir.join(name), ".tar.gz.age"))
     }
 
-    /// The steps that delete old archives. The folder of a single archive may hold anything, so
-    /// only a directory that was given as the target is named.
-    fn expiry(&self) -> Vec<Step> {
-        let Some(days) = self.days_kept else { return Vec::new() };
-        let target = self.paths.get(1).filter(|it| it.ends_with('/') || Path::new(it).is_dir());
-        let dir = target.map_or("DIR".to_owned(), |dir| quoted_path(Path::new(dir)));
-        vec![
-            Step::say(format!(
-                "the next line deletes every .tar.gz in {dir} that is older than {days} days, however few remain"
-            )),
-            Step::say("so run it only after a backup that has succeeded"),
-            Step::run(format!("find {dir} -maxdepth 1 -name '*.tar.gz' -mtime +{days} -delete")),
-        ]
+    /// grep takes its pattern without a flag.
+    fn place_pattern(&mut self) -> Option<()> {
+        let at = self.paths.iter().position(|path| !Path::new(path).exists()).unwrap_or(0);
+        let pattern = (at < self.paths.len()).then(|| self.paths.remove(at))?;
+        self.reasons.push("--grep takes a literal text, and is case-sensitive".to_owned());
+        self.flags.extend(["--grep".to_owned(), pattern]);
+        Some(())
     }
 
     /// A disk that has no model can be measured.
@@ -415,7 +442,7 @@ impl<'c> Guess<'c> {
     /// A command for each source, if `backup` was given several.
     fn backup_of_each(&self, program: &Command) -> Option<Vec<Step>> {
         let has_several = self.paths.len() + usize::from(self.target.is_some()) > 2;
-        if self.command.get_name() != "backup" || !has_several {
+        if self.command.get_name() != "backup" || !has_several || self.is_secret {
             return None;
         }
         let paths = self.paths.iter().map(Path::new);
@@ -487,11 +514,23 @@ impl<'c> Guess<'c> {
         {
             std::mem::swap(first, second);
         }
+        // The free name keeps the directory and the compression. A log is no archive to write beside.
+        if let [_, target] = self.paths.as_mut_slice()
+            && Path::new(target).is_file()
+            && !format::is_store(Path::new(target))
+        {
+            *target = unused_name(&OsFs, Path::new(target), "").to_string_lossy().into_owned();
+        }
         // A directory may be the place for an archive.
         self.require_target("tar.gz", Path::is_file);
     }
 
     fn complete_restore(&mut self) {
+        let is_latest = |it: &&mut String| *it == "latest" && !Path::new(it).exists();
+        if let Some(archive) = self.paths.first_mut().filter(is_latest) {
+            *archive = "ARCHIVE".to_owned();
+            self.reasons.push(NO_LATEST.to_owned());
+        }
         self.require_source();
         self.paths.extend(self.target.take());
         self.require_target("restored", |path| {
@@ -504,6 +543,9 @@ impl<'c> Guess<'c> {
         self.require_source();
         self.paths.extend(self.target.take());
         let format = self.target_format()?;
+        if format == Format::RaftFastlog.as_str() {
+            self.allow_loss_of_times();
+        }
         self.require_target(&format, Path::exists);
         Some(())
     }
@@ -511,6 +553,16 @@ impl<'c> Guess<'c> {
     fn complete_inspect(&mut self) -> Option<()> {
         self.place_second_path();
         self.require_source();
+        let follow = self.flags.iter().position(|word| word == "--follow");
+        if let Some(at) = follow
+            && let Some(format) = format::only_caught(self.paths.first()?.as_ref())
+        {
+            self.reasons.push(format!("{format} cannot be followed; --live shows it as it is now"));
+            self.flags.remove(at);
+            if !self.has("--live") {
+                self.flags.push("--live".to_owned());
+            }
+        }
         self.place_output()
     }
 
@@ -651,6 +703,11 @@ impl<'c> Guess<'c> {
     /// Whoever copies the example has not chosen this format, and must know what it costs.
     fn warn_of_raft_fastlog(&mut self) {
         self.reasons.extend(RISKS.iter().chain(PRECAUTIONS).map(|&sentence| sentence.to_owned()));
+        self.allow_loss_of_times();
+    }
+
+    /// Without this consent, a migration to raft-fastlog is refused.
+    fn allow_loss_of_times(&mut self) {
         if !self.has("--allow-loss") {
             let loss =
                 "a copy in raft-fastlog lacks the times of the entries, which Raft does not need";

@@ -16,6 +16,11 @@ use crate::ui::quote::quoted_path;
 use crate::ui::report::{Exit, SourceFile, Sources, archive, words};
 use crate::ui::session::{Answer, Session, chown_command, exit_for_severity};
 use crate::ui::step::Step;
+use crate::vfs::parent_of;
+
+/// For those who know restic.
+pub(super) const NO_LATEST: &str = "latest is no keyword here: name the archive, or name its \
+                                    directory to get the command for the newest";
 
 #[derive(Debug, Args)]
 pub struct Restore {
@@ -79,7 +84,12 @@ fn restore_archive(
             let command = |archive: &Path| {
                 format!("raftlog restore {} {}{plan}", quoted_path(archive), quoted_path(dest))
             };
-            failure.hints.splice(..0, steps_to_newest(session, path, command));
+            if path.ends_with("latest") && session.fs.symlink_metadata(path).is_err() {
+                failure.hints = vec![Step::say(NO_LATEST)];
+                failure.hints.extend(steps_to_newest(session, parent_of(path), command));
+            } else {
+                failure.hints.splice(..0, steps_to_newest(session, path, command));
+            }
         }
         failure
     })?;

@@ -8,6 +8,7 @@ use std::io::{IsTerminal, stdin};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use clap::builder::{OsStringValueParser, TypedValueParser};
 
 use crate::store::{Found, Level};
 use crate::ui::failure::{Failure, Kind, Result};
@@ -24,6 +25,8 @@ use listing::Listing;
 pub struct Verify {
     /// Stores, data directories or archives; - for standard input
     #[arg(required = true, value_name = "PATH")]
+    // The usual parser refuses an empty path, and with it all the others.
+    #[arg(value_parser = OsStringValueParser::new().map(PathBuf::from))]
     pub paths: Vec<PathBuf>,
     #[command(flatten)]
     pub group: GroupArgs,
@@ -64,6 +67,7 @@ pub fn run(session: &Session, arguments: &Verify) -> Result<Exit> {
                     return Err(failure_of(problem, None, &session.context(path)));
                 }
                 Ok(report) => (report, None),
+                Err(failure) if path.as_os_str().is_empty() => (Report::default(), Some(failure)),
                 Err(failure) => (unread_archive(), Some(failure)),
             };
             listing.add(path, report, unread, session.elapsed_ms().saturating_sub(began));
@@ -76,8 +80,12 @@ pub fn run(session: &Session, arguments: &Verify) -> Result<Exit> {
     })
 }
 
-/// Runs the job. The failure is that of a pipe that cannot be opened.
+/// Runs the job. The failure is that of an empty path, or of a pipe that cannot be opened.
 fn check(session: &Session, arguments: &Verify, path: &Path) -> Result<Report> {
+    if path.as_os_str().is_empty() {
+        let failure = Failure::new(Kind::Usage, "a path is empty");
+        return Err(failure.hint("look for a variable that is not set"));
+    }
     let mut request = Request::default();
     request.level = arguments.level;
     request.group = arguments.group.chosen();

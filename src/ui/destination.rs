@@ -4,11 +4,12 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::backup::begins_as_backup;
-use crate::store::{unused_name, with_suffix};
+use crate::backup::{begins_as_backup, is_named_as_tar};
+use crate::store::unused_name;
 use crate::ui::failure::{Context, Failure, Kind, Result};
 use crate::ui::quote::{new_path, quoted_path};
 use crate::ui::report::words;
+use crate::ui::step::Step;
 use crate::vfs::os::Pipe;
 use crate::vfs::{FileKind, Fs, parent_of};
 
@@ -30,7 +31,7 @@ const COMPRESSORS: [(&[&str], &str); 8] = [
     (&["br"], "brotli --rm"),
     (&["z"], "compress"),
 ];
-const PIPEFAIL: &str =
+pub const PIPEFAIL: &str =
     "a pipe hides the exit code of a failed backup, unless the shell has `set -o pipefail`";
 const ENCRYPTED: [&str; 6] = ["age", "gpg", "pgp", "asc", "enc", "aes"];
 /// Archives that are not tar.
@@ -63,13 +64,8 @@ pub fn dated_name_in(fs: &dyn Fs, source: &Path, dest: &Path, now: Duration) -> 
 /// Whether `path` does not exist, and is named like a backup.
 pub fn is_new_archive(path: &Path) -> bool {
     const ENDINGS: [&str; 7] = ["tar", "gz", "tgz", "zst", "tzst", "snap", "snapshot"];
-    path.extension().is_some_and(|own| ENDINGS.iter().any(|it| own == *it)) && !path.exists()
-}
-
-/// Whether the name of `path` says that it is a tar archive.
-pub fn is_named_as_tar(path: &Path) -> bool {
-    const ENDINGS: [&str; 5] = [".tar", ".tar.gz", ".tgz", ".tar.zst", ".tzst"];
-    ENDINGS.iter().any(|end| path.as_os_str().as_encoded_bytes().ends_with(end.as_bytes()))
+    path.extension().is_some_and(|own| ENDINGS.iter().any(|it| own.eq_ignore_ascii_case(it)))
+        && !path.exists()
 }
 
 /// The finished archives directly in `dir`. A damaged one may be known only by its name.
@@ -103,7 +99,7 @@ pub fn refuse_standard_output(mut context: Context) -> Result<()> {
 
 pub fn refuse_false_promise(fs: &dyn Fs, source: &Path, dest: &Path) -> Result<()> {
     let (name, quoted) = (dest.to_string_lossy(), quoted_path(dest));
-    let refused = |why: &str, rest: String| {
+    let refused = |why: &str, rest: String| -> Result<()> {
         let failure = Failure::new(Kind::Refused, format!("{}: {why}", words::path(dest)))
             .command(format!("raftlog backup {} {rest}", quoted_path(source)));
         Err(if rest.starts_with("- |") { failure.hint(PIPEFAIL) } else { failure })
@@ -134,17 +130,23 @@ pub fn refuse_false_promise(fs: &dyn Fs, source: &Path, dest: &Path) -> Result<(
         };
         let why = "this names another machine, but raftlog writes only local files (for a local name \
                    with a colon, begin with ./)";
-        return refused(why, format!("- | {upload}"));
+        return refused(why, format!("- | {upload}")).map_err(|mut failure| {
+            failure
+                .hints
+                .insert(0, Step::say("the next line overwrites a file of that name there"));
+            failure
+        });
     }
     let ending = dest.extension().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
     let why =
         format!("raftlog does not write .{ending}, only .tar, .tar.gz and .tar.zst, unencrypted");
     if let Some((_, program)) = COMPRESSORS.iter().find(|(ends, _)| ends.contains(&&*ending)) {
-        let tar = quoted_path(&plain_tar_for(fs, dest));
+        let tar = quoted_path(&unused_name(fs, &stem_of(dest), ".tar"));
         return refused(&why, format!("{tar} && {program} {tar}"));
     }
     match FILTERS.iter().find(|(endings, _)| endings.contains(&&*ending)) {
-        Some((_, filter)) => refused(&why, format!("- | {filter} > {quoted}")),
+        // The shell would overwrite an earlier backup, even if this one failed.
+        Some((_, filter)) => refused(&why, format!("- | {filter} > {}", new_path(dest, ""))),
         None if OTHER_ARCHIVES.contains(&&*ending) => {
             refused(&why, quoted_path(&unused_name(fs, &stem_of(dest), ".tar.gz")))
         }
@@ -161,17 +163,6 @@ pub fn archive_for(source: &Path) -> String {
 fn stem_of(archive: &Path) -> PathBuf {
     let stem = archive.with_extension("");
     if stem.extension().is_some_and(|end| end == "tar") { stem.with_extension("") } else { stem }
-}
-
-/// A free name such as `b.tar` for `b.tar.xz` or `b.txz`.
-fn plain_tar_for(fs: &dyn Fs, compressed: &Path) -> PathBuf {
-    let stem = stem_of(compressed);
-    let numbered = |number| match number {
-        1 => with_suffix(&stem, ".tar"),
-        _ => with_suffix(&stem, &format!("-{number}.tar")),
-    };
-    let free = (1..u32::MAX).map(numbered).find(|path| fs.symlink_metadata(path).is_err());
-    free.unwrap_or_else(|| numbered(1))
 }
 
 /// As [`refuse_false_promise`], for a log or a directory. `host:name` may be the name of a node, so only

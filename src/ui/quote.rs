@@ -3,6 +3,7 @@
 use std::ffi::OsStr;
 use std::path::Path;
 
+use crate::backup::Exclusion;
 use crate::model::GroupId;
 use crate::store::redb::described::LogLayout;
 use crate::store::{RedbSchema, unused_name};
@@ -23,6 +24,11 @@ pub fn group_flag(group: Option<&GroupId>) -> String {
         Some(GroupId::Unnamed) => " --unnamed".to_owned(),
         None => String::new(),
     }
+}
+
+/// The flag with which `backup` leaves out exactly the path `below` its source.
+pub fn exclude_flag(below: &Path) -> String {
+    format!("--exclude {}", quoted(Exclusion::pattern_for(below).as_ref()))
 }
 
 /// The flags that locate the log in a redb file.

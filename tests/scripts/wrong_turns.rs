@@ -182,16 +182,21 @@ fn each_of_several_nodes_gets_its_command() {
 }
 
 #[test]
-fn nightly_backups_get_a_directory_and_a_way_to_expire() {
+fn nightly_backups_get_a_directory_and_no_hint_deletes_them() {
     let shell = Shell::new();
     let printed = shell.run(12, "raftlog backup d nightly && raftlog backup d nightly");
     shell.run(0, command_in(&printed, "mkdir "));
-    let printed =
-        shell.run(2, "touch -d '40 days ago' nightly.d/*; raftlog backup d nightly.d --keep 7");
-    shell.run(0, command_in(&printed, "raftlog backup d"));
-    assert!(printed.find("raftlog backup d") < printed.find("-mtime +7 "), "{printed}");
-    shell.run(0, command_in(&printed, "find "));
-    assert_eq!(support::names_in(&shell.path("nightly.d")).len(), 1);
+    for flags in ["--keep 1y", "--keep-last 3 --keep-monthly=12 --prune", "--retention 2w"] {
+        let printed = shell.run(2, &format!("raftlog backup d nightly.d {flags}"));
+        let hints: Vec<_> = printed.lines().filter_map(|it| it.strip_prefix("hint: ")).collect();
+        assert!(
+            matches!(hints[..], [why, "raftlog backup d nightly.d"] if why.contains("operations.md")),
+            "{printed}"
+        );
+    }
+    for command in ["forget --keep-last 3", "prune"] {
+        shell.says(2, &format!("raftlog {command} nightly.d"), "docs/operations.md");
+    }
 }
 
 #[test]

@@ -111,6 +111,16 @@ fn a_flag_in_the_wrong_place_or_of_another_tool_gets_a_command_that_runs() {
         ("tail -2 n1", "inspect n1 --last 2"),
         ("-czf t.tgz n1 -1", "backup n1 t.tgz --compression 1"),
         ("-tzf t.tgz", "restore t.tgz t.tgz.restored --dry-run"),
+        ("grep doomed n1", "inspect n1 --grep doomed"),
+        ("inspect n1 --range 5-7", "inspect n1 --index 5-7"),
+        ("inspect n1 --end-index 3", "inspect n1 --to 3"),
+        ("tail -n +60 n1", "inspect n1 --index 60.."),
+        ("tail -f n1", "inspect n1 --live --last=10"),
+        ("jobs n1", "export n1"),
+        (
+            "migrate n1 --to raft-fastlog --in-place",
+            "migrate n1 n1.raft-fastlog --to raft-fastlog --allow-loss appended-at",
+        ),
         ("inspect n1 --kind DeleteJob", "inspect n1 --grep DeleteJob"),
     ] {
         assert_eq!(hint(&case, typed), meant);
@@ -160,8 +170,14 @@ fn a_value_finds_its_flag_and_its_spelling() {
         ("migrate --from a --to b.redb", "migrate a b.redb --to redb"),
         ("migrate a --output b --to redb", "migrate a b --to redb"),
         ("migrate n1", "migrate n1 n1.raft-fastlog --allow-loss appended-at --to raft-fastlog"),
-        ("migrate n1 b --fast", "migrate n1 b --to raft-fastlog"),
+        ("migrate n1 b --fast", "migrate n1 b --to raft-fastlog --allow-loss appended-at"),
         ("snapshot save s.db --endpoints=a:1", "backup PATH s.db --live"),
+        ("backup --endpoints a:1 x.db", "backup PATH x.db --live"),
+        ("backup n1 . --encrypt", "backup n1 - | age -r RECIPIENT > ./n1.tar.gz.age"),
+        ("restore latest --target r", "restore ARCHIVE r"),
+        ("restore a --name b --initial-cluster b=c --data-dir d", "restore a d"),
+        ("endpoint hashkv n1", "compare --help"),
+        ("operator raft remove-peer --peer-id n2", "recover --help"),
         ("convert --help", "migrate --help"),
         ("help convert", "migrate --help"),
         ("dump --help", "inspect --help"),
@@ -239,7 +255,9 @@ fn every_target_of_the_vocabulary_exists() {
             "{meant}"
         );
     }
-    for name in vocabulary::NEEDLESS.iter().flat_map(|(commands, _, _)| commands.split(' ')) {
+    let needless = vocabulary::NEEDLESS.iter().chain(vocabulary::NEEDLESS_WITH_VALUE);
+    let closest = vocabulary::ABSENT.iter().filter_map(|(.., line)| line.split(' ').next());
+    for name in needless.flat_map(|(commands, _, _)| commands.split(' ')).chain(closest) {
         assert!(program.find_subcommand(name).is_some(), "{name}");
     }
     for name in vocabulary::FLAGS.iter().map(|(_, meant)| *meant).chain(vocabulary::CHOICES) {
@@ -296,7 +314,7 @@ fn paths_in_the_wrong_places_get_the_right_command() {
         ("backup b.tgz n1", 10, "backup n1 b.tgz"),
         ("restore n2 b.tgz", 12, "restore b.tgz n2"),
         ("backup n1 n2", 12, "backup n1 n1.tar.gz"),
-        ("backup n2 b.tgz --force", 2, "backup n2 n2.tar.gz"),
+        ("backup n2 b.tgz --force", 2, "backup n2 b-2.tgz"),
     ] {
         assert_eq!(hint_of_failure(&case, typed, code), meant);
         follow(&case, meant);
@@ -326,4 +344,40 @@ fn a_flag_to_compare_leads_to_the_command() {
         assert_eq!(hint(&case, typed), meant);
         follow(&case, meant);
     }
+}
+
+#[test]
+fn a_running_server_leads_first_to_live_in_every_command_that_has_it() {
+    let case = with_node();
+    let log = std::fs::File::open(case.dir.join("n1/raft/raft.db")).unwrap();
+    log.lock().unwrap();
+    let program = raftlog::cli::command();
+    let has_live = |it: &&clap::Command| it.get_arguments().any(|it| it.get_long() == Some("live"));
+    for name in program.get_subcommands().filter(has_live).map(clap::Command::get_name) {
+        let rest = match name {
+            "backup" => " b.tar",
+            "diff" => " n1",
+            "rewind" => " --before 5 --out r",
+            _ => "",
+        };
+        let typed = format!("{name} n1{rest} --lock-timeout 0s");
+        let printed = case.says(&typed, 11, &[]);
+        let first = printed.lines().find_map(|line| line.strip_prefix("hint: raftlog "));
+        assert_eq!(first, Some(&*format!("{typed} --live")));
+    }
+    follow(&case, "diff n1 n1 --live");
+    assert_eq!(hint_of_failure(&case, "inspect n1 -f", 15), "inspect n1 --last 10 --live");
+}
+
+#[test]
+fn a_hint_stays_in_the_directory_of_the_backups_and_overwrites_none() {
+    let case = with_node();
+    std::fs::create_dir(case.dir.join("bk")).unwrap();
+    case.says("backup n1 bk/a.tar.zst", 0, &[]);
+    assert_eq!(hint(&case, "backup n1 bk/a.tar.zst --force"), "backup n1 bk/a-2.tar.zst");
+    assert_eq!(hint_of_failure(&case, "restore bk/latest r", 10), "restore bk/a.tar.zst r");
+    case.says("backup n1 bk/B.TAR.GZ -q", 0, &[]);
+    assert_eq!(hint_of_failure(&case, "backup n1 bk/B.TAR.GZ", 12), "backup n1 bk/B-2.TAR.GZ");
+    std::fs::write(case.dir.join("bk/a.age"), "kept").unwrap();
+    case.says("backup n1 bk/a.age", 12, &["> bk/a-2.age\n"]);
 }

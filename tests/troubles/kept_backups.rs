@@ -102,6 +102,20 @@ fn a_name_that_ends_in_tar_gets_a_plain_tar() {
     let case = node();
     shell(&case, 0, "raftlog backup n1 b.tar; raftlog restore b.tar back; diff -r n1 back");
     assert!(fs::read(case.dir.join("b.tar")).unwrap().starts_with(b"MANIFEST.json"));
+    // No note follows, because the name says what the file holds.
+    let lines = |name: &str| case.says(&format!("backup n1 {name}"), 0, &[]).lines().count();
+    assert_eq!(lines("B.TAR"), lines("c.tar"));
+    assert!(fs::read(case.dir.join("B.TAR")).unwrap().starts_with(b"MANIFEST.json"));
+}
+
+#[test]
+fn a_link_that_is_left_out_leads_to_the_backup_that_excludes_it() {
+    let case = node();
+    shell(&case, 0, "ln -s /dev/null 'n1/a[1]'; echo kept > n1/a1");
+    case.says("backup -q n1 a.tgz", 3, &["raftlog backup -q n1 a-2.tgz --exclude "]);
+    let report = case.json("backup n1 b.tgz");
+    let step = report["next"].as_array().unwrap().last().unwrap();
+    shell(&case, 0, &format!("{}; tar -tf b-2.tgz data/a1", step["command"].as_str().unwrap()));
 }
 
 #[test]
@@ -133,6 +147,8 @@ fn results_go_to_standard_output_whatever_happens_to_another_path() {
     shell(&case, 0, "mkdir -p half/.raftlog.partial");
     for (command, code) in [
         ("verify n1 missing", 10),
+        ("verify  n1", 2),
+        ("verify --before-start n1 ", 2),
         ("verify -q data n1", 15),
         ("verify --before-start half n1", 12),
         ("compare n1 missing", 4),

@@ -28,6 +28,11 @@ pub fn is_store(path: &Path) -> bool {
     store_at(path).is_some()
 }
 
+/// The format of `source`, if `--live` can read it but `--follow` cannot.
+pub fn only_caught(source: &Path) -> Option<Format> {
+    Some(store_at(source)?.format).filter(|it| it.can_be_caught() && !it.can_be_followed())
+}
+
 /// Whether `source` belongs to a server whose state `export` cannot read.
 pub fn has_no_export(source: &Path) -> bool {
     let server = store_at(source).and_then(|found| found.server());

@@ -7,6 +7,8 @@ pub const COMMANDS: Synonyms = &[
     ("dump dump-logs entries cat list ls log logs read print", "inspect --entries"),
     ("tail", "inspect --last=10"),
     ("head", "inspect --limit=10"),
+    ("grep search", "inspect --grep"),
+    ("jobs", "export"),
     ("script maintenance playbook", "runbook"),
     ("hardstate state", "inspect --state"),
     ("info show status stat stats members peers list-peers", "inspect"),
@@ -20,7 +22,28 @@ pub const COMMANDS: Synonyms = &[
     ("crash crash-test", "simulate"),
     ("benchmark", "bench"),
 ];
+/// Commands that raftlog does not have, what to know instead, and the command that comes closest.
+pub const ABSENT: &[(&str, &str, &str)] = &[
+    ("prune forget expire", NO_RETENTION, "backup --help"),
+    (
+        "hashkv",
+        "raftlog prints no hash; compare finds members whose data differ, from their directories",
+        "compare --help",
+    ),
+    (
+        "remove-peer add-peer leave force-leave",
+        "while a cluster has a leader, the server's own tool changes its members; recover is for \
+         one that has lost its majority",
+        "recover --help",
+    ),
+];
+/// The words that other tools put before a command.
+pub const COMMAND_GROUPS: &str = "help operator raft snapshot endpoint";
+const NO_RETENTION: &str = "raftlog deletes no backups; docs/operations.md has a tested recipe, \
+                            under \"Encryption and retention\"";
 pub const FLAGS: Synonyms = &[
+    ("range indexes", "index"),
+    ("end-index", "to"),
     ("dump logs all", "entries"),
     ("wait timeout", "lock-timeout"),
     ("hardstate hard-state", "state"),
@@ -62,6 +85,7 @@ pub const NEEDLESS: &[(&str, &str, &str)] = &[
         "x xf xvf xzf zxf xzvf xvzf zxvf",
         "the archive comes first, and then a new directory",
     ),
+    ("backup", "prune", NO_RETENTION),
     ("backup verify", "r R recursive", "a node's directory is read with all that is in it"),
     ("verify", "fix repair", "verify changes nothing, and prints the repair if one is needed"),
     (
@@ -84,6 +108,16 @@ pub const NEEDLESS: &[(&str, &str, &str)] = &[
         "raftlog never overwrites a target: if it exists, choose another name",
     ),
 ];
+/// As [`NEEDLESS`], for the beginnings of flags that have a value.
+pub const NEEDLESS_WITH_VALUE: &[(&str, &str, &str)] = &[
+    ("backup", "keep retain retention max-age", NO_RETENTION),
+    (
+        "restore",
+        "name initial-",
+        "restore keeps the name and the members of the node; `raftlog recover --help` says how to \
+         change them afterwards",
+    ),
+];
 /// Other names of disks, the value of `--disk` that comes closest, and why.
 pub const DISKS: &[(&str, &str, &str)] = &[
     ("sata sas", "ssd", "ssd is a SATA drive without moving parts; for a spinning one, write hdd"),
@@ -102,11 +136,15 @@ pub const CHOICES: [&str; 7] =
     ["to", "strategy", "durability", "engine", "output", "level", "render"];
 /// Flags with which other tools reach a running server.
 pub const ADDRESS_FLAGS: &str = "endpoints endpoint http-addr rpc-addr address addr";
-/// Flags whose value tells other tools which backups to keep.
-pub const RETENTION_FLAGS: &str = "keep keep-last keep-daily keep-days retain retention max-age";
+/// Flags whose value tells other tools how to encrypt a backup.
+pub const SECRET_FLAGS: &str = "password password-file passphrase key-file recipient";
 
 pub fn lists(list: &str, word: &str) -> bool {
     list.split(' ').any(|listed| listed == word)
+}
+
+pub fn lists_beginning(list: &str, word: &str) -> bool {
+    list.split(' ').any(|listed| word.starts_with(listed))
 }
 
 pub fn synonym(table: Synonyms, word: &str) -> Option<&'static str> {

@@ -27,6 +27,7 @@ mod check;
 mod codec;
 mod content;
 mod digests;
+mod ending;
 mod etcd;
 mod extract;
 mod file_list;
@@ -64,6 +65,8 @@ use crate::vfs::Owner;
 pub use as_directory::{UNPACKED_BYTES_MAX, unpacked, unpacked_observed};
 #[doc(hidden)]
 pub use check::{begins_as_backup, verify, verify_stream};
+#[doc(hidden)]
+pub use ending::is_named_as_tar;
 #[doc(hidden)]
 pub use foreign::{Foreign, is_zip};
 #[doc(hidden)]

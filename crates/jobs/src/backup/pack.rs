@@ -16,6 +16,7 @@ use crate::archive::{
 use crate::backup::codec::{Line, MemberOrder};
 use crate::backup::content::Part;
 use crate::backup::digests::{Extents, digest_beside, read_file};
+use crate::backup::ending::method_named;
 use crate::backup::file_list::{FileList, ListedFile};
 use crate::backup::manifest::{
     Additions, DirectoryLine, END_NAME, FileLine, LayoutNote, MANIFEST_BYTES_MAX, MANIFEST_NAME,
@@ -140,12 +141,8 @@ fn pack(
     observer: &mut dyn Observer,
 ) -> Result<Packed, Error> {
     let dest = target.as_ref().map(Target::path);
-    let ending = dest.and_then(Path::extension).unwrap_or_default().to_ascii_lowercase();
-    let method = match ending.to_str() {
-        Some("zst" | "tzst" | "zstd") => Method::Zstd(options.compression.level()),
-        Some("tar") => Method::Plain,
-        _ => Method::Gzip(options.compression.level()),
-    };
+    let level = options.compression.level();
+    let method = dest.and_then(|dest| method_named(dest, level)).unwrap_or(Method::Gzip(level));
     let mut job = Job { fs: fs.as_ref(), source, method, observer };
     let (mut manifest, extents) = job.read_files(path, options.created_unix_s, examiner)?;
     let absolute = std::path::absolute(path).map_err(io_error("resolve", path))?;

@@ -56,6 +56,11 @@ impl std::str::FromStr for Exclusion {
 }
 
 impl Exclusion {
+    /// The pattern that matches only the path `below` the source.
+    pub fn pattern_for(below: &Path) -> String {
+        format!("./{}", Pattern::escape(&below.to_string_lossy()))
+    }
+
     /// Whether it matches the path `below` the source. People also write the source before it, in
     /// one of its `spellings`.
     fn matches(&self, below: &Path, spellings: &[PathBuf]) -> bool {

@@ -76,9 +76,10 @@ pub fn unused_name(fs: &dyn Fs, path: &Path, suffix: &str) -> PathBuf {
         let mut names = [with_suffix(path, "")].into_iter().chain(numbered);
         return names.find(|name| fs.symlink_metadata(name).is_err()).unwrap_or(stem);
     }
-    let numbered = (2u64..).map(|number| match suffix {
-        ".tar.gz" => with_suffix(path, &format!("-{number}{suffix}")),
-        _ => with_suffix(path, &format!("{suffix}{number}")),
+    let is_of_archive = [".tar", ".tgz", ".tzst"].iter().any(|it| suffix.starts_with(it));
+    let numbered = (2u64..).map(|number| match is_of_archive {
+        true => with_suffix(path, &format!("-{number}{suffix}")),
+        false => with_suffix(path, &format!("{suffix}{number}")),
     });
     let mut names = [with_suffix(path, suffix)].into_iter().chain(numbered);
     names.find(|name| fs.symlink_metadata(name).is_err()).unwrap_or_else(|| path.to_owned())
@@ -87,9 +88,9 @@ pub fn unused_name(fs: &dyn Fs, path: &Path, suffix: &str) -> PathBuf {
 /// `b` and `json` for `b.json`, and `b` and `tar.gz` for `b.tar.gz`.
 fn split_ending(path: &Path) -> Option<(PathBuf, String)> {
     let (stem, ending) = (path.with_extension(""), path.extension()?.to_str()?);
-    Some(match stem.extension().is_some_and(|inner| inner == "tar") {
-        true => (stem.with_extension(""), format!("tar.{ending}")),
-        false => (stem, ending.to_owned()),
+    Some(match stem.extension().filter(|inner| inner.eq_ignore_ascii_case("tar")) {
+        Some(tar) => (stem.with_extension(""), format!("{}.{ending}", tar.display())),
+        None => (stem, ending.to_owned()),
     })
 }
 
