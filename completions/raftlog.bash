@@ -459,7 +459,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__diff)
-            opts="-q -v -h --group --unnamed --index --ignore --alone --reading --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --wal-dir --lock-timeout --output --json --progress --quiet --verbose --color --help"
+            opts="-q -v -h --group --unnamed --index --ignore --live --pause --alone --reading --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --wal-dir --lock-timeout --output --json --progress --quiet --verbose --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -474,6 +474,10 @@ _raftlog() {
                     return 0
                     ;;
                 --ignore)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --pause)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -1326,7 +1330,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__simulate)
-            opts="-q -v -h --engine --raft-duration --durability --strategy --flush --seed --profile --torn --disk --steps --points --states --no-psow --cluster --without --payload-max --shape --process --dir --child --no-faults --jobs --report --replay --keep --details --strict --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --wal-dir --lock-timeout --output --json --progress --quiet --verbose --color --help"
+            opts="-q -v -h --engine --raft-duration --durability --strategy --flush --seed --profile --torn --disk --steps --points --states --no-psow --cluster --without --payload-max --shape --process --dir --child --no-faults --jobs --report --replay --keep --details --strict --pause --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --wal-dir --lock-timeout --output --json --progress --quiet --verbose --live --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1421,6 +1425,10 @@ _raftlog() {
                     return 0
                     ;;
                 --keep)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --pause)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;

@@ -617,6 +617,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -s h -l help -d
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l group -d 'Only the group with this name' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l index -d 'Only these indexes: 100..200, 100-200, ..200, 100.., 42, \'~50\' (the last 50)' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l ignore -d 'Ignore these fields: term, kind, payload, extensions, appended-at, snapshot, state, state:KEY' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l pause -d 'If its files change too fast, pause the server for at most this long in all: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
 loader\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l redb-layout -d 'File that says where a redb log has its terms and its vote; `inspect --layout` prints one' -r -F
@@ -689,6 +690,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l color -d 'When 
 always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l live -d 'Work while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l alone -d 'Ignore snapshots and other files next to the store'
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l json -d 'Short for --output json'
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -s q -l quiet -d 'Print only errors and what you asked for'
@@ -727,6 +729,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l jobs -d 'Co
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l report -d 'Also write the result as an HTML page into a new file' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l replay -d 'Run one case again, such as 7f3a:118:37 or 7f3a+sync-eio@42:9, with the flags printed next to it' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l keep -d 'With --replay: write what the crash left into a new directory, as real files' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l pause -d 'If its files change too fast, pause the server for at most this long in all: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l redb-layout -d 'File that says where a redb log has its terms and its vote; `inspect --layout` prints one' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
@@ -803,6 +806,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l strict -d '
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l json -d 'Short for --output json'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -s q -l quiet -d 'Print only errors and what you asked for'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l live -d 'Work while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l host -d 'The name of this machine in the steps of compare and recover [default: its host name]' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l pause -d 'If its files change too fast, pause the server for at most this long in all: 200ms' -r

@@ -222,7 +222,8 @@ fn dispatch(session: &Session, command: Command) -> Result<Exit> {
         }
         Command::Simulate(given) => {
             given.keep.iter().try_for_each(|dir| refuse_standard_output(session.context(dir)))?;
-            simulate::run(&plain(&given.store, &Vec::from_iter(&given.path))?, given)
+            let session = plain(&given.store, &Vec::from_iter(&given.path))?;
+            simulate::run(&session.with_live(given.live), given)
         }
         Command::Compare(given) => {
             compare::run(&plain(&given.store, &Vec::from_iter(&given.nodes))?, given)

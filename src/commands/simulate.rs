@@ -41,6 +41,7 @@ pub use jobs::job_or_none;
 const SHORT_RUN_POINTS: usize = 64;
 
 #[derive(Debug, Args)]
+#[command(mut_arg("live", |flag| flag.requires("path")))]
 pub struct Simulate {
     /// A store whose entry sizes and busiest second the answer is for; it is only read
     pub path: Option<PathBuf>,
@@ -157,6 +158,8 @@ pub struct Simulate {
     /// Also exit with 1 on dangerous losses that the level allows, such as a lost vote
     #[arg(long)]
     pub strict: bool,
+    #[command(flatten)]
+    pub live: LiveArgs,
     #[command(flatten)]
     pub store: StoreArgs,
 }
@@ -351,6 +354,7 @@ fn imitate_store(
         options.source = Some("the store of the case".to_owned());
     }
     let Some(path) = &arguments.path else { return Ok(None) };
+    let session = &session.caught(path, &session.open_options())?;
     let opened = session
         .open(path, &session.open_options())
         .map_err(|error| session.opening_failure(path, error))?;
@@ -371,7 +375,8 @@ fn imitate_store(
     options.source = Some(format!("{}{}", quoted_path(path), session.flags.redb.as_flags()));
     setting.log = Some((words::path(path), simulate::sample_of(log).map_err(failed)?));
     setting.format = Some(opened.description.format);
-    setting.server_note = setting::server_note(&opened, options.engine);
+    (setting.other_server, setting.server_note) =
+        setting::other_server(&opened, options.engine).unzip();
     if setting::can_use_raft_fastlog(&opened) {
         setting.raft_fastlog_command = setting::raft_fastlog_command(arguments, options);
     }

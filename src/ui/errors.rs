@@ -109,31 +109,16 @@ fn hint_to_stop_server(path: &Path) -> String {
     }
 }
 
-/// The steps that copy the running node at `path`, and the place of the copy.
-pub fn steps_to_copy(path: &Path) -> (Vec<Step>, PathBuf) {
-    let (archive, copy) =
-        (new_path(Path::new("copy"), ".tar"), unused_name(&OsFs, Path::new("copy"), ""));
-    let steps = vec![
-        Step::say("while the server runs, use a copy:"),
-        Step::run(format!("raftlog backup {} {archive} --live", quoted_path(path))),
-        Step::run(format!("raftlog restore {archive} {}", quoted_path(&copy))),
-    ];
-    (steps, copy)
-}
-
 /// The commands that work beside the server, if there are any.
 fn hints_for_live(found: Option<&Recognised>, context: &Context) -> Vec<Step> {
     // A busy log may not be recognised.
     if found.is_some_and(|found| !found.format.can_be_caught()) {
         return Vec::new();
     }
-    if context.has("simulate") {
-        let (mut steps, copy) = steps_to_copy(&context.path);
-        steps.extend(context.with_paths(&[&copy]).map(Step::run));
-        return steps;
-    }
     let command = context.arguments.iter().find_map(|word| {
-        ["inspect", "verify", "backup", "summary", "compare"].into_iter().find(|name| word == name)
+        ["inspect", "verify", "backup", "summary", "simulate", "compare"]
+            .into_iter()
+            .find(|name| word == name)
     });
     Vec::from_iter(command.map(|command| match command {
         "compare" => Step::both(

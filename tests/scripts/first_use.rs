@@ -105,10 +105,15 @@ fn simulate_reaches_a_running_server_and_a_backup() {
     let shell = with("dkron-single");
     shell.run(0, "mv dkron-single d");
     let simulate = format!("raftlog simulate d {TINY}");
-    let guessed = shell.run(2, &format!("{simulate} --live"));
-    let locked = shell.run(11, &format!("flock d/raft/raft.db {simulate} --lock-timeout 0s"));
-    assert_eq!(hints(&guessed)[..2], hints(&locked)[..2]);
-    shell.run(0, &hints(&guessed).join(" && "));
+    let guessed = shell.run(2, &format!("{simulate} --online"));
+    assert_eq!(hints(&guessed), [format!("{simulate} --live")]);
+    let server = "flock d/raft/raft.db";
+    let locked = shell.run(11, &format!("{server} {simulate} --lock-timeout 0s"));
+    let live = hints(&locked)[0];
+    let printed = shell.run(0, &format!("{server} {live} 2>&1"));
+    let next = printed.lines().find_map(|line| line.strip_prefix("next: ")).expect(&printed);
+    shell.run(0, &format!("{server} {next} {TINY} --profile kill"));
+    shell.run(0, "raftlog backup d copy.tar");
     let printed = shell.run(15, "raftlog simulate copy.tar");
     assert_eq!(hints(&printed).last(), Some(&"raftlog simulate restored"));
 }

@@ -26,8 +26,8 @@ fn server_of(opened: &OpenStore) -> Option<Owner> {
     opened.description.server().filter(|server| server.is_known).or_else(by_commands)
 }
 
-/// Says which engines the log's server can use, if `engine` is not among them.
-pub fn server_note(opened: &OpenStore, engine: Engine) -> Option<String> {
+/// If the log's server cannot use `engine`: its name, and a note on the engines that it can use.
+pub fn other_server(opened: &OpenStore, engine: Engine) -> Option<(&'static str, String)> {
     let simulated = match engine {
         Engine::Fastlog => Format::FastLog,
         Engine::RaftFastlog => Format::RaftFastlog,
@@ -42,7 +42,7 @@ pub fn server_note(opened: &OpenStore, engine: Engine) -> Option<String> {
     lines.extend(
         server.log.stores.iter().map(|it| format!("{} is opened {}", it.format, it.opened)),
     );
-    Some(lines.join("\n"))
+    Some((server.name, lines.join("\n")))
 }
 
 pub fn can_use_raft_fastlog(opened: &OpenStore) -> bool {
@@ -54,6 +54,7 @@ pub fn can_use_raft_fastlog(opened: &OpenStore) -> bool {
 pub fn raft_fastlog_command(arguments: &Simulate, options: &Options) -> Option<String> {
     let mut words = vec!["raftlog simulate".to_owned()];
     words.extend(arguments.path.as_ref().and(options.source.clone()));
+    words.extend(arguments.live.live.then(|| "--live".to_owned()));
     words.push("--engine raft-fastlog".to_owned());
     words
         .extend(arguments.durability.iter().map(|level| format!("--durability {}", level.as_i8())));

@@ -83,8 +83,11 @@ fn the_busiest_second_is_held_against_every_level() {
     assert_eq!(on_hdd["log"]["is_whole"], true);
     let page = std::fs::read_to_string(page).expect("a page");
     assert!(page.contains("on an HDD, 20 times that") && page.contains("Dkron cannot"), "{page}");
-    let slow = answer(&format!("{node} --disk 20,400000"))["advice"][1].to_string();
-    assert!(slow.contains("too slow") && slow.contains("Level 0, disk-first, keeps up"), "{slow}");
+    for engine in ["fastlog", "raft-fastlog"] {
+        let slow = &answer(&format!("{node} --disk 20,400000 --engine {engine}"))["advice"];
+        let says = |words: &str| slow.to_string().contains(words);
+        assert!(says("too slow") && says("Level 0, disk-first, keeps up"), "{slow}");
+    }
 }
 
 #[test]
@@ -140,7 +143,7 @@ fn every_way_to_raft_fastlog_names_its_risk() {
 fn a_measured_disk_gives_every_level_a_real_figure() {
     let temp = tempfile::tempdir().expect("a directory");
     let dir = temp.path().canonicalize().expect("a path");
-    for engine in ["fastlog", "raft-fastlog"] {
+    for (engine, callers) in [("fastlog", 8), ("raft-fastlog", 1)] {
         let flags = format!("--disk measured --dir {} --strategy disk-first", text(&dir));
         let flags = format!("simulate {TINY} {flags} --engine {engine} --profile kill");
         let result = json(&flags, 0)["result"].take();
@@ -148,6 +151,9 @@ fn a_measured_disk_gives_every_level_a_real_figure() {
         assert_eq!(answer["measured_in"], text(&dir));
         let speeds = column(answer, "entries_per_s");
         assert!(speeds.len() == 3 && speeds.iter().all(|it| it.as_u64() > Some(0)), "{answer}");
+        let wait_us = callers * 1_000_000 / speeds[0].as_u64().expect("a speed");
+        let disk = note(answer, "disk").expect("a note").replace(',', "");
+        assert!(disk.contains(&format!(" {wait_us} us")), "{answer}");
         let modelled = result["modes"].as_array().expect("modes");
         assert!(speeds.iter().any(|it| modelled.iter().all(|mode| mode["entries_per_s"] != *it)));
         assert_eq!(note(answer, "warning").is_some(), matches!(env!("RAFTLOG_OPT_LEVEL"), "0"));
@@ -169,8 +175,8 @@ fn a_directory_is_measured_and_held_against_the_disk_of_the_log() {
         return skipped_tests::skip("there is no /dev/shm here");
     };
     let [same, other] = [temp.path(), elsewhere.path()].map(|dir| {
-        let answer =
-            answer(&format!("{node} --durability 1 --strategy disk-first --dir {}", text(dir)));
+        let flags = "--live --durability 1 --strategy disk-first";
+        let answer = answer(&format!("{node} {flags} --dir {}", text(dir)));
         assert!(answer["measured_in"].is_string(), "{answer}");
         answer["notes"]
             .as_array()

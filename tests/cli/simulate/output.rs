@@ -20,7 +20,7 @@ fn each_level_has_a_row_and_one_sentence_recommends_a_level() {
     let (code, stdout, stderr) = run(&format!("{small} {}", log.display()));
     assert_eq!(code, 0, "{stdout}{stderr}");
     let lines: Vec<&str> = stdout.lines().collect();
-    assert_eq!(lines.len(), 22, "{stdout}");
+    assert_eq!(lines.len(), 23, "{stdout}");
     assert!(lines[0].contains("no level lost more than the table says"), "{stdout}");
     let cells = |line: &str| {
         line.split("  ")
@@ -35,12 +35,14 @@ fn each_level_has_a_row_and_one_sentence_recommends_a_level() {
         ["-1", "disk-first", "all unsynced", "nothing", "yes"],
         ["1", "mem-first", "1,024 entries", "1,024 entries", "no"],
     ];
-    for (line, row) in lines[10..].iter().zip(rows) {
+    for (line, row) in lines[11..].iter().zip(rows) {
         assert_eq!(cells(line)[..5], row, "{stdout}");
     }
-    assert!(lines[8..16].iter().all(|line| line.len() <= 80), "{stdout}");
-    assert!(lines[17].contains("had 47 entries") && lines[17].contains("about 48"), "{stdout}");
-    assert!(lines[18].starts_with("Use level 1, disk-first"), "{stdout}");
+    assert!(lines[8..17].iter().all(|line| line.len() <= 80), "{stdout}");
+    assert_eq!(lines[8], "for a program on fastlog, NOT for Dkron");
+    assert!(lines[18].starts_with("Choose no level for Dkron"), "{stdout}");
+    assert!(lines[19].contains("had 47 entries") && lines[19].contains("about 48"), "{stdout}");
+    assert!(lines[20].starts_with("In a program on FastLog, use level 1, disk-first"), "{stdout}");
     // What mem-first can lose is bounded by the default queue length.
     let (_, stdout, _) = run(&format!("{small} --durability 1 --strategy mem-first,disk-first"));
     assert!(stdout.contains("1,024 entries"), "{stdout}");
@@ -127,7 +129,7 @@ fn a_report_is_a_self_contained_page_and_never_overwrites_a_file() {
     let page = std::fs::read_to_string(&path).expect("a page");
     assert!(page.starts_with("<!doctype html>") && page.ends_with("</html>\n"));
     assert!(
-        page.contains("Use level 1, disk-first")
+        page.contains("use level 1, disk-first")
             && page.contains("no level lost more than the table says"),
         "{page}"
     );

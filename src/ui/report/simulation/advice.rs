@@ -43,37 +43,39 @@ pub(super) fn about_load(
     ))
 }
 
-/// Recommends a mode of FastLog.
-pub(super) fn for_fastlog(levels: &[Level]) -> String {
-    let Some(safest) = levels.iter().find(|level| level.is_safest()) else {
-        return "A power cut can lose committed entries. Level 1, disk-first, keeps them."
-            .to_owned();
-    };
-    let usual =
-        "Use level 1, disk-first: in every other mode a power cut can lose committed entries.";
-    match safest.times_busiest_second {
-        Some(..1.0) => {
+/// Says if the safest mode, called `name`, is too slow for the busiest second or has little room.
+fn about_speed(levels: &[Level], name: &str) -> Option<String> {
+    match levels.iter().find(|level| level.is_safest())?.times_busiest_second? {
+        ..1.0 => {
             let keeps_up = levels.iter().find(|level| level.times_busiest_second >= Some(1.0));
             let other = keeps_up.map(|Level { durability, strategy, .. }| {
                 format!(
-                    " Level {durability}, {strategy}, keeps up, but a power cut can then lose \
-                     committed entries."
+                    " Level {durability}, {strategy}, keeps up, but acknowledges entries before \
+                     they are synced, so a power cut can lose them."
                 )
             });
-            format!(
-                "Level 1, disk-first, is too slow for your busiest second. To lose nothing, take a \
+            Some(format!(
+                "On this disk, {name} is too slow for your busiest second. To use it, take a \
                  faster disk, or append more entries at once.{}",
                 other.unwrap_or_default()
-            )
+            ))
         }
-        Some(..COMFORTABLE_TIMES) => format!("{usual} This disk leaves it little room to grow."),
-        _ => usual.to_owned(),
+        ..COMFORTABLE_TIMES => Some(format!("On this disk, {name} has little room to grow.")),
+        _ => None,
     }
 }
 
-/// These hold whichever crashes a run has tried.
-pub(super) fn for_raft_fastlog() -> impl Iterator<Item = String> {
-    RISKS.iter().chain(PRECAUTIONS).map(|&sentence| sentence.to_owned())
+/// Recommends a mode of FastLog.
+pub(super) fn for_fastlog(levels: &[Level]) -> impl Iterator<Item = String> {
+    let choice = "In a program on FastLog, use level 1, disk-first: in every other mode a power \
+                  cut can lose committed entries.";
+    [choice.to_owned()].into_iter().chain(about_speed(levels, "that mode"))
+}
+
+/// The risks hold whichever crashes a run has tried.
+pub(super) fn for_raft_fastlog(levels: &[Level]) -> impl Iterator<Item = String> {
+    let sentences = RISKS.iter().chain(PRECAUTIONS).map(|&sentence| sentence.to_owned());
+    sentences.chain(about_speed(levels, "--raft-duration 1"))
 }
 
 /// What happened if `check` failed.

@@ -56,26 +56,33 @@ impl Answer {
         let is_kept = result.summary(&outcome.findings, result.elapsed_ms).promise_kept;
         let levels = levels(result, setting);
         let (disk, speed_heading) = disk_names(result, setting);
-        let mut advice = advice_for(result, &levels, &disk, is_kept);
+        let engine = result.engine;
+        let mut advice = advice_for(result, setting, &levels, &disk, is_kept);
         let has_other_engine =
             setting.format == Some(Format::RaftFastlog) && !is_raft_fastlog(result);
-        let own = setting.format.filter(|_| has_other_engine);
-        let caveat = own.map(|own| format!("for {}, NOT for this {own} log", result.engine));
+        let not_for = (has_other_engine.then_some("this raft-fastlog log"))
+            .or(setting.other_server)
+            .or(setting.raft_fastlog_command.as_ref().and(Some("raft-fastlog")));
+        let caveat = not_for.map(|other| format!("for a program on {engine}, NOT for {other}"));
         if has_other_engine && is_kept {
             advice = vec![
                 "Choose no level by this table: it is for fastlog, and this log's engine is \
                  raft-fastlog. Add --engine raft-fastlog."
                     .to_owned(),
             ];
-        } else if setting.server_note.is_some() {
-            advice.push(format!("All this holds only for a program that uses {}.", result.engine));
+        } else if let Some(other) = not_for {
+            let reader = format!(
+                "Choose no level for {other} by this table. It and the advice below are only for a \
+                 program on {engine} with the same load."
+            );
+            advice.insert(0, reader);
         }
         Answer {
             verdict: verdict(result, is_kept),
             broken: broken_promises(&outcome.findings),
             log: setting.log.as_ref().map(|(_, log)| log.clone()),
             measured_in: setting.measured.as_ref().map(|measured| measured.dir.clone()),
-            notes: notes(result, setting, &disk),
+            notes: notes(result, setting, &levels, &disk),
             advice,
             levels,
             next: setting.raft_fastlog_command.clone(),
@@ -177,12 +184,13 @@ fn disk_names(result: &Simulated, setting: &Setting) -> (String, &'static str) {
     (name.to_owned(), heading)
 }
 
-fn notes(result: &Simulated, setting: &Setting, disk: &str) -> Vec<Note> {
+fn notes(result: &Simulated, setting: &Setting, levels: &[Level], disk: &str) -> Vec<Note> {
     let short_run = "a sample of the power cuts; --details runs the full test";
     let risk = setting.raft_fastlog_command.as_ref().and(RISKS.first());
-    let risk = risk.map(|&risk| match setting.format.filter(|it| *it != Format::RaftFastlog) {
-        Some(own) => format!("only after a move from {own} to raft-fastlog: {risk}"),
-        None => risk.to_owned(),
+    let risk = risk.map(|&risk| {
+        let own = setting.format.filter(|it| *it != Format::RaftFastlog);
+        let when = own.map(|own| format!(", and only after a move from {own}"));
+        format!("of raft-fastlog, not of the table's engine{}: {risk}", when.unwrap_or_default())
     });
     let warning = setting.measured.as_ref().and(optimisation::warning());
     let elsewhere = setting.measured.as_ref().filter(|it| it.is_log_elsewhere).map(
@@ -191,7 +199,7 @@ fn notes(result: &Simulated, setting: &Setting, disk: &str) -> Vec<Note> {
     let notes = [
         ("tried", setting.is_short_run.then(|| short_run.to_owned())),
         ("log", Some(log_note(result, setting))),
-        ("disk", Some(disk_note(result, setting, disk))),
+        ("disk", Some(disk_note(result, setting, levels, disk))),
         ("warning", warning.map(str::to_owned)),
         ("warning", elsewhere.map(str::to_owned)),
         ("server", setting.server_note.clone()),
@@ -218,33 +226,59 @@ fn log_note(result: &Simulated, setting: &Setting) -> String {
     format!("{path}: took the sizes of {which} {entries} in {groups} ({size} on average){peak}")
 }
 
-fn disk_note(result: &Simulated, setting: &Setting, disk: &str) -> String {
-    let sync = words::grouped(result.disk.sync_us);
-    let callers = if is_raft_fastlog(result) { 1 } else { CALLERS };
-    let callers = words::count(callers, "caller", "callers");
-    match setting.measured {
-        Some(_) => format!(
-            "{disk}, where a sync takes {sync} us; speeds are measured with {callers}, and --dir \
-             chooses another disk"
-        ),
-        None => format!(
-            "a model of {disk}, where a sync takes {sync} us; speeds are estimates for {callers}, \
-             and --disk measured times your own disk"
-        ),
-    }
+fn callers(result: &Simulated) -> u64 {
+    if is_raft_fastlog(result) { 1 } else { CALLERS }
 }
 
-fn advice_for(result: &Simulated, levels: &[Level], disk: &str, is_kept: bool) -> Vec<String> {
+/// How long an entry waited for its sync, in the same run that gave the speed of its row. A busy
+/// disk changes from one moment to the next, so a separate measurement would contradict that speed.
+fn measured_wait_us(result: &Simulated, setting: &Setting, levels: &[Level]) -> Option<u64> {
+    setting.measured.as_ref()?;
+    let row = levels.iter().find(|level| level.is_safest() && level.flush == "immediate")?;
+    (callers(result) * 1_000_000).checked_div(row.entries_per_s)
+}
+
+fn disk_note(result: &Simulated, setting: &Setting, levels: &[Level], disk: &str) -> String {
+    let callers = words::count(callers(result), "caller", "callers");
+    if setting.measured.is_none() {
+        return format!(
+            "a model of {disk}, where a sync takes {} us; speeds are estimates for {callers}, and \
+             --disk measured times your own disk",
+            words::grouped(result.disk.sync_us)
+        );
+    }
+    let wait = measured_wait_us(result, setting, levels).map(|us| {
+        format!(", where level 1 waited {} us for a write and its sync", words::grouped(us))
+    });
+    let model = match setting.is_short_run {
+        true => "",
+        false => "; the simulated disk has its times from a separate, short measurement",
+    };
+    format!(
+        "{disk}{}; each speed is measured in one short run with {callers}, and --dir chooses \
+         another disk{model}",
+        wait.unwrap_or_default()
+    )
+}
+
+fn advice_for(
+    result: &Simulated,
+    setting: &Setting,
+    levels: &[Level],
+    disk: &str,
+    is_kept: bool,
+) -> Vec<String> {
     if levels.is_empty() {
         return vec!["No level was simulated, so there is no advice.".to_owned()];
     }
     let busiest = result.workload.busiest_second;
-    let load = busiest.and_then(|peak| advice::about_load(levels, peak, disk, result.disk.sync_us));
+    let sync_us = measured_wait_us(result, setting, levels).unwrap_or(result.disk.sync_us);
+    let load = busiest.and_then(|peak| advice::about_load(levels, peak, disk, sync_us));
     let mut all = Vec::from_iter(load);
     if is_raft_fastlog(result) {
-        all.extend(advice::for_raft_fastlog());
+        all.extend(advice::for_raft_fastlog(levels));
     } else if is_kept {
-        all.push(advice::for_fastlog(levels));
+        all.extend(advice::for_fastlog(levels));
     } else {
         all.push(
             "Do not rely on these rows. The output of --details names each mode that failed."

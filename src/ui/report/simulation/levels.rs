@@ -32,6 +32,8 @@ pub(crate) struct Setting {
     /// The format of that store.
     pub format: Option<Format>,
     pub measured: Option<Measured>,
+    /// The name of the store's server, if it cannot use the simulated engine.
+    pub other_server: Option<&'static str>,
     /// Which engines the store's server can use, if the simulated one is not among them.
     pub server_note: Option<String>,
     /// The command that simulates raft-fastlog, if the operator may have meant that engine.
