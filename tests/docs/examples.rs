@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use crate::docs::readme::{blocks, without_time};
+use crate::docs::readme::{blocks, page, without_time};
 use crate::support::{archives, result_of};
 
 const PAGES: [&str; 7] = ["backup", "clusters", "inspect", "migrate", "repair", "trouble", "undo"];
@@ -45,44 +45,55 @@ fn zero_page(path: &Path, page: usize) {
     fs::write(path, log).expect("written");
 }
 
-/// Runs a command in `temp`. The command must exit with 0, unless its shell comment names another
-/// code, as in `(exit 4)`. Returns stdout and stderr.
-pub fn run(command: &str, temp: &Path) -> String {
+/// Runs a command in `temp`. Returns its exit code, and stdout and stderr.
+pub fn run(command: &str, temp: &Path) -> (i32, String) {
     let binary = Path::new(env!("CARGO_BIN_EXE_raftlog")).parent().expect("a directory");
     let path = format!("{}:{}", binary.display(), std::env::var("PATH").unwrap_or_default());
     let mut shell = crate::support::shell("sh");
     shell.args(["-c", command]).current_dir(temp).env("PATH", &path).env("COLUMNS", "120");
     let (code, out, err) = result_of(&shell.output().expect("sh runs"));
-    let comment = command.split_once("(exit ").and_then(|(_, rest)| rest.split_once(')'));
-    let expected: i32 = comment.map_or(0, |(code, _)| code.parse().expect("an exit code"));
-    assert_eq!(code, expected, "{command}\n{out}\n{err}");
-    out + &err
+    (code, out + &err)
 }
 
+/// Runs each command after a `$ `, and compares what it prints. An exit code other than 0 is shown
+/// as a last line, such as `[exit 4]`.
+pub fn run_transcript(transcript: &str, temp: &Path) {
+    assert!(transcript.starts_with("$ "), "no command begins this: {transcript}");
+    for example in transcript.split("$ ").skip(1) {
+        let (command, shown) = example.split_once('\n').expect("a command and its output");
+        let (code, mut printed) = run(command, temp);
+        printed.extend((code != 0).then(|| format!("[exit {code}]")));
+        let printed: Vec<&str> = printed.lines().map(without_time).collect();
+        let shown: Vec<&str> = shown.trim_end().lines().map(without_time).collect();
+        assert_eq!(shown, printed, "{command}");
+    }
+}
+
+/// The codes of `<!-- exit 1 4 -->`, if that is the last line of `text`.
+fn exit_codes(text: &str) -> Option<Vec<i32>> {
+    let codes = text.lines().last()?.strip_prefix("<!-- exit ")?.strip_suffix(" -->")?;
+    Some(codes.split(' ').map(|code| code.parse().expect("an exit code")).collect())
+}
+
+/// The commands of a block exit with 0, unless the line before the block has a code for each.
 #[test]
 fn every_command_ends_with_the_exit_code_on_its_page() {
-    for page in PAGES {
-        let temp = example_data();
-        let commands = blocks(&format!("docs/{page}.md"), "bash").concat();
-        assert!(!commands.is_empty(), "{page} has examples");
-        for command in commands.lines() {
-            run(command, temp.path());
+    for name in PAGES {
+        let (temp, text) = (example_data(), page(&format!("docs/{name}.md")));
+        let pieces: Vec<&str> = text.split("```bash\n").collect();
+        assert!(pieces.len() > 1, "{name} has examples");
+        for (before, rest) in pieces.iter().zip(&pieces[1..]) {
+            let commands = rest.lines().take_while(|line| *line != "```");
+            let ran: Vec<_> = commands.map(|command| run(command, temp.path())).collect();
+            let codes: Vec<i32> = ran.iter().map(|(code, _)| *code).collect();
+            assert_eq!(codes, exit_codes(before).unwrap_or(vec![0; ran.len()]), "{name}: {ran:#?}");
         }
     }
 }
 
 #[test]
 fn the_examples_print_what_their_page_shows() {
-    for page in ["clusters", "repair"] {
-        let temp = example_data();
-        let examples = blocks(&format!("docs/{page}.md"), "text").concat();
-        assert!(examples.starts_with("$ "), "{page} has an example");
-        for example in examples.split("$ ").skip(1) {
-            let (command, shown) = example.split_once('\n').expect("a command and its output");
-            let printed = run(command, temp.path());
-            let printed: Vec<&str> = printed.lines().map(without_time).collect();
-            let shown: Vec<&str> = shown.trim_end().lines().map(without_time).collect();
-            assert_eq!(shown, printed, "{page}: {command}");
-        }
+    for name in ["clusters", "repair"] {
+        run_transcript(&blocks(&format!("docs/{name}.md"), "text").concat(), example_data().path());
     }
 }

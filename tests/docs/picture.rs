@@ -77,7 +77,8 @@ fn the_picture_shows_what_raftlog_prints() {
         assert!(lines.is_empty() || is_printed, "nothing has suggested {command}: {lines:#?}");
         assert!(page("README.md").contains(&format!("$ {command}")), "the README lacks {command}");
         let colour = if command.starts_with("raftlog ") { " --color always" } else { "" };
-        let out = run(&format!("{command}{colour}   # (exit {code})"), temp.path());
+        let (exit, out) = run(&format!("{command}{colour}"), temp.path());
+        assert_eq!(exit, code, "{command}\n{out}");
         lines.extend((!lines.is_empty()).then(String::new));
         lines.push(format!("\x1b[32m$\x1b[0m \x1b[1m{command}\x1b[0m"));
         lines.extend(out.lines().map(str::to_owned));

@@ -234,13 +234,7 @@ fn the_examples_print_what_the_readme_shows() {
     std::os::unix::fs::symlink(support::fixtures(), temp.path().join("fixtures")).expect("a link");
     let stories = blocks("README.md", "text");
     assert_eq!(stories.len(), 3);
-    for example in stories.concat().split("$ ").skip(1) {
-        let (command, shown) = example.split_once('\n').expect("a command and what it prints");
-        let printed = super::examples::run(command, temp.path());
-        let printed: Vec<&str> = printed.lines().map(without_time).collect();
-        let shown: Vec<&str> = shown.trim_end().lines().map(without_time).collect();
-        assert_eq!(shown, printed, "{command}");
-    }
+    super::examples::run_transcript(&stories.concat(), temp.path());
 }
 
 /// The text of every page that has links and commands.
@@ -248,7 +242,7 @@ fn pages() -> Vec<(PathBuf, String)> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let docs =
         fs::read_dir(root.join("docs")).expect("docs").map(|page| page.expect("a page").path());
-    let others = ["README.md", "crates/fastlog/README.md", "fuzz/README.md"];
+    let others = ["README.md", "CONTRIBUTING.md", "crates/fastlog/README.md", "fuzz/README.md"];
     let paths = docs.chain(others.map(|name| root.join(name)));
     paths.map(|path| (path.clone(), fs::read_to_string(path).expect("a page"))).collect()
 }
@@ -281,20 +275,17 @@ fn links_between_pages_are_not_broken() {
     }
 }
 
-/// Splits a command line into words, stopping at a pipe, a redirection or a comment.
+/// Splits a command line into words, stopping at a pipe or a redirection.
 fn shell_words(line: &str) -> Vec<String> {
     let (mut words, mut word, mut quote) = (Vec::new(), None::<String>, None);
-    let mut rest = line.chars().peekable();
-    while let Some(c) = rest.next() {
+    for c in line.chars() {
         match (quote, c) {
             (Some(open), c) if c == open => quote = None,
             (None, '\'' | '"') => {
                 quote = Some(c);
                 word.get_or_insert_default();
             }
-            (None, '|' | '>' | '<' | '&' | '#' | ';') => break,
-            // Two spaces separate a command from its explanation.
-            (None, ' ') if rest.peek() == Some(&' ') => break,
+            (None, '|' | '>' | '<' | '&' | ';') => break,
             (None, ' ') => words.extend(word.take()),
             (_, c) => word.get_or_insert_default().push(c),
         }
@@ -338,6 +329,34 @@ fn every_command_in_the_pages_and_in_help_parses() {
         }
     }
     assert!(commands > 100, "{commands}");
+}
+
+/// The lines of a page that a reader may paste into a shell.
+fn command_lines(text: &str) -> Vec<&str> {
+    let (mut language, mut commands) = (None, Vec::new());
+    for line in text.lines() {
+        match (line.trim_start().strip_prefix("```"), language) {
+            (Some(name), None) => language = Some(name),
+            (Some(_), Some(_)) => language = None,
+            (None, None) => commands.extend(line.strip_prefix("    ")),
+            (None, Some("" | "bash" | "sh")) => commands.push(line),
+            (None, Some(_)) => commands.extend(line.strip_prefix("$ ")),
+        }
+    }
+    commands
+}
+
+/// In an interactive zsh, `#` begins no comment. Words without it are arguments in every shell.
+#[test]
+fn no_command_line_ends_with_a_comment_or_a_description() {
+    let (pages, help) = (pages(), page("src/commands/examples.txt"));
+    let in_pages = pages.iter().flat_map(|(_, text)| command_lines(text));
+    let lines: Vec<&str> = in_pages.chain(help.lines()).map(str::trim).collect();
+    assert!(lines.len() > 300, "{}", lines.len());
+    for line in lines {
+        let has_description = line.contains("raftlog ") && line.contains("  ");
+        assert!(!line.contains(" #") && !has_description, "{line}");
+    }
 }
 
 #[test]
