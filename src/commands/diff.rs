@@ -33,6 +33,8 @@ pub struct Diff {
     #[arg(long, value_name = "FIELD", value_delimiter = ',')]
     pub ignore: Vec<String>,
     #[command(flatten)]
+    pub live: LiveArgs,
+    #[command(flatten)]
     pub reading: ReadingArgs,
     #[command(flatten)]
     pub store: StoreArgs,
@@ -97,7 +99,8 @@ fn diff(session: &Session, arguments: &Diff, answer: &mut Answer<Difference>) ->
             let has_single_log = opened.store.groups().is_ok_and(|all| all == [GroupId::Unnamed]);
             let (path, group) = (quoted_path(path), group_flag(group.filter(|_| !has_single_log)));
             let flags = session.flags.redb.as_flags();
-            answer.next.push(format!("raftlog inspect {path} {view_flags}{group}{flags}"));
+            let live = if arguments.live.live { " --live" } else { "" };
+            answer.next.push(format!("raftlog inspect {path} {view_flags}{group}{flags}{live}"));
         }
     }
     answer.result = Some(difference);

@@ -218,7 +218,8 @@ fn dispatch(session: &Session, command: Command) -> Result<Exit> {
         }
         Command::Restore(given) => restore::run(&with_output(given.output, given.messages), given),
         Command::Diff(given) => {
-            diff::run(&with_archive(&given.store, &[&given.a, &given.b])?, given)
+            let session = with_archive(&given.store, &[&given.a, &given.b])?;
+            diff::run(&session.with_live(given.live), given)
         }
         Command::Simulate(given) => {
             given.keep.iter().try_for_each(|dir| refuse_standard_output(session.context(dir)))?;

@@ -22,7 +22,7 @@ use crate::store::{Choice, Found, OpenError, OpenOptions, Recognised, StoreError
 use crate::ui::failure::{Context, Failure, Kind};
 use crate::ui::finding_parts;
 use crate::ui::flags::time_form_word;
-use crate::ui::quote::{new_path, quoted, quoted_path};
+use crate::ui::quote::{exclude_flag, new_path, quoted, quoted_path};
 use crate::ui::remedy::{self, NO_LOG_LEFT};
 use crate::ui::report::{explain, words};
 use crate::ui::session::Session;
@@ -112,14 +112,14 @@ fn hint_to_stop_server(path: &Path) -> String {
 /// The commands that work beside the server, if there are any.
 fn hints_for_live(found: Option<&Recognised>, context: &Context) -> Vec<Step> {
     // A busy log may not be recognised.
-    if found.is_some_and(|found| !found.format.can_be_caught()) {
+    if found.is_some_and(|found| !found.format.can_be_caught()) || context.has("--live") {
         return Vec::new();
     }
-    let command = context.arguments.iter().find_map(|word| {
-        ["inspect", "verify", "backup", "summary", "simulate", "compare"]
-            .into_iter()
-            .find(|name| word == name)
-    });
+    const COMMANDS: [&str; 9] = [
+        "inspect", "verify", "backup", "summary", "export", "rewind", "diff", "simulate", "compare",
+    ];
+    let mut words = context.arguments.iter();
+    let command = words.find_map(|word| COMMANDS.into_iter().find(|name| word == name));
     Vec::from_iter(command.map(|command| match command {
         "compare" => Step::both(
             "to compare running nodes, give their summaries",
@@ -127,6 +127,15 @@ fn hints_for_live(found: Option<&Recognised>, context: &Context) -> Vec<Step> {
         ),
         _ => Step::run(context.rerun_with("--live")),
     }))
+}
+
+/// The command that comes closest to `--follow`, for a format that cannot be followed.
+fn instead_of_follow(found: Option<&Recognised>, context: &Context) -> Option<Step> {
+    let is_asked = context.has("--follow") || context.has("-f");
+    found.filter(|it| is_asked && it.format.can_be_caught() && !it.format.can_be_followed())?;
+    let live = if context.has("--live") { "" } else { " --live" };
+    let command = format!("{} --last 10{live}", context.on_path("inspect"));
+    Some(Step::both("to see the newest entries while the server runs", command))
 }
 
 pub fn for_live(error: live::Error, context: &Context) -> Box<Failure> {
@@ -140,8 +149,7 @@ pub fn for_live(error: live::Error, context: &Context) -> Box<Failure> {
                 .ok()
                 .filter(|_| !is_known && context.has("backup"));
             let exclude = below.map(|below| {
-                let command = context
-                    .rerun_with(&format!("--exclude {}", quoted_path(&Path::new(".").join(below))));
+                let command = context.rerun_with(&exclude_flag(below));
                 Step::both("if the server does not need this file", command)
             });
             let pause = format!("{} --pause 500ms", context.without("--pause"));
@@ -250,7 +258,9 @@ pub fn for_store(error: impl Into<OpenError>, context: &Context) -> Box<Failure>
             let command = steps.into_iter().find_map(|step| step.command);
             let way_out =
                 command.into_iter().fold(way_out, |words, command| format!("{words}: {command}"));
-            Failure::new(Kind::Unsupported, message(&path, &what)).hint(way_out)
+            Failure::new(Kind::Unsupported, message(&path, &what))
+                .hint(way_out)
+                .hints(instead_of_follow(found.as_ref(), context))
         }
         StoreError::Ambiguous { path, what, candidates, by } => {
             let mut failure = Failure::new(Kind::Ambiguous, message(&path, &what));
