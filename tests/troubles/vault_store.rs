@@ -53,6 +53,42 @@ fn what_is_stored_in_the_clear_must_be_possible() {
 }
 
 #[test]
+fn vault_is_said_not_to_start_only_if_no_release_opens_its_state() {
+    // A leaf with three secrets, the last of its elements, and the page with the buckets.
+    const LEAF: usize = 16 * 4096;
+    const LAST: usize = LEAF + 3 * 16;
+    const ROOT: usize = 27 * 4096;
+    type Change = fn(&mut Vec<u8>);
+    let changes: [(&str, Change, &str); 8] = [
+        ("a longer key", |it| it[LAST + 10] ^= 4, "unknown"),
+        ("a shorter value", |it| it[LAST - 4] -= 1, "unknown"),
+        ("the number of the page", |it| it[LEAF] ^= 1, "unknown"),
+        ("a second type", |it| it[LEAF + 8] ^= 0x20, "unknown"),
+        ("no type", |it| it[LEAF + 8] = 0, "no"),
+        ("an overflow into the next leaf", |it| it[LEAF + 12] = 1, "no"),
+        ("no meta page", |it| it[..8192].fill(0), "no"),
+        ("a cut", |it| it.truncate(ROOT), "no"),
+    ];
+    let case = Case::of("value-vault-policy");
+    case.edit("vault.db", |bytes| bytes.truncate(1 << 17));
+    let sound = std::fs::read(case.dir.join("vault.db")).unwrap();
+    for (what, change, starts) in changes {
+        case.edit("vault.db", change);
+        let found = outcome(&case, ".");
+        assert!(found.contains("R109"), "{what}: {found}");
+        assert!(found.ends_with(&format!(" no {starts} rejoin")), "{what}: {found}");
+        std::fs::write(case.dir.join("vault.db"), &sound).unwrap();
+    }
+}
+
+#[test]
+fn a_state_without_its_position_may_be_brought_up_to_date_by_a_whole_log() {
+    let case = Case::of("vault-writes");
+    change(&case, "good/vault.db", b"latest_indexes", |bytes| bytes[9] ^= 1);
+    assert_eq!(outcome(&case, "good"), "R118 unknown unknown rejoin");
+}
+
+#[test]
 fn zeros_show_which_copy_of_a_value_is_damaged() {
     // The start of the value is the same in both files.
     let stored = std::fs::read(Case::of("vault-writes").dir.join("good/vault.db")).unwrap();
@@ -101,16 +137,23 @@ fn the_last_segment_counts_from_its_start_and_up_to_the_store() {
 }
 
 #[test]
-fn a_follower_gets_a_torn_batch_again_from_its_leader() {
-    let case = Case::of("vault-compare-another-cluster");
-    let done = case
-        .shell("raftlog migrate n1/raft/raft.db n1/raft/wal --to raft-wal && rm n1/raft/raft.db");
-    assert!(done.status.success(), "{done:?}");
-    let segment = case.dir.join("n1/raft/wal/00000000000000000001-0000000000000000.wal");
-    let file = std::fs::File::options().read(true).write(true).open(segment).unwrap();
-    let mut bytes = vec![0; 1 << 17];
-    let length = file.read_at(&mut bytes, 0).unwrap();
-    let end = used_len(&bytes[..length]).next_multiple_of(8) as u64;
-    file.write_all_at(&[1, 0, 0, 0, 64, 0, 0, 0, 7, 7, 7, 7], end).unwrap();
-    assert_eq!(outcome(&case, "n1"), "R114 yes yes");
+fn a_torn_batch_is_harmless_only_if_the_members_show_who_has_its_writes() {
+    // Beside one voter, a node may be that voter or a follower.
+    for (suffrage_of_others, wanted) in [(0, "R114 yes yes"), (1, "R114 unknown yes start")] {
+        let case = Case::of("vault-compare-another-cluster");
+        for field in [b"n2\xa8Suffrage", b"n3\xa8Suffrage"] {
+            change(&case, "n1/raft/raft.db", field, |it| it[field.len()] |= suffrage_of_others);
+        }
+        let done = case.shell(
+            "raftlog migrate n1/raft/raft.db n1/raft/wal --to raft-wal && rm n1/raft/raft.db",
+        );
+        assert!(done.status.success(), "{done:?}");
+        let segment = case.dir.join("n1/raft/wal/00000000000000000001-0000000000000000.wal");
+        let file = std::fs::File::options().read(true).write(true).open(segment).unwrap();
+        let mut bytes = vec![0; 1 << 17];
+        let length = file.read_at(&mut bytes, 0).unwrap();
+        let end = used_len(&bytes[..length]).next_multiple_of(8) as u64;
+        file.write_all_at(&[1, 0, 0, 0, 64, 0, 0, 0, 7, 7, 7, 7], end).unwrap();
+        assert_eq!(outcome(&case, "n1"), wanted);
+    }
 }

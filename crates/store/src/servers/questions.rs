@@ -6,7 +6,7 @@ use crate::api::{StateMark, Store};
 use crate::formats::raft_wal::losses::LostTail;
 use crate::servers::beside::read;
 use crate::servers::content::is_leftover;
-use crate::servers::snapshots::{META, Snapshots, read_meta};
+use crate::servers::snapshots::{META, Snapshots, read_meta, vault};
 use crate::servers::{Commands, Facts, Log, Owner, Recognised, Site};
 use raftlog_model::remedy::{Obstacle, ProcedureStep, Remedy};
 use raftlog_model::{Finding, Findings, IndexRange, LogId, LogIndex, LogState, Rule, Server, Term};
@@ -237,9 +237,13 @@ impl<'c> Case<'c> {
     #[doc(hidden)]
     pub fn is_cause_of(self, gap: &Finding) -> bool {
         let last_missing = gap.index.and_then(LogIndex::previous);
+        let reaches =
+            self.snapshot_index().zip(last_missing).is_some_and(|(index, last)| index >= last.0);
+        // A broken state file does not count as a snapshot, so every entry that it has applied is missed.
+        let is_state = self.file_name() == vault::STATE && !self.has_snapshot;
         self.code() == (Rule::BROKEN_SNAPSHOT, true)
             && matches!(gap.code, Rule::HOLE | Rule::GAP_AFTER_SNAPSHOT)
-            && self.snapshot_index().zip(last_missing).is_some_and(|(index, last)| index >= last.0)
+            && (reaches || is_state)
     }
 
     /// The index in the name of the snapshot that it is about.

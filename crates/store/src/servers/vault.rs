@@ -21,14 +21,14 @@ use crate::servers::questions::{Case, Checkup, Claim, Effect, Observation, Outlo
 use crate::servers::releases::{
     LogStore, PeersFile, Refusal, Release, Releases, Trouble, refuses_times,
 };
-use crate::servers::snapshots::vault::{STATE, snapshot};
+use crate::servers::snapshots::vault::{STATE, has_value, may_be_overlooked, snapshot};
 use crate::servers::{
     Commands, Facts, IdFile, Log, Owner, Questions, Recognised, Recovers, decoders,
 };
 use crate::servers::{Saved, SavedForm, applied_damage};
 use raftlog_model::bytes::{Field, fields};
 use raftlog_model::remedy::{Loss, Precaution, Procedure, Rejoin, Remedy};
-use raftlog_model::{Finding, Rule, TimeForm};
+use raftlog_model::{FaultKind, Finding, Rule, TimeForm};
 use raftlog_vfs::Fs;
 
 static FACTS: Facts = Facts {
@@ -124,6 +124,9 @@ pub(super) const UNPROVEN_VALUES: &str =
 /// The stable key that a node sets to 1 when it learns of its removal.
 const REMOVED: &[u8] = b"removed";
 
+/// What a `vault.db` lacks that has data, but does not say how far it reaches.
+const APPLIED_KEY: &str = "the key for the last applied entry";
+
 const BOTH_OPEN_BOLTDB: &str = "Vault and OpenBao open raft.db, whatever the raft_wal setting says";
 
 pub(super) const STATE_FILE: StateFile = StateFile {
@@ -187,6 +190,15 @@ impl Questions for Vault {
                 Effect::Loses
             }
             (_, Some(Remedy::Start(_))) => Effect::Harmless,
+            (Rule::BROKEN_SNAPSHOT, _)
+                if case.file_name() == STATE && may_be_overlooked(case.finding) =>
+            {
+                Effect::Fails
+            }
+            // It can be unsealed, and then applies its log from the first entry on.
+            _ if matches!(case.finding.facts, FaultKind::Missing { what: APPLIED_KEY, .. }) => {
+                Effect::Unknown
+            }
             (Rule::BROKEN_SNAPSHOT | Rule::STATE_MISMATCH, _) if case.file_name() == STATE => {
                 Effect::Refuses
             }
@@ -249,12 +261,17 @@ pub(super) fn lost_state(
         return None;
     }
     let path = dir.join(STATE);
-    let what = if fs.metadata(&path).is_ok() { "is empty" } else { "is missing" };
-    let message = format!(
-        "{STATE} {what}, although the log has entries. It holds the keys, so the server cannot be \
-         unsealed (\"not initialized\") and never reads its log"
-    );
-    let finding = Finding::expecting(Rule::STATE_MISMATCH, message, "the server's state", None);
+    let finding = if has_value(fs, &path, flaws::KEYRING) {
+        let name = "(latest_indexes)".to_owned();
+        Finding::new(Rule::STATE_MISMATCH, FaultKind::Missing { what: APPLIED_KEY, name })
+    } else {
+        let what = if fs.metadata(&path).is_ok() { "is empty" } else { "is missing" };
+        let message = format!(
+            "{STATE} {what}, although the log has entries. It holds the keys, so the server cannot be \
+             unsealed (\"not initialized\") and never reads its log"
+        );
+        Finding::expecting(Rule::STATE_MISMATCH, message, "the server's state", None)
+    };
     let finding = finding.with_precaution(Precaution::Refrain("initialize it")).at(place_of(&path));
     Some(finding.with_remedy(Remedy::Rejoin(Rejoin::new(None, &node.other_logs))))
 }

@@ -6,9 +6,9 @@ use std::ops::ControlFlow;
 
 use crate::api::StoreError;
 use crate::containers::bolt::bucket::Bucket;
-use crate::containers::bolt::format::{FIRST_PAGE, Meta, PageId};
+use crate::containers::bolt::format::{BRANCH, FIRST_PAGE, LEAF, Meta, PageId};
 use crate::containers::bolt::freelist::{Freelist, NUMBER_BYTES, read_freelist};
-use crate::containers::bolt::page::{ELEMENT_FLAG, Leaf};
+use crate::containers::bolt::page::{ELEMENT_FLAG, Leaf, is_no_tree_page};
 use crate::containers::bolt::page_reader::{Pages, Root, Visit, Walk};
 use crate::containers::btree::{PageBuffer, PageSet};
 use raftlog_model::{Code, Fault, FaultKind, Severity};
@@ -22,6 +22,24 @@ const FREE_COUNT: &str = "number of pages in the freelist";
 /// of an element's flags, and a page that its freelist has lost merely stays unused.
 pub(crate) fn is_overlooked(facts: &FaultKind) -> bool {
     matches!(facts, FaultKind::Field { what: ELEMENT_FLAG | FREE_COUNT, .. })
+}
+
+/// Whether every release of bbolt crashes at `fault` when it opens the file. Only without a freelist does
+/// it walk the trees (`freepages` in `db.go`). It never checks the bounds of an element, and checks page
+/// numbers and the order of keys only from 1.3.7 on.
+pub(crate) fn stops_opening(pages: &Pages, meta: &Meta, fault: &Fault) -> bool {
+    let Some(place) = fault.place.as_ref().filter(|_| meta.freelist.is_none()) else {
+        return false;
+    };
+    match &fault.kind {
+        FaultKind::Cycle { .. } => true,
+        FaultKind::Short { .. } => place.offset_bytes >= pages.size_bytes(),
+        // Early releases accept further flags beside these.
+        kind if is_no_tree_page(kind) => pages
+            .header(PageId(place.offset_bytes / pages.page_bytes()))
+            .is_ok_and(|header| header.flags & (BRANCH | LEAF) == 0),
+        _ => false,
+    }
 }
 
 /// Result of checking a commit.

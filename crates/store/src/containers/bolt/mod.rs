@@ -22,8 +22,8 @@ mod page_reader;
 mod write;
 
 pub use bucket::{Bucket, buckets, buckets_including};
-pub(crate) use check::is_overlooked;
 pub use check::{Survey, survey};
+pub(crate) use check::{is_overlooked, stops_opening};
 pub(crate) use forecast::Forecast;
 pub use format::{ELEMENT_BYTES, HEADER_BYTES, LEAF, PageId};
 pub(crate) use freelist::is_no_freelist;

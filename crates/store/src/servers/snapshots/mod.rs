@@ -510,10 +510,9 @@ impl Snapshots {
 
     /// The fault for `vault.db`, given what is `broken` in it.
     fn without_state(&self, broken: &Finding) -> Finding {
-        let kind = FaultKind::Note { found: broken.facts.to_string() };
         // Without this file Vault cannot be unsealed, and so never applies its log.
         let remedy = Remedy::Rejoin(Rejoin::new(None, &self.other_logs));
-        with_facts(broken, kind).with_remedy(remedy)
+        broken.clone().with_remedy(remedy)
     }
 
     /// Extends `broken`, the first snapshot's fault. If no snapshot is valid, hashicorp/raft refuses

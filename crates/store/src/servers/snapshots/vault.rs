@@ -13,8 +13,10 @@ use std::sync::Arc;
 
 use serde_json::json;
 
-use crate::api::{Level, StoreError, fault_with_message, io_error, place_of};
-use crate::containers::bolt::{Metas, Pages, Root, Visit, Walk, buckets, read_metas, survey};
+use crate::api::{Level, StoreError, fault_with_expected, fault_with_message, io_error, place_of};
+use crate::containers::bolt::{
+    Leaf, Metas, Pages, Root, Visit, Walk, buckets, read_metas, stops_opening, survey,
+};
 use crate::servers::Log;
 use crate::servers::beside::read;
 use crate::servers::node_id::is_damaged_copy;
@@ -66,8 +68,12 @@ pub(super) fn snapshot_in(
         Err(error) if is_absent(&error) => return Ok(None),
         Err(error) => return Err(io_error("access", &path)(error)),
     };
-    let read = open(fs, &path)
-        .and_then(|(pages, metas)| applied_snapshot(&pages, Root::Page(metas.used.root)));
+    let read = open(fs, &path).and_then(|(pages, metas)| {
+        let is_refused =
+            |it: &Fault| it.code == Code::BROKEN_SNAPSHOT || stops_opening(&pages, &metas.used, it);
+        applied_snapshot(&pages, Root::Page(metas.used.root))
+            .map_err(|error| as_unreadable(&path, error, is_refused))
+    });
     match read {
         Ok(None) => Ok(None),
         Ok(Some(mut snapshot)) => {
@@ -75,27 +81,31 @@ pub(super) fn snapshot_in(
             snapshot.verify_method = Some(VerifyMethod::Vault(path));
             Ok(Some(Ok(snapshot)))
         }
-        Err(StoreError::Fault(fault)) => Ok(Some(Err(Box::new(unreadable(&path, &fault))))),
+        Err(StoreError::Fault(fault)) => Ok(Some(Err(fault))),
         Err(error) => Err(error),
     }
 }
 
-/// Opens the state file. Returns a `Fault` if it has no readable commit or is truncated.
+/// Opens the state file. Returns the fault R109 if it has no readable commit or is truncated.
 pub(crate) fn open(fs: &dyn Fs, path: &Path) -> Result<(Pages, Metas), StoreError> {
     let file = fs.open(path, OpenMode::Read).map_err(io_error("open", path))?;
     let size_bytes = file.size().map_err(io_error("access", path))?;
     let name: Arc<Path> = Arc::from(path);
-    let metas = read_metas(file.as_ref(), &name, size_bytes)?;
+    let metas = read_metas(file.as_ref(), &name, size_bytes)
+        .map_err(|error| as_unreadable(path, error, |_| true))?;
     let end_bytes = metas.used.end.0.saturating_mul(metas.used.page_bytes);
     let pages = Pages::new(file, name, size_bytes, &metas.used);
     // The cut may have taken only bytes that nothing uses.
     if end_bytes > size_bytes
-        && survey(&pages, &metas.used, &mut |_, _| {}, &mut |_| ControlFlow::Continue(()))?
-            .is_none_or(|found| found.faults.iter().any(|it| it.severity == Severity::Error))
+        && let Some(found) =
+            survey(&pages, &metas.used, &mut |_, _| {}, &mut |_| ControlFlow::Continue(()))?
+        && found.faults.iter().any(|it| it.severity == Severity::Error)
     {
         let what = "end of the pages in use";
         let kind = FaultKind::Bounds { what, value: end_bytes, limit: size_bytes };
-        return Err(Fault::new(Code::DAMAGED_DATABASE, kind).at(pages.place(0, size_bytes)).into());
+        let cut = Fault::new(Code::DAMAGED_DATABASE, kind).at(pages.place(0, size_bytes));
+        let is_refused = found.faults.iter().any(|it| stops_opening(&pages, &metas.used, it));
+        return Err(unreadable(path, &cut, is_refused).into());
     }
     Ok((pages, metas))
 }
@@ -111,11 +121,22 @@ pub(super) fn check(
     if !level.reads_whole(pages.size_bytes()) {
         return Ok(CheckResult::default());
     }
-    let Some(found) = survey(&pages, &metas.used, &mut |_, _| {}, progress)? else {
+    // bbolt leaves no gap, so a key or a value has lost its end.
+    let mut gap = None;
+    let mut note_gap = |_: &[u8], leaf: &Leaf| {
+        if let Some(n) = leaf.first_gap.filter(|_| gap.is_none()) {
+            let found = format!("there is a gap before element {n}");
+            let place = pages.place(leaf.offset_bytes, leaf.used_bytes());
+            gap = Some(fault_with_message(Code::DAMAGED_DATABASE, found).at(place));
+        }
+    };
+    let Some(found) = survey(&pages, &metas.used, &mut note_gap, progress)? else {
         return Ok(CheckResult { stopped: true, ..CheckResult::default() });
     };
-    let fault = found.faults.iter().find(|fault| fault.severity == Severity::Error);
-    let fault = fault.map(|fault| unreadable(path, fault).into());
+    let refused = found.faults.iter().find(|it| stops_opening(&pages, &metas.used, it));
+    let error = found.faults.iter().find(|it| it.severity == Severity::Error);
+    let fault = refused.or(error).or(gap.as_ref());
+    let fault = fault.map(|fault| unreadable(path, fault, refused.is_some()).into());
     Ok(CheckResult { read_bytes: found.used_bytes, fault, ..CheckResult::default() })
 }
 
@@ -139,11 +160,45 @@ pub(crate) fn changed_own_id(all: &Snapshots, log: &Log) -> Option<Finding> {
     })
 }
 
-/// Wraps a BoltDB `fault` in the fault for a damaged snapshot (R109).
-fn unreadable(path: &Path, fault: &Fault) -> Fault {
-    let found = format!("the server's state cannot be read: {fault}");
+/// Whether the server may start in spite of this R109. Only such a finding says what was expected.
+pub(crate) fn may_be_overlooked(finding: &Finding) -> bool {
+    matches!(finding.facts, FaultKind::Broken { .. })
+}
+
+/// Wraps a BoltDB `fault` in the fault for a damaged snapshot (R109). It `is_refused` if no release of
+/// the server can start with it.
+fn unreadable(path: &Path, fault: &Fault, is_refused: bool) -> Fault {
+    let wrapped = if is_refused {
+        let found = format!("the server's state cannot be read: {fault}");
+        fault_with_message(Code::BROKEN_SNAPSHOT, found)
+    } else {
+        let message = format!("a part of the server's state cannot be read: {fault}");
+        let expected = fault.kind.expected().unwrap_or_else(|| "a sound page".to_owned());
+        fault_with_expected(Code::BROKEN_SNAPSHOT, message, expected, None)
+    };
     let place = Place { file: Arc::from(path), offset_bytes: 0, len_bytes: 0 };
-    fault_with_message(Code::BROKEN_SNAPSHOT, found).at(fault.place.clone().unwrap_or(place))
+    wrapped.at(fault.place.clone().unwrap_or(place))
+}
+
+fn as_unreadable(
+    path: &Path,
+    error: StoreError,
+    is_refused: impl Fn(&Fault) -> bool,
+) -> StoreError {
+    match error {
+        StoreError::Fault(fault) => unreadable(path, &fault, is_refused(&fault)).into(),
+        other => other,
+    }
+}
+
+/// Whether the state file at `path` has a value for `key`.
+pub(crate) fn has_value(fs: &dyn Fs, path: &Path, key: &[u8]) -> bool {
+    let found = || {
+        let (pages, metas) = open(fs, path).ok()?;
+        let (all, _) = buckets(&pages, Root::Page(metas.used.root)).ok()?;
+        value(&pages, &all.iter().find(|it| it.name == DATA)?.root, key).ok()?
+    };
+    found().is_some()
 }
 
 /// Describes the last applied entry as a snapshot, leaving `size_bytes` and `verify_method` unset.
@@ -238,7 +293,10 @@ fn server(message: &[u8]) -> Option<Server> {
         Server { id: String::new(), address: String::new(), suffrage: Suffrage::Voter };
     for field in fields(message) {
         match field.ok()? {
-            (1, Field::Number(code)) => server.suffrage = Suffrage::of_code(code)?,
+            // hashicorp/raft takes an unknown code for a non-voter.
+            (1, Field::Number(code)) => {
+                server.suffrage = Suffrage::of_code(code).unwrap_or(Suffrage::Nonvoter);
+            }
             (2, Field::Bytes(text)) => server.id = String::from_utf8(text.to_vec()).ok()?,
             (3, Field::Bytes(text)) => server.address = String::from_utf8(text.to_vec()).ok()?,
             _ => {}

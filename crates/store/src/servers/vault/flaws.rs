@@ -23,7 +23,7 @@ pub(super) enum Harm {
 }
 
 /// The keys that decrypt all other values.
-const KEYRING: &[u8] = b"core/keyring";
+pub(super) const KEYRING: &[u8] = b"core/keyring";
 const SEAL_CONFIG: &[u8] = b"core/seal-config";
 /// The key of the keyring, encrypted by the seal.
 const STORED_KEYS: &[u8] = b"core/hsm/barrier-unseal-keys";
