@@ -98,6 +98,33 @@ fn one_wrong_byte_in_the_state_of_a_snapshot_is_corrected() {
 }
 
 #[test]
+fn one_wrong_character_in_the_checksum_of_a_snapshot_is_corrected() {
+    let case = Case::of("value-nomad");
+    let read = || fs::read_to_string(case.dir.join(META)).unwrap().parse::<Value>().unwrap();
+    let good = read();
+    let change = |digits: &[usize]| {
+        let mut crc = good["CRC"].as_str().unwrap().to_owned();
+        for &at in digits {
+            crc.replace_range(at..=at, if crc[at..].starts_with('w') { "A" } else { "w" });
+        }
+        let mut meta = good.clone();
+        meta["CRC"] = crc.into();
+        fs::write(case.dir.join(META), meta.to_string()).unwrap();
+        case.start(".")["remedy"].take()
+    };
+    assert_eq!(change(&[3, 4])["name"], "rebuild");
+    for at in [0, 10] {
+        let remedy = change(&[at]);
+        assert_eq!(
+            json!([remedy["name"], remedy["loses"]]),
+            json!(["correct-checksum", "nothing"])
+        );
+        assert!(case.shell(remedy["steps"][1]["command"].as_str().unwrap()).status.success());
+        assert_eq!(read(), good);
+    }
+}
+
+#[test]
 fn a_state_file_without_its_log_may_be_an_older_copy() {
     let case = Case::of("vault-writes");
     case.remove("good/raft/raft.db");

@@ -8,6 +8,7 @@ use raftlog_model::LogIndex;
 use raftlog_model::remedy::{Loss, Lost, Procedure, Remedy, Word};
 
 pub(super) const CORRECT_STATE: &str = "correct-state";
+pub(super) const CORRECT_CHECKSUM: &str = "correct-checksum";
 const KEEP_ONE: &str = "keep-one";
 
 /// What an only voter on hashicorp/raft must do if it starts on its snapshot alone.
@@ -57,6 +58,14 @@ pub(super) fn correct_state(file: &Path, offset: u64, right: u8) -> Remedy {
     );
     let procedure = Procedure::new(CORRECT_STATE, Loss::Nothing).after_backup().local();
     let procedure = procedure.step(&say, [Word::Shell(command)]);
+    procedure.step("then run `raftlog verify` on the data directory again", []).into()
+}
+
+/// Runs `command`, which writes a snapshot's `meta.json` with the checksum of its state.
+pub(super) fn correct_checksum(command: Word) -> Remedy {
+    let say = "correct the one wrong character of the checksum in meta.json: the state is intact";
+    let procedure = Procedure::new(CORRECT_CHECKSUM, Loss::Nothing).after_backup().local();
+    let procedure = procedure.step(say, [command]);
     procedure.step("then run `raftlog verify` on the data directory again", []).into()
 }
 

@@ -6,8 +6,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use crate::api::{Level, StoreError, io_error};
+use crate::servers::snapshots::correction::with_checksum;
 use crate::servers::snapshots::is_absent;
-use crate::servers::snapshots::wrong_byte::WrongByte;
+use crate::servers::snapshots::wrong_byte::{WrongByte, is_one_digit};
 use raftlog_model::bytes::Crc64;
 use raftlog_model::remedy::{Disorder, FileChange, Remedy};
 use raftlog_model::{FaultKind, Finding, Place, Rule};
@@ -121,11 +122,17 @@ impl StateDescription {
         let ControlFlow::Continue(wrong) = WrongByte::locate(found ^ expected, at, progress) else {
             return Ok(CheckResult { stopped: true, ..read });
         };
-        let remedy = wrong.filter(|_| at == self.size_bytes).and_then(|wrong| {
-            let mut byte = [0];
-            file.read_at(wrong.offset, &mut byte).ok().filter(|len| *len == 1)?;
-            Some(wrong.remedy(path, u8::from_le_bytes(byte)))
-        });
+        // Nothing is corrected if two explanations fit.
+        let remedy = match (wrong.as_slice(), is_one_digit(found ^ expected)) {
+            _ if at != self.size_bytes => None,
+            ([], true) => with_checksum(fs, &self.meta.file, found),
+            ([wrong], false) => {
+                let mut byte = [0];
+                let is_read = file.read_at(wrong.offset, &mut byte).is_ok_and(|len| len == 1);
+                is_read.then(|| wrong.remedy(path, u8::from_le_bytes(byte)))
+            }
+            _ => None,
+        };
         let fault = self.fault(FaultKind::Checksum {
             what: "the snapshot state",
             expected: format!("crc64 {expected:016x}"),

@@ -11,7 +11,7 @@ use std::ops::ControlFlow;
 use std::path::Path;
 
 use crate::servers::Log;
-use crate::servers::snapshots::procedures::{CORRECT_STATE, correct_state};
+use crate::servers::snapshots::procedures::{CORRECT_CHECKSUM, CORRECT_STATE, correct_state};
 use crate::servers::snapshots::state::PIECE_BYTES;
 use crate::servers::snapshots::{STATE, Snapshots};
 use raftlog_model::remedy::Remedy;
@@ -26,26 +26,28 @@ pub(super) struct WrongByte {
     bits: u8,
 }
 
-/// Whether `remedy` corrects one wrong byte in the state of a snapshot.
+/// Whether `remedy` corrects one wrong byte in the state of a snapshot, or in its checksum.
 #[doc(hidden)]
 pub fn corrects_state(remedy: &Remedy) -> bool {
-    matches!(remedy, Remedy::Procedure(it) if it.name == CORRECT_STATE)
+    matches!(remedy, Remedy::Procedure(it) if it.name == CORRECT_STATE || it.name == CORRECT_CHECKSUM)
+}
+
+/// Whether one wrong character of the checksum in `meta.json` explains `syndrome`. Each digit of base64
+/// holds six bits, from the highest on.
+pub(super) fn is_one_digit(syndrome: u64) -> bool {
+    (0..64).step_by(6).any(|before| syndrome & !(0x3f << 58 >> before) == 0)
 }
 
 impl WrongByte {
-    /// The only byte among `size_bytes` that explains `syndrome`. `progress` gets the number of bytes
-    /// searched so far, and can stop the search.
+    /// Up to two bytes among `size_bytes`, each of which explains `syndrome`. `progress` gets the number
+    /// of bytes searched so far, and can stop the search.
     pub(super) fn locate(
         syndrome: u64,
         size_bytes: u64,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
-    ) -> ControlFlow<(), Option<WrongByte>> {
-        // One wrong character of the checksum in `meta.json` explains so few adjacent bits.
-        if syndrome.checked_shr(syndrome.trailing_zeros()).is_none_or(|bits| bits <= 0xff) {
-            return ControlFlow::Continue(None);
-        }
+    ) -> ControlFlow<(), Vec<WrongByte>> {
         let tables = backward_tables();
-        let (mut register, mut found) = (syndrome, None);
+        let (mut register, mut found) = (syndrome, Vec::new());
         // The polynomial repeats after about 1 GiB, so the first match need not be the only one.
         for searched in (1..=size_bytes.div_ceil(8)).map(|words| words.saturating_mul(8)) {
             let parts = tables.iter().zip(register.to_le_bytes());
@@ -55,9 +57,11 @@ impl WrongByte {
             let lane = register.trailing_zeros() / 8;
             if let Some(bits) = register.checked_shr(lane * 8).and_then(|it| u8::try_from(it).ok())
                 && let Some(offset) = size_bytes.checked_sub(searched - u64::from(lane))
-                && found.replace(WrongByte { offset, bits }).is_some()
             {
-                return ControlFlow::Continue(None);
+                found.push(WrongByte { offset, bits });
+                if found.len() > 1 {
+                    break;
+                }
             }
             if searched.is_multiple_of(PIECE_BYTES as u64) {
                 progress(searched)?;
