@@ -16,7 +16,7 @@ use crate::store::codec::ValueCodec;
 use crate::store::open::{can_salvage, reads, recognise};
 use crate::store::redb::schemas;
 use crate::store::salvage::Salvage;
-use crate::store::snapshots::corrects_state;
+use crate::store::snapshots::{corrects_state, is_hashicorp_format};
 use crate::store::{
     DamagedStore, Format, Found, Level, OpenError, OpenOptions, Recognised, Snapshots, StoreError,
     unused_name,
@@ -194,6 +194,18 @@ fn loss_of_swap(repair: &Repair, advice: Option<&Advice>) -> Option<Step> {
         None => "After the swap, this node lacks the missing entries".to_owned(),
     };
     repair.misses_entries().then(|| Step::say(loss))
+}
+
+/// A log whose term and vote are from an earlier time may lack the entries since then too, although
+/// nothing shows a gap. A state file would have their writes.
+fn loss_of_older_state(description: &Recognised, repair: &Repair) -> Option<Step> {
+    let has_state_file = description.server().is_some_and(|it| it.files.state_file.is_some());
+    let is_older = repair.state == "commit-before" && is_hashicorp_format(description.format);
+    (is_older && !has_state_file).then(|| {
+        Step::say(
+            "The new log has an older state, so acknowledged writes after that state may be lost",
+        )
+    })
 }
 
 /// The steps of a remedy that does without the new log, and has commands of its own.
@@ -386,7 +398,8 @@ fn next_steps(
     };
     let logs = (store.as_path(), arguments.out.as_path());
     let replace = replacement_commands(fs, logs, parent_of(&arguments.out), ".damaged");
-    let loss = loss_of_swap(repair, advice.as_ref());
+    let loss =
+        loss_of_swap(repair, advice.as_ref()).or_else(|| loss_of_older_state(description, repair));
     let starts_after_leader = matches!(
         advice.as_ref().map(|it| &it.remedy),
         Some(Remedy::StartAfterLeader { has_other_voters: true })

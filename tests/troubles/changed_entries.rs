@@ -156,6 +156,27 @@ fn a_changed_request_of_nomad_is_found() {
 }
 
 #[test]
+fn zeros_among_the_fields_of_an_inner_struct_stop_nomad() {
+    let case = Case::of("keyring-nomad");
+    case.edit(NOMAD, |bytes| {
+        // This is in autopilot's configuration, whose fields raftlog does not know.
+        while let Some(at) = bytes.windows(10).position(|it| it == b"\xa9MinQuorum") {
+            bytes[at..at + 24].fill(0);
+        }
+    });
+    assert_eq!(problem_codes(&case.json("verify .")), ["R122"]);
+    assert_eq!(case.start(".")["answer"], "no");
+}
+
+#[test]
+fn a_log_that_is_cut_before_its_freelist_stops_consul_and_loses_nothing() {
+    let case = Case::of("keyring-consul");
+    case.edit(CONSUL, |bytes| bytes.truncate(10 * 4096));
+    assert_eq!(case.verdict("."), "no unknown repair unproven-entries");
+    case.says("repair . --out ../repaired.db", 0, &[]);
+}
+
+#[test]
 fn an_only_voter_starts_although_an_entry_has_lost_its_term() {
     let report = changed(&Case::of("keyring-consul"), (CONSUL, 20), b"\xa4Term", 3, 0x10);
     assert_eq!((problem_codes(&report), answer(&report)), (vec!["R102"], &json!("yes")));
@@ -189,6 +210,9 @@ fn a_log_from_before_the_snapshot_has_lost_what_followed() {
     fs::write(old.join("meta.json"), meta.replace("Term\":2", "Term\":3")).unwrap();
     fs::rename(&old, old.with_file_name("3-200-1798375089136")).unwrap();
     assert_eq!(case.verdict("."), "no yes repair unproven-entries");
+    let steps = case.json("repair . --out ../repaired.db")["next"].to_string();
+    let order = ["acknowledged writes", "mv "].map(|it| steps.find(it).expect(&steps));
+    assert!(order.is_sorted(), "{steps}");
 }
 
 #[test]

@@ -5,7 +5,7 @@
 use crate::api::Format;
 use crate::formats::raft_wal::losses::cuts_tail;
 use crate::servers::damaged_pages::{
-    are_all_covered, has_lost_end, ignores_command, is_still_decoded,
+    are_all_covered, has_lost_end, has_lost_freelist, ignores_command, is_still_decoded,
 };
 use crate::servers::questions::{Case, Checkup, Effect, Outlook};
 use raftlog_model::{FaultKind, Rule, Term};
@@ -36,7 +36,9 @@ pub(super) fn outlook(node: &Checkup<'_>, own: impl Fn(Case<'_>) -> Effect) -> O
         {
             Effect::Loses
         }
-        Effect::Unknown if is_boltdb && has_lost_end(case) => Effect::Fails,
+        Effect::Unknown if is_boltdb && (has_lost_end(case) || has_lost_freelist(node, case)) => {
+            Effect::Fails
+        }
         Effect::Unknown if fails_later && case.finding.code == Rule::DAMAGED_DATABASE => {
             Effect::Limited
         }

@@ -25,6 +25,21 @@ pub(super) fn has_lost_end(case: Case<'_>) -> bool {
     case.code() == (Rule::DAMAGED_DATABASE, true) && case.is_at_end && is_lost
 }
 
+/// Whether it is about a file that ends before its freelist. The server reads that page from its memory
+/// map, and frees it with its first commit. It crashes on the page, or on whatever lies behind the map.
+pub(super) fn has_lost_freelist(node: &Checkup<'_>, case: Case<'_>) -> bool {
+    let FaultKind::Short { found_bytes, .. } = case.finding.facts else { return false };
+    let freelist_at = || {
+        let meta = open(node)?.1.used;
+        meta.freelist?.0.checked_mul(meta.page_bytes)
+    };
+    let place = case.finding.place.as_ref().filter(|it| *it.file == *node.description.store);
+    case.code() == (Rule::DAMAGED_DATABASE, true)
+        && place.is_some_and(|it| {
+            it.offset_bytes >= found_bytes && Some(it.offset_bytes) == freelist_at()
+        })
+}
+
 /// Whether pages are damaged, and the server meets them only when it trims its log or sends their entries.
 pub(super) fn are_all_covered(node: &Checkup<'_>) -> bool {
     let mut damaged =

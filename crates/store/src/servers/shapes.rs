@@ -4,6 +4,11 @@
 
 use crate::servers::decoders::msgpack::{Input, Token};
 
+/// More than a changed length can make of a sound request.
+const ZEROS: [u8; 16] = [0; 16];
+/// No server nests its structs deeper.
+const DEPTH_MAX: usize = 64;
+
 /// What is wrong with a request, as the words after "the request".
 pub(super) enum Flaw {
     /// The server stops at it.
@@ -30,10 +35,41 @@ pub(super) enum Shape {
 pub(super) fn flaw(body: &[u8], shape: &Shape) -> Option<Flaw> {
     let mut input = Input { rest: body };
     let trailing = |rest: &[u8]| Flaw::Odd(format!("has {} bytes after its end", rest.len()));
-    match check(&mut input, "its body", shape) {
-        Ok(()) => (!input.rest.is_empty()).then(|| trailing(input.rest)),
-        Err(flaw) => Some(flaw),
+    let flaw = match check(&mut input, "its body", shape) {
+        Ok(()) => (!input.rest.is_empty()).then(|| trailing(input.rest))?,
+        Err(flaw) => flaw,
+    };
+    // Each zero reads as a value of its own, so a request with a run of them ends too early.
+    Some(match has_zeros_for_name(&mut Input { rest: body }, DEPTH_MAX) {
+        Some(true) => Flaw::Fatal("has zeros in the place of a field's name".to_owned()),
+        _ => flaw,
+    })
+}
+
+/// Whether the next value has a map whose names go on with a run of zeros. Go fails at a number as the
+/// name of a field. It would skip one inside an unknown field, but zeros open no map, so the names that
+/// lead there are still those that the server wrote.
+fn has_zeros_for_name(input: &mut Input<'_>, depth_left: usize) -> Option<bool> {
+    let (count, has_keys) = match input.token()? {
+        Token::Array(count) => (count, false),
+        Token::Map(count) => (count, true),
+        _ => return Some(false),
+    };
+    let mut has_names = false;
+    for _ in 0..count {
+        if has_names && input.rest.starts_with(&ZEROS) {
+            return Some(true);
+        }
+        if has_keys {
+            let key = input.token()?;
+            has_names = text(&key).is_some();
+            skip_elements(input, &key)?;
+        }
+        if has_zeros_for_name(input, depth_left.checked_sub(1)?)? {
+            return Some(true);
+        }
     }
+    Some(false)
 }
 
 /// The flaw of a request that has a `field` which belongs to requests of the type `owner` alone.
