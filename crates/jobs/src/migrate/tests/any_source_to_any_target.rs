@@ -146,8 +146,13 @@ proptest! {
                 fields.time_form = target.holds.notes;
                 for (original, copy) in log.iter().zip(written_log) {
                     let (Ok(original), Ok(copy)) = (original, copy) else { panic!("damage") };
-                    prop_assert_eq!(original.entry.index, copy.entry.index);
-                    prop_assert_eq!(original.entry.difference(&copy.entry, &fields), None);
+                    let mut expected = original.entry.clone();
+                    if !target.holds.extensions {
+                        // Empty extensions are no loss.
+                        expected.extra.extensions.take_if(|bytes| bytes.is_empty());
+                    }
+                    prop_assert_eq!(expected.index, copy.entry.index);
+                    prop_assert_eq!(expected.difference(&copy.entry, &fields), None);
                 }
                 prop_assert_eq!(log.len(), written_log.len());
                 prop_assert_eq!(&state.stable, &written_state.stable);
