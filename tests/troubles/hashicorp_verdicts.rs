@@ -421,6 +421,83 @@ fn a_log_or_a_snapshot_of_another_cluster_is_named() {
     case.says("verify consul", 0, &[]);
 }
 
+const FOREIGN: &str = "consul/raft/snapshots/2-16-1798448239464";
+
+/// A Consul whose own log has the entries 1 to 23, beside the snapshot [`FOREIGN`].
+fn with_foreign_snapshot() -> Case {
+    let (case, own) = (Case::of("only-voters"), Case::of("keyring-consul"));
+    for file in ["raft/raft.db", "node-id"] {
+        fs::copy(own.dir.join(file), case.dir.join("consul").join(file)).unwrap();
+    }
+    case
+}
+
+#[test]
+fn snapshots_are_not_moved_away_if_the_log_may_lack_entries() {
+    const LOSES: &str = "no unknown keep-one own-copy-or-later-writes";
+    let case = with_foreign_snapshot();
+    let read = |file: &str| fs::read_to_string(case.dir.join(file)).unwrap();
+    let (meta, own_id) = (read(&format!("{FOREIGN}/meta.json")), read("consul/node-id"));
+    let parsed: Value = serde_json::from_str(&meta).unwrap();
+    let foreign_id = parsed["Configuration"]["Servers"][0]["ID"].as_str().unwrap();
+    // Its lower term makes the server prefer the foreign one.
+    let own = meta
+        .replace(foreign_id, own_id.trim())
+        .replace("2-16-", "1-60-")
+        .replace("\"Term\":2", "\"Term\":1")
+        .replace("\"Index\":16", "\"Index\":60");
+    for (name, meta, verdict) in [
+        ("1-60-1798448239464", own.as_str(), LOSES),
+        ("1-60-1798448239464", &own[..100], LOSES),
+        ("1-60-1798448239464.tmp", own.as_str(), LOSES),
+        ("1-23-1798448239464", &own[..100], "no unknown keep-one nothing"),
+    ] {
+        let folder = format!("consul/raft/snapshots/{name}");
+        case.shell(&format!("cp -r {FOREIGN} {folder}"));
+        write(&case, &format!("{folder}/meta.json"), meta);
+        assert_eq!(case.verdict("consul"), verdict, "{name}: {meta}");
+        case.remove(&folder);
+    }
+
+    let replace = |case: &Case, file: &str, old: &[u8], new: &[u8]| {
+        case.edit(file, |bytes| {
+            for at in 0..crate::support::used_len(bytes) {
+                if bytes[at] == old[0] && bytes[at..].starts_with(old) {
+                    bytes[at..at + new.len()].copy_from_slice(new);
+                }
+            }
+        });
+    };
+    // Entry 20 no longer decodes.
+    replace(&case, "consul/raft/raft.db", b"\x14\x85\xa4Data", b"\x14\xc1");
+    assert_eq!(case.verdict("consul"), LOSES);
+
+    // No log replaces vault.db, which has the keys.
+    let case = Case::of("vault-moved");
+    replace(&case, "vault/vault.db", b"v1\x1a\x0f127", b"zz\x1a\x0f128");
+    write(&case, "vault/node-id", "v1");
+    assert_eq!(case.verdict("vault"), LOSES);
+    assert_eq!(case.start("vault")["reason"], "R108 in vault.db");
+}
+
+#[test]
+fn other_faults_beside_a_foreign_snapshot_keep_their_remedies() {
+    let case = with_foreign_snapshot();
+    write(&case, "consul/serf/local.keyring", "[]");
+    assert_eq!(case.verdict("consul"), "no no keep-one nothing");
+    follow(&case, &case.start("consul")["remedy"]["steps"]);
+    case.says("verify consul", 0, &[]);
+
+    let case = with_foreign_snapshot();
+    case.edit("consul/raft/raft.db", |bytes| bytes[4096..8192].fill(0));
+    assert_eq!(case.verdict("consul"), "no unknown keep-one unproven-entries");
+    let in_json = case.start("consul")["remedy"]["steps"].to_string();
+    for steps in [in_json, case.says("verify consul", 1, &[])] {
+        let at = |command| steps.find(command).unwrap();
+        assert!(at("mv consul/raft/snapshots") < at("raftlog repair consul"), "{steps}");
+    }
+}
+
 #[test]
 fn consul_without_its_log_gets_a_no_only_if_it_was_a_server() {
     let case = Case::of("only-voters");

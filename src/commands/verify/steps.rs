@@ -4,6 +4,7 @@ use std::path::Path;
 
 use crate::model::Rule;
 use crate::model::remedy::{Advice, Remedy};
+use crate::store::snapshots::ends_mix_up;
 use crate::ui::failure::Context;
 use crate::ui::quote::{group_flag, new_path, quoted_path};
 use crate::ui::report::StoreVerdict;
@@ -84,6 +85,11 @@ fn local_advice(report: &Report) -> Option<&Advice> {
 fn next_step(context: &Context, report: &Report, verdict: &StoreVerdict) -> Option<String> {
     let (path, findings) = (&context.path, &report.findings);
     let is_store = verdict.error.is_none() && verdict.format.as_deref() != Some("archive");
+    // A repair would build on the file of another cluster. The plan has it later, if it is needed.
+    let mut plan = report.start.iter().flat_map(|start| start.advice.iter().chain(&start.then));
+    if plan.any(|it| ends_mix_up(&it.remedy)) {
+        return None;
+    }
     let flags = context.redb_flags();
     let salvage = remedy::repair_command(findings, &flags)
         .filter(|_| verdict.format.as_deref() != Some("archive"));

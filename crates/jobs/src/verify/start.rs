@@ -14,7 +14,7 @@ use crate::model::{Finding, Findings, Rule, Severity};
 use crate::node::{Log, NodeState};
 use crate::store::servers::questions::{Case, Checkup, Effect};
 use crate::store::servers::{differ_in_one_byte, is_uuid};
-use crate::store::snapshots::{corrects_state, ends_mix_up};
+use crate::store::snapshots::{corrects_state, ends_mix_up, mixed_up_path};
 use crate::store::{Format, Level, OpenError, Owner, Recognised, Snapshots};
 use crate::verify::access;
 use crate::vfs::{Fs, parent_of};
@@ -123,10 +123,15 @@ impl Start {
         let checkup = Checkup { description, cases: cases.collect(), findings, fs: Some(fs) };
         let outlook = server.ask().start(&checkup);
         let effects = checkup.cases.iter().zip(outlook.effects);
+        let foreign = mixed_up_path(findings);
         let mut doubts: Vec<Doubt> = effects
             .filter_map(|(case, effect)| {
-                let doubt =
+                let mut doubt =
                     doubt_of(server, description, case.finding, effect, log_of(case.finding))?;
+                // A file of another cluster is replaced, and not mended.
+                if case.finding.file().zip(foreign).is_some_and(|(file, it)| file.starts_with(it)) {
+                    doubt.advice.take_if(|it| !ends_mix_up(&it.remedy) && !is_chown(it));
+                }
                 let cause = checkup.cases.iter().find(|it| it.is_cause_of(case.finding));
                 Some(match cause.map(|it| reason_of(it.finding)) {
                     Some(cause) => {
@@ -354,9 +359,8 @@ impl Start {
 fn plan(doubts: &[Doubt], answer: Answer) -> Vec<Advice> {
     let is_decisive = |doubt: &&Doubt| answer != Answer::No || doubt.effect >= Effect::Loses;
     let advice = || doubts.iter().filter_map(|doubt| Some((doubt, doubt.advice.as_ref()?)));
-    // Every other remedy may build on the file of the other cluster.
     if let Some((_, mix_up)) = advice().find(|(_, advice)| ends_mix_up(&advice.remedy)) {
-        return vec![mix_up.clone()];
+        return plan_of_mix_up(mix_up.clone(), doubts);
     }
     // To start as it is mends nothing, so it is the plan only if nothing else is wrong.
     let is_possible = |(doubt, advice): &(&Doubt, &Advice)| {
@@ -378,11 +382,48 @@ fn plan(doubts: &[Doubt], answer: Answer) -> Vec<Advice> {
     }
     // The files must get their owner before another step moves one of them away.
     if plan.first().is_some_and(|first| is_local_and_lossless(&first.remedy)) {
-        plan.sort_by_key(
-            |it| !matches!(&it.remedy, Remedy::Procedure(it) if it.name == access::CHOWN),
-        );
+        plan.sort_by_key(|it| !is_chown(it));
     }
     plan
+}
+
+/// The plan for a log and a snapshot from two clusters. `mix_up` comes first, because a repair would
+/// build on the foreign file.
+fn plan_of_mix_up(mut mix_up: Advice, doubts: &[Doubt]) -> Vec<Advice> {
+    // These take the last entry or the members from a file that may be the foreign one.
+    let is_misled = |it: &Remedy| {
+        ends_mix_up(it)
+            || matches!(
+                it.clone().released(),
+                Remedy::Start(_) | Remedy::StartOnSnapshot(..) | Remedy::WriteNodeId(..)
+            )
+    };
+    let others = doubts.iter().filter_map(|it| it.advice.as_ref());
+    let (lossless, rest): (Vec<&Advice>, Vec<&Advice>) = others
+        .filter(|it| !is_misled(&it.remedy))
+        .partition(|it| is_local_and_lossless(&it.remedy));
+    let last = rest.into_iter().min_by_key(|it| (rank(&it.remedy), is_continuing(it)));
+    // The loss of the first remedy is reported as that of the whole plan.
+    if let (Remedy::Procedure(first), Some(last)) = (&mut mix_up.remedy, last)
+        && first.loses == Loss::Nothing
+    {
+        first.loses = last.remedy.loses();
+    }
+    let is_lossless = is_local_and_lossless(&mix_up.remedy);
+    let mut plan = vec![mix_up];
+    for advice in lossless.into_iter().chain(last) {
+        if plan.iter().all(|planned| planned.remedy != advice.remedy) {
+            plan.push(advice.clone());
+        }
+    }
+    if is_lossless {
+        plan.sort_by_key(|it| !is_chown(it));
+    }
+    plan
+}
+
+fn is_chown(advice: &Advice) -> bool {
+    matches!(&advice.remedy, Remedy::Procedure(it) if it.name == access::CHOWN)
 }
 
 /// Whether it gives up single entries and mends nothing. A remedy that replaces the node must come first.

@@ -48,6 +48,8 @@ use crate::servers::content::{Content, content};
 use crate::servers::snapshots::peers::Recovery;
 use crate::servers::snapshots::state::{CheckResult, StateDescription};
 pub use meta::{Meta, read as read_meta};
+#[doc(hidden)]
+pub use origin::mixed_up_path;
 pub use peers::{peers_objection, undialable};
 pub(crate) use procedures::start_without_log;
 #[doc(hidden)]

@@ -1,12 +1,16 @@
 //! Finds a log and a snapshot of hashicorp/raft that come from two clusters. The library records no
 //! cluster id, and applies any log to any snapshot. Only the members can show the mix-up.
 
+use std::path::Path;
+
 use crate::api::place_of;
 use crate::servers::beside::read;
 use crate::servers::node_id::{differ_in_one_byte, is_uuid};
+use crate::servers::snapshots::correction::position_in;
 use crate::servers::snapshots::procedures::{ends_mix_up, keep_one, own_log, without_snapshots};
 use crate::servers::snapshots::{
-    DIR, META, Snapshot, Snapshots, VerifyMethod, is_hashicorp_format, members, meta, vault,
+    DIR, META, Snapshot, Snapshots, UNFINISHED_SUFFIX, VerifyMethod, is_hashicorp_format, members,
+    meta, vault,
 };
 use crate::servers::{Log, Membership, Recognised};
 use raftlog_model::{EntryKind, Finding, Findings, LogIndex, Rule, Server, Severity};
@@ -37,6 +41,13 @@ pub(in crate::servers) fn is_foreign_snapshot(finding: &Finding) -> bool {
         && finding
             .file()
             .is_some_and(|it| it.ends_with(vault::STATE) || parent_of(it).ends_with(DIR))
+}
+
+/// The file or directory that may be another cluster's, if `findings` show a mix-up.
+pub fn mixed_up_path(findings: &Findings) -> Option<&Path> {
+    let file = findings.iter().filter(|it| is_mix_up(it)).find_map(Finding::file)?;
+    // Beside a foreign snapshot, the others may be foreign too.
+    Some(Some(parent_of(file)).filter(|dir| dir.ends_with(DIR)).unwrap_or(file))
 }
 
 impl Snapshots {
@@ -77,9 +88,7 @@ impl Snapshots {
                 "Put this node's own snapshot or state back in the place of the foreign one";
             // Vault and rqlite keep their state in a database, which the log does not replace.
             let is_plain = matches!(snapshot.verify_method, Some(VerifyMethod::State(_)));
-            let has_all = |last: &LogIndex| {
-                self.list.iter().all(|it| it.index <= *last || !has_node(&it.servers))
-            };
+            let has_all = |last: &LogIndex| self.are_foreign_beyond(*last, &logged.servers);
             let last = end_if_whole(log).filter(|last| is_plain && has_all(last));
             let remedy =
                 last.map_or_else(|| keep_one(steps), |last| without_snapshots(&self.dir, last));
@@ -98,6 +107,20 @@ impl Snapshots {
         );
         Some(Finding::note(Rule::TERM_MISMATCH, found).at(place_of(&file)).with_remedy(remedy))
     }
+
+    /// Whether every snapshot beyond the entry `last` is known to have none of the `own` members. One that
+    /// is unreadable or unfinished shows its index in its name, and may be all that is left of later entries.
+    fn are_foreign_beyond(&self, last: LogIndex, own: &[Server]) -> bool {
+        let is_foreign = |it: &Snapshot| !it.servers.is_empty() && are_apart(&it.servers, own);
+        let is_unread_beyond = |name: &str| {
+            let position = position_in(name.trim_end_matches(UNFINISHED_SUFFIX));
+            position.is_some_and(|(_, index)| index > last.0)
+                && self.list.iter().all(|it| it.id != name)
+        };
+        let Ok(folders) = self.fs().list(&self.dir) else { return false };
+        self.list.iter().all(|it| it.index <= last || is_foreign(it))
+            && !folders.iter().filter_map(|it| it.file_name()?.to_str()).any(is_unread_beyond)
+    }
 }
 
 /// The newest members in `log`, if it should know one of those in `snapshot`, and knows none.
@@ -111,10 +134,8 @@ fn strangers<'l>(snapshot: &Snapshot, log: &'l Log) -> Option<&'l Membership> {
     // An entry that was not read may have the common member.
     let mut counts = EntryKind::ALL.into_iter().zip(log.by_kind);
     let are_all_read = counts.any(|it| it == (EntryKind::Configuration, logged.len() as u64));
-    let is_strange = |it: &&Membership| {
-        is_comparable(it)
-            && it.servers.iter().all(|one| !stored.servers.iter().any(|other| may_be(one, other)))
-    };
+    let is_strange =
+        |it: &&Membership| is_comparable(it) && are_apart(&it.servers, &stored.servers);
     let newest = logged.first().copied()?;
     let since = stored.since.index;
     // One entry changes one member, so entries that continue a list have a member of it.
@@ -128,6 +149,10 @@ fn strangers<'l>(snapshot: &Snapshot, log: &'l Log) -> Option<&'l Membership> {
 /// Before version 3 of the protocol, the id of a member is its address, which may change.
 fn is_comparable(members: &Membership) -> bool {
     members.servers.len() <= MEMBERS_MAX && members.has_ids()
+}
+
+fn are_apart(some: &[Server], others: &[Server]) -> bool {
+    some.iter().all(|one| !others.iter().any(|other| may_be(one, other)))
 }
 
 /// Whether both may be one member, of whose id one copy is damaged, or is its address.

@@ -82,8 +82,8 @@ pub(super) fn own_log(snapshot: LogIndex) -> Remedy {
 /// `dir`. All of them go, because the server would fall back on an older one, which may be foreign too.
 pub(super) fn without_snapshots(dir: &Path, last: LogIndex) -> Remedy {
     let say = format!(
-        "This node's own log has every entry from 1 to {last}, so it needs no snapshot. Move them all \
-         out of the directory, because older ones may be foreign too"
+        "This node's own log has every entry from 1 to {last}, so it needs no snapshot. Move all \
+         snapshots out of the directory, because older ones may be foreign too"
     );
     let moving = Word::Shell(format!(" && mv {} ", quoted_path(dir)));
     let command = [Word::shell("mkdir -p "), Word::Aside, moving, Word::Aside, Word::shell("/")];
