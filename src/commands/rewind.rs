@@ -245,6 +245,10 @@ fn failure(session: &Session, arguments: &Rewind, error: Error) -> Box<Failure> 
         Error::Refused(
             Refusal::NoState { .. } | Refusal::Applied { .. } | Refusal::TimeInGap(_),
         ) => with_base("a backup or a saved snapshot from before that"),
+        Error::Refused(Refusal::UnsoundBase { base, .. }) => Step::say(format!(
+            "give another backup or a saved snapshot in the place of --base {}",
+            quoted_path(&base)
+        )),
         Error::Refused(Refusal::Foreign { base, .. }) => Step::say(format!(
             "leave out --base {}. But if it is a newer state of this cluster, this node may end in entries that were \
                  never committed: then rewind a node that was up to date. If this is the only voter, restore that newer \

@@ -111,7 +111,7 @@ fn a_base_supplies_the_state_and_the_entries_that_the_node_has_dropped() {
     assert_eq!(case.verdict("saved"), "yes yes");
 
     let case = Case::of("vault-moved");
-    case.refuses("vault --before 40", "would cancel the cut");
+    case.refuses("vault --before 40", "no sound state is from before entry 40");
 }
 
 #[test]

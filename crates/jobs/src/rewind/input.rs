@@ -96,6 +96,8 @@ pub(super) struct Input {
     pub applied: Option<LogIndex>,
     /// Whether that state has no fault, except that it may not fit the log.
     is_state_intact: bool,
+    /// What is wrong with a state that is not among `states`.
+    pub state_fault: Option<String>,
     /// The findings that say that its log may lack entries.
     pub damage: Vec<Finding>,
     /// The sound ones.
@@ -125,6 +127,7 @@ impl Input {
             reach,
             applied,
             is_state_intact: false,
+            state_fault: None,
             damage,
             states,
         };
@@ -261,6 +264,9 @@ impl Input {
 
     fn add_snapshots(&mut self, snapshots: &Snapshots, findings: &[Finding]) {
         self.applied = snapshots.list().iter().map(|snapshot| snapshot.index).max();
+        let spoils =
+            |it: &&Finding| snapshots.list().iter().any(|one| !snapshots.is_sound(one, [*it]));
+        self.state_fault = findings.iter().find(spoils).map(|it| it.facts.to_string());
         for snapshot in snapshots.list().iter().filter(|it| snapshots.is_sound(it, findings)) {
             let Snapshot { index, term, servers, .. } = snapshot.clone();
             let files = Some(self.files(snapshots.path_of(snapshot), Kind::InPlace));
@@ -288,7 +294,8 @@ impl Input {
         self.applied = opened.store.applied();
         let is_doubted = |it: &Finding| it.severity > Severity::Info && it.code != Rule::ALARM;
         let doubts = || findings.iter().filter(|it| it.file() == Some(&path) && is_doubted(it));
-        let is_sound = doubts().next().is_none();
+        self.state_fault = doubts().next().map(|it| it.facts.to_string());
+        let is_sound = self.state_fault.is_none();
         self.is_state_intact = doubts().all(|it| it.code == Rule::STATE_MISMATCH);
         if let Some(index) = self.applied.filter(|applied| is_sound && *applied >= needs_after) {
             let (members, files) =

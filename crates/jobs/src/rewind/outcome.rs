@@ -22,6 +22,8 @@ use crate::{backup, live};
 const LISTED_MAX: usize = 1_000;
 const DAMAGE_MAX: usize = 5;
 const KEYS_MAX: usize = 64;
+const WHY_EARLIER: &str = "A rewind needs a snapshot or store from before that entry, because a later one \
+                           already contains the writes that are to be left out";
 
 /// The `result` object in the JSON output of `rewind`.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
@@ -194,7 +196,7 @@ pub enum Refusal {
     #[error("there is no entry {index}: the log ends at {last}")]
     BeyondLog { index: LogIndex, last: LogIndex },
     #[error(
-        "no sound state is from before entry {index}, and a later one would cancel the cut{}",
+        "no sound state is from before entry {index}. {WHY_EARLIER}{}",
         earliest.map_or(String::new(), |it| format!(". The earliest index that can be reached is {it}"))
     )]
     NoState { index: LogIndex, earliest: Option<LogIndex> },
@@ -239,7 +241,7 @@ pub enum Refusal {
     )]
     Dependents { index: LogIndex, later: Vec<LogIndex>, count: u64 },
     #[error(
-        "no sound state is from before entry {index}, and a later one would cancel the cut{}. But the history of its \
+        "no sound state is from before entry {index}. {WHY_EARLIER}{}. But the history of its \
          store still has the keys of that moment, as revision {revision}",
         earliest.map_or(String::new(), |it| format!(". The earliest index that can be reached is {it}"))
     )]
@@ -259,4 +261,6 @@ pub enum Refusal {
     NodeAhead(IndexRange),
     #[error("{} reaches further than this log, so a copy in the node's place would lose {}", base.display(), entries.words())]
     BaseAhead { base: PathBuf, entries: IndexRange, is_backup: bool },
+    #[error("the state in {} cannot be used: {why}", base.display())]
+    UnsoundBase { base: PathBuf, why: String },
 }

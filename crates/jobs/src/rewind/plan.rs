@@ -56,9 +56,10 @@ impl<'p> Plan<'p> {
         let deletions =
             if skipped.is_some() { Vec::new() } else { deletions(chain, undo, cut, observer)? };
         let state = match chain.state_before(first_changed, last, undo.has_loose_snapshots) {
-            Err(Refusal::NoState { .. } | Refusal::Missing { .. })
-                if let Some(revision) =
-                    revision_before(chain, undo, cut).filter(|_| skipped.is_none()) =>
+            Err(
+                Refusal::NoState { .. } | Refusal::Missing { .. } | Refusal::UnsoundBase { .. },
+            ) if let Some(revision) =
+                revision_before(chain, undo, cut).filter(|_| skipped.is_none()) =>
             {
                 let steps = procedures::from_history(chain.node, undo, cut, revision, &deletions);
                 return Err(Refusal::InHistory {

@@ -53,7 +53,14 @@ impl<'s> Chain<'s> {
         let early = self.states.iter().chain(&self.unlinked).filter(|state| state.index < cut);
         let with_gap =
             early.max_by_key(|state| state.index).and_then(|it| self.gap_after(it, last));
-        with_gap.unwrap_or(Refusal::NoState { index: cut, earliest: self.earliest() })
+        let unsound = |base: &Input| {
+            let has_none = base.states.iter().all(|state| state.files.is_none());
+            let why = base.state_fault.clone().filter(|_| has_none)?;
+            Some(Refusal::UnsoundBase { base: base.name.clone(), why })
+        };
+        with_gap
+            .or_else(|| self.bases.iter().find_map(unsound))
+            .unwrap_or(Refusal::NoState { index: cut, earliest: self.earliest() })
     }
 
     /// Names the entries that are missing between `state` and `last`.
