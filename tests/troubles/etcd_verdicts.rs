@@ -554,8 +554,7 @@ fn what_etcd_3_4_has_just_restored_serves_as_a_base() {
     assert_eq!(case.verdict("new"), "yes yes");
     // The store of another cluster does not pass for a restored one.
     case.shell("cp without-log/member/snap/db fresh/member/snap/");
-    assert_ne!(case.json("rewind lost --before 2 --base fresh --out other")["exit_code"], 0);
-    assert!(!case.dir.join("other").exists());
+    case.refuses("lost --before 2 --base fresh", "belongs to another cluster");
 }
 
 #[test]
@@ -570,6 +569,11 @@ fn a_segment_that_was_cut_may_have_lost_acknowledged_writes() {
     });
     assert_eq!(case.verdict("fresh"), "unknown unknown repair unproven-entries");
     assert!(case.start("fresh")["reason"].as_str().unwrap().starts_with("R114"));
+
+    // Neither this log nor its new name shows that a server has written it.
+    case.shell("mv fresh/member/wal moved");
+    assert_eq!(case.verdict("fresh --wal-dir moved"), "unknown unknown repair unproven-entries");
+    assert_eq!(case.json("repair moved --out new")["result"]["open_end"], true);
 }
 
 /// Lets `change` edit the types and the data of the records in the log of `node`, and renews the checksums.

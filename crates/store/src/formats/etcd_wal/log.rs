@@ -11,7 +11,6 @@ use crate::formats::etcd_wal::replay::{
 use crate::formats::etcd_wal::segments::Segment;
 use crate::io::sparse_index::{FilePosition, Hole, PieceFacts, Pieces, Walk};
 use raftlog_model::{Code, Entry, Fault, IndexRange, LogIndex, Place, Term};
-use raftlog_vfs::parent_of;
 
 /// How many of the newest markers are compared with the terms of their entries.
 const MARKERS_COMPARED: usize = 64;
@@ -61,18 +60,14 @@ impl Log {
     }
 
     /// Whether the file of the newest segment ends inside a record. A server reserves the space of a
-    /// segment, so a crash does not do that, and acknowledged entries may have followed.
+    /// segment, so a crash does not do that, and acknowledged entries may have followed. Any log may be
+    /// a server's: `--wal-dir` takes any name, and a log need not record a version.
     pub fn was_cut(&self) -> bool {
         let newest = self.segments.last().zip(self.replay.ends.last());
-        let is_in_data_dir = |dir: &std::path::Path| {
-            dir.ends_with("member/wal") || dir.ends_with("wal-v3-encrypted")
-        };
-        let is_of_server = self.replay.past.version().is_some()
-            || self.segments.iter().any(|it| is_in_data_dir(parent_of(&it.source.path)));
         newest.is_some_and(|(Segment { source, .. }, end)| {
             let stop = || Frames::new(source, end.at).step();
             let is_short = end.rest == SegmentTail::Torn && source.size_bytes < SEGMENT_BYTES;
-            is_of_server && is_short && matches!(stop(), Ok(Err(Stop::PastEnd { .. })))
+            is_short && matches!(stop(), Ok(Err(Stop::PastEnd { .. })))
         })
     }
 
