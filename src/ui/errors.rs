@@ -694,23 +694,23 @@ pub fn foreign_hints(path: &Path, foreign: &Foreign) -> Vec<Step> {
     }
     let new = new_path(Path::new("restored"), "");
     let servers = foreign.servers().into_iter();
-    let mut restore =
+    let restore =
         servers.filter_map(|server| Some((server.operation.saved?.restore)(&quoted, &new)));
     match foreign {
         Foreign::Snapshot { sealed: true, .. } => restore
             .take(1)
-            .map(|command| Step::say(format!("{command}    with the cluster's keys")))
+            .map(|command| Step::both("restore it with the cluster's keys", command))
             .collect(),
         Foreign::Snapshot { .. } => {
-            let last = restore.next_back().map(Step::run);
-            let others = restore.map(|command| Step::say(format!("{command}, or")));
-            [Step::say("restore it with the program that saved it:")]
+            [Step::say("restore it with the program that saved it, by one of these:")]
                 .into_iter()
-                .chain(others)
-                .chain(last)
+                .chain(restore.map(Step::run))
                 .collect()
         }
-        Foreign::Etcd(_) => restore.map(Step::say).collect(),
+        Foreign::Etcd(_) => restore
+            .map(Step::run)
+            .chain([Step::say("with etcd 3.4 and older, use etcdctl in the place of etcdutl")])
+            .collect(),
         Foreign::Tree { .. } => {
             let new = new_path(Path::new("unpacked"), "");
             vec![Step::run(format!(

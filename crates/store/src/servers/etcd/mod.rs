@@ -100,11 +100,7 @@ static FACTS: Facts = Facts {
         snapshot_command: Some("etcdctl snapshot save backup.snap"),
         saved: Some(Saved {
             form: SavedForm::Database,
-            restore: |file, dir| {
-                format!(
-                    "etcdutl snapshot restore {file} --data-dir {dir}    # etcd 3.4 and older: etcdctl"
-                )
-            },
+            restore: |file, dir| format!("etcdutl snapshot restore {file} --data-dir {dir}"),
         }),
         shrink: Some(("to shrink etcd's database member/snap/db", "etcdctl defrag")),
         ..Facts::NONE.operation
