@@ -314,8 +314,9 @@ fn failure(session: &Session, arguments: &Rewind, error: Error) -> Box<Failure> 
         Error::Refused(Refusal::NoNode(_)) => {
             Step::say("name the whole data directory; a saved snapshot goes after --base")
         }
-        Error::Refused(Refusal::NoTimes) => Step::say(
-            context.on_path("inspect") + " --entries --key KEY    finds the index for --before",
+        Error::Refused(Refusal::NoTimes) => Step::both(
+            "to find the index for --before",
+            context.on_path("inspect") + " --entries --key KEY",
         ),
         Error::Refused(_) => list(),
         _ => return Failure::new(Kind::Mismatch, message).command(context.on_path("verify")),

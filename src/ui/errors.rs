@@ -609,8 +609,10 @@ pub fn for_bench(error: bench::Error, context: &Context) -> Box<Failure> {
         bench::Error::Job { .. } | bench::Error::Engine { .. } => {
             Failure::new(Kind::Io, message).command(free_space())
         }
-        bench::Error::NoJob { .. } => Failure::new(Kind::Usage, message)
-            .hint("raftlog bench --jobs --log 100x128 --rounds 1    shows all names"),
+        bench::Error::NoJob { .. } => Failure::new(Kind::Usage, message).hints([Step::both(
+            "to see all names",
+            "raftlog bench --jobs --log 100x128 --rounds 1",
+        )]),
         bench::Error::Cancelled => Failure::cancelled(context.signal_exit),
     }
 }
