@@ -172,14 +172,14 @@ fn best_rebuild(
         preparation.push(Step::run(session.context(&arguments.source).without_dry_run()));
     }
     preparation.push(Step::both(
-        "if this is the only voter and is stopped, put the new log in place for `rewind` to read, and start no server on it",
+        "while the server is stopped, put the new log in place for `rewind` to read, and start no server on it",
         format!("test -e {} && {swap}", quoted_path(out)),
     ));
     Some(Rebuild::new(session, advice, rescue, preparation))
 }
 
 /// What a node lacks once the new log is in place. `None` if it has every entry, or a snapshot of it.
-fn loss_of_swap(repair: &Repair, advice: Option<&Advice>) -> Option<Step> {
+fn loss_of_swap(repair: &Repair, advice: Option<&Advice>) -> Option<Vec<Step>> {
     let from = |lost: &Lost| match lost {
         Lost::Range(range) => Some(range.first()),
         Lost::After(last) => last.next(),
@@ -187,13 +187,18 @@ fn loss_of_swap(repair: &Repair, advice: Option<&Advice>) -> Option<Step> {
     };
     let first = advice.and_then(|it| it.lost.iter().filter_map(from).min());
     let loss = match first {
-        Some(first) => format!(
-            "The swap gives up any missing entry from {first} on, so only a backup that reaches this entry has more"
-        ),
+        Some(first) => vec![
+            Step::say(format!(
+                "Putting the new log in place gives up any writes that are missing from entry {first} on"
+            )),
+            Step::say(format!(
+                "A backup has some of those writes only if it reaches entry {first}"
+            )),
+        ],
         None if repair.covered_by_snapshot => return None,
-        None => "After the swap, this node lacks the missing entries".to_owned(),
+        None => vec![Step::say("With the new log in place, this node lacks the missing entries")],
     };
-    repair.misses_entries().then(|| Step::say(loss))
+    repair.misses_entries().then_some(loss)
 }
 
 /// A log whose term and vote are from an earlier time may lack the entries since then too, although
@@ -398,8 +403,8 @@ fn next_steps(
     };
     let logs = (store.as_path(), arguments.out.as_path());
     let replace = replacement_commands(fs, logs, parent_of(&arguments.out), ".damaged");
-    let loss =
-        loss_of_swap(repair, advice.as_ref()).or_else(|| loss_of_older_state(description, repair));
+    let loss = loss_of_swap(repair, advice.as_ref())
+        .unwrap_or_else(|| Vec::from_iter(loss_of_older_state(description, repair)));
     let starts_after_leader = matches!(
         advice.as_ref().map(|it| &it.remedy),
         Some(Remedy::StartAfterLeader { has_other_voters: true })

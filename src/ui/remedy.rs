@@ -22,7 +22,7 @@ use crate::vfs::parent_of;
 pub use crate::store::NO_LOG_LEFT;
 
 const NOT_A_COPY: &str =
-    "If it is a copy from an earlier time, do not start a node of a cluster with it";
+    "If that log is a copy from an earlier time, do not start a node of a cluster with it";
 const BACKUP_LOSES: &str = "A restore destroys every write of an only voter since its backup";
 const PACKS: &str = "`raftlog backup` packs the directory as it is";
 
@@ -129,7 +129,7 @@ fn in_paragraphs(advice: &Advice, flags: &str) -> WordedRemedy {
             let [log, aside, new] = [log, aside, new].map(|path| quoted_path(path));
             let command =
                 format!("mv {log} {aside} && raftlog migrate {aside} {new} --to {format}");
-            let step = Step::both("Move it away first, then convert it", command);
+            let step = Step::both("Move the log away first, then convert it", command);
             let back = Step::both(
                 "if that failed, put the log back, or the server would begin an empty one",
                 format!("test -e {new} || mv -n {aside} {log}"),
@@ -137,7 +137,8 @@ fn in_paragraphs(advice: &Advice, flags: &str) -> WordedRemedy {
             ("convert", format!(". {step}"), vec![step, back])
         }
         Remedy::Compare => {
-            let say = format!("compare it with another node: raftlog compare {path} OTHER_NODE");
+            let say =
+                format!("compare this node with another node: raftlog compare {path} OTHER_NODE");
             ("compare", ": `raftlog compare`".to_owned(), vec![Step::say(say)])
         }
         Remedy::Rearrange(disorder, changes) => {
@@ -165,7 +166,7 @@ fn in_paragraphs(advice: &Advice, flags: &str) -> WordedRemedy {
             ("cut-tail", ending, vec![backup(), Step { say: Some(say), ..cut }])
         }
         Remedy::SaveAndStop => {
-            let stop = "Do not start the node on it";
+            let stop = "Do not start the node on this log";
             (
                 "save-and-stop",
                 format!(". Save the log with `raftlog backup`. {stop}"),
@@ -211,7 +212,7 @@ fn in_paragraphs(advice: &Advice, flags: &str) -> WordedRemedy {
         }
         Remedy::FindLog => sentence(
             "find-log",
-            "Its log may be stored elsewhere: look at the stray files that raftlog lists (R117)",
+            "This node's log may be stored elsewhere: look at the stray files that raftlog lists (R117)",
         ),
         Remedy::RestoreOrContinue => sentence(
             "restore-or-continue",
@@ -503,12 +504,12 @@ fn rearranging(disorder: &Disorder, changes: &[FileChange], subject: &Path) -> (
             "If {} is this node's log, back up the directory and swap the two",
             quoted_path(other)
         )),
-        Disorder::Compressed => step("Unpack it before you start the server"),
+        Disorder::Compressed => step("Unpack the log before you start the server"),
         Disorder::CompressedPart => {
-            step("It may be the cause of other findings, so unpack it first")
+            step("The compressed file may be the cause of other findings, so unpack it first")
         }
-        Disorder::CompressedState => step("Decompress it"),
-        _ => step("Put it back"),
+        Disorder::CompressedState => step("Decompress the state of the snapshot"),
+        _ => step("Rename the directory, so that the server finds it"),
     };
     let Remarks { before, after } = remarks_on(disorder, changes);
     let swaps = matches!((disorder, changes), (Disorder::Newer(_), [FileChange::Move(..), ..]));

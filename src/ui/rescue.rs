@@ -48,14 +48,12 @@ impl Rebuild {
     ) -> Rebuild {
         let out = new_path(&beside(&rescue.node), ".rebuilt");
         let flags = session.context(&rescue.node).redb_flags();
-        let newer_backup = Step::say(format!(
-            "If an only voter has a backup that reaches beyond entry {}, restore that instead of these steps",
-            rescue.last
-        ));
+        let is_only_voter = advice.remedy.loses() == Loss::LaterWrites;
+        let rewinds = rewinds(&rescue, is_only_voter, &flags, &out);
         Rebuild {
             subject: Arc::clone(&advice.subject),
-            steps: [vec![newer_backup], preparation, steps(&rescue, &flags, &out)].concat(),
-            is_only_voter: advice.remedy.loses() == Loss::LaterWrites,
+            steps: [opening(rescue.last, is_only_voter), preparation, rewinds].concat(),
+            is_only_voter,
             rescue,
             out,
         }
@@ -72,9 +70,15 @@ impl Rebuild {
 
     /// For a report that stands above the steps.
     pub fn pointer(&self) -> &'static str {
-        match self.rescue.best_without_backup() {
-            Some(_) => "an only voter keeps most with the `raftlog rewind` below",
-            None => "an only voter that has a backup keeps more with the `raftlog rewind` below",
+        match (self.is_only_voter, self.rescue.best_without_backup()) {
+            (true, Some(_)) => "this only voter keeps most with the `raftlog rewind` below",
+            (true, None) => {
+                "if you have a backup, this only voter keeps more with the `raftlog rewind` below"
+            }
+            (false, Some(_)) => "an only voter keeps most with the `raftlog rewind` below",
+            (false, None) => {
+                "an only voter that has a backup keeps more with the `raftlog rewind` below"
+            }
         }
     }
 
@@ -114,35 +118,64 @@ impl Rebuild {
     }
 }
 
-fn steps(rescue: &Rescue, flags: &str, out: &str) -> Vec<Step> {
-    let rewind = |condition: &str, last: LogIndex, base: &str| {
+/// What is known about the node, and when no rewind is right for it.
+fn opening(last: LogIndex, is_only_voter: bool) -> Vec<Step> {
+    let (voters, condition) = match is_only_voter {
+        // Damage can hide the entries that added other voters.
+        true => (
+            "This node is the only voter that its files show: if you know of others, let it join again instead",
+            "",
+        ),
+        false => (
+            "raftlog cannot tell whether this node is the only voter, and a `rewind` is right only if it is",
+            "this is the only voter and ",
+        ),
+    };
+    let newer_backup = format!(
+        "The last readable entry is {last}: if {condition}a backup reaches further, restore that instead of these steps"
+    );
+    vec![Step::say(voters), Step::say(newer_backup)]
+}
+
+fn rewinds(rescue: &Rescue, is_only_voter: bool, flags: &str, out: &str) -> Vec<Step> {
+    let rewind = |condition: Option<String>, last: LogIndex, base: &str| {
         let (node, cut) = (quoted_path(&rescue.node), last.0.saturating_add(1));
+        let condition = match (is_only_voter, condition) {
+            (true, None) => String::new(),
+            (true, Some(it)) => format!("if {it}, "),
+            (false, None) => "if this is the only voter, ".to_owned(),
+            (false, Some(it)) => format!("if this is the only voter and {it}, "),
+        };
         Step::both(
-            format!("if this is the only voter{condition}, this keeps every entry up to {last}"),
+            format!("{condition}keep every entry up to {last}"),
             format!("raftlog rewind {node}{flags} --before {cut}{base} --out {out}"),
         )
     };
     let joined = rescue.backup_reaches.map(|needed| {
         let reach =
             if needed.0 > 0 { format!(" that reaches entry {needed}") } else { String::new() };
-        let condition =
-            format!(", and BACKUP is a backup or a saved snapshot{reach}, taken since any restore");
-        rewind(&condition, rescue.last, " --base BACKUP")
+        let condition = format!(
+            "BACKUP is a backup or a saved snapshot{reach}, and the cluster was not restored since it was taken"
+        );
+        rewind(Some(condition), rescue.last, " --base BACKUP")
     });
-    let loss =
-        |last: LogIndex| Step::say(format!("The next command leaves out the entries after {last}"));
+    let loss = |last: LogIndex| {
+        Step::say(format!(
+            "The next command leaves out the entries after {last}, so its result lacks their writes"
+        ))
+    };
     let mut steps = match (rescue.best_without_backup(), joined) {
-        (Some(last), None) => vec![rewind("", last, "")],
+        (Some(last), None) => vec![rewind(None, last, "")],
         // Such a copy usually is the newest backup.
         (Some(last), Some(joined)) if rescue.is_live_copy => {
-            vec![loss(last), rewind("", last, ""), Step::say(format!("or instead, {joined}"))]
+            vec![loss(last), rewind(None, last, ""), Step::say(format!("or instead, {joined}"))]
         }
         (Some(last), Some(joined)) => {
-            let shorter = format!(
-                "If `rewind` refuses a backup that reaches beyond entry {last}, do what it prints instead: the next command leaves out the entries after {last}"
+            let refused = format!(
+                "If `rewind` refuses a backup that reaches beyond entry {last}, stop here and follow the steps of that refusal"
             );
-            let condition = format!(", and no backup reaches beyond entry {last}");
-            vec![joined, Step::say(shorter), rewind(&condition, last, "")]
+            let condition = format!("no backup reaches beyond entry {last}");
+            vec![joined, Step::say(refused), loss(last), rewind(Some(condition), last, "")]
         }
         (None, joined) => Vec::from_iter(joined),
     };
@@ -151,7 +184,7 @@ fn steps(rescue: &Rescue, flags: &str, out: &str) -> Vec<Step> {
         None => "you have no such backup",
     };
     let then = [
-        "then run the step that `rewind` prints, which puts the result in place, and stop there",
+        "Once a `rewind` has worked, run the step that it prints, which puts the result in place, and stop there",
         &format!("A restore destroys every write after its backup, so read on only if {otherwise}"),
     ];
     steps.extend(then.map(Step::say));

@@ -984,7 +984,7 @@ fn the_reason_why_a_node_cannot_lead_is_printed_once() {
     erase_page_with_entries(&n1);
     let (_, _, shown) = compare(&[&n1, &n2, &n3]);
     assert!(shown.contains(&format!("{} cannot lead: see R119 below\n", text(&n1))), "{shown}");
-    assert_eq!(shown.matches("type of a page is 0x0").count(), 1, "{shown}");
+    assert_eq!(shown.matches("its type is 0x0").count(), 1, "{shown}");
 }
 
 #[test]

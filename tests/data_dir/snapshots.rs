@@ -168,7 +168,8 @@ fn the_printed_command_puts_renamed_snapshots_back() {
         let found = report["findings"].as_array().expect("findings");
         let put_back = found.iter().find_map(|one| {
             let step = &one["next"][0];
-            let is_wanted = step["say"] == "Put it back" || step["say"] == "Decompress it";
+            let say = step["say"].as_str().unwrap_or_default();
+            let is_wanted = say.starts_with("Rename ") || say.starts_with("Decompress ");
             step["command"].as_str().filter(|_| is_wanted)
         });
         assert_eq!(code, 1, "{hide}: {report}");

@@ -68,3 +68,11 @@ fn the_name_of_an_unreadable_snapshot_shows_that_the_log_is_older() {
     std::fs::write(ahead.join("meta.json"), [0; 237]).unwrap();
     assert_eq!(case.verdict("healthy-snap"), "no yes restore-or-continue later-writes");
 }
+
+#[test]
+fn the_start_line_says_which_question_it_answers() {
+    let case = Case::of("dkron-damage");
+    let skipped = ["NO, not with all its data", "will start", "Dkron skips entry 26"];
+    case.says("verify job-zeroed", 1, &skipped);
+    case.says("verify peers-other-id", 3, &["unknown: raftlog cannot tell"]);
+}

@@ -24,6 +24,7 @@ fn the_remedy_has_only_the_commands_that_keep_most() {
     assert_eq!((rewinds.len(), &rewinds), (2, &commands(&report)));
     let text = case.says("repair nomad --out text", 4, &[]);
     let order = [
+        "This node is the only voter",
         "restore that instead",
         rewinds[0],
         "refuses a backup that reaches beyond entry 37",
@@ -67,7 +68,7 @@ fn what_a_state_file_or_a_snapshot_has_is_not_lost() {
     assert_eq!(cost(&case.json("repair consul --out other")), json!(["restore-or-continue", 38]));
     let report = case.json("repair vault --out new");
     assert_eq!(cost(&report), json!(["use-new-log", 100]));
-    assert!(report["next"][0]["say"].as_str().unwrap().contains("from 100 on"));
+    assert!(report["next"][0]["say"].as_str().unwrap().contains("from entry 100 on"));
     assert!(commands(&report).iter().all(|it| case.shell(it).status.success()));
     assert_eq!(case.verdict("vault"), "yes yes");
 }

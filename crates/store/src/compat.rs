@@ -194,7 +194,7 @@ pub const NO_LOG_LEFT: &str = "restore a backup if this is the only voter, or le
 pub fn rejoin(is_only_voter: Option<bool>, other_logs: &[PathBuf]) -> String {
     if let Some(other) = other_logs.first() {
         return format!(
-            "Its data directory has another log, {}, which its server may use. Keep both logs \
+            "The data directory has another log, {}, which its server may use. Keep both logs \
              until you know which of them the server uses",
             other.display()
         );

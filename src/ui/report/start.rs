@@ -126,7 +126,8 @@ pub(crate) fn text(start: &Start, is_verbose: bool, paint: Paint) -> String {
         }
         (Answer::No, Answer::No) => format!("{}: {server} will not start", paint.bad("NO")),
         (Answer::No, Answer::Yes) => {
-            format!("{}: {server} will start, but without all its data", paint.bad("NO"))
+            let no = paint.bad("NO");
+            format!("{no}, not with all its data: {server} will start, but some of it is missing")
         }
         (Answer::No, Answer::Unknown) => {
             format!("{}: {server} will either not start, or not have all its data", paint.bad("NO"))
@@ -134,7 +135,10 @@ pub(crate) fn text(start: &Start, is_verbose: bool, paint: Paint) -> String {
         (Answer::Unknown, Answer::Yes) => {
             format!("{}: {server} will start, but {}", paint.warning("unknown"), start.caveat)
         }
-        (Answer::Unknown, _) => paint.warning("unknown"),
+        (Answer::Unknown, _) => {
+            let unknown = paint.warning("unknown");
+            format!("{unknown}: raftlog cannot tell whether {server} starts with all its data")
+        }
     };
     let reason = start.reason.as_deref().map(words::escaped_except_backslashes);
     let reason = reason.map_or(String::new(), |reason| format!(" ({reason})"));

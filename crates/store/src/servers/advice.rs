@@ -140,10 +140,12 @@ impl<'a> Advisor<'a> {
     fn for_skipped_command(&self, finding: &Finding) -> Option<Remedy> {
         let index = finding.index.filter(|_| finding.code == Rule::UNDECODABLE)?;
         let case = Case::in_log(finding, self.log_of(finding)?);
-        let effect = self.description.server()?.effect(self.description, case);
+        let server = self.description.server()?;
+        let (name, effect) = (server.name, server.effect(self.description, case));
         let text = format!(
-            "It skips the entry, and this node is the only voter. Only that write is lost, so you may start it \
-             all the same, and repeat the write: a backup that reaches entry {index} shows what it was"
+            "{name} skips entry {index}, and this node is the only voter, so no other node has its write. \
+             Only that write is lost, so you may start {name} all the same, and repeat the write. \
+             A backup that reaches entry {index} shows what the write was"
         );
         let remedy = Procedure::sentence("restore-or-continue", Loss::UnprovenEntries, &text);
         (case.is_only_voter && !case.is_log_damaged && effect == Effect::Loses)

@@ -13,8 +13,15 @@ const IDS_PER_READ: u64 = 8 * 1024;
 /// Length of a page number in bytes.
 pub const NUMBER_BYTES: u64 = 8;
 
+/// Names a `part` of the freelist, for a reader who does not know what a freelist is.
+macro_rules! damaged {
+    ($part:literal) => {
+        concat!("the freelist, which lists the file's unused pages, is damaged: ", $part)
+    };
+}
+
 /// The field that says that a page is a freelist.
-const PAGE_TYPE: &str = "freelist page type";
+const PAGE_TYPE: &str = damaged!("its page type");
 
 /// Whether `facts` say that the freelist's page holds something else. bbolt then panics when it opens the file.
 pub(crate) fn is_no_freelist(facts: &FaultKind) -> bool {
@@ -43,7 +50,7 @@ pub fn read_freelist(pages: &Pages, page: PageId) -> Result<Freelist, StoreError
     }
     if header.id != page {
         let (expected, found) = (page.to_string(), header.id.to_string());
-        return field("freelist page number", expected, found);
+        return field(damaged!("its page number"), expected, found);
     }
     let extent = pages.locate_present(page, header.overflow).map_err(fault)?;
     let mut start = extent.0.saturating_add(HEADER_BYTES as u64);
@@ -54,7 +61,7 @@ pub fn read_freelist(pages: &Pages, page: PageId) -> Result<Freelist, StoreError
     }
     let limit = (extent.0 + extent.1).saturating_sub(start) / NUMBER_BYTES;
     if count > limit {
-        let what = "freelist length";
+        let what = damaged!("its length");
         return Err(fault(FaultKind::Bounds { what, value: count, limit }));
     }
     Ok(Freelist { extent, count, start })
@@ -93,7 +100,7 @@ impl Freelist {
             for (n, number) in bytes.chunks_exact(8).enumerate() {
                 let page = PageId(u64_at(number, 0).unwrap_or_default());
                 let field = |expected, found| FaultKind::Field {
-                    what: "page in the freelist",
+                    what: damaged!("a page that it lists"),
                     expected,
                     found,
                 };
@@ -104,7 +111,7 @@ impl Freelist {
                     let expected = format!("{FIRST_PAGE} or more, below {}", pages.end());
                     field(expected, page.to_string())
                 } else if !free.add(page.0) {
-                    FaultKind::Cycle { what: "entries of the freelist", page: page.0 }
+                    FaultKind::Cycle { what: damaged!("its entries"), page: page.0 }
                 } else if reached.contains(page.0) {
                     let expected = "a page that is not in use".to_owned();
                     field(expected, format!("{page}, which is in use"))

@@ -114,7 +114,7 @@ pub fn used_bytes(header: &PageHeader, bytes: &[u8]) -> Option<usize> {
     Some(usize::try_from(end).unwrap_or(usize::MAX).max(array))
 }
 
-const PAGE_TYPE: &str = "type of a page";
+const PAGE_TYPE: &str = "a page is damaged: its type";
 pub(super) const ELEMENT_FLAG: &str = "flag of an element";
 
 /// Whether `facts` say that a page of a tree is neither a branch nor a leaf.
@@ -133,7 +133,7 @@ pub fn check_header(header: &PageHeader, id: PageId) -> Result<(), FaultKind> {
         return field(PAGE_TYPE, expected, format!("{:#x}{likeness}", header.flags));
     }
     if header.id != id {
-        return field("number of a page", id.to_string(), header.id.to_string());
+        return field("a page is damaged: its number", id.to_string(), header.id.to_string());
     }
     if header.flags == BRANCH && header.count == 0 {
         return field("child count of a branch", "at least 1".to_owned(), "0".to_owned());

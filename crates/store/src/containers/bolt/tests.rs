@@ -212,8 +212,8 @@ fn text_of(faults: &[Fault]) -> String {
 fn each_kind_of_damage_has_its_own_message() {
     // The changed field of a leaf, its offset, its new bytes, and a part of the message.
     let cases: [(&str, usize, &[u8], &str); 10] = [
-        ("type", 8, &[1, 1], "type of a page is 0x101"),
-        ("number", 0, &[9], "number of a page is 9"),
+        ("type", 8, &[1, 1], "its type is 0x101"),
+        ("number", 0, &[9], "its number is 9"),
         ("count", 10, &[0xff, 0xff], "end of the element array"),
         ("overflow", 12, &[0xff; 4], "referenced page"),
         ("overlap", 12, &[1], "page 6 twice"),
@@ -244,7 +244,7 @@ fn pages_that_are_both_used_and_free_or_neither_are_reported() {
     std::fs::write(&path, &bytes).expect("file");
     let found = text_of(&faults(&path));
     assert!(found.contains("4, which is in use"), "{found}");
-    assert!(found.contains("entries of the freelist refer to page 4 twice"), "{found}");
+    assert!(found.contains("its entries refer to page 4 twice"), "{found}");
     // Add a page that is neither in use nor free, and update both metas to include it.
     let mut bytes = std::fs::read(&path).expect("file");
     bytes[last + 10] = 0;
