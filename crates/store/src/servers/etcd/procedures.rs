@@ -43,8 +43,8 @@ pub(crate) fn new_member(is_only_member: bool) -> Remedy {
 
 /// For an only member whose log and key-value store are both of no use.
 fn restore_backup() -> Remedy {
-    let text = "Its key-value store is damaged too, and this is the only member. A backup lacks every \
-                later write. Keep this directory, and restore a backup";
+    let text = "This member's key-value store is damaged too, and it is the only member. A backup \
+                lacks every later write. Keep this directory, and restore a backup";
     Procedure::sentence("restore-backup", Loss::LaterWrites, text).because(STORE_IS_AHEAD).into()
 }
 
