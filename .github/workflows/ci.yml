@@ -24,6 +24,14 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
       - run: bash .ci/run
 
+  slow:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - run: bash .ci/deep slow
+
   engine:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
@@ -34,7 +42,7 @@ jobs:
 
   packages:
     if: github.ref_type == 'tag'
-    needs: [check, engine]
+    needs: [check, slow, engine]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:

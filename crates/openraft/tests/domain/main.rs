@@ -2,7 +2,8 @@
 //! of openraft, both kinds of leader id, every codec and many types of node ids.
 //!
 //! Every pair of a node id and a codec runs. With the feature `every-type`, each pair runs with each
-//! kind of leader id. With `openraft/single-term-leader`, 0.9 has its other kind.
+//! kind of leader id. With `openraft/single-term-leader`, 0.9 has its other kind. A pair takes seconds
+//! to compile, so the feature `sample-of-types` keeps only two codecs for each node id.
 
 #![allow(clippy::disallowed_methods)]
 
@@ -35,8 +36,28 @@ impl Codec for Versioned {
     }
 }
 
+macro_rules! case {
+    ($name:ident $codec:ident $kind:ident) => {
+        #[test]
+        #[allow(non_snake_case)]
+        fn $codec() {
+            let name = concat!(stringify!($name), " ", stringify!($codec));
+            #[cfg(not(feature = "every-type"))]
+            story::run(&$kind::<$codec>::default(), name);
+            #[cfg(feature = "every-type")]
+            {
+                story::run(&OldRelease::<$codec>::default(), name);
+                story::run(&ManyLeaders::<$codec>::default(), name);
+                story::run(&OneLeader::<$codec>::default(), name);
+            }
+        }
+    };
+}
+
 macro_rules! cases {
-    ($($name:ident $id:ty, $copy:ty: $($codec:ident $kind:ident),*;)*) => {$(
+    ($($name:ident $id:ty, $copy:ty: [$($sampled:ident $sampled_kind:ident),*] $($codec:ident $kind:ident),*;)*) => {$(
+        // Not every node id runs with every kind of leader id.
+        #[allow(dead_code)]
         mod $name {
             use super::*;
             use releases::{Command, Peer};
@@ -47,46 +68,35 @@ macro_rules! cases {
                 pub One: D = Command, R = (), NodeId = $id, Node = Peer,
                 LeaderId = openraft10::impls::leader_id_std::LeaderId<u64, $id>
             );
-            #[allow(dead_code)]
             type OldRelease<K> = releases::v0_9::Program<Old, K>;
             type ManyLeaders<K> = releases::v0_10::Program<Many, K>;
             type OneLeader<K> = releases::v0_10::Program<One, K>;
 
+            $(case!($name $sampled $sampled_kind);)*
             $(
-                #[test]
-                #[allow(non_snake_case)]
-                fn $codec() {
-                    let name = concat!(stringify!($name), " ", stringify!($codec));
-                    #[cfg(not(feature = "every-type"))]
-                    story::run(&$kind::<$codec>::default(), name);
-                    #[cfg(feature = "every-type")]
-                    {
-                        story::run(&OldRelease::<$codec>::default(), name);
-                        story::run(&ManyLeaders::<$codec>::default(), name);
-                        story::run(&OneLeader::<$codec>::default(), name);
-                    }
-                }
+                #[cfg(any(feature = "every-type", not(feature = "sample-of-types")))]
+                case!($name $codec $kind);
             )*
         }
     )*};
 }
 
-// The second type is for openraft 0.9, whose ids must be `Copy`.
+// The second type is for openraft 0.9, whose ids must be `Copy`. The sample is in brackets.
 cases! {
-    id_u32 u32, u32: Json OldRelease, Postcard ManyLeaders, Msgpack OneLeader, MsgpackNamed OldRelease,
-        Bincode OneLeader, Bincode2 ManyLeaders, Versioned OldRelease;
-    id_u64 u64, u64: Json ManyLeaders, Postcard OldRelease, Msgpack OldRelease, MsgpackNamed OneLeader,
-        Bincode ManyLeaders, Bincode2 OneLeader, Versioned OneLeader;
-    id_i64 i64, i64: Json OneLeader, Postcard OldRelease, Msgpack ManyLeaders, MsgpackNamed OldRelease,
-        Bincode OldRelease, Bincode2 OneLeader, Versioned ManyLeaders;
-    id_u128 u128, u128: Json ManyLeaders, Postcard OldRelease, Msgpack OneLeader, MsgpackNamed ManyLeaders,
-        Bincode OneLeader, Bincode2 ManyLeaders, Versioned OldRelease;
-    id_string String, u8: Json ManyLeaders, Postcard OneLeader, Msgpack ManyLeaders, MsgpackNamed OneLeader,
-        Bincode ManyLeaders, Bincode2 OneLeader, Versioned ManyLeaders;
-    id_uuid Uuid, Uuid: Json OneLeader, Postcard ManyLeaders, Msgpack OldRelease, MsgpackNamed ManyLeaders,
-        Bincode OldRelease, Bincode2 OneLeader, Versioned OldRelease;
-    id_struct Place, Place: Json ManyLeaders, Postcard OneLeader, Msgpack OldRelease, MsgpackNamed OneLeader,
-        Bincode OldRelease, Bincode2 ManyLeaders, Versioned OneLeader;
-    id_array Array, Array: Json OldRelease, Postcard ManyLeaders, Msgpack OneLeader, MsgpackNamed OldRelease,
-        Bincode ManyLeaders, Bincode2 OldRelease, Versioned OneLeader;
+    id_u32 u32, u32: [Json OldRelease, Bincode OneLeader]
+        Postcard ManyLeaders, Msgpack OneLeader, MsgpackNamed OldRelease, Bincode2 ManyLeaders, Versioned OldRelease;
+    id_u64 u64, u64: [Postcard OldRelease, Versioned OneLeader]
+        Json ManyLeaders, Msgpack OldRelease, MsgpackNamed OneLeader, Bincode ManyLeaders, Bincode2 OneLeader;
+    id_i64 i64, i64: [Msgpack ManyLeaders, Bincode OldRelease]
+        Json OneLeader, Postcard OldRelease, MsgpackNamed OldRelease, Bincode2 OneLeader, Versioned ManyLeaders;
+    id_u128 u128, u128: [Json ManyLeaders, Versioned OldRelease]
+        Postcard OldRelease, Msgpack OneLeader, MsgpackNamed ManyLeaders, Bincode OneLeader, Bincode2 ManyLeaders;
+    id_string String, u8: [Postcard OneLeader, Msgpack ManyLeaders]
+        Json ManyLeaders, MsgpackNamed OneLeader, Bincode ManyLeaders, Bincode2 OneLeader, Versioned ManyLeaders;
+    id_uuid Uuid, Uuid: [Msgpack OldRelease, Bincode2 OneLeader]
+        Json OneLeader, Postcard ManyLeaders, MsgpackNamed ManyLeaders, Bincode OldRelease, Versioned OldRelease;
+    id_struct Place, Place: [MsgpackNamed OneLeader, Bincode2 ManyLeaders]
+        Json ManyLeaders, Postcard OneLeader, Msgpack OldRelease, Bincode OldRelease, Versioned OneLeader;
+    id_array Array, Array: [Postcard ManyLeaders, MsgpackNamed OldRelease]
+        Json OldRelease, Msgpack OneLeader, Bincode ManyLeaders, Bincode2 OldRelease, Versioned OneLeader;
 }
