@@ -75,8 +75,9 @@ fn vault_is_said_not_to_start_only_if_no_release_opens_its_state() {
     for (what, change, starts) in changes {
         case.edit("vault.db", change);
         let found = outcome(&case, ".");
+        let remedy = if starts == "no" { "rejoin" } else { "restore-or-continue" };
         assert!(found.contains("R109"), "{what}: {found}");
-        assert!(found.ends_with(&format!(" no {starts} rejoin")), "{what}: {found}");
+        assert!(found.ends_with(&format!(" no {starts} {remedy}")), "{what}: {found}");
         std::fs::write(case.dir.join("vault.db"), &sound).unwrap();
     }
 }
@@ -85,7 +86,26 @@ fn vault_is_said_not_to_start_only_if_no_release_opens_its_state() {
 fn a_state_without_its_position_may_be_brought_up_to_date_by_a_whole_log() {
     let case = Case::of("vault-writes");
     change(&case, "good/vault.db", b"latest_indexes", |bytes| bytes[9] ^= 1);
-    assert_eq!(outcome(&case, "good"), "R118 unknown unknown rejoin");
+    assert_eq!(outcome(&case, "good"), "R118 unknown unknown restore-or-continue");
+}
+
+#[test]
+fn a_shortened_value_is_named_and_sends_no_only_voter_to_a_backup() {
+    // The size of the value of `sys/policy/default`, which is the first of two in its leaf.
+    let case = Case::of("vault-writes");
+    case.edit("good/vault.db", |bytes| bytes[6 * 4096 + 28] -= 1);
+    let report = case.json("verify good");
+    let findings = report["findings"].as_array().unwrap();
+    let changed = findings.iter().find(|it| it["code"] == "R135").unwrap();
+    assert!(changed["message"].as_str().unwrap().contains("sys/policy/default"), "{changed}");
+    assert_eq!(case.verdict("good"), "no unknown restore-or-continue unproven-entries");
+}
+
+#[test]
+fn one_of_several_voters_joins_again_although_it_may_start() {
+    let case = Case::of("vault-compare-another-cluster");
+    change(&case, "n1/vault.db", b"latest_indexes", |bytes| bytes[9] ^= 1);
+    assert_eq!(case.verdict("n1"), "unknown unknown rejoin own-copy");
 }
 
 #[test]

@@ -199,6 +199,9 @@ impl<'s> Reader<'s> {
         let reported = checked.findings.iter().filter_map(|it| Some((it.code, it.place.clone()?)));
         let mut damage = Damage { reported: reported.collect(), ..Damage::default() };
         let mut snapshots = check_snapshots(source.snapshots, level, observer)?;
+        if let Some(all) = source.snapshots {
+            snapshots.admit_damaged_state(all);
+        }
         // What the check of the store says about a damaged snapshot has the remedy.
         snapshots.findings.retain(|finding| !damage.is_reported(finding));
         // Information is a note, not damage, unless it was found while opening the store.

@@ -7,7 +7,7 @@ use crate::api::Format;
 use crate::formats::raft_wal::losses::{LostTail, first_in_files};
 use crate::io::shell::quoted_path;
 use crate::servers::questions::{Case, Effect, Need, Problem};
-use crate::servers::snapshots::is_hashicorp_format;
+use crate::servers::snapshots::{is_hashicorp_format, start_on_damaged_state};
 use crate::servers::{Log, Recognised};
 use raftlog_model::remedy::{
     Advice, Loss, Lost, Obstacle, Procedure, Rejoin, Remedy, RepairEffect, Word,
@@ -60,7 +60,8 @@ impl<'a> Advisor<'a> {
             return;
         }
         let found = finding.advice.take().map(|advice| self.if_possible(advice.remedy, finding));
-        let found = self.for_skipped_command(finding).or(found);
+        let found =
+            self.for_skipped_command(finding).or_else(|| self.for_damaged_state(finding)).or(found);
         let found =
             found.or_else(|| self.for_node_id(finding)).or_else(|| self.for_stable_file(finding));
         // Damage may have taken the entries that added other voters.
@@ -123,6 +124,16 @@ impl<'a> Advisor<'a> {
             }
             found => found,
         }
+    }
+
+    /// An only voter that may start on its damaged state file has more than its last backup.
+    fn for_damaged_state(&self, finding: &Finding) -> Option<Remedy> {
+        let Recognised { data_dir, other_logs, .. } = self.description;
+        let file = self.description.server()?.files.state_file?;
+        let (lacks, log) = ((file.lacks_after_start)(finding)?, self.log_of(finding)?);
+        let is_whole = !log.is_damaged && log.gaps().is_empty() && other_logs.is_empty();
+        let dir = data_dir.as_ref().filter(|_| is_whole && log.is_only_voter() == Some(true))?;
+        Some(start_on_damaged_state(dir, log.recency()?.1, lacks))
     }
 
     /// Whether a repair mends `finding` by raising the term. Only an only voter can do without its vote.

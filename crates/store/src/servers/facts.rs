@@ -268,6 +268,9 @@ pub struct StateFile {
     pub format: &'static str,
     /// What stays unchecked if the server starts on this file alone.
     pub unchecked_alone: &'static str,
+    /// For a finding about this file with which the server may still start: what it may then lack, as
+    /// a sentence.
+    pub lacks_after_start: fn(&Finding) -> Option<&'static str>,
 }
 
 /// What a server asks of its file `node-id`.

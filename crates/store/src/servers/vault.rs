@@ -136,6 +136,7 @@ pub(super) const STATE_FILE: StateFile = StateFile {
     words: "the state machine of Vault or OpenBao",
     format: "vault-state",
     unchecked_alone: "whether vault.db is an older copy: no log shows how far it should reach",
+    lacks_after_start,
 };
 
 /// BoltDB grows a file by this much once its map is larger, and Vault maps 100 GiB.
@@ -190,15 +191,8 @@ impl Questions for Vault {
                 Effect::Loses
             }
             (_, Some(Remedy::Start(_))) => Effect::Harmless,
-            (Rule::BROKEN_SNAPSHOT, _)
-                if case.file_name() == STATE && may_be_overlooked(case.finding) =>
-            {
-                Effect::Fails
-            }
-            // It can be unsealed, and then applies its log from the first entry on.
-            _ if matches!(case.finding.facts, FaultKind::Missing { what: APPLIED_KEY, .. }) => {
-                Effect::Unknown
-            }
+            _ if may_be_overlooked(case.finding) => Effect::Fails,
+            _ if lacks_applied_key(case.finding) => Effect::Unknown,
             (Rule::BROKEN_SNAPSHOT | Rule::STATE_MISMATCH, _) if case.file_name() == STATE => {
                 Effect::Refuses
             }
@@ -213,6 +207,19 @@ impl Questions for Vault {
     fn remedy(&self, problem: &Problem<'_>) -> Option<Remedy> {
         keep_node_id(problem)
     }
+}
+
+/// Such a server can be unsealed, and then applies its log from the first entry on.
+fn lacks_applied_key(finding: &Finding) -> bool {
+    matches!(finding.facts, FaultKind::Missing { what: APPLIED_KEY, .. })
+}
+
+fn lacks_after_start(finding: &Finding) -> Option<&'static str> {
+    let replays =
+        "It applies its whole log again, so it lacks a secret only if vault.db has further damage";
+    let overlooks = "The secrets, policies or tokens in the damaged part may be missing or unreadable: write those again";
+    let replays = lacks_applied_key(finding).then_some(replays);
+    replays.or(may_be_overlooked(finding).then_some(overlooks))
 }
 
 /// Whether raft-wal cuts its last segment among the entries that it has compacted. Its log then ends

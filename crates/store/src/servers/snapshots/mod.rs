@@ -51,9 +51,9 @@ pub use meta::{Meta, read as read_meta};
 #[doc(hidden)]
 pub use origin::mixed_up_path;
 pub use peers::{peers_objection, undialable};
-pub(crate) use procedures::start_without_log;
 #[doc(hidden)]
 pub use procedures::{TERM_BEGINS_ANEW, ends_mix_up};
+pub(crate) use procedures::{start_on_damaged_state, start_without_log};
 use raftlog_model::remedy::{Disorder, FileChange, Obstacle, Rejoin, Remedy};
 use raftlog_model::{
     FaultKind, Finding, LogId, LogIndex, LogState, Place, Rule, Server, Severity, SharedBytes,
@@ -180,6 +180,15 @@ impl Proven {
         let known = state.snapshot.as_ref().map(|snapshot| snapshot.index);
         if let Some(newest) = self.newest.as_ref().filter(|one| known < Some(one.index)) {
             state.snapshot = Some(newest.note());
+        }
+    }
+
+    /// Takes a damaged state file among `all` for the newest snapshot, if its server may start on it.
+    /// The log is then judged, and its writes are compared, as beside a sound one.
+    #[doc(hidden)]
+    pub fn admit_damaged_state(&mut self, all: &Snapshots) {
+        if self.findings.iter().any(vault::may_be_overlooked) {
+            self.newest = all.list.first().cloned();
         }
     }
 

@@ -115,3 +115,22 @@ pub(super) fn keep_one(steps: &str) -> Remedy {
         .after_backup()
         .into()
 }
+
+/// For an only voter in `dir` that may start on its damaged state file, and whose log ends at `last`.
+/// `lacks` says what may then be missing.
+pub(crate) fn start_on_damaged_state(dir: &Path, last: LogIndex, lacks: &str) -> Remedy {
+    let start =
+        format!("This node is the only voter, so try to start and unseal it as it is. {lacks}");
+    let rebuild = format!(
+        "if it does not become active, stop it, and rebuild its state from a BACKUP and the entries up to {last}"
+    );
+    let cut = last.0.saturating_add(1);
+    let rewind = format!("raftlog rewind {} --before {cut} --base BACKUP --out ", quoted_path(dir));
+    let restore =
+        "A restore destroys every write after its backup, so restore a backup only if both fail";
+    Procedure::sentence("restore-or-continue", Loss::UnprovenEntries, &start)
+        .after_backup()
+        .step(&rebuild, [Word::shell(rewind), Word::Unused(dir.to_owned(), ".rebuilt")])
+        .step(restore, [])
+        .into()
+}

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use serde_json::json;
 
-use crate::api::{Level, StoreError, fault_with_expected, fault_with_message, io_error, place_of};
+use crate::api::{Level, StoreError, fault_with_message, io_error, place_of};
 use crate::containers::bolt::{
     Leaf, Metas, Pages, Root, Visit, Walk, buckets, read_metas, stops_opening, survey,
 };
@@ -42,6 +42,8 @@ pub(super) const INDEXES: &[u8] = b"latest_indexes";
 pub(super) const MEMBERSHIP: &[u8] = b"latest_config";
 /// Values larger than this are not read.
 const VALUE_BYTES_MAX: usize = 1 << 20;
+/// What is unreadable if some release of the server may still start.
+const PART_OF_STATE: &str = "a part of the server's state";
 
 /// The state in `data_dir`, described as a snapshot; `None` if there is no state, or if no entry
 /// was applied. The inner error explains why the state is unreadable.
@@ -160,9 +162,9 @@ pub(crate) fn changed_own_id(all: &Snapshots, log: &Log) -> Option<Finding> {
     })
 }
 
-/// Whether the server may start in spite of this R109. Only such a finding says what was expected.
+/// Whether the server may start in spite of this R109.
 pub(crate) fn may_be_overlooked(finding: &Finding) -> bool {
-    matches!(finding.facts, FaultKind::Broken { .. })
+    matches!(finding.facts, FaultKind::Field { what: PART_OF_STATE, .. })
 }
 
 /// Wraps a BoltDB `fault` in the fault for a damaged snapshot (R109). It `is_refused` if no release of
@@ -172,9 +174,9 @@ fn unreadable(path: &Path, fault: &Fault, is_refused: bool) -> Fault {
         let found = format!("the server's state cannot be read: {fault}");
         fault_with_message(Code::BROKEN_SNAPSHOT, found)
     } else {
-        let message = format!("a part of the server's state cannot be read: {fault}");
         let expected = fault.kind.expected().unwrap_or_else(|| "a sound page".to_owned());
-        fault_with_expected(Code::BROKEN_SNAPSHOT, message, expected, None)
+        let kind = FaultKind::field(PART_OF_STATE, expected, format!("unreadable: {fault}"));
+        Fault::new(Code::BROKEN_SNAPSHOT, kind)
     };
     let place = Place { file: Arc::from(path), offset_bytes: 0, len_bytes: 0 };
     wrapped.at(fault.place.clone().unwrap_or(place))
