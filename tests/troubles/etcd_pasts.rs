@@ -165,6 +165,22 @@ fn a_leftover_of_etcds_own_repair_is_no_doubt() {
 }
 
 #[test]
+fn a_segment_that_etcd_has_repaired_is_short_without_a_cut() {
+    let case = Case::of("etcd-15-self-repaired-3.6");
+    let segment = "member/wal/0000000000000000-0000000000000000.wal";
+    // The length of an entry's record, and its first bytes.
+    case.edit(segment, |bytes| bytes.extend([96, 0, 0, 0, 0, 0, 0, 0, 0x08, 0x02, 0x10]));
+    let out = tempfile::tempdir().unwrap();
+    let may_lack_entries = |name: &str| {
+        let repair = case.json(&format!("repair . --out {}/{name}", out.path().display()));
+        repair["result"]["open_end"].as_bool()
+    };
+    assert_eq!(may_lack_entries("torn"), Some(false));
+    case.remove(&format!("{segment}.broken"));
+    assert_eq!(may_lack_entries("cut"), Some(true));
+}
+
+#[test]
 fn a_torn_record_has_its_own_size() {
     let stores =
         Case::of("etcd-6b-torn-and-old-store-3.7").json("verify .")["result"]["stores"].take();

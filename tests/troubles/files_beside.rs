@@ -11,6 +11,14 @@ fn is_sound_manager(case: &Case, node: &str) -> bool {
 }
 
 #[test]
+fn a_swarm_manager_whose_segment_was_cut_needs_a_repair() {
+    let case = Case::of("swarm-one-of-three");
+    let segment = "swarm/raft/wal-v3-encrypted/0000000000000000-0000000000000000.wal";
+    fs::File::options().write(true).open(case.dir.join(segment)).unwrap().set_len(30_001).unwrap();
+    assert_eq!(case.verdict("swarm"), "unknown unknown repair unproven-entries");
+}
+
+#[test]
 fn healthy_swarm_managers_agree() {
     let case = Case::of("swarm-healthy-managers");
     case.says("compare m1/swarm m2/swarm m3/swarm", 0, &["each node encrypts by itself"]);

@@ -61,13 +61,14 @@ impl Log {
 
     /// Whether the file of the newest segment ends inside a record. A server reserves the space of a
     /// segment, so a crash does not do that, and acknowledged entries may have followed. Any log may be
-    /// a server's: `--wal-dir` takes any name, and a log need not record a version.
+    /// a server's: `--wal-dir` takes any name, and a log need not record a version. But etcd does not
+    /// reserve the space again after its own repair.
     pub fn was_cut(&self) -> bool {
         let newest = self.segments.last().zip(self.replay.ends.last());
-        newest.is_some_and(|(Segment { source, .. }, end)| {
+        newest.is_some_and(|(Segment { source, is_repaired, .. }, end)| {
             let stop = || Frames::new(source, end.at).step();
             let is_short = end.rest == SegmentTail::Torn && source.size_bytes < SEGMENT_BYTES;
-            is_short && matches!(stop(), Ok(Err(Stop::PastEnd { .. })))
+            is_short && !is_repaired && matches!(stop(), Ok(Err(Stop::PastEnd { .. })))
         })
     }
 

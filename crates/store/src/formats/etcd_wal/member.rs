@@ -236,16 +236,22 @@ fn refuses(release: Release, trouble: Trouble) -> bool {
     REFUSALS.iter().any(|refusal| refusal.trouble == trouble && refusal.releases.has(release))
 }
 
-/// Adds to the finding for a `torn` last record (R114) that no crash has caused it.
+/// Adds to the finding for a `torn` last record (R114) that a crash is not the likely cause. It
+/// can be: `raftlog repair` leaves a short segment too, and no copy beside it.
 pub fn cut_segment(torn: &Finding) -> Finding {
     let found = format!(
-        "{}. A server reserves the space of a segment, so this file was cut, and may have lost \
-         acknowledged entries",
+        "{}. A server reserves the space of a segment, so unless a repair has shortened this file, \
+         it was probably cut, and may have lost acknowledged entries",
         torn.facts
     );
     let mut cut = torn.clone().with_remedy(Remedy::Repair(RepairEffect::Saves));
     cut.facts = FaultKind::Note { found };
     cut
+}
+
+/// Whether [`cut_segment`] made this finding. No other torn record needs a repair.
+pub fn is_cut_segment(finding: &Finding) -> bool {
+    finding.code == Rule::TORN_WRITE && matches!(finding.remedy(), Some(Remedy::Repair(_)))
 }
 
 /// Warns (R121) if the torn last record at `at` is of a kind that some releases reject at startup

@@ -48,7 +48,7 @@ pub(crate) use db::is_etcd_database;
 pub(crate) use driver::EtcdWalDriver;
 pub use format::{Metadata, is_segment};
 pub use member::etcd_restore;
-pub(crate) use member::{REFUSALS, reads_snap_files};
+pub(crate) use member::{REFUSALS, is_cut_segment, reads_snap_files};
 pub(crate) use misplaced::misplaced_leaves;
 #[doc(hidden)]
 pub use procedures::RESTORE_FILE;

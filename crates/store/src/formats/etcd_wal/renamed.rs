@@ -89,7 +89,8 @@ pub fn needed_names(
 fn examine<'p>(fs: &dyn Fs, path: &'p Path) -> Result<Examined<'p>, StoreError> {
     let source = Source::open(fs, path)?;
     let first = Frames::new(&source, 0).step()?.ok().filter(|frame| frame.kind == CHECKSUM);
-    let segment = Segment { source, name: SegmentName { sequence: 0, index: 0 } };
+    let segment =
+        Segment { source, name: SegmentName { sequence: 0, index: 0 }, is_repaired: false };
     let replay = replay(std::slice::from_ref(&segment), &mut unwatched)?;
     let end = replay.ends.first();
     Ok(Examined {

@@ -17,9 +17,14 @@ use raftlog_model::bytes::crc32c_resumed;
 use raftlog_model::{Code, Fault, GroupId, Place, Severity};
 use raftlog_vfs::{FileKind, Fs};
 
+/// The extension of the copy that etcd's repair makes of a segment.
+const REPAIR_COPY: &str = "wal.broken";
+
 pub struct Segment {
     pub source: Source,
     pub name: SegmentName,
+    /// Whether etcd's repair has cut it, as the copy beside it shows.
+    pub is_repaired: bool,
 }
 
 /// The paths of the segments in `dir`, in log order.
@@ -52,7 +57,8 @@ pub fn open_segments(
     let mut all = Vec::new();
     for (source, name) in open_each(fs, paths).zip(names) {
         let source = source?;
-        all.push((owner_of(&source)?, Segment { source, name }));
+        let is_repaired = fs.metadata(&source.path.with_extension(REPAIR_COPY)).is_ok();
+        all.push((owner_of(&source)?, Segment { source, name, is_repaired }));
     }
     let owners: Vec<Metadata> = all.iter().filter_map(|(owner, _)| *owner).collect();
     let Some(own) = owner_of_log(fs, dir, &owners)? else {

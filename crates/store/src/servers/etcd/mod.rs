@@ -20,8 +20,8 @@ use crate::containers::bolt::is_overlooked;
 use crate::containers::btree::KEY_OF_PAGE;
 use crate::formats::etcd_wal::format::SEGMENT_BYTES;
 use crate::formats::etcd_wal::{
-    Alarm, CLUSTER_ID_KEY, REFUSALS, RESTORE_FILE, alarms, lone_store, misplaced_leaves, request,
-    snap_dir,
+    Alarm, CLUSTER_ID_KEY, REFUSALS, RESTORE_FILE, alarms, is_cut_segment, lone_store,
+    misplaced_leaves, request, snap_dir,
 };
 use crate::servers::facts::{
     EntryFacts, Expected, FileFacts, LogFacts, MemberFacts, OperationFacts, Spot, StartupFacts,
@@ -260,10 +260,8 @@ fn effect(case: Case<'_>) -> Effect {
         (Rule::DAMAGE | Rule::MISSING_FILES | Rule::STATE_MISMATCH, true) => Effect::Fails,
         (Rule::HARMFUL_START, true) => Effect::Fails,
         (Rule::ALARM, _) => Effect::Limited,
-        // The reader asks for a repair if the segment was cut. Not even a leader may make up for that.
-        (Rule::TORN_WRITE, false) if matches!(case.finding.remedy(), Some(Remedy::Repair(_))) => {
-            Effect::Unknown
-        }
+        // Not even a leader may make up for what was cut off.
+        (Rule::TORN_WRITE, false) if is_cut_segment(case.finding) => Effect::Unknown,
         (Rule::TORN_WRITE, false) => Effect::Torn,
         (Rule::STRAY_FILES, false) if case.is_below("snap") => Effect::Harmless,
         _ => case.effect_of_leftover(),

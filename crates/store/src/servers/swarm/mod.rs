@@ -6,6 +6,7 @@ use std::path::Path;
 
 use crate::api::{Format, place_of};
 use crate::formats::etcd_wal::format::SEGMENT_BYTES;
+use crate::formats::etcd_wal::is_cut_segment;
 use crate::servers::etcd::procedures::moving_away;
 use crate::servers::facts::{
     EntryFacts, Expected, FileFacts, LogFacts, OperationFacts, Spot, StartupFacts,
@@ -116,10 +117,7 @@ fn effect(case: Case<'_>) -> Effect {
         {
             Effect::Harmless
         }
-        // The reader asks for a repair if the segment was cut.
-        (Rule::TORN_WRITE, false) if matches!(case.finding.remedy(), Some(Remedy::Repair(_))) => {
-            Effect::Unknown
-        }
+        (Rule::TORN_WRITE, false) if is_cut_segment(case.finding) => Effect::Unknown,
         (Rule::TORN_WRITE, false) => Effect::Torn,
         _ => case.effect_of_leftover(),
     }

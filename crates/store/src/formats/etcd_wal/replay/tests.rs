@@ -98,7 +98,11 @@ fn in_memory(wal: &WalBuilder) -> Vec<Segment> {
             path: Arc::from(std::path::Path::new(name)),
             size_bytes: bytes.len() as u64,
         };
-        Segment { source, name: SegmentName { sequence: at as u64, index: at as u64 } }
+        Segment {
+            source,
+            name: SegmentName { sequence: at as u64, index: at as u64 },
+            is_repaired: false,
+        }
     });
     segments.collect()
 }
