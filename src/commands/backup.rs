@@ -7,7 +7,7 @@ use clap::Args;
 
 use crate::backup::{
     self, BackupOptions, BackupResult, Compression, Destination, Exclusion, Request, Selection,
-    Stop, is_named_as_tar,
+    Stop, is_named_as_tar, is_needed_by_server,
 };
 use crate::model::remedy::Remedy;
 use crate::model::{Findings, Rule, Severity};
@@ -349,7 +349,7 @@ fn make_backup(
     if verdict.sound != Some(true) && !is_only_selection {
         answer.next.push(verify_command(session, path, &logs));
     }
-    offer_exclusion(session, arguments, &done.findings, answer);
+    offer_exclusion(session, arguments, &done.description, &done.findings, answer);
     Ok((done.result, done.description, findings))
 }
 
@@ -375,14 +375,16 @@ fn plan_backup(
     }
     let as_planned = || Step::run(session.context(path).without_dry_run());
     answer.next.steps([whole.unwrap_or_else(as_planned)]);
-    offer_exclusion(session, arguments, &plan.findings, answer);
+    offer_exclusion(session, arguments, &plan.description, &plan.findings, answer);
     Ok((plan.result, plan.description, plan.findings))
 }
 
-/// Offers `--exclude` for what could not be packed, because it makes every backup exit with 3.
+/// Offers `--exclude` for what could not be packed, because it makes every backup exit with 3. For
+/// what the server needs, that warning must stay.
 fn offer_exclusion(
     session: &Session,
     arguments: &Resolved<'_>,
+    description: &Recognised,
     findings: &Findings,
     answer: &mut Answer<BackupResult>,
 ) {
@@ -396,7 +398,8 @@ fn offer_exclusion(
         let file = it.file()?;
         file.strip_prefix(path).or_else(|_| file.strip_prefix(&resolved)).ok()
     });
-    let flags: Vec<String> = below.take(FLAGS_MAX).map(exclude_flag).collect();
+    let unneeded = below.filter(|it| !is_needed_by_server(&path.join(it), description));
+    let flags: Vec<String> = unneeded.take(FLAGS_MAX).map(exclude_flag).collect();
     if flags.is_empty() {
         return;
     }

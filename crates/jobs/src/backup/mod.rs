@@ -83,6 +83,8 @@ pub use selection::Exclusion;
 pub use selection::Selection;
 pub(crate) use spool::{Spooled, spool};
 #[doc(hidden)]
+pub use state::is_needed_by_server;
+#[doc(hidden)]
 pub use unpacked_backup::check_unpacked;
 pub(crate) use verdict::verdict_on;
 pub(crate) use wrapped::Innermost;

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use crate::model::{FaultKind, Finding, IndexRange, LogIndex, Place, Remedy, Rule};
 use crate::node::files::{OTHERS, VOTE, state_names};
-use crate::store::OpenStore;
 use crate::store::redb::other_tables::{Whereabouts, whereabouts};
+use crate::store::{OpenStore, Recognised};
 use crate::vfs::{FileKind, Fs, parent_of};
 
 const CANNOT_RESTORE: &str = "the archive cannot restore its node";
@@ -22,6 +22,18 @@ pub(super) fn belongs_to_server(path: &Path, log: &Path) -> bool {
         let is_near = |dir: &Path| log.starts_with(dir) || dir.parent() == Some(log);
         is_known && one.parent().is_some_and(is_near)
     })
+}
+
+/// Whether `path` is, holds or lies in something that the server of `node` is known to need: its Raft
+/// state, its id or its keys.
+pub fn is_needed_by_server(path: &Path, node: &Recognised) -> bool {
+    let undo = node.server().and_then(|it| it.operation.undo);
+    let carried = undo.into_iter().flat_map(|it| it.carried.iter().chain(it.keyrings));
+    let carried = carried.map(|name| parent_of(&node.store).with_file_name(name));
+    let always = node.server().map_or(&[][..], |it| it.files.always_needed);
+    let always = always.iter().filter_map(|name| Some(node.data_dir.as_ref()?.join(name)));
+    belongs_to_server(path, &node.store)
+        || carried.chain(always).any(|own| own.starts_with(path) || path.starts_with(own))
 }
 
 /// The error for an archive of `root` from which the node of `opened` cannot be restored, because the
