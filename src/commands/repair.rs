@@ -205,7 +205,7 @@ fn loss_of_swap(repair: &Repair, advice: Option<&Advice>) -> Option<Vec<Step>> {
 /// nothing shows a gap. A state file would have their writes.
 fn loss_of_older_state(description: &Recognised, repair: &Repair) -> Option<Step> {
     let has_state_file = description.server().is_some_and(|it| it.files.state_file.is_some());
-    let is_older = repair.state == "commit-before" && is_hashicorp_format(description.format);
+    let is_older = repair.has_older_state() && is_hashicorp_format(description.format);
     (is_older && !has_state_file).then(|| {
         Step::say(
             "The new log has an older state, so acknowledged writes after that state may be lost",

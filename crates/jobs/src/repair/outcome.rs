@@ -199,6 +199,12 @@ impl Repair {
         missing || !self.lost_files.is_empty()
     }
 
+    /// Whether the term, the vote and the other stable keys are from before the damage.
+    #[doc(hidden)]
+    pub fn has_older_state(&self) -> bool {
+        self.state == state_word(StateOrigin::CommitBefore)
+    }
+
     /// Merges the origin of a group's state into `self.state`, which keeps the worst of all groups.
     pub(super) fn worsen_state(&mut self, taken: StateOrigin) {
         match taken {
