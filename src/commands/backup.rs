@@ -16,12 +16,14 @@ use crate::store::open::recognise;
 use crate::store::{
     Found, Level, OpenOptions, OpenStore, Recognised, StoreError, servers, unused_name,
 };
-use crate::ui::destination::{archive_for, dated_name_in, is_new_archive, refuse_false_promise};
+use crate::ui::destination::{
+    archive_for, archives_in, dated_name_in, is_new_archive, refuse_false_promise,
+};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{TargetArgs, *};
 use crate::ui::opening::{is_stream, source_at, source_of};
-use crate::ui::quote::{exclude_flag, new_path, quoted_path};
+use crate::ui::quote::{exclude_flag, quoted_path};
 use crate::ui::remedy;
 use crate::ui::report::output::{Watched, tell};
 use crate::ui::report::{Exit, Sources, archive, words};
@@ -84,7 +86,7 @@ fn compression_level(text: &str) -> std::result::Result<u8, String> {
 
 impl Backup {
     /// The source and the target. Servers call the first `--data-dir`, and `repair` the second `--out`.
-    pub fn paths(&self) -> Result<(&PathBuf, &PathBuf)> {
+    pub fn paths(&self, session: &Session) -> Result<(&PathBuf, &PathBuf)> {
         let given = [&self.data_dir, &self.path, &self.dest, &self.out];
         let given: Vec<&PathBuf> = given.into_iter().flatten().collect();
         let message = match given[..] {
@@ -96,12 +98,19 @@ impl Backup {
         };
         let (archives, sources): (Vec<&PathBuf>, Vec<_>) =
             given.into_iter().partition(|path| is_new_archive(path));
-        let path = sources.first().map_or("PATH".to_owned(), |path| quoted_path(path));
-        let archive = archives.first().map(|path| quoted_path(path));
-        let archive = archive.unwrap_or_else(|| new_path(Path::new("backup"), ".tar.gz"));
-        let live = if self.live.live { " --live" } else { "" };
-        Err(Failure::new(Kind::Usage, message)
-            .command(format!("raftlog backup {path} {archive}{live}")))
+        let source = sources.first().map_or(Path::new("PATH"), |path| path.as_path());
+        let free = unused_name(session.fs.as_ref(), Path::new("backup"), ".tar.gz");
+        let meant = [source, archives.first().map_or(free.as_path(), |path| path.as_path())];
+        let mut context = session.context(source);
+        for flag in ["--data-dir", "--out"] {
+            context.arguments = context.arguments_without(Some(flag));
+        }
+        let command = match (&self.path, &self.dest) {
+            (Some(path), Some(dest)) => context.replacing(&[(path, &meant), (dest, &[])]),
+            (Some(path), None) => context.replacing(&[(path, &meant)]),
+            (None, _) => context.rerun_with(&meant.map(quoted_path).join(" ")),
+        };
+        Err(Failure::new(Kind::Usage, message).command(command))
     }
 }
 
@@ -113,7 +122,7 @@ struct Resolved<'r> {
 }
 
 pub fn run(session: &Session, flags: &Backup) -> Result<Exit> {
-    let (path, dest) = flags.paths()?;
+    let (path, dest) = flags.paths(session)?;
     let dated = dated_name_in(session.fs.as_ref(), path, dest, session.clock.wall());
     let is_plain_run = !session.flags.output.is_json() && !flags.target_args.dry_run;
     // A script has no other way to learn the name, so it gets standard output to itself.
@@ -128,7 +137,7 @@ pub fn run(session: &Session, flags: &Backup) -> Result<Exit> {
     session.run("backup", |answer| {
         answer.sources = Sources::One(source_at(&arguments.path));
         refuse_mistaken_paths(session, path, dest)?;
-        refuse_false_promise(session.fs.as_ref(), &arguments.path, &arguments.dest)?;
+        refuse_false_promise(&session.context(dest), &arguments.path, &arguments.dest)?;
         let (result, description, findings) = match arguments.flags.target_args.dry_run {
             true => plan_backup(session, arguments, answer)?,
             false => make_backup(session, arguments, answer)?,
@@ -172,17 +181,33 @@ fn note_on_name(dest: &Path) -> String {
     )
 }
 
-/// Refuses the order of tar, which names the archive first, and a second node in place of the archive.
+/// Refuses a part of a node that looks like a backup, the order of tar, which names the archive first,
+/// and a second node in place of the archive.
 fn refuse_mistaken_paths(session: &Session, path: &Path, dest: &Path) -> Result<()> {
-    let command = |source: &Path, archive: String| {
-        format!("{} {archive}", session.context(source).on_path("backup"))
-    };
+    let (fs, context) = (session.fs.as_ref(), session.context(path));
+    if let Some(again) = errors::on_member_of(path, &context) {
+        let message =
+            format!("{}: this is the store of an etcd member, without its log", words::path(path));
+        let step = Step::both("back up the whole data directory", again);
+        return Err(Failure::new(Kind::Refused, message).hints([step]));
+    }
     let resolved = |path: &Path| session.fs.canonicalize(path).ok();
     let Some(there) = resolved(dest).filter(|_| !is_stream(dest)) else { return Ok(()) };
+    let swapped = |kind, what: &str| {
+        let archive = if path.is_dir() { path.to_owned() } else { unused_name(fs, path, "") };
+        Failure::new(kind, format!("{}: {what}", words::path(path)))
+            .hint("the source comes first:")
+            .command(context.replacing(&[(path, &[dest]), (dest, &[&archive])]))
+    };
     if is_new_archive(path) {
-        let message = format!("{}: no such file or directory", words::path(path));
-        let failure = Failure::new(Kind::NotFound, message).hint("the source comes first:");
-        return Err(failure.command(command(dest, quoted_path(path))));
+        return Err(swapped(Kind::NotFound, "no such file or directory"));
+    }
+    let is_store = |path: &Path| {
+        matches!(recognise(&session.fs, path, &OpenOptions::default()), Ok(Found::Store(_)))
+    };
+    if is_for_archives(session, path) && !is_store(path) && is_store(dest) {
+        let what = if path.is_dir() { "this holds no Raft log" } else { "this is an archive" };
+        return Err(swapped(Kind::Refused, what));
     }
     let is_apart = |dir: &&Path| resolved(path).is_some_and(|source| !source.starts_with(dir));
     // The job itself refuses a target inside its source.
@@ -196,9 +221,19 @@ fn refuse_mistaken_paths(session: &Session, path: &Path, dest: &Path) -> Result<
             words::path(dest)
         );
         let failure = Failure::new(Kind::Refused, message).hint("back up one node at a time:");
-        return Err(failure.command(command(path, new_path(&remedy::beside(path), ".tar.gz"))));
+        let archive = unused_name(fs, &remedy::beside(path), ".tar.gz");
+        return Err(failure.command(context.replacing(&[(dest, &[&archive])])));
     }
     Ok(())
+}
+
+/// Whether `path` is an archive, or a directory with nothing but archives.
+fn is_for_archives(session: &Session, path: &Path) -> bool {
+    let fs = session.fs.as_ref();
+    match fs.list(path) {
+        Ok(names) => names.len() == archives_in(fs, path).len(),
+        Err(_) => path.is_file() && (is_named_as_tar(path) || backup::begins_as_backup(fs, path)),
+    }
 }
 
 /// Whether some server has a folder of this name on the way to its log.
@@ -291,8 +326,8 @@ fn make_backup(
     let (path, dest) = (&arguments.path, &arguments.dest);
     if is_stream(dest) && io::stdout().is_terminal() {
         let failure = Failure::new(Kind::Refused, "an archive cannot be written to a terminal");
-        let hint = format!("raftlog backup {} - > {}", quoted_path(path), archive_for(path));
-        return Err(failure.hint(hint));
+        let archive = archive_for(session.fs.as_ref(), path);
+        return Err(failure.command(session.context(dest).replacing(&[(dest, &[&archive])])));
     }
     let mut request = request(session, arguments)?;
     if let (Ok(Found::Store(found)), None) =
@@ -534,10 +569,11 @@ pub(super) fn failure_of(
         backup::Error::Io(error) if error.source.kind() == io::ErrorKind::BrokenPipe => {
             let message = "the receiving program exited before it had read the whole archive, \
                            so there is no backup";
+            let archive = archive_for(session.fs.as_ref(), source);
             Failure::new(Kind::Io, message)
                 .cause(&error.source)
                 .hint("find out why that program exited, or write a file first:")
-                .hint(format!("raftlog backup {} {}", quoted_path(source), archive_for(source)))
+                .command(session.context(target).replacing(&[(target, &[&archive])]))
         }
         error => errors::for_backup(error, &session.context(source)),
     }

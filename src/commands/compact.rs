@@ -223,7 +223,9 @@ fn not_replaced(session: &Session, error: Error, source: &Path, old: &Path) -> B
         Error::NotSwapped(error) => {
             let mut failure = for_io(error);
             failure.hints.clear();
-            failure.command(format!("raftlog compact {} --out NEW", quoted_path(source)))
+            let mut context = session.context(source);
+            context.arguments.retain(|word| word != "--in-place");
+            failure.command(context.rerun_with("--out NEW"))
         }
         Error::NotUndone(error) => after_swap(error),
         Error::NotSynced(error) => after_swap(error)

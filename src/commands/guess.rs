@@ -6,7 +6,7 @@ mod vocabulary;
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use clap::error::{ContextKind, ErrorKind};
@@ -16,7 +16,7 @@ use self::vocabulary::*;
 use super::restore::NO_LATEST;
 use crate::store::raft_fastlog::{PRECAUTIONS, RISKS};
 use crate::store::{Format, unused_name, with_suffix};
-use crate::ui::destination::{PIPEFAIL, is_new_archive};
+use crate::ui::destination::{Detour, is_new_archive};
 use crate::ui::errors::with_archives;
 use crate::ui::flags;
 use crate::ui::quote::{new_path, quoted, quoted_path};
@@ -26,6 +26,12 @@ use crate::vfs::{Fs, parent_of};
 
 /// The lines to print below a usage error. Takes the tips that they replace out of `error`.
 pub(super) fn hints(error: &mut clap::Error, arguments: &[OsString]) -> Vec<Step> {
+    let is_empty = error.get(ContextKind::InvalidValue).is_some_and(|it| it.to_string().is_empty());
+    if is_empty && arguments.iter().any(|word| word.is_empty()) {
+        return vec![Step::say(
+            "that argument is empty, as it is when a shell variable is not set",
+        )];
+    }
     let mut program = super::command();
     program.build();
     let is_unknown = error.kind() == ErrorKind::InvalidSubcommand;
@@ -106,7 +112,8 @@ fn corrected(program: &Command, arguments: &[OsString], is_misspelt: bool) -> Op
         _ => flag,
     };
     let name = if is_dump { "dump" } else { name };
-    let is_comparison = lists("verify check inspect", name) && rest.contains(&"--compare");
+    let compares = |word: &str| lists(COMPARISON_FLAGS, word.split('=').next().unwrap_or(word));
+    let is_comparison = lists("verify check inspect", name) && rest.iter().any(|it| compares(it));
     let name = match is_comparison {
         true if rest.iter().filter(|word| Path::new(word).exists()).count() > 2 => "compare",
         true => "diff",
@@ -114,8 +121,11 @@ fn corrected(program: &Command, arguments: &[OsString], is_misspelt: bool) -> Op
     };
     let mut meant = synonym(COMMANDS, name).unwrap_or(name).split(' ');
     let mut guess = Guess::new(program.find_subcommand(meant.next()?)?, is_misspelt);
-    let mut words =
-        rest.iter().copied().filter(|word| !is_comparison || *word != "--compare").peekable();
+    let words = rest.iter().copied().filter_map(|word| match is_comparison && compares(word) {
+        true => word.split_once('=').map(|(_, path)| path),
+        false => Some(word),
+    });
+    let mut words = words.peekable();
     while let Some(word) = words.next() {
         let flag = word.trim_start_matches('-');
         if flag == word || word == "-" {
@@ -154,7 +164,7 @@ fn corrected(program: &Command, arguments: &[OsString], is_misspelt: bool) -> Op
         return Some(steps);
     }
     guess.complete()?;
-    let encrypted = guess.encrypted_target();
+    let encryption = guess.encryption();
     // `tail -n +60` has all entries from there on.
     let view = meant.next().filter(|_| name != "tail" || !guess.has("--index"));
     if view == Some("--entries") {
@@ -167,10 +177,12 @@ fn corrected(program: &Command, arguments: &[OsString], is_misspelt: bool) -> Op
     let mut line: Vec<String> = words.into_iter().map(|word| quoted(word.as_ref())).collect();
     // The shell would overwrite a file that exists.
     line.extend(guess.redirect.iter().map(|file| format!("> {}", new_path(Path::new(file), ""))));
-    line.extend(encrypted.map(|file| format!("| age -r RECIPIENT > {}", new_path(&file, ""))));
+    let steps = match encryption {
+        Some(detour) => detour.steps(line.join(" "), guess.has("--dry-run")),
+        None => vec![Step::run(line.join(" "))],
+    };
     guess.reasons.dedup();
-    let reasons = guess.reasons.into_iter().map(Step::say);
-    Some(reasons.chain([Step::run(line.join(" "))]).collect())
+    Some(guess.reasons.into_iter().map(Step::say).chain(steps).collect())
 }
 
 /// Whether the format that `words` ask for is one that is printed, and not one of a log.
@@ -307,18 +319,19 @@ impl<'c> Guess<'c> {
         Some(())
     }
 
-    /// Puts standard output in the place of an archive that is to be encrypted, and returns a name
-    /// for the encrypted file.
-    fn encrypted_target(&mut self) -> Option<PathBuf> {
+    /// Puts a plain archive in the place of one that is to be encrypted, and returns the rest of the way.
+    fn encryption(&mut self) -> Option<Detour> {
         let [source, target] = self.paths.as_mut_slice() else { return None };
         if !self.is_secret {
             return None;
         }
-        let target = PathBuf::from(std::mem::replace(target, "-".to_owned()));
-        let dir = if target.is_dir() { &target } else { parent_of(&target) };
-        let name = Path::new(source).file_name().unwrap_or("raft".as_ref());
-        self.reasons.extend(["raftlog does not encrypt, but age can", PIPEFAIL].map(str::to_owned));
-        Some(with_suffix(&dir.join(name), ".tar.gz.age"))
+        let (source, typed) = (Path::new(source), Path::new(target));
+        let dir = if typed.is_dir() { typed } else { parent_of(typed) };
+        let name = source.file_name().unwrap_or("raft".as_ref());
+        let detour = Detour::to(&OsFs, source, &with_suffix(&dir.join(name), ".tar.gz.age"))?;
+        *target = detour.archive.to_string_lossy().into_owned();
+        self.reasons.push("raftlog does not encrypt, but age can".to_owned());
+        Some(detour)
     }
 
     /// grep takes its pattern without a flag.

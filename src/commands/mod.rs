@@ -211,7 +211,7 @@ fn dispatch(session: &Session, command: Command) -> Result<Exit> {
         }
         Command::Compact(given) => compact::run(&plain(&given.store, &[&given.source])?, given),
         Command::Backup(given) => {
-            backup::run(&plain(&given.store, &[given.paths()?.0])?.with_live(given.live), given)
+            backup::run(&plain(&given.store, &[given.paths(session)?.0])?.with_live(given.live), given)
         }
         Command::Summary(given) => {
             summary::run(&plain(&given.store, &[&given.path])?.with_live(given.live), given)

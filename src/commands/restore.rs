@@ -7,6 +7,7 @@ use clap::Args;
 
 use crate::backup::{self, RestoreOptions, RestoreResult};
 use crate::commands::backup::{failure_of, logs_in, verify_command};
+use crate::store::unused_name;
 use crate::ui::destination::{archives_in, refuse_false_promise_of_log, refuse_standard_output};
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{TargetArgs, *};
@@ -51,8 +52,8 @@ fn restore_archive(
     answer.sources = Sources::One(source.clone());
     if is_stream(path) && io::stdin().is_terminal() {
         let failure = Failure::new(Kind::Refused, "an archive cannot be read from a terminal");
-        let hint = format!("raftlog restore - {} < archive.tar.gz", quoted_path(dest));
-        return Err(failure.hint(hint));
+        let command = format!("{} < archive.tar.gz", session.context(path).command_line());
+        return Err(failure.command(command));
     }
     refuse_standard_output(session.context(dest))?;
     refuse_false_promise_of_log(session.fs.as_ref(), dest)?;
@@ -75,15 +76,18 @@ fn restore_archive(
     let restored = done.map_err(|error| {
         let mut failure = failure_of(session, error, path, dest);
         let has_archive = is_piped(path) || path.is_file();
-        let plan = if dry_run { " --dry-run" } else { "" };
+        let context = session.context(path);
         if !has_archive && backup::begins_as_backup(session.fs.as_ref(), dest) {
-            let swapped =
-                format!("raftlog restore {} {}{plan}", quoted_path(dest), quoted_path(path));
+            let is_taken = session.fs.list(path).is_ok_and(|names| !names.is_empty());
+            let new = match is_taken {
+                true => unused_name(session.fs.as_ref(), path, ".restored"),
+                false => path.clone(),
+            };
+            let swapped = context.replacing(&[(path, &[dest]), (dest, &[&new])]);
             failure.hints = vec![Step::both("the archive comes first", swapped)];
         } else {
-            let command = |archive: &Path| {
-                format!("raftlog restore {} {}{plan}", quoted_path(archive), quoted_path(dest))
-            };
+            let command =
+                |archive: &Path| context.replacing(&[(path, &[archive]), (dest, &[dest])]);
             if path.ends_with("latest") && session.fs.symlink_metadata(path).is_err() {
                 failure.hints = vec![Step::say(NO_LATEST)];
                 failure.hints.extend(steps_to_newest(session, parent_of(path), command));

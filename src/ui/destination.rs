@@ -5,9 +5,10 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::backup::{begins_as_backup, is_named_as_tar};
-use crate::store::unused_name;
+use crate::store::{unused_name, with_suffix};
 use crate::ui::failure::{Context, Failure, Kind, Result};
-use crate::ui::quote::{new_path, quoted_path};
+use crate::ui::quote::quoted_path;
+use crate::ui::remedy::subject_name;
 use crate::ui::report::words;
 use crate::ui::step::Step;
 use crate::vfs::os::Pipe;
@@ -20,7 +21,7 @@ const FILTERS: [(&[&str], &str); 4] = [
     (&["asc"], "gpg --encrypt --armor -r RECIPIENT"),
     (&["enc", "aes"], "openssl enc -aes-256-cbc -pbkdf2"),
 ];
-/// Endings, and the command that replaces a plain tar with such a file of the same mode.
+/// Endings, and the command that replaces a plain tar with a file of the first ending and the same mode.
 const COMPRESSORS: [(&[&str], &str); 8] = [
     (&["xz", "txz"], "xz"),
     (&["bz2", "tbz2", "tbz"], "bzip2"),
@@ -29,11 +30,12 @@ const COMPRESSORS: [(&[&str], &str); 8] = [
     (&["lz"], "lzip"),
     (&["lzo"], "lzop -U"),
     (&["br"], "brotli --rm"),
-    (&["z"], "compress"),
+    (&["Z"], "compress"),
 ];
-pub const PIPEFAIL: &str =
+const PIPEFAIL: &str =
     "a pipe hides the exit code of a failed backup, unless the shell has `set -o pipefail`";
 const ENCRYPTED: [&str; 6] = ["age", "gpg", "pgp", "asc", "enc", "aes"];
+const OWN_ARCHIVES: [&str; 5] = ["tar", "gz", "tgz", "zst", "tzst"];
 /// Archives that are not tar.
 const OTHER_ARCHIVES: [&str; 3] = ["zip", "7z", "rar"];
 
@@ -63,9 +65,11 @@ pub fn dated_name_in(fs: &dyn Fs, source: &Path, dest: &Path, now: Duration) -> 
 
 /// Whether `path` does not exist, and is named like a backup.
 pub fn is_new_archive(path: &Path) -> bool {
-    const ENDINGS: [&str; 7] = ["tar", "gz", "tgz", "zst", "tzst", "snap", "snapshot"];
-    path.extension().is_some_and(|own| ENDINGS.iter().any(|it| own.eq_ignore_ascii_case(it)))
-        && !path.exists()
+    (ends_in(path, &OWN_ARCHIVES) || ends_in(path, &["snap", "snapshot"])) && !path.exists()
+}
+
+fn ends_in(path: &Path, endings: &[&str]) -> bool {
+    path.extension().is_some_and(|own| endings.iter().any(|it| own.eq_ignore_ascii_case(it)))
 }
 
 /// The finished archives directly in `dir`. A damaged one may be known only by its name.
@@ -81,82 +85,140 @@ pub fn archives_in(fs: &dyn Fs, dir: &Path) -> Vec<PathBuf> {
 }
 
 /// Refuses `-` as the name of a log, a directory or a report. `context` is that of this target.
-pub fn refuse_standard_output(mut context: Context) -> Result<()> {
+pub fn refuse_standard_output(context: Context) -> Result<()> {
     if context.path.as_os_str() != "-" {
         return Ok(());
     }
     let new = unused_name(context.fs.as_ref(), Path::new("new"), "");
-    for word in context.arguments.iter_mut().rev() {
-        let flag = word.to_str().and_then(|word| word.strip_suffix('-'));
-        if let Some(flag) = flag.filter(|flag| flag.is_empty() || flag.ends_with('=')) {
-            *word = format!("{flag}{}", new.display()).into();
-            break;
-        }
-    }
     let message = "- stands for standard output, but this target needs a name on a disk";
-    Err(Failure::new(Kind::Refused, message).command(context.command_line()))
+    Err(Failure::new(Kind::Refused, message)
+        .command(context.replacing(&[(&context.path, &[&new])])))
 }
 
-pub fn refuse_false_promise(fs: &dyn Fs, source: &Path, dest: &Path) -> Result<()> {
-    let (name, quoted) = (dest.to_string_lossy(), quoted_path(dest));
-    let refused = |why: &str, rest: String| -> Result<()> {
-        let failure = Failure::new(Kind::Refused, format!("{}: {why}", words::path(dest)))
-            .command(format!("raftlog backup {} {rest}", quoted_path(source)));
-        Err(if rest.starts_with("- |") { failure.hint(PIPEFAIL) } else { failure })
-    };
-    if ["/dev/stdout", "/dev/fd/1", "/proc/self/fd/1"].contains(&&*name) {
-        return refused("for standard output, the name of the archive is -", "-".to_owned());
+/// Refuses a `dest` that `backup` cannot write. `context` is that of the argument that led to `dest`.
+pub fn refuse_false_promise(context: &Context, source: &Path, dest: &Path) -> Result<()> {
+    let (fs, is_dry_run) = (context.fs.as_ref(), context.has("--dry-run"));
+    let refused = |why: &str| Failure::new(Kind::Refused, format!("{}: {why}", words::path(dest)));
+    let again = |archive: &Path| context.replacing(&[(&context.path, &[archive])]);
+    if ["/dev/stdout", "/dev/fd/1", "/proc/self/fd/1"].iter().any(|it| dest.as_os_str() == *it) {
+        let why = "for standard output, the name of the archive is -";
+        return Err(refused(why).command(again("-".as_ref())));
     }
     if Pipe::is_at(dest) {
-        return refused(
-            "this is a pipe. For those, the name of the archive is -",
-            format!("- > {quoted}"),
-        );
+        let why = "this is a pipe. For those, the name of the archive is -";
+        // Its reader would take the empty output of a dry run for an archive.
+        let redirect = if is_dry_run { String::new() } else { format!(" > {}", quoted_path(dest)) };
+        return Err(refused(why).command(again("-".as_ref()) + &redirect));
     }
     if fs.metadata(dest).is_ok_and(|it| it.kind == FileKind::Other) {
         let why = "this is a device or a socket, and an archive needs a new file";
-        return refused(why, archive_for(source));
+        return Err(refused(why).command(again(&archive_for(fs, source))));
     }
-    let has_local_directory = name.contains('/') && fs.metadata(parent_of(dest)).is_ok();
-    if let Some((before, after)) = place_of(&name).filter(|_| !has_local_directory) {
-        let upload = match (before, after.strip_prefix("//")) {
-            ("s3", Some(_)) => format!("aws s3 cp - {quoted}"),
-            ("gs", Some(_)) => format!("gcloud storage cp - {quoted}"),
-            (_, Some(_)) => format!("curl --fail --upload-file - {quoted}"),
-            (host, None) => {
-                let command = format!("cat > {}", quoted_path(after.as_ref()));
-                format!("ssh {} {}", quoted_path(host.as_ref()), quoted_path(command.as_ref()))
-            }
+    let Some(detour) = Detour::to(fs, source, dest) else { return Ok(()) };
+    let why = match upload_to(fs, dest) {
+        Some(_) => "this names another machine, but raftlog writes only local files (for a local \
+                    name with a colon, begin with ./)"
+            .to_owned(),
+        None => format!(
+            "raftlog does not write .{}, only .tar, .tar.gz and .tar.zst, unencrypted",
+            dest.extension().unwrap_or_default().to_ascii_lowercase().display()
+        ),
+    };
+    let backup = again(&detour.archive);
+    Err(refused(&why).hints(detour.steps(backup, is_dry_run)))
+}
+
+/// The way to a target that raftlog cannot write: a new local archive, and then other programs. In a
+/// pipe, they would also run after a failed backup, and replace a good archive with an empty one.
+pub struct Detour {
+    pub archive: PathBuf,
+    /// The file that `commands` have made so far.
+    result: PathBuf,
+    commands: Vec<String>,
+    cautions: Vec<String>,
+}
+
+impl Detour {
+    /// `None` if raftlog can write `dest` itself.
+    pub fn to(fs: &dyn Fs, source: &Path, dest: &Path) -> Option<Detour> {
+        let Some((program, name)) = upload_to(fs, dest) else {
+            return Detour::to_file(fs, source, dest);
         };
-        let why = "this names another machine, but raftlog writes only local files (for a local name \
-                   with a colon, begin with ./)";
-        return refused(why, format!("- | {upload}")).map_err(|mut failure| {
-            failure
-                .hints
-                .insert(0, Step::say("the next line overwrites a file of that name there"));
-            failure
-        });
+        let local = near(source, &name);
+        let mut detour = Detour::to_file(fs, source, &local)
+            .unwrap_or_else(|| Detour::by(free_archive(fs, &local)));
+        let (file, dest) = (quoted_path(&detour.result), quoted_path(dest));
+        detour.commands.push(format!("{program} {file} {dest}"));
+        detour.cautions.push("the upload overwrites a file of that name there".to_owned());
+        Some(detour)
     }
-    let ending = dest.extension().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
-    let why =
-        format!("raftlog does not write .{ending}, only .tar, .tar.gz and .tar.zst, unencrypted");
-    if let Some((_, program)) = COMPRESSORS.iter().find(|(ends, _)| ends.contains(&&*ending)) {
-        let tar = quoted_path(&unused_name(fs, &stem_of(dest), ".tar"));
-        return refused(&why, format!("{tar} && {program} {tar}"));
+
+    fn by(archive: PathBuf) -> Detour {
+        Detour { result: archive.clone(), archive, commands: Vec::new(), cautions: Vec::new() }
     }
-    match FILTERS.iter().find(|(endings, _)| endings.contains(&&*ending)) {
-        // The shell would overwrite an earlier backup, even if this one failed.
-        Some((_, filter)) => refused(&why, format!("- | {filter} > {}", new_path(dest, ""))),
-        None if OTHER_ARCHIVES.contains(&&*ending) => {
-            refused(&why, quoted_path(&unused_name(fs, &stem_of(dest), ".tar.gz")))
+
+    fn to_file(fs: &dyn Fs, source: &Path, dest: &Path) -> Option<Detour> {
+        let is_among = |endings: &[&str]| ends_in(dest, endings);
+        if let Some((endings, program)) = COMPRESSORS.iter().find(|(ends, _)| is_among(ends)) {
+            let mut detour = Detour::by(unused_name(fs, &stem_of(dest), ".tar"));
+            detour.commands.push(format!("{program} {}", quoted_path(&detour.archive)));
+            detour.result = with_suffix(&detour.archive, &format!(".{}", endings.first()?));
+            return Some(detour);
         }
-        None => Ok(()),
+        if let Some((_, filter)) = FILTERS.iter().find(|(endings, _)| is_among(endings)) {
+            // The directory of `dest` may be no place for an unencrypted archive.
+            let mut detour =
+                Detour::by(free_archive(fs, &near(source, dest.file_stem()?.as_ref())));
+            detour.result = unused_name(fs, dest, "");
+            let (plain, encrypted) = (quoted_path(&detour.archive), quoted_path(&detour.result));
+            detour.commands.push(format!("{filter} < {plain} > {encrypted}"));
+            detour.cautions.push(format!("{plain} is not encrypted, so remove it afterwards"));
+            return Some(detour);
+        }
+        is_among(&OTHER_ARCHIVES).then(|| Detour::by(unused_name(fs, &stem_of(dest), ".tar.gz")))
+    }
+
+    /// What to know, and then the whole command. `backup` is the one that writes the archive.
+    pub fn steps(self, backup: String, is_dry_run: bool) -> Vec<Step> {
+        if is_dry_run || self.commands.is_empty() {
+            return vec![Step::run(backup)];
+        }
+        let warned = "if backup exits with 3, it has written the archive too: read its warnings, \
+                      then run the rest of the line yourself";
+        let command = Step::run(format!("{backup} && {}", self.commands.join(" && ")));
+        self.cautions.into_iter().map(Step::say).chain([Step::say(warned), command]).collect()
     }
 }
 
-/// A free name for a backup of `source` in the current directory, quoted.
-pub fn archive_for(source: &Path) -> String {
-    new_path(source.file_name().map_or(Path::new("../backup"), Path::new), ".tar.gz")
+/// If `dest` is on another machine: the command that uploads a file, and a name for that file.
+fn upload_to(fs: &dyn Fs, dest: &Path) -> Option<(&'static str, PathBuf)> {
+    let name = dest.to_string_lossy();
+    let has_local_directory = name.contains('/') && fs.metadata(parent_of(dest)).is_ok();
+    let (before, after) = place_of(&name).filter(|_| !has_local_directory)?;
+    let program = match (before, after.starts_with("//")) {
+        ("s3", true) => "aws s3 cp",
+        ("gs", true) => "gcloud storage cp",
+        (_, true) => "curl --fail --upload-file",
+        (_, false) => "scp",
+    };
+    // With a colon, the local name would be taken for a host too.
+    let file = Path::new(after).file_name().unwrap_or("backup".as_ref());
+    Some((program, file.to_string_lossy().replace(':', "-").into()))
+}
+
+/// `name` in the current directory, unless that is inside `source`.
+fn near(source: &Path, name: &Path) -> PathBuf {
+    subject_name(source).with_file_name(name)
+}
+
+/// A free name like `wanted` that says what the archive is.
+fn free_archive(fs: &dyn Fs, wanted: &Path) -> PathBuf {
+    unused_name(fs, wanted, if ends_in(wanted, &OWN_ARCHIVES) { "" } else { ".tar.gz" })
+}
+
+/// A free name for a backup of `source`.
+pub fn archive_for(fs: &dyn Fs, source: &Path) -> PathBuf {
+    unused_name(fs, &subject_name(source), ".tar.gz")
 }
 
 /// `b` for `b.zip` or `b.tar.xz`.

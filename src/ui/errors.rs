@@ -298,6 +298,9 @@ fn not_found(mut failure: Box<Failure>, path: &Path, context: &Context) -> Box<F
         failure.seen = vec!["it holds the store of an etcd member, whose log is elsewhere".into()];
         return failure.command(again);
     }
+    if let Some(again) = on_node_of_state_file(path, context) {
+        return failure.hints([Step::both("name the node's data directory", again)]);
+    }
     let without_from = context.without("--from");
     if context.fs.metadata(path).is_err() {
         failure.command(format!("ls -la {}", quoted_path(parent_of(path))))
@@ -322,6 +325,15 @@ pub fn on_member_of(file: &Path, context: &Context) -> Option<String> {
     let node = parent_of(file.ancestors().nth(2)?);
     let found = recognise(&context.fs, node, &OpenOptions::default());
     context.with_paths(&[node]).filter(|_| matches!(found, Ok(Found::Store(_))))
+}
+
+/// The command again for the whole data directory, if `file` is the state file beside a node's log.
+fn on_node_of_state_file(file: &Path, context: &Context) -> Option<String> {
+    servers::all().filter_map(|it| it.files.state_file).find(|it| file.ends_with(it.name))?;
+    let node = parent_of(file);
+    let found = recognise(&context.fs, node, &OpenOptions::default());
+    let is_node = file.is_file() && matches!(found, Ok(Found::Store(_)));
+    context.with_paths(&[node]).filter(|_| is_node)
 }
 
 /// The command again for the several `logs` in its directory, if it is one that only reads.

@@ -274,12 +274,46 @@ impl Context {
         context.rerun_with(more)
     }
 
-    /// The command line with `others` in place of the path. `None` if that is no word of its own.
+    /// The command line with `others` in place of the path. `None` if that is not in it.
     pub fn with_paths(&self, others: &[&Path]) -> Option<String> {
-        let at = self.arguments.iter().rposition(|word| Path::new(word) == self.path)?;
-        let mut context = self.clone();
-        context.arguments.splice(at..=at, others.iter().map(|path| path.as_os_str().to_owned()));
-        Some(context.command_line())
+        self.place_of(&self.path, &[])?;
+        Some(self.replacing(&[(&self.path, others)]))
+    }
+
+    /// The command line with other paths in the place of some. Every other argument is kept, because a
+    /// hint without `--dry-run` or `--exclude` would do what the operator has ruled out.
+    pub fn replacing(&self, changes: &[(&Path, &[&Path])]) -> String {
+        let mut words: Vec<String> = self.arguments.iter().map(|word| quoted(word)).collect();
+        let mut changed = Vec::new();
+        for (old, new) in changes.iter().rev() {
+            let Some((at, flag)) = self.place_of(old, &changed) else { continue };
+            let new: Vec<_> = new.iter().map(|it| format!("{flag}{}", quoted_path(it))).collect();
+            words.splice(at..=at, [new.join(" ")]);
+            changed.push(at);
+        }
+        words.retain(|word| !word.is_empty());
+        format!("raftlog {}", words.join(" "))
+    }
+
+    /// The last argument outside `except` that gives `path`, and the `--flag=` before the path, if any.
+    fn place_of(&self, path: &Path, except: &[usize]) -> Option<(usize, &str)> {
+        /// Their values may be spelled like a path of the same command.
+        const NO_PATH: [&str; 4] = ["--exclude", "--group", "--key", "--grep"];
+        let is_value = |at: usize| {
+            let before = at.checked_sub(1).and_then(|before| self.arguments.get(before));
+            before.is_some_and(|before| NO_PATH.iter().any(|flag| before == flag))
+        };
+        let words = self.arguments.iter().enumerate().rev();
+        let mut words = words.filter(|(at, _)| !except.contains(at) && !is_value(*at));
+        let whole = words.clone().find(|(_, word)| Path::new(word) == path);
+        whole.map(|(at, _)| (at, "")).or_else(|| {
+            words.find_map(|(at, word)| {
+                let word = word.to_str()?;
+                let (flag, value) = word.split_once('=')?;
+                let is_path = flag.starts_with("--") && !NO_PATH.contains(&flag);
+                (is_path && Path::new(value) == path).then_some((at, word.strip_suffix(value)?))
+            })
+        })
     }
 
     pub fn command_line(&self) -> String {

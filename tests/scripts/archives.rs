@@ -33,16 +33,16 @@ fn other_compressions_are_read_and_their_damage_is_found() {
 #[test]
 fn a_name_gets_what_it_promises_or_a_refusal() {
     let shell = Shell::new();
-    for (name, pipe) in [
-        ("b.tar.gz.age", "| age -r"),
-        ("b.tar.GPG", "| gpg"),
+    for (name, rest) in [
+        ("b.tar.gz.age", "&& age -r"),
+        ("b.tar.GPG", "&& gpg"),
         ("b.tar.xz", "b.tar && xz b.tar"),
         ("b.zip", "d b.tar.gz\n"),
-        ("user@host:b.tar.gz", "| ssh"),
-        ("10.0.0.12:/backups/b.tar.gz", "| ssh"),
-        ("s3://bucket/b.tar.gz", "| aws s3 cp -"),
+        ("user@host:b.tar.gz", "&& scp"),
+        ("10.0.0.12:/backups/b.tar.gz", "&& scp"),
+        ("s3://bucket/b.tar.gz", "&& aws s3 cp b.tar.gz"),
     ] {
-        shell.says(12, &format!("raftlog backup d {name}"), pipe);
+        shell.says(12, &format!("raftlog backup d {name}"), rest);
     }
     for (name, why) in [("x.db.age", "encrypt"), ("u@host:x", "machine"), ("s3://b/x", "machine")] {
         shell.says(12, &format!("raftlog migrate d {name} --to boltdb"), why);

@@ -91,10 +91,82 @@ fn the_script_in_the_help_of_compact_runs_every_night() {
 fn no_hint_hides_a_failed_backup() {
     let shell = Shell::new();
     shell.says(12, "touch b.tar; raftlog backup d b.txz", "d b-2.tar && xz b-2.tar\n");
-    for name in ["b.tar.gz.age", "host:b.tar.gz"] {
-        shell.says(12, &format!("raftlog backup d {name}"), "set -o pipefail");
-    }
+    let printed = shell.run(12, "raftlog backup gone s3://bucket/b.tgz");
+    let upload = "aws() { touch uploaded; }";
+    shell.run(10, &format!("{upload}; {}", command_in(&printed, "raftlog backup")));
+    assert!(!shell.path("uploaded").exists());
     shell.says(0, "raftlog backup --help", "set -o pipefail");
+}
+
+#[test]
+fn a_hint_that_changes_a_path_keeps_every_other_argument() {
+    let shell = Shell::new();
+    shell.run(0, "mkdir all empty && raftlog backup d all/a.tgz && cp -a d e && mkfifo p");
+    for (code, typed, meant) in [
+        (12, "backup d s3://b/x.tgz @", "backup d x.tgz @ && aws s3 cp x.tgz s3://b/x.tgz"),
+        (12, "backup d s3://b/x.tgz @ --dry-run", "backup d x.tgz @ --dry-run"),
+        (
+            12,
+            "backup @ d --out=h:/x.txz",
+            "backup @ d --out=x.tar && xz x.tar && scp x.tar.xz h:/x.txz",
+        ),
+        (
+            12,
+            "backup d h:x.age @",
+            "backup d x.tar.gz @ && age -r RECIPIENT < x.tar.gz > x.age && scp x.age h:x.age",
+        ),
+        (
+            12,
+            "backup d all/x.tgz.age @",
+            "backup d x.tgz @ && age -r RECIPIENT < x.tgz > all/x.tgz.age",
+        ),
+        (2, "backup d x --encrypt --dry-run", "backup d d.tar.gz --dry-run"),
+        (12, "backup d z.zip @ --exclude z.zip", "backup d z.tar.gz @ --exclude z.zip"),
+        (12, "backup d /dev/stdout @ > out", "backup d - @"),
+        (12, "backup d /dev/null @", "backup d d.tar.gz @"),
+        (12, "backup d p @", "backup d - @ > p"),
+        (12, "backup d p --dry-run", "backup d - --dry-run"),
+        (2, "backup d @", "backup d backup.tar.gz @"),
+        (12, "backup d e @", "backup d d.tar.gz @"),
+        (10, "backup new.tgz d @", "backup d new.tgz @"),
+        (12, "backup all/a.tgz d @", "backup d all/a-2.tgz @"),
+        (12, "backup all d @", "backup d all @"),
+        (12, "restore d all/a.tgz -q --dry-run", "restore all/a.tgz d.restored -q --dry-run"),
+        (12, "restore empty all/a.tgz -q", "restore all/a.tgz empty -q"),
+        (10, "restore all/latest r -q --yes", "restore all/a.tgz r -q --yes"),
+        (12, "repair d --out=- --dry-run", "repair d --out=new --dry-run"),
+    ] {
+        let line =
+            |words: &str| format!("raftlog {}", words.replace('@', "--live --exclude '*.key'"));
+        let printed = shell.run(code, &line(typed));
+        let hint = printed.lines().rfind(|line| line.starts_with("hint:")).unwrap();
+        assert_eq!(command_in(hint, "raftlog "), line(meant), "{typed}");
+    }
+}
+
+#[test]
+fn an_empty_argument_is_called_empty() {
+    Shell::new().says(2, "raftlog backup \"$UNSET\" all/", "hint: that argument is empty");
+}
+
+#[test]
+fn the_retention_in_the_help_deletes_only_old_archives_after_a_good_backup() {
+    let shell = Shell::new();
+    let help = shell.run(0, "mkdir kept && raftlog backup --help");
+    let lines = help.lines().skip_while(|line| !line.ends_with("&&")).take(2);
+    let script = lines.collect::<Vec<_>>().join("\n");
+    let script = script.replace("/var/lib/", "").replace("/var/backups/raft", "kept");
+    let old = shell.run(0, "mv d dkron && raftlog backup -q dkron kept");
+    let stale = "kept/dkron-20200101T000000Z.tar.gz";
+    let others = "kept/dkron-2-20200101T000000Z.tar.gz kept/dkron-before-upgrade.tar.gz";
+    shell.run(0, &format!("mv {} {stale} && touch -d '8 days ago' {stale} {others}", old.trim()));
+    let recent = "kept/dkron-20200102T000000Z.tar.gz";
+    shell.run(10, &format!("touch -d '6 days ago' {recent}; mv dkron d; {script}"));
+    shell.run(0, &format!("test -f {stale} && mv d dkron && {script}"));
+    shell.run(0, &format!("test ! -e {stale} && ls {others} {recent}"));
+    // The pattern fits the names that raftlog gives.
+    shell.run(0, &format!("touch -d '8 days ago' kept/* && {}", script.lines().last().unwrap()));
+    assert_eq!(support::names_in(&shell.path("kept")).len(), 2);
 }
 
 #[test]
@@ -190,12 +262,12 @@ fn nightly_backups_get_a_directory_and_no_hint_deletes_them() {
         let printed = shell.run(2, &format!("raftlog backup d nightly.d {flags}"));
         let hints: Vec<_> = printed.lines().filter_map(|it| it.strip_prefix("hint: ")).collect();
         assert!(
-            matches!(hints[..], [why, "raftlog backup d nightly.d"] if why.contains("operations.md")),
+            matches!(hints[..], [why, "raftlog backup d nightly.d"] if why.contains("raftlog backup --help")),
             "{printed}"
         );
     }
     for command in ["forget --keep-last 3", "prune"] {
-        shell.says(2, &format!("raftlog {command} nightly.d"), "docs/operations.md");
+        shell.says(2, &format!("raftlog {command} nightly.d"), "raftlog backup --help");
     }
 }
 

@@ -173,7 +173,10 @@ fn a_value_finds_its_flag_and_its_spelling() {
         ("migrate n1 b --fast", "migrate n1 b --to raft-fastlog --allow-loss appended-at"),
         ("snapshot save s.db --endpoints=a:1", "backup PATH s.db --live"),
         ("backup --endpoints a:1 x.db", "backup PATH x.db --live"),
-        ("backup n1 . --encrypt", "backup n1 - | age -r RECIPIENT > ./n1.tar.gz.age"),
+        (
+            "backup n1 . --encrypt",
+            "backup n1 n1.tar.gz && age -r RECIPIENT < n1.tar.gz > ./n1.tar.gz.age",
+        ),
         ("restore latest --target r", "restore ARCHIVE r"),
         ("restore a --name b --initial-cluster b=c --data-dir d", "restore a d"),
         ("endpoint hashkv n1", "compare --help"),
@@ -339,6 +342,8 @@ fn a_flag_to_compare_leads_to_the_command() {
     let case = Case::of("dkron-3node");
     for (typed, meant) in [
         ("verify n1 n1 --compare", "diff n1 n1"),
+        ("verify n1 --against n1", "diff n1 n1"),
+        ("verify n1 --against=n1", "diff n1 n1"),
         ("verify --compare n1 n2 n3", "compare n1 n2 n3"),
     ] {
         assert_eq!(hint(&case, typed), meant);
@@ -380,4 +385,14 @@ fn a_hint_stays_in_the_directory_of_the_backups_and_overwrites_none() {
     assert_eq!(hint_of_failure(&case, "backup n1 bk/B.TAR.GZ", 12), "backup n1 bk/B-2.TAR.GZ");
     std::fs::write(case.dir.join("bk/a.age"), "kept").unwrap();
     case.says("backup n1 bk/a.age", 12, &["> bk/a-2.age\n"]);
+}
+
+#[test]
+fn the_state_file_of_a_node_leads_to_its_directory() {
+    for (fixture, file, code) in
+        [("etcd-auth", "member/snap/db", 12), ("vault-mount", "vault.db", 10)]
+    {
+        let typed = format!("backup n1/{file} b.tgz --dry-run");
+        assert_eq!(hint_of_failure(&Case::of(fixture), &typed, code), "backup n1 b.tgz --dry-run");
+    }
 }

@@ -39,8 +39,8 @@ pub const ABSENT: &[(&str, &str, &str)] = &[
 ];
 /// The words that other tools put before a command.
 pub const COMMAND_GROUPS: &str = "help operator raft snapshot endpoint";
-const NO_RETENTION: &str = "raftlog deletes no backups; docs/operations.md has a tested recipe, \
-                            under \"Encryption and retention\"";
+const NO_RETENTION: &str =
+    "raftlog deletes no backups; `raftlog backup --help` shows how a script deletes old ones";
 pub const FLAGS: Synonyms = &[
     ("range indexes", "index"),
     ("end-index", "to"),
@@ -134,6 +134,8 @@ pub const VAGUE_FLAGS: &str =
     "format durability strategy level mode sync fsync backend engine type output o out target t";
 pub const CHOICES: [&str; 7] =
     ["to", "strategy", "durability", "engine", "output", "level", "render"];
+/// Flags that ask a command for one store to compare it with another.
+pub const COMPARISON_FLAGS: &str = "--compare --compare-to --compare-with --against";
 /// Flags with which other tools reach a running server.
 pub const ADDRESS_FLAGS: &str = "endpoints endpoint http-addr rpc-addr address addr";
 /// Flags whose value tells other tools how to encrypt a backup.
