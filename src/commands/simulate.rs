@@ -377,6 +377,9 @@ fn imitate_store(
     setting.format = Some(opened.description.format);
     (setting.other_server, setting.server_note) =
         setting::other_server(&opened, options.engine).unzip();
+    if setting.server_note.is_none() {
+        setting.server_note = setting::note_on_move(&opened, options.engine);
+    }
     if setting::can_use_raft_fastlog(&opened) {
         setting.raft_fastlog_command = setting::raft_fastlog_command(arguments, options);
     }

@@ -45,6 +45,18 @@ pub fn other_server(opened: &OpenStore, engine: Engine) -> Option<(&'static str,
     Some((server.name, lines.join("\n")))
 }
 
+/// The note for a log that would have to move to raft-fastlog, if that is the `engine`.
+pub fn note_on_move(opened: &OpenStore, engine: Engine) -> Option<String> {
+    let (own, new) = (opened.description.format, Format::RaftFastlog);
+    if engine != Engine::RaftFastlog || own == new {
+        return None;
+    }
+    let needs = server_of(opened)
+        .and_then(|server| Some(format!(", which is opened only {}", server.store(new)?.opened)));
+    let needs = needs.unwrap_or_default();
+    Some(format!("this log is {own}, so the table holds only after a move to {new}{needs}"))
+}
+
 pub fn can_use_raft_fastlog(opened: &OpenStore) -> bool {
     opened.description.format == Format::RaftFastlog
         || server_of(opened).is_some_and(|server| server.store(Format::RaftFastlog).is_some())

@@ -109,7 +109,10 @@ fn a_dkron_operator_is_led_to_the_engine_that_dkron_can_use() {
         let next = first["next"].as_str().and_then(|it| it.strip_prefix("raftlog simulate "));
         let second = answer(next.expect("a command"));
         assert_eq!(column(&second, "may_not_load"), vec![true; levels]);
-        assert_eq!((note(&second, "server"), &second["next"]), (None, &Value::Null));
+        assert_eq!(second["next"], Value::Null);
+        let needs_move =
+            note(&second, "server").map(|it| it.contains("boltdb") && it.contains("Pro"));
+        assert_eq!(needs_move, (flags == node).then_some(true), "{second}");
     }
 }
 

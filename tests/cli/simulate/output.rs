@@ -40,7 +40,7 @@ fn each_level_has_a_row_and_one_sentence_recommends_a_level() {
     }
     assert!(lines[8..17].iter().all(|line| line.len() <= 80), "{stdout}");
     assert_eq!(lines[8], "for a program on fastlog, NOT for Dkron");
-    assert!(lines[18].starts_with("Choose no level for Dkron"), "{stdout}");
+    assert!(lines[18].starts_with("Do not use this table to choose a level for Dkron"), "{stdout}");
     assert!(lines[19].contains("had 47 entries") && lines[19].contains("about 48"), "{stdout}");
     assert!(lines[20].starts_with("In a program on FastLog, use level 1, disk-first"), "{stdout}");
     // What mem-first can lose is bounded by the default queue length.

@@ -72,8 +72,8 @@ impl Answer {
             ];
         } else if let Some(other) = not_for {
             let reader = format!(
-                "Choose no level for {other} by this table. It and the advice below are only for a \
-                 program on {engine} with the same load."
+                "Do not use this table to choose a level for {other}. The table and the advice \
+                 below apply only to programs that use {engine}."
             );
             advice.insert(0, reader);
         }
@@ -189,8 +189,13 @@ fn notes(result: &Simulated, setting: &Setting, levels: &[Level], disk: &str) ->
     let risk = setting.raft_fastlog_command.as_ref().and(RISKS.first());
     let risk = risk.map(|&risk| {
         let own = setting.format.filter(|it| *it != Format::RaftFastlog);
-        let when = own.map(|own| format!(", and only after a move from {own}"));
-        format!("of raft-fastlog, not of the table's engine{}: {risk}", when.unwrap_or_default())
+        let when = own.map(|own| {
+            format!(" This {own} log gets that risk only if you move it to raft-fastlog.")
+        });
+        format!(
+            "{risk} The table is for fastlog, and does not show that.{}",
+            when.unwrap_or_default()
+        )
     });
     let warning = setting.measured.as_ref().and(optimisation::warning());
     let elsewhere = setting.measured.as_ref().filter(|it| it.is_log_elsewhere).map(

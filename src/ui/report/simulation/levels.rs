@@ -34,7 +34,7 @@ pub(crate) struct Setting {
     pub measured: Option<Measured>,
     /// The name of the store's server, if it cannot use the simulated engine.
     pub other_server: Option<&'static str>,
-    /// Which engines the store's server can use, if the simulated one is not among them.
+    /// Why the table does not apply to the store as it is.
     pub server_note: Option<String>,
     /// The command that simulates raft-fastlog, if the operator may have meant that engine.
     pub raft_fastlog_command: Option<String>,
