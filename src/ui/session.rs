@@ -276,8 +276,9 @@ impl Session {
             tell(&step.lines(&self.err.warning("owner:"), self.err));
         }
         if !is_quiet {
+            let lines = if command == "verify" { Step::lines_apart } else { Step::lines };
             for (at, next) in answer.next.0.iter().enumerate() {
-                tell(&next.lines(if at == 0 { "next:" } else { "     " }, self.err));
+                tell(&lines(next, if at == 0 { "next:" } else { "     " }, self.err));
             }
         }
         self.print_duration();

@@ -46,6 +46,20 @@ impl Step {
         format!("{label} {}\n", self.wrapped("next: ".len(), paint))
     }
 
+    /// As [`Step::lines`], but a command that may change a node has a line of its own, which can be
+    /// pasted whole. raftlog itself changes no node.
+    pub fn lines_apart(&self, label: &str, paint: Paint) -> String {
+        match (&self.say, &self.command) {
+            (Some(say), Some(command))
+                if !command.starts_with("raftlog ") || command.contains(" && ") =>
+            {
+                Step::say(format!("{say}:")).lines(label, paint)
+                    + &Step::run(command).lines("     ", paint)
+            }
+            _ => self.lines(label, paint),
+        }
+    }
+
     /// The step from column `indent` on. On a terminal it is wrapped between words, and a command so
     /// that it can still be copied into a shell.
     pub fn wrapped(&self, indent: usize, paint: Paint) -> String {
@@ -82,6 +96,14 @@ impl Display for Step {
         let parts: Vec<&str> = self.say.iter().chain(&self.command).map(String::as_str).collect();
         out.write_str(&parts.join(": "))
     }
+}
+
+/// Adds the steps of one more remedy. The node is saved only once, since the name of the archive is
+/// then taken, and a closing sentence that both have stands only at the end.
+pub fn append_remedy(steps: &mut Vec<Step>, mut more: Vec<Step>) {
+    steps.pop_if(|last| last.command.is_none() && more.last() == Some(last));
+    more.retain(|step| step.command.is_none() || !steps.contains(step));
+    steps.append(&mut more);
 }
 
 /// Breaks a command between its arguments, with the shell's backslash. Quoted text stays whole.

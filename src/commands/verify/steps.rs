@@ -8,7 +8,7 @@ use crate::store::snapshots::ends_mix_up;
 use crate::ui::failure::Context;
 use crate::ui::quote::{group_flag, new_path, quoted_path};
 use crate::ui::report::StoreVerdict;
-use crate::ui::step::Step;
+use crate::ui::step::{Step, append_remedy};
 use crate::ui::{finding_parts, kept_copies, remedy};
 use crate::verify::{Answer, Report};
 
@@ -27,12 +27,13 @@ pub fn next_steps(context: &Context, report: &Report, verdict: &StoreVerdict) ->
     let steps = advice
         .filter(is_new)
         .map(|advice| finding_parts::remedy_in_full(advice, &context.redb_flags()));
-    let then = report.start.iter().flat_map(|start| &start.then);
-    let then = then.flat_map(|advice| finding_parts::remedy_in_full(advice, &context.redb_flags()));
     let first = steps_to_unpack(context, verdict).unwrap_or_else(|| {
         next_step(context, report, verdict).map(Step::run).into_iter().collect()
     });
-    let steps: Vec<_> = first.into_iter().chain(steps.into_iter().flatten()).chain(then).collect();
+    let mut steps: Vec<_> = first.into_iter().chain(steps.into_iter().flatten()).collect();
+    for then in report.start.iter().flat_map(|start| &start.then) {
+        append_remedy(&mut steps, finding_parts::remedy_in_full(then, &context.redb_flags()));
+    }
     if steps.is_empty() && report.archive.is_none() { tidying(context, report) } else { steps }
 }
 
