@@ -377,9 +377,7 @@ fn make_backup(
     if is_only_selection {
         answer.next.steps([Step::say("the store has no error: only this backup is incomplete")]);
     }
-    if whole.is_none() {
-        note_files_outside(session, arguments, &done.description, answer);
-    }
+    note_files_outside(session, arguments, &done.description, whole.as_ref(), answer);
     answer.next.steps(whole);
     if verdict.sound != Some(true) && !is_only_selection {
         answer.next.push(verify_command(session, path, &logs));
@@ -405,9 +403,7 @@ fn plan_backup(
         + &archive::several_logs_text(&logs_in(session, path));
     answer.is_plan = true;
     let whole = step_to_pack_all(session, arguments, &plan.description, &plan.findings);
-    if whole.is_none() {
-        note_files_outside(session, arguments, &plan.description, answer);
-    }
+    note_files_outside(session, arguments, &plan.description, whole.as_ref(), answer);
     let as_planned = || Step::run(session.context(path).without_dry_run());
     answer.next.steps([whole.unwrap_or_else(as_planned)]);
     offer_exclusion(session, arguments, &plan.description, &plan.findings, answer);
@@ -453,35 +449,51 @@ fn offer_exclusion(
     answer.next.steps([step]);
 }
 
-/// Names the node's id and keys, if they lie outside the source. The log is whole without them, so
-/// this is no finding.
+/// Names the files of the node that lie outside the source. If the log needs one of them, a finding
+/// says so too, and `whole` is its step.
 fn note_files_outside(
     session: &Session,
     arguments: &Resolved<'_>,
     description: &Recognised,
+    whole: Option<&Step>,
     answer: &mut Answer<BackupResult>,
 ) {
-    let resolved = |path: &Path| session.fs.canonicalize(path).ok();
-    let undo = description.server().and_then(|it| it.operation.undo);
-    let (Some(undo), Some(source), Some(dir)) =
-        (undo, resolved(&arguments.path), resolved(parent_of(&description.store)))
-    else {
-        return;
-    };
-    let is_outside = |name: &&str| {
-        let file = dir.with_file_name(name);
-        !file.starts_with(&source) && session.fs.metadata(&file).is_ok()
-    };
-    let names: Vec<&str> =
-        undo.carried.iter().chain(undo.keyrings).copied().filter(is_outside).collect();
-    if names.is_empty() {
-        return;
+    let names = files_outside(session, &arguments.path, description).unwrap_or_default();
+    let names = words::escaped(&names.join(", "));
+    let (mut note, mut step) = (String::new(), None);
+    if !names.is_empty() {
+        note = format!("note  the backup LACKS these files of the node: {names}\n");
+        let say = format!("to have {names} too, back up the whole data directory");
+        let command = command_to_pack_all(session, arguments, description);
+        step = command.filter(|_| whole.is_none()).map(|command| Step::both(say, command));
     }
-    let names = names.join(", ");
-    answer.text.push_str(&format!("note  the backup LACKS these files of the node: {names}\n"));
-    let say = format!("to have {names} too, back up the whole data directory");
-    let command = command_to_pack_all(session, arguments, description);
-    answer.next.steps(command.map(|command| Step::both(say, command)));
+    // A nightly run is quiet, and would never show that its archives are incomplete.
+    if session.flags.messages.quiet && !session.flags.output.is_json() {
+        note.extend(whole.or(step.as_ref()).map(|step| step.lines("next:", session.err)));
+        tell(&note);
+    } else {
+        answer.text.push_str(&note);
+    }
+    answer.next.steps(step);
+}
+
+/// The node's id, keys and state outside `source`, from the folder above that of the log on.
+fn files_outside(session: &Session, source: &Path, node: &Recognised) -> Option<Vec<String>> {
+    let fs = session.fs.as_ref();
+    let undo = node.server()?.operation.undo?;
+    let (source, dir) =
+        (fs.canonicalize(source).ok()?, fs.canonicalize(parent_of(&node.store)).ok()?);
+    let folder = Path::new(dir.file_name()?);
+    let state = backup::state_beside(fs, &node.store).into_iter().map(|name| folder.join(name));
+    let names = undo.carried.iter().chain(undo.keyrings).map(PathBuf::from).chain(state);
+    // A link can put the log's folder elsewhere, and the backup follows it.
+    let has_folder = parent_of(&node.store).starts_with(&node.path);
+    let is_outside = |name: &PathBuf| {
+        let file = dir.with_file_name(name);
+        let is_packed = file.starts_with(&source) || has_folder && file.starts_with(&dir);
+        !is_packed && fs.metadata(&file).is_ok()
+    };
+    Some(names.filter(is_outside).map(|name| name.display().to_string()).collect())
 }
 
 fn command_to_pack_all(

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 
-use crate::backup::{self, RestoreOptions, RestoreResult};
+use crate::backup::{self, Part, RestoreOptions, RestoreResult};
 use crate::commands::backup::{failure_of, logs_in, verify_command};
 use crate::store::unused_name;
 use crate::ui::destination::{archives_in, refuse_false_promise_of_log, refuse_standard_output};
@@ -14,6 +14,7 @@ use crate::ui::flags::{TargetArgs, *};
 use crate::ui::opening::{archive_source, is_stream};
 use crate::ui::pipe::is_piped;
 use crate::ui::quote::quoted_path;
+use crate::ui::remedy::beside;
 use crate::ui::report::{Exit, SourceFile, Sources, archive, words};
 use crate::ui::session::{Answer, Session, chown_command, exit_for_severity};
 use crate::ui::step::Step;
@@ -113,6 +114,9 @@ fn restore_archive(
                    directory instead";
         answer.next.steps([Step::say(say)]);
     }
+    if let Some(part) = Part::of(&restored.manifest) {
+        note_part(session, arguments, &part, answer);
+    }
     match dry_run {
         true => answer.next.push(session.context(path).without_dry_run()),
         false if verdict.has_only_lack() => {}
@@ -124,6 +128,41 @@ fn restore_archive(
     answer.result = Some(restored.result);
     answer.findings = restored.findings;
     Ok(())
+}
+
+/// Says that the target is only one folder of a data directory, and how it gets into one.
+fn note_part(
+    session: &Session,
+    arguments: &Restore,
+    part: &Part,
+    answer: &mut Answer<RestoreResult>,
+) {
+    let (archive, dest) = (&arguments.archive, &beside(&arguments.dest));
+    let (name, server, folder) = (words::path(dest), part.server.name, part.folder.display());
+    answer.text.push_str(&format!(
+        "note  {name} is not a data directory, but the folder `{folder}` of one. If {server} is \
+         pointed at {name} itself, it starts empty\n"
+    ));
+    if dest.ends_with(&part.folder) || arguments.target_args.dry_run {
+        return;
+    }
+    if !part.is_enough || is_piped(archive) {
+        let say = format!(
+            "{name} belongs at `{folder}` in the data directory of its node, beside that node's \
+             other files"
+        );
+        return answer.next.steps([Step::say(say)]);
+    }
+    // A second restore moves nothing, so it also works if the target is a mount point.
+    let node = unused_name(session.fs.as_ref(), dest, ".data");
+    let command = format!(
+        "mkdir {} && raftlog restore {} {}",
+        quoted_path(&node),
+        quoted_path(archive),
+        quoted_path(&node.join(&part.folder))
+    );
+    let say = format!("to get a data directory for {server}, {}", words::path(&node));
+    answer.next.steps([Step::both(say, command)]);
 }
 
 /// The `command` for the backup in `dir` that was modified last, after the newer archives that it

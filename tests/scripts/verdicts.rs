@@ -55,6 +55,50 @@ fn a_log_without_the_state_that_it_needs_is_not_sound() {
 }
 
 #[test]
+fn a_restored_folder_is_not_taken_for_a_data_directory() {
+    let shell = Shell::new();
+    let json = |command: &str| -> serde_json::Value {
+        serde_json::from_str(&shell.run(0, &format!("raftlog {command} --json 2>/dev/null")))
+            .unwrap()
+    };
+    let answer = |dir: &str| {
+        json(&format!("verify --before-start {dir}"))["result"]["stores"][0]["start"]["answer"]
+            .clone()
+    };
+    shell.run(0, "raftlog backup d/raft b.tar");
+    let restored = json("restore b.tar r");
+    shell.says(0, "raftlog verify r", "only if r is the folder `raft`");
+    assert_eq!(answer("r"), "unknown");
+    shell.run(0, restored["next"][0]["command"].as_str().unwrap());
+    assert_eq!(answer("r.data"), "yes");
+}
+
+#[test]
+fn a_quiet_backup_names_what_it_leaves_out() {
+    let shell = Shell::new();
+    let printed = shell.run(0, "raftlog backup -q n/server/raft/raft.db b.tar 2>&1 >/dev/null");
+    for words in ["node-id", "raft/snapshots", "raftlog backup n n.tar.gz"] {
+        assert!(printed.contains(words), "{printed}");
+    }
+}
+
+#[test]
+fn the_steps_for_several_snapshots_can_be_pasted() {
+    let shell = Shell::new();
+    shell.run(
+        0,
+        "cd n/server/raft/snapshots && one=$(ls) && cp -r $one ${one}0 && \
+         sed -i s/$one/${one}0/ ${one}0/meta.json && for file in */state.bin; do \
+         printf '\\377' | dd of=$file bs=1 seek=5000 conv=notrunc; done",
+    );
+    let printed = shell.run(1, "raftlog verify n 2>&1 >/dev/null");
+    assert_eq!(printed.matches("raftlog backup").count(), 1, "{printed}");
+    let writes: Vec<&str> = printed.lines().filter(|line| line.contains("dd of=")).collect();
+    assert_eq!(writes.len(), 2, "{printed}");
+    shell.run(0, &(writes.join(" && ") + " && raftlog verify n"));
+}
+
+#[test]
 fn restoring_a_damaged_store_is_a_warning() {
     let shell = Shell::new();
     shell.run(0, "printf XXXX | dd of=$(echo n/server/raft/snapshots/*/state.bin) bs=1 seek=5000 conv=notrunc");

@@ -9,6 +9,7 @@ use crate::ui::remedy::{self, WordedRemedy};
 use crate::ui::report::table::detail;
 use crate::ui::report::{Advised, Paint, StoreVerdict, words};
 use crate::ui::rescue::Rebuild;
+use crate::ui::step::append_remedy;
 use crate::verify::{Answer, Start};
 
 /// `result` of `verify`.
@@ -98,9 +99,9 @@ impl VerdictWithStart {
             if is_start && start.answer == Answer::No {
                 worded.name = "restore-or-continue";
             }
-            worded
-                .steps
-                .extend(start.then.iter().flat_map(|then| remedy::in_words(then, flags).steps));
+            for then in &start.then {
+                append_remedy(&mut worded.steps, remedy::in_words(then, flags).steps);
+            }
             if let Some(rebuild) = rebuild {
                 rebuild.improve(start.advice.as_ref()?, &mut worded);
             }
@@ -140,7 +141,9 @@ pub(crate) fn text(start: &Start, is_verbose: bool, paint: Paint) -> String {
             format!("{unknown}: raftlog cannot tell whether {server} starts with all its data")
         }
     };
-    let reason = start.reason.as_deref().map(words::escaped_except_backslashes);
+    let condition = start.condition.as_ref().map(|it| format!("this holds {it}"));
+    let reason = start.reason.as_ref().or(condition.as_ref());
+    let reason = reason.map(String::as_str).map(words::escaped_except_backslashes);
     let reason = reason.map_or(String::new(), |reason| format!(" ({reason})"));
     let mut text = detail("start", &(answer + &reason));
     if !is_verbose {

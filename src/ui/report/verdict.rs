@@ -252,7 +252,8 @@ pub(super) fn recorded_verdict_text(recorded: &backup::Verdict) -> String {
         return format!("{store} when it was backed up, but the backup LACKS a part of it");
     }
     if recorded.lack().is_some() {
-        return "the backup LACKS a part of it, and what was packed is NOT SOUND".to_owned();
+        return "the backup LACKS a part of it, and the packed files alone are NOT SOUND"
+            .to_owned();
     }
     // The wording matches that of `answer`.
     match findings::counts_of(recorded.errors, recorded.warnings, 0) {

@@ -38,6 +38,7 @@ mod mounted;
 mod names;
 mod own_paths;
 mod pack;
+mod part;
 mod progress;
 mod read;
 mod restore;
@@ -77,13 +78,15 @@ pub(crate) use mounted::mount_innermost;
 #[doc(hidden)]
 pub use mounted::{Mounted, mount};
 pub use pack::Request;
+#[doc(hidden)]
+pub use part::Part;
 pub use restore::restore;
 #[doc(hidden)]
 pub use selection::Exclusion;
 pub use selection::Selection;
 pub(crate) use spool::{Spooled, spool};
 #[doc(hidden)]
-pub use state::is_needed_by_server;
+pub use state::{is_needed_by_server, state_beside};
 #[doc(hidden)]
 pub use unpacked_backup::check_unpacked;
 pub(crate) use verdict::verdict_on;

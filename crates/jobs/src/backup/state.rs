@@ -36,6 +36,13 @@ pub fn is_needed_by_server(path: &Path, node: &Recognised) -> bool {
         || carried.chain(always).any(|own| own.starts_with(path) || path.starts_with(own))
 }
 
+/// The snapshots and state beside the log `store`, whether the log needs them or not.
+pub fn state_beside(fs: &dyn Fs, store: &Path) -> Vec<&'static str> {
+    let mut names = state_names();
+    names.retain(|name| holds_data(fs, &store.with_file_name(name)));
+    names
+}
+
 /// The error for an archive of `root` from which the node of `opened` cannot be restored, because the
 /// snapshots or the vote are outside `root`.
 pub(super) fn left_out_fault(fs: &dyn Fs, root: &Path, opened: &OpenStore) -> Option<Finding> {

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::store::Owner;
 use crate::store::servers::{all, owner_of_directory};
 use crate::vfs::{Fs, OpenMode};
 
@@ -27,6 +28,13 @@ pub(crate) fn state_names() -> Vec<&'static str> {
 pub(crate) const VOTE: [&str; 4] = ["meta-data", "raft_meta", "meta/raft_meta", "stable.dat"];
 /// Other files that decide whether a server starts, and as which node.
 pub(crate) const OTHERS: [&str; 5] = ["node-id", "peers.info", "peers.json", "keystore", "meta"];
+
+/// The folder in the data directory of `server` in which its log lies, if that is known.
+pub(crate) fn log_folder(server: Owner) -> Option<&'static Path> {
+    let of_log = server.files.raft_state.first().and_then(|log| Path::new(*log).parent());
+    let usual = || server.uses_raft_folder().then_some(Path::new("raft"));
+    of_log.filter(|it| server.is_known && it.file_name().is_some()).or_else(usual)
+}
 
 /// The names in the directory `root` that certainly hold no Raft state: a program's text log, and
 /// whatever a known server keeps beside that state.

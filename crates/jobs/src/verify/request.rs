@@ -217,7 +217,8 @@ impl Check<'_> {
             outcome.add([finding.clone()].into_iter().collect());
             node.broken.push(finding);
         }
-        let start = Start::of_node(fs, source.description, &node, is_partial, now_unix_s);
+        let start = Start::of_node(fs, source.description, &node, is_partial, now_unix_s)
+            .map(|start| start.with_place(fs, source.description, self.request.before_start));
         // Files that differ from their backup may be the ones that the server needs.
         report.start = start.filter(|start| unpacked.is_sound() || start.answer != Answer::Yes);
         (report.verdict, report.findings) = (Some(outcome.verdict), outcome.findings);

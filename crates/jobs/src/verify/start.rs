@@ -11,6 +11,7 @@ use serde::Serialize;
 
 use crate::model::remedy::{Advice, Loss, Procedure, Remedy};
 use crate::model::{Finding, Findings, Rule, Severity};
+use crate::node::files::log_folder;
 use crate::node::{Log, NodeState};
 use crate::store::servers::questions::{Case, Checkup, Effect};
 use crate::store::servers::{differ_in_one_byte, is_uuid};
@@ -29,6 +30,7 @@ const NEVER_CHECKED: [&str; 3] = [
 const UNPROVEN_ENTRIES: &str = "the contents of the log's entries, which have no checksums";
 const UNCHECKED_AGE: &str =
     "whether its files are too old for a start: verify the unpacked directory";
+const UNCHECKED_PLACE: &str = "whether the server looks for its log in this folder";
 
 /// The answer to a question.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
@@ -65,6 +67,10 @@ pub struct Start {
     #[serde(skip)]
     #[doc(hidden)]
     pub caveat: &'static str,
+    /// Where the log must lie for a yes to hold, as a clause that begins with "only if".
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub condition: Option<String>,
     /// The first thing to do.
     #[serde(skip)]
     pub advice: Option<Advice>,
@@ -248,6 +254,41 @@ impl Start {
         Some(Start { advice: finding.advice.clone(), ..start }.with_age_of_state(server))
     }
 
+    /// Limits a yes for a folder that is no data directory. Before a start, that folder is likely to be
+    /// the one that the server is given.
+    pub(crate) fn with_place(
+        mut self,
+        fs: &dyn Fs,
+        node: &Recognised,
+        before_start: bool,
+    ) -> Start {
+        let Some((dir, part)) = part_of_node(node).filter(|_| self.answer == Answer::Yes) else {
+            return self;
+        };
+        let has_name =
+            dir.ends_with(part) || fs.canonicalize(dir).is_ok_and(|it| it.ends_with(part));
+        if has_name && !(before_start && dir == node.path) {
+            return self;
+        }
+        let (dir, part) = (dir.display(), part.display());
+        let condition = format!(
+            "only if {dir} is the folder `{part}` in its data directory: a server that is pointed \
+             at {dir} itself starts empty"
+        );
+        self.not_checked.insert(0, UNCHECKED_PLACE);
+        if has_name || !before_start {
+            return Start { condition: Some(condition), ..self };
+        }
+        Start {
+            answer: Answer::Unknown,
+            starts: Answer::Unknown,
+            values_proven: false,
+            reason: Some(format!("it does {condition}")),
+            is_first_the_reason: true,
+            ..self
+        }
+    }
+
     /// Adds what is not checked if the yes rests on a state file alone.
     fn with_age_of_state(mut self, server: Owner) -> Start {
         let is_alone = self.advice.as_ref().is_some_and(|it| matches!(it.remedy, Remedy::Start(_)));
@@ -283,6 +324,7 @@ impl Start {
             not_checked: vec!["everything that this program needs besides its log"],
             directory: None,
             caveat: "",
+            condition: None,
             advice: None,
             then: Vec::new(),
             is_first_the_reason: true,
@@ -346,11 +388,24 @@ impl Start {
                 Some(Effect::Limited) => "may refuse requests, or fail later",
                 _ => "may lack its last entries",
             },
+            condition: None,
             advice: plan.next(),
             then: plan.collect(),
             is_first_the_reason,
         }
     }
+}
+
+/// The folder with the log, and the path that it must have in a data directory. `None` if a data
+/// directory was named, or if raftlog does not know where the server looks.
+fn part_of_node(node: &Recognised) -> Option<(&Path, &'static Path)> {
+    let (home, folder) = (log_folder(node.server()?)?, parent_of(&node.store));
+    let below = folder.strip_prefix(&node.path).ok().filter(|below| home.ends_with(below));
+    let (dir, part) = match below {
+        Some(below) => (node.path.as_path(), home.ancestors().nth(below.iter().count())?),
+        None => (folder, home),
+    };
+    part.file_name().map(|_| (dir, part))
 }
 
 /// The remedies in the order in which they are carried out. One cause often has several findings, so
