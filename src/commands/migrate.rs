@@ -27,9 +27,9 @@ use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::*;
 use crate::ui::opening::source_of;
-use crate::ui::quote::{new_path, quoted_path, redb_flags};
+use crate::ui::quote::{quoted_path, redb_flags};
 use crate::ui::remedy;
-use crate::ui::replacement::steps_to_replace;
+use crate::ui::replacement::{steps_to_replace, steps_to_set_aside};
 use crate::ui::report::{Exit, findings, migration};
 use crate::ui::session::{Answer, Session};
 use crate::ui::step::Step;
@@ -163,12 +163,12 @@ fn steps_to_switch(
     let Some(new) = server.store(arguments.to).filter(|_| is_second_log) else {
         return Vec::new();
     };
-    let away = new_path(store, ".old");
-    vec![
-        Step::say(format!("to let {} use the new log, stop it, and then run this:", server.name)),
-        Step::run(format!("mv {} {away}", quoted_path(store))),
-        Step::say(format!("the configuration of {} then needs {}", server.name, new.configure)),
-    ]
+    let name = server.name;
+    let mut steps =
+        vec![Step::say(format!("to let {name} use the new log, move the old one aside"))];
+    steps.extend(steps_to_set_aside(store, target));
+    steps.push(Step::say(format!("the configuration of {name} then needs {}", new.configure)));
+    steps
 }
 
 fn request(session: &Session, arguments: &Migrate) -> Request {

@@ -18,15 +18,29 @@ pub fn steps_to_replace(fs: &dyn Fs, opened: &OpenStore, out: &Path) -> Vec<Step
     }
     let Ok(store) = resolve_link(fs, &description.store) else { return Vec::new() };
     let commands = replacement_commands(fs, (&store, out), parent_of(&store), ".old");
-    let [log, copy] = [store.as_path(), out].map(quoted_path);
-    let mut steps = vec![
-        Step::say("the server must have stayed stopped since this copy was made"),
-        Step::say("if it has run, the copy would lose all entries and votes since: make a new one"),
-        Step::say("this replaces the log, and does nothing if the log is newer than the copy:"),
-        Step::run(format!("test -z \"$(find {log} -newer {copy})\" && {commands}")),
-    ];
+    let mut steps = unless_stale((&store, out), "replaces the log", &commands);
     steps.extend(steps_to_move_back(description));
     steps
+}
+
+/// Instructions for moving the log `store` aside, so that its server opens the copy `new` beside it.
+pub fn steps_to_set_aside(store: &Path, new: &Path) -> Vec<Step> {
+    let old = new_path(store, ".old");
+    let commands = unless_taken(&old, &format!("mv {} {old}", quoted_path(store)));
+    unless_stale((store, new), "moves the old log aside", &commands)
+}
+
+/// The steps that run `commands`, which do `deed`, unless `store` was written after its copy `new`.
+fn unless_stale((store, new): (&Path, &Path), deed: &str, commands: &str) -> Vec<Step> {
+    let [log, copy] = [store, new].map(quoted_path);
+    // Without a copy, `find` prints nothing either. `-H` looks at the log behind a symbolic link.
+    let is_current = format!("test -e {copy} && test -z \"$(find -H {log} -newer {copy})\"");
+    vec![
+        Step::say("the server must have stayed stopped since this copy was made"),
+        Step::say("if it has run, the copy would lose all entries and votes since: make a new one"),
+        Step::say(format!("this {deed}, and does nothing if the log is newer than the copy:")),
+        Step::run(format!("{is_current} && {commands}")),
+    ]
 }
 
 /// Whether `new` was written where the server looks for its log, while the source log is elsewhere.
@@ -86,7 +100,12 @@ pub fn replacement_commands(
         old = kept_in(parent_of(new));
         swap = format!("cp -p {log} {old} && sync {old} && cp {copy} {log} && sync {log}");
     }
+    unless_taken(&old, &swap)
+}
+
+/// `commands`, which keep the old log at the quoted path `old`, unless that exists by then.
+fn unless_taken(old: &str, commands: &str) -> String {
     // Run twice, or for two nodes, the line would overwrite the only copy of the old log. `&&` stops
     // it at the first failure.
-    format!("(test ! -e {old} || ! echo move {old} away first >&2) && {swap}")
+    format!("(test ! -e {old} || ! echo move {old} away first >&2) && {commands}")
 }

@@ -534,12 +534,36 @@ fn a_conversion_in_the_data_directory_explains_how_to_switch_to_the_new_log() {
     let [log, wal] = ["raft.db", "wal"].map(|name| dir.join("server/raft").join(name));
     let (code, out, err) =
         result_of(&raftlog(["migrate", text(&dir), text(&wal), "--to", "raft-wal"]));
-    let command = format!("mv {0} {0}.old", text(&log));
-    assert!(code == 0 && err.contains(&command) && err.contains("`raft_logstore`"), "{out}{err}");
-    let moved = std::process::Command::new("sh").args(["-c", &command]).status();
-    assert!(moved.expect("sh").success());
+    assert!(code == 0 && err.contains("`raft_logstore`"), "{out}{err}");
+    let step = err.lines().find(|line| line.contains("mv ")).expect("a step");
+    let moves_after = |change: &str| {
+        let mut shell = std::process::Command::new("sh");
+        shell.current_dir(dir.join("server/raft")).args(["-c", &format!("{change}; {step}")]);
+        let status = shell.output().expect("sh").status;
+        assert_eq!(status.success(), !log.exists(), "{change}; {step}");
+        status.success()
+    };
+    assert!(!moves_after("touch -r raft.db ../written; touch -d '1 minute' raft.db"));
+    assert!(!moves_after("touch -r ../written raft.db; mv ../written raft.db.old"));
+    assert!(!moves_after("rm raft.db.old; mv wal gone"));
+    assert!(moves_after("mv gone wal"));
     let (code, report) = run_json(&["verify", text(&dir)]);
     assert_eq!((code, &report["source"]["format"]), (3, &"raft-wal".into()), "{report:#}");
+}
+
+#[test]
+fn a_newer_log_in_the_format_before_is_offered_before_a_backup() {
+    let temp = tempfile::tempdir().expect("directory");
+    let (dir, short) = (temp.path().join("data"), temp.path().join("short.db"));
+    fs::create_dir_all(dir.join("raft/snapshots")).expect("directories");
+    let entries: Vec<(u64, u64)> = (1..=20).map(|index| (index, 2)).collect();
+    write_bolt_log(&short, &entries[..12]);
+    let wal = dir.join("raft/wal");
+    assert_eq!(run_json(&["migrate", text(&short), text(&wal), "--to", "raft-wal"]).0, 0);
+    write_bolt_log(&dir.join("raft/raft.db.old"), &entries);
+    let (code, _, shown) = verify(&dir);
+    let order = ["gives up what was written", "give the newer log its old name", "raftlog backup"];
+    assert!(code == 3 && order.map(|it| shown.find(it).expect(&shown)).is_sorted(), "{shown}");
 }
 
 #[test]

@@ -84,6 +84,7 @@ fn the_script_in_the_help_of_compact_runs_every_night() {
     let printed = shell.run(0, "raftlog compact dk --in-place");
     shell.run(0, &format!("{} && raftlog verify dk", command_in(&printed, "mkdir ")));
     shell.run(1, &format!("raftlog compact dk --in-place && {}", command_in(&printed, "mkdir ")));
+    shell.run(12, &script);
     assert!(shell.path("dk/raft/raft.db.old").exists());
 }
 
@@ -153,7 +154,7 @@ fn an_empty_argument_is_called_empty() {
 fn the_retention_in_the_help_deletes_only_old_archives_after_a_good_backup() {
     let shell = Shell::new();
     let help = shell.run(0, "mkdir kept && raftlog backup --help");
-    let lines = help.lines().skip_while(|line| !line.ends_with("&&")).take(2);
+    let lines = help.lines().skip_while(|line| !line.ends_with("&&")).take(3);
     let script = lines.collect::<Vec<_>>().join("\n");
     let script = script.replace("/var/lib/", "").replace("/var/backups/raft", "kept");
     let old = shell.run(0, "mv d dkron && raftlog backup -q dkron kept");
@@ -162,7 +163,10 @@ fn the_retention_in_the_help_deletes_only_old_archives_after_a_good_backup() {
     shell.run(0, &format!("mv {} {stale} && touch -d '8 days ago' {stale} {others}", old.trim()));
     let recent = "kept/dkron-20200102T000000Z.tar.gz";
     shell.run(10, &format!("touch -d '6 days ago' {recent}; mv dkron d; {script}"));
-    shell.run(0, &format!("test -f {stale} && mv d dkron && {script}"));
+    // A damaged meta page is only a warning, although the newest commit may be lost.
+    let damage = "dd if=/dev/zero of=dkron/raft/raft.db bs=4096 count=1 conv=notrunc";
+    shell.says(3, &format!("cp -r d dkron && {damage} && {script}"), "R123");
+    shell.run(0, &format!("test -f {stale} && rm -r dkron && mv d dkron && {script}"));
     shell.run(0, &format!("test ! -e {stale} && ls {others} {recent}"));
     // The pattern fits the names that raftlog gives.
     shell.run(0, &format!("touch -d '8 days ago' kept/* && {}", script.lines().last().unwrap()));
@@ -170,9 +174,30 @@ fn the_retention_in_the_help_deletes_only_old_archives_after_a_good_backup() {
 }
 
 #[test]
+fn restore_chooses_no_archive_among_several_sources() {
+    let shell = Shell::new();
+    let names = shell.run(0, "mkdir all && raftlog backup -q d all && raftlog backup -q n all");
+    let printed = shell.run(10, "raftlog restore all r");
+    assert!(printed.contains("2 sources"), "{printed}");
+    assert!(names.lines().all(|name| printed.contains(name)), "{printed}");
+}
+
+#[test]
+fn restore_says_when_its_result_is_one_level_too_deep() {
+    let shell = Shell::new();
+    shell.run(0, "raftlog backup d/raft/raft.db file.tar && raftlog backup d all.tar && mkdir a b");
+    shell.says(0, "raftlog restore file.tar a/raft.db", "parent directory, `a`");
+    shell.says(0, "raftlog restore all.tar b/raft", "parent directory, `b`");
+    // This data directory has the name of its own folder.
+    shell.run(0, "mv d raft && raftlog backup raft same.tar");
+    shell.says(0, "raftlog restore same.tar a/raft", "next: raftlog inspect a/raft");
+}
+
+#[test]
 fn a_mistaken_argument_leads_to_the_right_one() {
     let shell = Shell::new();
     shell.says(12, "raftlog backup d /dev/stdout > out", "raftlog backup d -\n");
+    shell.says(2, "raftlog import jobs.json d", "raftlog restore --help");
     shell.says(2, "raftlog backup d b.tar.zst --compression zstd", "NAME.tar.zst");
     shell.run(0, "mkdir all && raftlog backup d all/a.tgz && raftlog backup d all/b.tgz");
     shell.run(0, "touch -d yesterday all/b.tgz && echo text > all/notes");

@@ -11,6 +11,14 @@ use raftlog_model::remedy::{Advice, Disorder, FileChange, Obstacle, Precaution, 
 use raftlog_model::{Finding, GroupId, IndexRange, LogId, LogIndex, Rule, Severity, Term};
 use raftlog_vfs::{Clock, Fs};
 
+/// Comes before the advice to restore a backup or to join again, which gives up more.
+const GO_BACK_FIRST: Precaution = Precaution::Refrain(
+    "restore a backup yet: the newer log has the later entries that the opened log lacks. Going \
+     back to it gives up what was written to the opened log since. If it is this node's log, stop \
+     the server, move the opened log aside, and give the newer log its old name. Set the server to \
+     that log's format again before you start it. The other ways are for when you cannot go back",
+);
+
 /// A log's last entry and current term.
 #[derive(Clone, Copy)]
 struct LogEnd {
@@ -90,8 +98,11 @@ pub(crate) fn report_newer_logs(
         let Some(newer_end) = end.filter(|end| end.is_after(own)) else { continue };
         // If the older log has a higher term, the server may have voted in that term. It must not
         // forget the vote, so the logs cannot be swapped.
-        let can_swap =
-            has_usual_name(leftover.description.format, path) && own.term <= newer_end.term;
+        let keeps_vote = own.term <= newer_end.term;
+        let fits = |place: &Path| has_usual_name(leftover.description.format, place);
+        let can_swap = keeps_vote && fits(path);
+        // After a change of format, the newer log belongs under another name than the opened one.
+        let can_go_back = keeps_vote && !can_swap && original_of(other).is_some_and(|it| fits(&it));
         let changes = vec![
             FileChange::Move(path.into(), unused_name(fs.as_ref(), path, ".older")),
             FileChange::Move(other.into(), path.into()),
@@ -100,7 +111,10 @@ pub(crate) fn report_newer_logs(
             true => Remedy::Rearrange(Disorder::Newer(other.into()), changes),
             false => Remedy::Rejoin(Rejoin::default()),
         };
-        *fault = comparison((path, own), (other, newer_end)).at(place.clone()).with_remedy(remedy);
+        *fault = comparison((path, own), (other, newer_end))
+            .with_precaution(can_go_back.then_some(GO_BACK_FIRST))
+            .at(place.clone())
+            .with_remedy(remedy);
         // If the opened log has entries, it may be a new history that the operator chose to keep.
         // Then the finding stays a warning.
         if own.last.index == LogIndex(0) {
