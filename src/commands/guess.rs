@@ -14,6 +14,7 @@ use clap::{Arg, Command};
 
 use self::vocabulary::*;
 use super::restore::NO_LATEST;
+use crate::backup::is_named_as_tar;
 use crate::store::raft_fastlog::{PRECAUTIONS, RISKS};
 use crate::store::{Format, unused_name, with_suffix};
 use crate::ui::destination::{Detour, is_new_archive};
@@ -111,7 +112,11 @@ fn corrected(program: &Command, arguments: &[OsString], is_misspelt: bool) -> Op
         "n" if is_head => "limit",
         _ => flag,
     };
-    let name = if is_dump { "dump" } else { name };
+    let name = match (name, rest) {
+        ("export", [_, target]) if is_named_as_tar(Path::new(target)) => "backup",
+        _ if is_dump => "dump",
+        _ => name,
+    };
     let compares = |word: &str| lists(COMPARISON_FLAGS, word.split('=').next().unwrap_or(word));
     let is_comparison = lists("verify check inspect", name) && rest.iter().any(|it| compares(it));
     let name = match is_comparison {

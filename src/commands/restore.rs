@@ -1,14 +1,17 @@
 //! `restore`: verifies an archive, and writes its files into a new directory.
 
+use std::collections::BTreeSet;
 use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 
-use crate::backup::{self, Part, RestoreOptions, RestoreResult};
+use crate::backup::{self, Manifest, Part, RestoreOptions, RestoreResult};
 use crate::commands::backup::{failure_of, logs_in, verify_command};
 use crate::store::unused_name;
-use crate::ui::destination::{archives_in, refuse_false_promise_of_log, refuse_standard_output};
+use crate::ui::destination::{
+    archives_in, refuse_false_promise_of_log, refuse_standard_output, source_in_dated_name,
+};
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{TargetArgs, *};
 use crate::ui::opening::{archive_source, is_stream};
@@ -114,7 +117,9 @@ fn restore_archive(
                    directory instead";
         answer.next.steps([Step::say(say)]);
     }
-    if let Some(part) = Part::of(&restored.manifest) {
+    if let Some(name) = repeated_name(&restored.manifest, dest) {
+        note_nesting(dest, name, answer);
+    } else if let Some(part) = Part::of(&restored.manifest) {
         note_part(session, arguments, &part, answer);
     }
     match dry_run {
@@ -128,6 +133,34 @@ fn restore_archive(
     answer.result = Some(restored.result);
     answer.findings = restored.findings;
     Ok(())
+}
+
+/// The last name of `dest`, if the archive has a file or folder of that name at its top.
+fn repeated_name<'d>(manifest: &Manifest, dest: &'d Path) -> Option<&'d Path> {
+    let name = dest.file_name()?;
+    // A data directory may itself be called `raft`, and is then restored as it was.
+    let is_as_packed = Path::new(&manifest.source).file_name() == Some(name);
+    let is_repeated = manifest.files.iter().any(|file| {
+        // All files of an archive are in one folder, which is not restored.
+        let mut names = Path::new(&file.path).iter().skip(1);
+        names.next() == Some(name) && (!is_as_packed || names.next().is_none())
+    });
+    is_repeated.then_some(Path::new(name))
+}
+
+/// Says that the target was probably meant to be the `name` in the archive, and not to hold it.
+fn note_nesting(dest: &Path, name: &Path, answer: &mut Answer<RestoreResult>) {
+    let (inner, parent) = (words::path(&dest.join(name)), words::path(parent_of(dest)));
+    let (dest, name) = (words::path(dest), words::path(name));
+    answer.text.push_str(&format!(
+        "note  the archive itself holds `{name}`, which becomes {inner}. That is one level too \
+         deep for a server that looks for it at {dest}\n"
+    ));
+    let say = format!(
+        "for such a server, the contents of the archive belong in the parent directory, \
+         `{parent}`: restore the archive under another name, and move them there"
+    );
+    answer.next.steps([Step::say(say)]);
 }
 
 /// Says that the target is only one folder of a data directory, and how it gets into one.
@@ -166,11 +199,14 @@ fn note_part(
 }
 
 /// The `command` for the backup in `dir` that was modified last, after the newer archives that it
-/// passes over.
+/// passes over. Among the archives of several sources, only the operator can choose.
 fn steps_to_newest(session: &Session, dir: &Path, command: impl Fn(&Path) -> String) -> Vec<Step> {
     let fs = session.fs.as_ref();
     let mut archives = archives_in(fs, dir);
     archives.sort_by_cached_key(|path| fs.metadata(path).ok().map(|it| it.modified_unix_ns));
+    if let Some(steps) = newest_of_each_source(&archives) {
+        return steps;
+    }
     let mut steps = Vec::new();
     for path in archives.iter().rev() {
         if backup::begins_as_backup(fs, path) {
@@ -185,6 +221,23 @@ fn steps_to_newest(session: &Session, dir: &Path, command: impl Fn(&Path) -> Str
         steps.push(Step::say(format!("{name} is newer, but is damaged or no backup of raftlog")));
     }
     Vec::new()
+}
+
+/// Names the last of the dated `archives` of each source. `None` unless there are several sources.
+fn newest_of_each_source(archives: &[PathBuf]) -> Option<Vec<Step>> {
+    const SOURCES_MAX: usize = 5;
+    let mut sources = BTreeSet::new();
+    let mut steps = Vec::new();
+    for path in archives.iter().rev() {
+        if source_in_dated_name(path).is_some_and(|source| sources.insert(source)) {
+            steps.push(Step::say(format!("the newest of its source: {}", words::path(path))));
+        }
+    }
+    steps.truncate(SOURCES_MAX);
+    let count = sources.len();
+    let say = format!("the archives there are of {count} sources, so name the one that you mean");
+    steps.insert(0, Step::say(say));
+    (count > 1).then_some(steps)
 }
 
 /// The commands that show what was restored to `dest`. There is one command per log.

@@ -63,6 +63,13 @@ pub fn dated_name_in(fs: &dyn Fs, source: &Path, dest: &Path, now: Duration) -> 
     (1..u32::MAX).map(numbered).find(|path| fs.symlink_metadata(path).is_err())
 }
 
+/// The name of the source in a name that [`dated_name_in`] gave.
+pub fn source_in_dated_name(archive: &Path) -> Option<&str> {
+    let (source, time) = archive.file_name()?.to_str()?.rsplit_once('-')?;
+    let shape = time.chars().map(|it| if it.is_ascii_digit() { '0' } else { it });
+    shape.take(16).eq("00000000T000000Z".chars()).then_some(source)
+}
+
 /// Whether `path` does not exist, and is named like a backup.
 pub fn is_new_archive(path: &Path) -> bool {
     (ends_in(path, &OWN_ARCHIVES) || ends_in(path, &["snap", "snapshot"])) && !path.exists()

@@ -61,6 +61,7 @@ fn a_guess_gets_a_whole_command_that_runs() {
         ("dump n1 e.json", "inspect n1 --output json --payload auto --entries > e-2.json"),
         ("migrate n1 o --to json", "inspect n1 --output json --payload auto --entries > o"),
         ("export n1 jobs.json", "export n1 > jobs.json"),
+        ("export n1 export.tar.gz", "backup n1 export.tar.gz"),
         ("inspect n1 --entries --payload text", "inspect n1 --entries --payload auto"),
         ("runbook a --to fastlog", "runbook redb-to-fastlog"),
         ("runbook n1 --to fastlog", "runbook dkron-fastlog"),

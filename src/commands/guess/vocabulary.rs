@@ -26,6 +26,11 @@ pub const COMMANDS: Synonyms = &[
 pub const ABSENT: &[(&str, &str, &str)] = &[
     ("prune forget expire", NO_RETENTION, "backup --help"),
     (
+        "import",
+        "raftlog imports nothing: the server itself loads jobs or keys, and restore unpacks a backup",
+        "restore --help",
+    ),
+    (
         "hashkv",
         "raftlog prints no hash; compare finds members whose data differ, from their directories",
         "compare --help",
