@@ -210,9 +210,10 @@ fn dispatch(session: &Session, command: Command) -> Result<Exit> {
             migrate::run(&with_archive(&given.store, &Vec::from_iter(&given.source))?, given)
         }
         Command::Compact(given) => compact::run(&plain(&given.store, &[&given.source])?, given),
-        Command::Backup(given) => {
-            backup::run(&plain(&given.store, &[given.paths(session)?.0])?.with_live(given.live), given)
-        }
+        Command::Backup(given) => backup::run(
+            &plain(&given.store, &[given.paths(session)?.0])?.with_live(given.live),
+            given,
+        ),
         Command::Summary(given) => {
             summary::run(&plain(&given.store, &[&given.path])?.with_live(given.live), given)
         }

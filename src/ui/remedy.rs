@@ -14,6 +14,7 @@ use crate::store::snapshots::TERM_BEGINS_ANEW;
 use crate::store::{Recognised, procedure_of, quoted, rejoin, shell_command};
 use crate::ui::flags::time_form_word;
 use crate::ui::quote::{new_path, quoted_path};
+use crate::ui::replacement::test_of_copy;
 use crate::ui::step::Step;
 use crate::vfs::os::OsFs;
 use crate::vfs::parent_of;
@@ -107,8 +108,9 @@ fn in_paragraphs(advice: &Advice, flags: &str) -> WordedRemedy {
                 "raftlog migrate {path} {} --to {format}",
                 new_path(&beside(subject), ".new")
             );
-            let swap =
-                Step::say("stop the server, move its log away, and put the copy in its place");
+            let swap = Step::say(
+                "if the server has stayed stopped since, move its log away, and put the copy in its place",
+            );
             ("copy", String::new(), vec![Step::both("a copy is free of this fault", command), swap])
         }
         Remedy::RewriteTimes(log, form) => {
@@ -116,14 +118,12 @@ fn in_paragraphs(advice: &Advice, flags: &str) -> WordedRemedy {
             let (old, new) = (quoted_path(log), new_path(log, ".new"));
             let command = format!("raftlog migrate {old} {new} --to boltdb {flag}");
             let ending = format!("; `raftlog migrate` writes the other form with {flag}");
-            {
-                let swap = format!(
-                    "test -e {new} && mv {old} {} && mv {new} {old}",
-                    new_path(log, ".old")
-                );
-                let swap = Step::both("stop the server, and put the copy in place", swap);
-                ("rewrite-times", ending, vec![Step::both("write the other form", command), swap])
-            }
+            let (is_current, kept) = (test_of_copy(&old, &new), new_path(log, ".old"));
+            let swap = Step::both(
+                "put the copy in place, unless the server has written its log since",
+                format!("{is_current} && mv {old} {kept} && mv {new} {old}"),
+            );
+            ("rewrite-times", ending, vec![Step::both("write the other form", command), swap])
         }
         Remedy::Convert { log, aside, new, format } => {
             let [log, aside, new] = [log, aside, new].map(|path| quoted_path(path));

@@ -33,14 +33,19 @@ pub fn steps_to_set_aside(store: &Path, new: &Path) -> Vec<Step> {
 /// The steps that run `commands`, which do `deed`, unless `store` was written after its copy `new`.
 fn unless_stale((store, new): (&Path, &Path), deed: &str, commands: &str) -> Vec<Step> {
     let [log, copy] = [store, new].map(quoted_path);
-    // Without a copy, `find` prints nothing either. `-H` looks at the log behind a symbolic link.
-    let is_current = format!("test -e {copy} && test -z \"$(find -H {log} -newer {copy})\"");
+    let is_current = test_of_copy(&log, &copy);
     vec![
         Step::say("the server must have stayed stopped since this copy was made"),
         Step::say("if it has run, the copy would lose all entries and votes since: make a new one"),
         Step::say(format!("this {deed}, and does nothing if the log is newer than the copy:")),
         Step::run(format!("{is_current} && {commands}")),
     ]
+}
+
+/// A shell command that succeeds if `copy` exists and `log` was not written since. Both are quoted.
+pub fn test_of_copy(log: &str, copy: &str) -> String {
+    // Without a copy, `find` prints nothing either. `-H` looks at the log behind a symbolic link.
+    format!("test -e {copy} && test -z \"$(find -H {log} -newer {copy})\"")
 }
 
 /// Whether `new` was written where the server looks for its log, while the source log is elsewhere.

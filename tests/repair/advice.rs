@@ -105,12 +105,20 @@ fn the_suggested_commands_convert_append_times_that_the_server_cannot_read() {
     let output = printed_by(3, &["verify", text(&node)]);
     let migrate = format!("next: raftlog migrate {log} {new} --to boltdb --time-form old\n");
     assert!(output.contains(SERVER_REFUSES) && output.contains(&migrate), "{output}");
+    let swap = output.lines().find_map(|line| line.find("test -e").map(|at| line[at..].to_owned()));
+    let swap = swap.expect("the step that puts the copy in place");
     // `compact` cannot change the times, so it suggests the same `migrate` command.
     let output = printed_by(12, &["compact", log, "--in-place"]);
     assert!(output.contains(migrate.trim_start_matches("next: ")), "{output}");
     let output = printed_by(0, &["migrate", log, &new, "--to", "boltdb", "--time-form", "old"]);
     assert!(output.contains(&format!("mv {log} {log}.old && mv {new} {log}")), "{output}");
-    fs::rename(&new, log).expect("renamed");
+    let copied = fs::metadata(&new).and_then(|it| it.modified()).expect("a time");
+    let second = std::time::Duration::from_secs(1);
+    for (written, swaps) in [(copied + second, false), (copied - second, true)] {
+        fs::File::open(log).and_then(|it| it.set_modified(written)).expect("a time");
+        let ran = std::process::Command::new("sh").args(["-c", &swap]).status().expect("sh");
+        assert_eq!((ran.success(), fs::exists(&new).expect("a name")), (swaps, !swaps));
+    }
     let output = printed_by(3, &["verify", text(&node)]);
     assert!(!output.contains(SERVER_REFUSES), "{output}");
 }
