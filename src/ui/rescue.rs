@@ -86,8 +86,7 @@ impl Rebuild {
     pub fn before(&self, usual: Vec<Step>) -> Vec<Step> {
         let fallback = |step: Step| match &step.command {
             Some(_) if self.surely_keeps().is_some() => Step::say(step.to_string()),
-            // raftlog itself changes no node.
-            Some(command) if !command.starts_with("raftlog ") || command.contains(" && ") => {
+            Some(command) if step.may_change_node() => {
                 Step { command: Some(format!("test ! -e {} && {command}", self.out)), ..step }
             }
             _ => step,

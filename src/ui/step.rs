@@ -41,18 +41,21 @@ impl Step {
         steps
     }
 
+    /// Whether the step runs more than raftlog, which itself changes no node.
+    pub fn may_change_node(&self) -> bool {
+        self.command.as_ref().is_some_and(|it| !it.starts_with("raftlog ") || it.contains(" && "))
+    }
+
     /// The step after a `label` of five columns.
     pub fn lines(&self, label: &str, paint: Paint) -> String {
         format!("{label} {}\n", self.wrapped("next: ".len(), paint))
     }
 
     /// As [`Step::lines`], but a command that may change a node has a line of its own, which can be
-    /// pasted whole. raftlog itself changes no node.
+    /// pasted whole.
     pub fn lines_apart(&self, label: &str, paint: Paint) -> String {
         match (&self.say, &self.command) {
-            (Some(say), Some(command))
-                if !command.starts_with("raftlog ") || command.contains(" && ") =>
-            {
+            (Some(say), Some(command)) if self.may_change_node() => {
                 Step::say(format!("{say}:")).lines(label, paint)
                     + &Step::run(command).lines("     ", paint)
             }
