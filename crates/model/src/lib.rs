@@ -4,6 +4,7 @@
 
 #[doc(hidden)]
 pub mod bytes;
+pub mod change;
 mod code;
 mod compat;
 mod difference;

@@ -4,6 +4,7 @@
 use std::fmt;
 use std::path::PathBuf;
 
+use crate::change::Action;
 use crate::remedy::{Loss, Lost, Remedy};
 
 /// The steps of a remedy of one server.
@@ -50,6 +51,8 @@ pub enum Word {
     Unused(PathBuf, &'static str),
     /// A free name for a directory outside the node, for what is moved away.
     Aside,
+    /// The whole command that makes raftlog carry out these actions.
+    Change(Vec<Action>),
 }
 
 #[doc(hidden)]
@@ -74,6 +77,11 @@ impl Procedure {
         let say = (!say.is_empty()).then(|| say.to_owned());
         self.steps.push(ProcedureStep { say, command: command.into() });
         self
+    }
+
+    /// Adds a step that changes the node's files.
+    pub fn change(self, say: &str, actions: impl IntoIterator<Item = Action>) -> Procedure {
+        self.step(say, [Word::Change(actions.into_iter().collect())])
     }
 
     pub fn because(self, why: &'static str) -> Procedure {
