@@ -138,7 +138,7 @@ fn repair(session: &Session, arguments: &Arguments, answer: &mut Answer<Outcome>
         answer.next.0 = rebuild.before(std::mem::take(&mut answer.next.0));
         answer.rebuilds.push(rebuild);
     }
-    answer.result = Some(Outcome { repair, account });
+    answer.result = Some(Outcome::new(repair, account));
     Ok(())
 }
 

@@ -19,6 +19,7 @@ pub use crate::compat::repaired::*;
 /// Maximum number of groups that are described; the others are only counted.
 const GROUPS_SHOWN: usize = 10;
 const PERHAPS_WHOLE: &str = "whole, as far as raftlog can tell";
+const DOUBTFUL_END: &str = "readable to its end, but the last writes may be missing";
 
 /// The `result` field in the JSON output of `repair`.
 #[derive(Serialize, JsonSchema)]
@@ -28,6 +29,17 @@ pub(crate) struct Outcome {
     pub(crate) repair: Repair,
     #[serde(flatten)]
     pub(crate) account: Account,
+}
+
+impl Outcome {
+    pub(crate) fn new(mut repair: Repair, account: Account) -> Outcome {
+        // The remedy for a torn end is the new log, so the job does not count it as missing entries.
+        if account.torn_end {
+            (repair.open_end, repair.covered_by_snapshot) = (true, false);
+            repair.groups.iter_mut().for_each(|group| group.open_end = true);
+        }
+        Outcome { repair, account }
+    }
 }
 
 /// Explains why some entries or state in the repaired log could not be proven correct.
@@ -52,10 +64,15 @@ pub(crate) fn text_with_advice(
         (words::escaped_except_backslashes(source), words::escaped_except_backslashes(out));
     // A file that was cut looks like an incomplete write.
     let is_cut = found.count(Code::TORN_WRITE) > 0 && repair.wholeness() == Wholeness::Whole;
-    let verdict = match (account.is_settled(), is_cut) {
-        (false, _) => paint.bad("PARTIAL"),
-        (true, true) => paint.warning(PERHAPS_WHOLE),
-        (true, false) => verdict(repair, paint),
+    let seems_whole = matches!(repair.wholeness(), Wholeness::Whole | Wholeness::Noted);
+    let verdict = match account.is_settled() {
+        false => paint.bad("PARTIAL"),
+        true if seems_whole && account.torn_end => paint.warning(DOUBTFUL_END),
+        true if is_cut => paint.warning(PERHAPS_WHOLE),
+        true if seems_whole && account.ends_on_sector_boundary && repair.beside.is_empty() => {
+            paint.good("no entry is known to be missing")
+        }
+        true => verdict(repair, paint),
     };
     let mut text = format!("{verdict}   {source} -> {out}   {}\n", repair.format);
     let mut line = |label: &str, value: &str| text.push_str(&detail(label, value));
@@ -71,7 +88,7 @@ pub(crate) fn text_with_advice(
     for (count, what) in [
         (repair.from_commit_before, "recovered from the previous database commit"),
         (repair.from_orphans, orphans),
-        (repair.unchecked, unproven_words(repair)),
+        (repair.unchecked.saturating_sub(zeroed_count(account, repair)), unproven_words(repair)),
     ] {
         if count > 0 {
             line("", &format!("{} {what}", entries(count)));
@@ -89,7 +106,10 @@ pub(crate) fn text_with_advice(
     for state in state_lines(repair).into_iter().filter(|_| !has_lost_all) {
         line("state", &state);
     }
-    if is_cut {
+    for doubt in zeroed_lines(repair, account) {
+        line("in doubt", &doubt);
+    }
+    if is_cut && !account.torn_end {
         line(
             "",
             "if the file was cut, and not left by a crash, later entries or a later vote may be missing",
@@ -155,7 +175,7 @@ pub(crate) fn text_with_advice(
         };
         line("unusable", &format!("no server can use this log{why}"));
     }
-    if advice.is_none() && repair.wholeness() == Wholeness::Unproven {
+    if advice.is_none() && repair.wholeness() == Wholeness::Unproven && !account.covers_unchecked {
         line(
             "advice",
             "do not start a node on this log before you have compared it with another node's, or with a backup",
@@ -204,6 +224,53 @@ pub(crate) fn text_with_advice(
         line("left out", &words::count(repair.dropped_total, "damaged piece", "damaged pieces"));
     }
     text + &findings::brief(found, paint)
+}
+
+/// How many of the unchecked entries have a zeroed sector.
+fn zeroed_count(account: &Account, repair: &Repair) -> u64 {
+    match repair.format == Format::BoltDb.as_str() {
+        // BoltDB has no other unchecked entries, and the list may be incomplete.
+        true => repair.unchecked,
+        false => account.zeroed_entries.len() as u64,
+    }
+}
+
+/// Says which writes a zeroed sector may have destroyed.
+fn zeroed_lines(repair: &Repair, account: &Account) -> Vec<String> {
+    const INDEXES_SHOWN: usize = 5;
+    let mut lines = Vec::new();
+    if !account.zeroed_entries.is_empty() {
+        let count = zeroed_count(account, repair);
+        let shown = account.zeroed_entries.iter().take(INDEXES_SHOWN).map(ToString::to_string);
+        let mut indexes = shown.collect::<Vec<_>>().join(", ");
+        if count > INDEXES_SHOWN as u64 {
+            indexes.push_str(" and more");
+        }
+        let (entries, have) = if count == 1 { ("entry", "has") } else { ("entries", "have") };
+        let effect = match account.covers_unchecked {
+            true => "The snapshot has the result, so this node does not apply the zeros",
+            false => "The server would apply the zeros instead of what was written",
+        };
+        lines.push(format!(
+            "{entries} {indexes} {have} a disk sector of zeros, which is copied as it is. {effect}"
+        ));
+        let way = "`raftlog rewind --base BACKUP` takes an intact copy from a backup";
+        lines.extend((!account.covers_unchecked).then(|| way.to_owned()));
+    }
+    let after = repair.last_index.map_or(String::new(), |last| format!(" after {last}"));
+    if account.torn_end && !repair.open_end {
+        lines.push(format!(
+            "the log ends in an incomplete write. If a crash left it, it was never acknowledged. If \
+             the disk zeroed a sector or the file was truncated, acknowledged entries{after} or a vote \
+             may be lost"
+        ));
+    } else if account.ends_on_sector_boundary && !repair.open_end {
+        lines.push(format!(
+            "the log ends exactly on a sector boundary, as 1 in 64 intact logs does. If the disk zeroed \
+             the next sector, entries{after} or a vote are lost without a trace"
+        ));
+    }
+    lines
 }
 
 fn verdict(repair: &Repair, paint: Paint) -> String {

@@ -9,6 +9,7 @@ mod outcome;
 mod request;
 mod rule_check;
 mod term;
+mod zeros;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -20,7 +21,7 @@ use crate::event::{Meter, Observer, Phase, Stopped};
 use crate::model::remedy::Remedy;
 use crate::model::{
     Code, EntryFields, EntryHead, EntryKind, Fault, Finding, Findings, GroupId, IndexRange,
-    LogIndex, Rule, Severity, StateFields, Term,
+    LogIndex, Place, Rule, Severity, StateFields, Term,
 };
 use crate::node::{Cluster, HeadVisitor, Membership, NodeState, check_snapshots};
 use crate::repair::outcome::state_word;
@@ -130,6 +131,15 @@ struct Seen {
     account: Account,
 }
 
+/// The entries that have a zeroed sector.
+#[derive(Default)]
+struct Zeroed {
+    /// The first [`HOLES_MAX`] of them.
+    listed: Vec<LogIndex>,
+    /// How many of them a snapshot covers.
+    covered: u64,
+}
+
 /// Whether the usual reader can return an entry that damage has spoilt, and that a salvage leaves out.
 pub(crate) fn may_misread_near_damage(format: Format) -> bool {
     format == Format::RaftFastlog
@@ -164,8 +174,11 @@ fn run_and_examine(
     let snapshots = check_snapshots(job.snapshots, Level::Full, observer)?;
     let mut repair = initial_report(&job, &snapshots);
     let raised = job.raised_term(source, &snapshots, observer)?;
-    let written = job.copy(&mut repair, &snapshots, raised, observer)?;
+    let mut zeroed = Zeroed::default();
+    let written = job.copy(&mut repair, &mut zeroed, &snapshots, raised, observer)?;
     let mut seen = job.examine_source(source, &mut repair, &snapshots, observer)?;
+    seen.account.covers_unchecked = repair.unchecked > 0 && repair.unchecked == zeroed.covered;
+    seen.account.zeroed_entries = zeroed.listed;
     seen.account.raised_term = raised;
     repair.rejoin |= job.has_fatal_hole(&repair, &snapshots);
     repair.holes_covered_to = job.holes_covered_to(&repair, &snapshots);
@@ -256,6 +269,7 @@ impl Job<'_> {
     fn copy(
         &self,
         repair: &mut Repair,
+        zeroed: &mut Zeroed,
         snapshots: &Proven,
         raised: Option<Term>,
         observer: &mut dyn Observer,
@@ -290,7 +304,16 @@ impl Job<'_> {
             let mut checker = RuleCheck::new(self, (&group, &state), snapshots, &options);
             let mut first = None;
             for located in self.salvage.entries(&group)? {
-                let entry = located?.entry;
+                let located = located?;
+                let is_zeroed =
+                    zeros::has_zeroed_sector(self.fs.as_ref(), self.salvage.format(), &located);
+                let entry = located.entry;
+                if is_zeroed.map_err(StoreError::from)? {
+                    repair.count_unchecked(position);
+                    zeroed.listed.extend((zeroed.listed.len() < HOLES_MAX).then_some(entry.index));
+                    zeroed.covered +=
+                        u64::from(Some(entry.index) <= self.covered_to(&group, snapshots));
+                }
                 first.get_or_insert(entry.index);
                 checker.add(&entry);
                 meter.entry(repair.count(position, &entry), observer)?;
@@ -475,7 +498,7 @@ impl Job<'_> {
             if can_find_missing && needs_other_voters { Some(&mut add_readable) } else { None };
         // Only a full check finds every broken snapshot, and damage in parts of the source that are
         // not copied, such as redb's own tables.
-        let needs_full_check = !beside.is_empty() || repair.wholeness() == Wholeness::Whole;
+        let needs_full_check = !beside.is_empty() || self.copies_requests_as_read(repair);
         let level = if needs_full_check { Level::Full } else { Level::Quick };
         let every_group = None;
         let node = NodeState::read((&opened).into(), level, every_group, each, observer)?;
@@ -501,10 +524,10 @@ impl Job<'_> {
         account.unknown_groups |=
             repair.groups.is_empty() && node.damage.iter().any(Finding::is_error);
         // A repair changes neither a command nor a file that says which member the node is.
-        let has_every_entry = repair.wholeness() == Wholeness::Whole;
+        let has_every_entry = self.copies_requests_as_read(repair);
         let is_inherited = |it: &&Finding| match it.code {
             Rule::DOUBTFUL_MEMBERS => self.salvage.is_copied(),
-            Rule::UNDECODABLE => has_every_entry && it.index.is_some(),
+            Rule::UNDECODABLE => has_every_entry && self.is_copied_unchanged(it),
             _ => false,
         };
         let errors = findings.iter().filter(|it| it.is_error() && !is_error_in_other_file(it));
@@ -551,6 +574,30 @@ impl Job<'_> {
             None => self.saved_voter_count(snapshots)?,
         };
         Ok(Seen { beside, in_source, account })
+    }
+
+    /// Whether the new store lacks no entry, and so has every broken request that the usual reader finds.
+    fn copies_requests_as_read(&self, repair: &Repair) -> bool {
+        match repair.wholeness() {
+            Wholeness::Whole => true,
+            Wholeness::Noted | Wholeness::Unproven => self.salvage.format() == Format::BoltDb,
+            Wholeness::Unsound | Wholeness::Holes => false,
+        }
+    }
+
+    /// Whether the entry of `finding` was neither corrected nor replaced by another copy.
+    fn is_copied_unchanged(&self, finding: &Finding) -> bool {
+        let dropped = &self.salvage.salvaged(&GroupId::Unnamed).dropped;
+        let is_corrected = |place: &Place| {
+            let range = place.offset_bytes..place.offset_bytes.saturating_add(place.len_bytes);
+            self.salvage.mended().iter().any(|it| range.contains(&it.offset_bytes))
+        };
+        // An entry whose envelope does not decode has no term.
+        let is_envelope_corrected = finding.term.is_none() && !self.salvage.mended().is_empty();
+        finding.index.is_some()
+            && dropped.iter().all(|it| it.index != finding.index)
+            && !is_envelope_corrected
+            && !finding.place.as_ref().is_some_and(is_corrected)
     }
 
     /// Opens the written store. The tables of a log in redb are usually detected by their content.

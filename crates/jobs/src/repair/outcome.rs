@@ -205,6 +205,11 @@ impl Repair {
         self.state == state_word(StateOrigin::CommitBefore)
     }
 
+    /// Whether the term, the vote and the other stable keys are proven to be the newest ones.
+    pub(super) fn has_newest_state(&self) -> bool {
+        self.state == state_word(StateOrigin::Newest)
+    }
+
     /// Merges the origin of a group's state into `self.state`, which keeps the worst of all groups.
     pub(super) fn worsen_state(&mut self, taken: StateOrigin) {
         match taken {
@@ -239,6 +244,14 @@ impl Repair {
             group.count(index);
         }
         bytes
+    }
+
+    /// Counts an entry of the group at `position` in `groups` that may have been changed.
+    pub(super) fn count_unchecked(&mut self, position: usize) {
+        self.unchecked += 1;
+        if let Some(group) = self.groups.get_mut(position) {
+            group.unchecked += 1;
+        }
     }
 
     /// Whether the source was undamaged and held nothing but the log.

@@ -4,6 +4,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use crate::event::Observer;
+use crate::model::change::Losses;
 use crate::model::remedy::{Advice, Loss, Lost, Procedure, Rejoin, Remedy};
 use crate::model::{Finding, Findings, IndexRange, LogIndex};
 use crate::repair::account::is_placeholder;
@@ -43,6 +44,36 @@ pub struct Repaired {
     pub needs_new_log: bool,
     /// The groups, keys and tables that the new store lacks.
     pub account: Account,
+    /// Whether the server acknowledges a write only when a state file beside the log has it.
+    pub(crate) has_state_file: bool,
+}
+
+impl Repaired {
+    /// What a node may lose if the new log replaces its log. Entries that a snapshot or a state file
+    /// covers are not lost.
+    pub fn losses(&self) -> Losses {
+        let Repaired { repair, account, .. } = self;
+        let are_holes_covered = repair.holes_covered_to.is_some() && !repair.open_end;
+        let lacks_entries =
+            repair.misses_entries() && !repair.covered_by_snapshot && !are_holes_covered;
+        // A log with an older term may lack the entries since that term, although it shows no gap.
+        let may_be_older = repair.has_older_state() && !self.has_state_file;
+        let may_be_changed = repair.unchecked > 0 && !account.covers_unchecked;
+        let lacks_group = account.unknown_groups
+            || !account.lost_groups.is_empty()
+            || !repair.lost_names().is_empty();
+        let all_if = |is_lost: bool, losses: Losses| if is_lost { losses } else { Losses::NONE };
+        let entries = lacks_entries
+            || may_be_older
+            || may_be_changed
+            || repair.rejoin
+            || !account.lost_tables.is_empty()
+            || (account.torn_end && !self.has_state_file);
+        let vote = !repair.has_newest_state() || !account.lost_keys.is_empty() || account.torn_end;
+        all_if(lacks_group, Losses::ALL)
+            .and(all_if(entries, Losses::ENTRIES))
+            .and(all_if(vote, Losses::VOTE))
+    }
 }
 
 impl<'d> Request<'d> {
@@ -114,7 +145,12 @@ impl<'d> Request<'d> {
                 }
                 other => matches!(other, Some((_, Remedy::Rejoin(_)))),
             };
-        Ok(Repaired { repair, findings, advice, needs_new_log, account })
+        let has_state_file = self.has_state_file();
+        Ok(Repaired { repair, findings, advice, needs_new_log, account, has_state_file })
+    }
+
+    fn has_state_file(&self) -> bool {
+        self.description.server().is_some_and(|it| it.files.state_file.is_some())
     }
 
     fn advice(&self, repair: &Repair, need: Need<'_>, general: Remedy) -> Advice {
@@ -138,11 +174,9 @@ impl<'d> Request<'d> {
         repair: &Repair,
         mut damage: impl Iterator<Item = &'f Finding>,
     ) -> Option<LogIndex> {
-        let has_state_file =
-            self.description.server().is_some_and(|it| it.files.state_file.is_some());
         let is_usable = !repair.rejoin && repair.broken_rules == 0 && repair.beside.is_empty();
         let needs_cover = repair.misses_entries() && !repair.covered_by_snapshot;
-        if !(has_state_file && is_usable && needs_cover) || repair.voters > Some(1) {
+        if !(self.has_state_file() && is_usable && needs_cover) || repair.voters > Some(1) {
             return None;
         }
         let last = self.snapshot_of_only_voter()?;

@@ -29,6 +29,10 @@ pub use crate::compat::salvage::*;
 /// Maximum number of faults that [`Salvaged::dropped`] lists.
 pub const DROPPED_MAX: usize = 1_000;
 
+/// The smallest unit in which a disk loses data.
+#[doc(hidden)]
+pub const SECTOR_BYTES: u64 = 512;
+
 /// Describes the parts of a log that could not simply be copied, and how they were handled.
 #[derive(Clone, Debug, Default)]
 pub struct Salvaged {
@@ -180,6 +184,12 @@ pub trait Salvage {
     /// Whether the damage may hide whole groups or tables, of which not even the name is left.
     #[doc(hidden)]
     fn may_lack_groups(&self) -> bool {
+        false
+    }
+    /// Whether the last record ends exactly on a sector boundary, in a file that continues with
+    /// zeros. A zeroed sector after that record would have left no trace.
+    #[doc(hidden)]
+    fn ends_on_sector_boundary(&self) -> bool {
         false
     }
     /// The groups in ascending order.

@@ -33,7 +33,9 @@ use crate::formats::etcd_wal::segments::{member_of, open_segments};
 use crate::formats::etcd_wal::start;
 use crate::io::sparse_index::FilePosition;
 use crate::io::window::{Source, Window};
-use crate::salvage::{CorrectedView, DatabaseAheadOfLog, Salvage, Salvaged, StateOrigin};
+use crate::salvage::{
+    CorrectedView, DatabaseAheadOfLog, SECTOR_BYTES, Salvage, Salvaged, StateOrigin,
+};
 use crate::target::{Sealed, Target, remove_tree};
 use raftlog_model::{
     Code, Fault, FaultKind, Finding, GroupId, IndexRange, LogIndex, LogState, Place, Server,
@@ -594,6 +596,12 @@ impl Salvage for EtcdWalSalvage {
 
     fn left_out(&self) -> &[Fault] {
         &self.left_out
+    }
+
+    fn ends_on_sector_boundary(&self) -> bool {
+        let end = self.sound.as_ref().map(|sound| sound.end().offset_bytes);
+        let is_preallocated = end < self.files.last().map(|file| file.size_bytes);
+        is_preallocated && end.is_some_and(|end| end.is_multiple_of(SECTOR_BYTES))
     }
 
     fn groups(&self) -> Vec<GroupId> {

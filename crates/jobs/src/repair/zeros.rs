@@ -1,0 +1,69 @@
+//! Finds the places where a disk may have replaced a sector with zeros, and no checksum proves it.
+
+use crate::model::{Code, IoError};
+use crate::store::salvage::{SECTOR_BYTES, Salvage};
+use crate::store::{Format, Located};
+use crate::vfs::{Fs, OpenMode, read_exact_at};
+
+/// Intact data may have so many zeros of its own on each side of a zeroed sector. A longer run of
+/// zeros that an application has stored almost never ends that close to two sector boundaries.
+const OWN_ZEROS_MAX: u64 = 8;
+
+/// Whether an entry has a sector of zeros that only damage is likely to explain.
+pub(super) fn has_zeroed_sector(
+    fs: &dyn Fs,
+    format: Format,
+    Located { entry, place, .. }: &Located,
+) -> Result<bool, IoError> {
+    let has_no_checksums = matches!(format, Format::BoltDb | Format::RaftFastlog);
+    let is_candidate = has_no_checksums && has_long_zeros(entry.payload_bytes());
+    let Some(place) = place.as_ref().filter(|_| is_candidate) else { return Ok(false) };
+    // Only the stored bytes show where the sectors begin.
+    let mut stored = vec![0; usize::try_from(place.len_bytes).unwrap_or_default()];
+    fs.open(&place.file, OpenMode::Read)
+        .and_then(|file| read_exact_at(file.as_ref(), place.offset_bytes, &mut stored))
+        .map_err(|error| IoError::new("read", &*place.file, error))?;
+    Ok(has_aligned_zeros(&stored, place.offset_bytes))
+}
+
+/// A quick test that is true for every run of zeros as long as a sector.
+fn has_long_zeros(bytes: &[u8]) -> bool {
+    bytes.as_chunks::<256>().0.contains(&[0; 256])
+}
+
+/// Whether `bytes`, which lie at `offset` in their file, have a run of zeros that consists of whole sectors.
+fn has_aligned_zeros(bytes: &[u8], offset: u64) -> bool {
+    let mut end = offset;
+    bytes.chunk_by(|one, next| (*one == 0) == (*next == 0)).any(|run| {
+        let start = end;
+        end += run.len() as u64;
+        let (first, last) = (start.next_multiple_of(SECTOR_BYTES), end - end % SECTOR_BYTES);
+        let is_tight = first - start <= OWN_ZEROS_MAX && end - last <= OWN_ZEROS_MAX;
+        run.first() == Some(&0) && first < last && is_tight
+    })
+}
+
+/// Whether an incomplete write was dropped from a file that its server preallocates. A power cut leaves
+/// the same bytes there as a zeroed sector that held acknowledged records.
+pub(super) fn has_torn_end(salvage: &dyn Salvage) -> bool {
+    let groups = salvage.groups();
+    let dropped = groups.iter().flat_map(|group| &salvage.salvaged(group).dropped);
+    matches!(salvage.format(), Format::EtcdWal | Format::RaftWal | Format::Dqlite)
+        && dropped.chain(salvage.left_out()).any(|fault| fault.code == Code::TORN_WRITE)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_zeros_that_fit_sectors_are_suspect() {
+        let is_suspect = |zeros: std::ops::Range<usize>| {
+            let mut bytes = vec![7; 4_000];
+            bytes[zeros.start - 100..zeros.end - 100].fill(0);
+            has_long_zeros(&bytes) && has_aligned_zeros(&bytes, 100)
+        };
+        assert!([512..1_024, 509..1_026, 1_024..3_072].into_iter().all(is_suspect));
+        assert!(![513..1_025, 300..1_324, 512..1_000, 512..1_300].into_iter().any(is_suspect));
+    }
+}
