@@ -18,7 +18,7 @@ use crate::ui::report::output::tell;
 use crate::ui::report::rewound::{SHOWN_MAX, text};
 use crate::ui::report::stream::shown_time;
 use crate::ui::report::{Exit, Sources, words};
-use crate::ui::session::{Session, exit_for_severity};
+use crate::ui::session::{Session, chown_command, exit_for_severity};
 use crate::ui::step::Step;
 use crate::ui::when::When;
 use crate::ui::{errors, remedy};
@@ -105,9 +105,10 @@ pub fn run(session: &Session, arguments: &Rewind) -> Result<Exit> {
                     None => {}
                 }
                 answer.next.steps(steps);
-                answer.chown = session
-                    .chown_hint(node, out)
-                    .filter(|_| node.is_dir() && rewound.replaces_node);
+                answer.chown = match node.is_dir() {
+                    true => session.chown_hint(node, out).filter(|_| rewound.replaces_node),
+                    false => rewound.missing_owner.map(|owner| chown_command(owner, out)),
+                };
             }
             Some(_) => answer.next.push(session.context(node).without_dry_run()),
             None => answer.next.push(session.context(node).without_dry_run() + " --out NEW"),
@@ -230,6 +231,19 @@ fn failure(session: &Session, arguments: &Rewind, error: Error) -> Box<Failure> 
             return Failure::new(Kind::Refused, message)
                 .hints([fill])
                 .hints(can_cut.then_some(shorter));
+        }
+        Error::Refused(Refusal::Undecodable { first, last }) => {
+            let again = |cut: String| instead(session, arguments, &arguments.node, &cut);
+            let steps = [
+                with_base(&format!("a backup or a saved snapshot that reaches entry {last}")),
+                Step::both(
+                    format!(
+                        "without one, end the log before entry {first}, which gives up every write from there on"
+                    ),
+                    again(format!("--before {first}")),
+                ),
+            ];
+            return Failure::new(Kind::Refused, message).hints(steps);
         }
         Error::Refused(Refusal::BaseAhead { base, is_backup, .. }) => {
             return Failure::new(Kind::Refused, message).hints(use_base(

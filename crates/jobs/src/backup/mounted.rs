@@ -1,5 +1,6 @@
 //! Opens a backup as if it were restored.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -12,7 +13,7 @@ use crate::backup::{Error, Foreign, Innermost, io_error, unpacked_observed};
 use crate::event::{Observer, Phase};
 use crate::store::{Level, StoreError};
 use crate::vfs::view::{Shown, View, made_up};
-use crate::vfs::{FileKind, Fs, VfsFile};
+use crate::vfs::{FileKind, Fs, Owner, VfsFile};
 
 /// A backup that can be read.
 #[non_exhaustive]
@@ -27,6 +28,8 @@ pub struct Mounted {
     pub made_unix_s: Option<u64>,
     /// Whether its server may have been running.
     pub is_live: bool,
+    /// The recorded owners of the paths in `fs`.
+    pub(crate) owners: BTreeMap<PathBuf, Owner>,
 }
 
 /// Verifies the archive at `path`, and unpacks it into a file without a name in `scratch`. A tar
@@ -59,6 +62,7 @@ fn of_directory(fs: Arc<dyn Fs>, path: &Path) -> Mounted {
         origin: None,
         made_unix_s: None,
         is_live: false,
+        owners: BTreeMap::new(),
     }
 }
 
@@ -131,7 +135,12 @@ pub(crate) fn mount_innermost(
     progress.finish()?;
     let only_file = manifest.files.first().filter(|_| manifest.directories.is_empty());
     let path = only_file.map_or(top.clone(), |line| below(&line.path));
+    let directories = manifest.directories.iter().map(|line| (&line.path, line.attributes()));
+    let files = manifest.files.iter().map(|line| (&line.path, line.attributes()));
+    let owners = directories.chain(files);
+    let owners = owners.filter_map(|(name, it)| Some((below(name), it.ok()?.owner?))).collect();
     Ok(Mounted {
+        owners,
         fs: Arc::new(view),
         path,
         origin: read.origin,

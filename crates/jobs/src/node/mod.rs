@@ -32,7 +32,7 @@ pub(crate) use entries::EntryVisitor;
 pub use identity::{Evidence, Identity};
 pub use opening::{lock_note, watching};
 pub(crate) use reader::Reader;
-pub(crate) use snapshots::check_snapshots;
+pub(crate) use snapshots::{changed_values, check_snapshots};
 
 #[doc(hidden)]
 pub use crate::compat::node::*;

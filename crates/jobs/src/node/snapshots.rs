@@ -27,7 +27,7 @@ pub(crate) fn check_snapshots(
 }
 
 /// The finding for values in the server's state file that differ from their writes in `log`.
-pub(super) fn changed_values(
+pub(crate) fn changed_values(
     source: Input<'_>,
     log: &Log,
     observer: &mut dyn Observer,

@@ -1,14 +1,17 @@
 //! Joins the logs of the node and of its bases into one. `history` decides what may be joined.
 
 use std::cmp::Reverse;
+use std::ptr;
 
 use crate::event::Observer;
 use crate::model::{Entry, IndexRange, LogIndex};
 use crate::node::Log;
+use crate::rewind::flawed::Flawed;
 use crate::rewind::indexes::{next, previous};
 use crate::rewind::input::{Input, State};
 use crate::rewind::{Error, history};
 use crate::store::StoreError;
+use crate::store::salvage::indexes_not_kept;
 
 /// Entries without a hole, from one log.
 #[derive(Clone, Copy)]
@@ -30,18 +33,25 @@ pub(super) struct Chain<'s> {
     pub unlinked: Vec<&'s State>,
     /// Entries that were never committed, each range with the base that shows it.
     pub replaced: Vec<Link<'s>>,
+    /// Entries that are damaged in the node, each range with the base that has them intact.
+    pub restored: Vec<Link<'s>>,
+    /// Entries that no log has intact. They are in no link, and so count as holes. Ascending.
+    pub broken: Vec<Link<'s>>,
 }
 
 impl<'s> Chain<'s> {
+    /// The `skipped` entry stays even if it is broken, because a no-op takes its place.
     pub fn of(
         node: &'s Input,
         bases: &'s [Input],
+        skipped: Option<LogIndex>,
         observer: &mut dyn Observer,
     ) -> Result<Chain<'s>, Error> {
         let links = node.parts.iter().map(|range| Link { range: *range, input: node }).collect();
         let states = node.states.iter().collect();
-        let (agreeing, unlinked, replaced) = Default::default();
-        let mut chain = Chain { node, bases, agreeing, links, states, unlinked, replaced };
+        let (agreeing, unlinked, replaced, restored, broken) = Default::default();
+        let mut chain =
+            Chain { node, bases, agreeing, links, states, unlinked, replaced, restored, broken };
         // An older base may reach the node only through a newer one.
         let mut newest_first: Vec<&Input> = bases.iter().collect();
         newest_first.sort_by_key(|base| Reverse(base.last()));
@@ -53,6 +63,11 @@ impl<'s> Chain<'s> {
                 None => history::continued_end(&chain, base)?,
                 Some(common) => history::end_in_hole(&chain, base, common)?.or(Some(common)),
             };
+            for range in overlap.intact.iter().filter(|_| overlap.last_common.is_some()) {
+                let own = chain.remove(*range).into_iter().filter(|it| ptr::eq(it.input, node));
+                chain.restored.extend(own.map(|it| Link { input: base, ..it }));
+            }
+            // This also fills the gaps that were just made.
             proven.into_iter().for_each(|last| chain.add_entries(base, last));
             chain.replaced.extend(overlap.replaced.map(|range| Link { range, input: base }));
             chain.agreeing.extend((!overlap.is_base_replaced).then_some(*base));
@@ -61,10 +76,43 @@ impl<'s> Chain<'s> {
         for (base, overlap) in newest_first.into_iter().zip(overlaps) {
             chain.add_states(base, overlap.last_common.is_some())?;
         }
+        chain.remove_broken(skipped);
         // After a restore or a downgrade, the log alone does not give the state.
         let needs_state = chain.links.iter().any(|link| link.input.reach.needs_state_at > 0);
         chain.states.retain(|state| state.files.is_some() || !needs_state);
         Ok(chain)
+    }
+
+    /// Takes the entries in `range` out of the links, and returns them.
+    fn remove(&mut self, range: IndexRange) -> Vec<Link<'s>> {
+        let removed =
+            |link: &Link<'s>| Some(Link { range: link.range.intersection(range)?, ..*link });
+        let removed = self.links.iter().filter_map(removed).collect();
+        let rest = |link: &Link<'s>| {
+            let Link { range: all, input } = *link;
+            indexes_not_kept(all, all.intersection(range)).map(move |range| Link { range, input })
+        };
+        self.links = self.links.iter().flat_map(rest).collect();
+        removed
+    }
+
+    fn remove_broken(&mut self, skipped: Option<LogIndex>) {
+        let skipped = skipped.map(IndexRange::single);
+        let broken = self.flawed(|flawed| &flawed.broken);
+        let not_skipped = |range: IndexRange| {
+            indexes_not_kept(range, skipped.and_then(|it| it.intersection(range)))
+        };
+        for range in broken.flat_map(not_skipped).collect::<Vec<_>>() {
+            let removed = self.remove(range);
+            self.broken.extend(removed);
+        }
+    }
+
+    /// The entries of the links that their logs have in this `list`.
+    pub fn flawed(&self, list: fn(&Flawed) -> &[IndexRange]) -> impl Iterator<Item = IndexRange> {
+        self.links.iter().flat_map(move |link| {
+            list(&link.input.flawed).iter().filter_map(|it| it.intersection(link.range))
+        })
     }
 
     /// Adds the entries of `base` up to `last` that the chain lacks.

@@ -12,16 +12,16 @@ use crate::decode::{CONFIGURATION_CODE, lone_configuration};
 use crate::event::{Meter, Observer, Phase};
 use crate::model::bytes::first_nonzero;
 use crate::model::{Entry, EntryKind, Findings, GroupId, IoError, LogState, Server, Suffrage};
-use crate::node::{EntryVisitor, Evidence, NodeState, Reader};
+use crate::node::{EntryVisitor, Evidence, NodeState, Reader, changed_values};
 use crate::rewind::indexes::next;
 use crate::rewind::input::{Files, Kind};
-use crate::rewind::{Error, Plan, Refusal, are_inherited, own_layout, saved};
+use crate::rewind::{Error, Plan, Refusal, own_layout, saved};
 use crate::store::open::create_sink;
 use crate::store::servers::questions::PeersJson;
 use crate::store::servers::undo::NewNode;
 use crate::store::target::Target;
 use crate::store::{Level, OpenOptions, OpenStore, SinkOptions, unwatched};
-use crate::vfs::{Clock, FileKind, Fs, OpenMode, parent_of};
+use crate::vfs::{Clock, FileKind, Fs, OpenMode, Owner, parent_of};
 
 const NAMES_MAX: usize = 10_000;
 
@@ -212,14 +212,17 @@ impl Directory {
             observer,
         )?;
         meter.finish(observer)?;
+        // This is the check of the requests that `verify` makes. With a state file it compares values instead.
+        if plan.server.files.state_file.is_none() {
+            reader.rule_findings.extend(changed_values((&opened).into(), &log, observer)?);
+        }
         let node: NodeState = reader.into_node(vec![log]);
         if let Some(index) = wrong.or(planned.next().transpose()?.map(|entry| entry.index)) {
             return Err(Error::Mismatch(format!("entry {index} differs")));
         }
         let mut findings = node.findings();
-        if !are_inherited(&findings) {
-            let error = findings.iter().find(|finding| finding.is_error());
-            return Err(Error::Mismatch(error.map(ToString::to_string).unwrap_or_default()));
+        if let Some(error) = findings.iter().find(|finding| finding.is_error()) {
+            return Err(Error::Mismatch(error.to_string()));
         }
         // They would name the temporary directory.
         findings.update(|finding| (finding.place, finding.advice) = (None, None));
@@ -313,22 +316,23 @@ fn carry_over(
 }
 
 /// Gives everything the owner of the node's log, as far as this process may, and hides it from others.
-pub(super) fn hand_over(plan: &Plan<'_>, fs: &dyn Fs, top: &Path) -> Result<(), IoError> {
-    let log = plan
-        .node()
-        .opened()
-        .filter(|_| !plan.node().is_backup)
-        .map(|it| parent_of(&it.description.store));
-    let owner = log.and_then(|dir| plan.node().fs.metadata(dir).ok()).map(|found| found.owner);
+/// Returns that owner if the process may not.
+pub(super) fn hand_over(
+    plan: &Plan<'_>,
+    fs: &dyn Fs,
+    top: &Path,
+) -> Result<Option<Owner>, IoError> {
+    let (owner, mut missing) = (plan.node().owner(), None);
     let own = fs.metadata(top).map_err(|error| IoError::new("access", top, error))?;
     for (path, found) in walk(fs, top)?.into_iter().chain([(top.to_owned(), own)]) {
         let mode = if found.kind == FileKind::Dir { 0o700 } else { 0o600 };
         if owner.is_none_or(|owner| fs.hand_over(&path, owner, mode).is_err()) {
+            missing = missing.or(owner.filter(|owner| *owner != found.owner));
             fs.set_attributes(&path, mode, found.modified_unix_ns)
                 .map_err(|error| IoError::new("set the mode of", &path, error))?;
         }
     }
-    Ok(())
+    Ok(missing)
 }
 
 pub(super) fn walk(

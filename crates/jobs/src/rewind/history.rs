@@ -6,12 +6,17 @@
 use crate::event::{Meter, Observer, Phase};
 use crate::model::{Entry, EntryKind, IndexRange, LogIndex};
 use crate::rewind::chain::Chain;
+use crate::rewind::flawed::{Stored, is_damaged_copy};
 use crate::rewind::indexes::{after, next, previous};
 use crate::rewind::input::{Files, Input, Kind, State};
 use crate::rewind::{Error, Refusal, saved};
+use crate::store::salvage::add_run;
+use crate::store::servers::Soundness;
 
 /// So many entries before the end of a saved state are searched for its last write.
 const PROBED_ENTRIES: u64 = 4_096;
+/// So many runs of damaged entries are taken from one base.
+const INTACT_RUNS_MAX: usize = 1_000;
 /// An archive records its time in whole seconds.
 const CLOCK_SLACK_S: i64 = 2;
 const AFTER_RESTORE: &str = "A restored cluster begins anew at index 1";
@@ -25,11 +30,17 @@ pub(super) struct Overlap {
     pub replaced: Option<IndexRange>,
     /// Whether it is the end of the base that a later leader has replaced.
     pub is_base_replaced: bool,
+    /// The entries that are damaged in the chain, and intact in the base.
+    pub intact: Vec<IndexRange>,
 }
 
 /// How two entries with one index compare.
 enum Pair {
     Same,
+    /// One of them is a damaged copy of the other.
+    Damaged {
+        is_own: bool,
+    },
     OtherTerm,
     OtherContent,
 }
@@ -92,14 +103,24 @@ pub(super) fn compare_logs(
     let shared = base.parts.iter().flat_map(|part| {
         chain.links.iter().map(|link| (link.input, link.range.intersection(*part)))
     });
-    for (own, other) in shared.flat_map(|(own, range)| own.entries(range).zip(base.entries(range)))
-    {
+    let pairs = shared.flat_map(|(input, range)| {
+        input.entries(range).zip(base.entries(range)).map(move |pair| (input, pair))
+    });
+    for (input, (own, other)) in pairs {
         let (own, other) = (own?, other?);
         meter.entry(own.payload_bytes().len() as u64, observer)?;
         let has_common_past = overlap.last_common.is_some();
         let is_committed_in_base = base.states.iter().any(|state| state.index >= own.index);
-        match compare(&own, &other, has_common_past) {
+        let stored = (Stored { entry: &own, input }, Stored { entry: &other, input: base });
+        match compare(stored, has_common_past) {
             Pair::Same => overlap.last_common = Some(own.index),
+            // Alone, such a pair does not show that both logs have one history.
+            Pair::Damaged { is_own } => {
+                overlap.last_common = overlap.last_common.and(Some(own.index));
+                if is_own && overlap.intact.len() < INTACT_RUNS_MAX {
+                    add_run(&mut overlap.intact, IndexRange::single(own.index));
+                }
+            }
             Pair::OtherTerm if has_common_past && has_later_leader(chain, base, own.index)? => {
                 overlap.replaced = rest_of_run(chain, own.index);
                 break;
@@ -154,16 +175,30 @@ fn replaced_by_state(
     Ok(None)
 }
 
-fn compare(own: &Entry, other: &Entry, has_common_past: bool) -> Pair {
+fn compare((in_chain, in_base): (Stored<'_>, Stored<'_>), has_common_past: bool) -> Pair {
+    let (own, other) = (in_chain.entry, in_base.entry);
     if own.term != other.term {
         return Pair::OtherTerm;
+    }
+    if !times_differ(own, other) {
+        let is_own = is_damaged_copy(in_chain, in_base);
+        if is_own || is_damaged_copy(in_base, in_chain) {
+            return Pair::Damaged { is_own };
+        }
     }
     let is_equal = own.payload_bytes() == other.payload_bytes() && !times_differ(own, other);
     // The nodes of some servers each write their own first entry.
     let is_founding = own.index == LogIndex(1) && own.kind != EntryKind::Command;
     let is_noop_in_one = (own.kind == EntryKind::Noop) != (other.kind == EntryKind::Noop);
     let was_skipped = is_noop_in_one && has_common_past;
-    if is_equal || is_founding || was_skipped { Pair::Same } else { Pair::OtherContent }
+    let is_broken = |it: Stored<'_>| it.soundness() == Soundness::Broken;
+    if is_equal || is_founding || was_skipped {
+        Pair::Same
+    } else if is_broken(in_chain) && is_broken(in_base) && !times_differ(own, other) {
+        Pair::Damaged { is_own: false }
+    } else {
+        Pair::OtherContent
+    }
 }
 
 /// The leader stamps an entry, so every node has the same time, unless its format has none.

@@ -1,5 +1,6 @@
 //! Opens the node or a base, and lists the states and the entries that it can supply.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -10,15 +11,16 @@ use crate::model::{
 };
 use crate::model::{IndexRange, Rule, Severity};
 use crate::node::{Log, NodeState, check_snapshots, watching};
+use crate::rewind::flawed::Flawed;
 use crate::rewind::indexes::next;
 use crate::rewind::{Error, Refusal, Request, saved};
 use crate::store::etcd_wal::SavedStore;
 use crate::store::open::recognise;
-use crate::store::servers::SavedForm;
+use crate::store::servers::{EntryCheck, SavedForm};
 use crate::store::{
     Found, HeadPiece, Level, OpenStore, Owner, Reach, Snapshot, Snapshots, StoreError,
 };
-use crate::vfs::{Clock, Fs, parent_of};
+use crate::vfs::{self, Clock, Fs, parent_of};
 
 /// Of a log with more holes, only the newest parts are used.
 const PARTS_MAX: usize = 1_000;
@@ -83,12 +85,18 @@ pub(super) struct Input {
     pub name: PathBuf,
     pub fs: Arc<dyn Fs>,
     pub is_backup: bool,
+    /// For a backup: the owners that it records.
+    recorded_owners: BTreeMap<PathBuf, vfs::Owner>,
     /// Its log, with what was read of it.
     pub log: Option<(OpenStore, NodeState)>,
     /// For a saved file: which servers write such a one.
     pub saved: Option<SavedForm>,
     /// The parts of the log that have no hole.
     pub parts: Vec<IndexRange>,
+    /// `None` if raftlog cannot judge the requests of its server.
+    pub entry_check: Option<EntryCheck>,
+    /// The entries in `parts` whose requests are not sound.
+    pub flawed: Flawed,
     /// The entries that change the members.
     pub changes: Vec<LogIndex>,
     pub reach: Reach,
@@ -120,6 +128,9 @@ impl Input {
             name,
             fs: Arc::clone(fs),
             is_backup,
+            recorded_owners: BTreeMap::new(),
+            entry_check: None,
+            flawed: Flawed::default(),
             log,
             saved,
             parts,
@@ -142,6 +153,7 @@ impl Input {
                 }
                 let mounted = backup::mount_innermost(file, scratch, observer).map_err(unread)?;
                 (input.fs, path, input.is_backup) = (mounted.fs, mounted.path, true);
+                input.recorded_owners = mounted.owners;
             }
             Ok(_) => {}
             Err(error) => {
@@ -247,7 +259,11 @@ impl Input {
                 files: None,
             });
         }
-        Ok(Input { log: Some((opened, node)), ..self })
+        let server = opened.description.server();
+        self.entry_check = server.and_then(|it| EntryCheck::of(&it, opened.store.as_ref()));
+        self.log = Some((opened, node));
+        self.flawed = Flawed::of(&self, observer)?;
+        Ok(self)
     }
 
     fn add_run(&mut self, run: &HeadRun) {
@@ -345,7 +361,8 @@ impl Input {
     pub fn may_need_rebuild(&self) -> bool {
         let Some((_, node)) = self.log.as_ref().filter(|_| !self.is_backup) else { return false };
         let is_loss = |it: &Finding| {
-            it.is_error() && (DAMAGE.contains(&it.code) || LOST_STATE.contains(&it.code))
+            let is_lost = DAMAGE.contains(&it.code) || LOST_STATE.contains(&it.code);
+            it.is_error() && (is_lost || it.code == Rule::UNDECODABLE)
         };
         let is_broken = self.states.is_empty()
             || self.damage.iter().any(Finding::is_error)
@@ -371,6 +388,15 @@ impl Input {
                 .filter(|read| !matches!(read, Err(StoreError::Fault(_))));
             readable.map(|read| Ok(read?.entry)).chain(error)
         })
+    }
+
+    /// The owner of its files. `None` for an archive that does not record owners.
+    pub fn owner(&self) -> Option<vfs::Owner> {
+        let log = &self.opened()?.description.store;
+        match self.is_backup {
+            true => self.recorded_owners.get(log).copied(),
+            false => Some(self.fs.metadata(parent_of(log)).ok()?.owner),
+        }
     }
 
     pub fn data_dir(&self) -> Option<&Path> {

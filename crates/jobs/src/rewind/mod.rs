@@ -5,6 +5,7 @@ mod beyond;
 mod chain;
 mod chunks;
 mod directory;
+mod flawed;
 mod history;
 mod indexes;
 mod input;
@@ -26,7 +27,7 @@ use std::sync::Arc;
 use crate::event::Observer;
 use crate::inspect::UtcTime;
 use crate::live;
-use crate::model::{Findings, LogIndex, Rule};
+use crate::model::LogIndex;
 use crate::store::OpenOptions;
 use crate::store::target::{PartialTarget, Target};
 use crate::vfs::{Clock, Fs};
@@ -130,7 +131,8 @@ impl Request {
         let top = own.data_dir().ok_or_else(|| Refusal::NoNode(node.to_owned()))?;
         let bases = self.bases.iter().map(|base| Input::open(fs, clock, base, self, observer));
         let bases = bases.collect::<Result<Vec<_>, _>>()?;
-        let chain = Chain::of(&own, &bases, observer)
+        let skipped = if let Cut::Skip(index) = self.cut { Some(index) } else { None };
+        let chain = Chain::of(&own, &bases, skipped, observer)
             .map_err(|error| history::explain_restore(error, &own, &bases))?;
         let plan = Plan::of(self.cut, server, &chain, observer)?;
         beyond::refuse_loss(&plan)?;
@@ -152,13 +154,8 @@ impl Request {
         if let Some(time) = last_write {
             swap::write_stamp(fs.as_ref(), partial.path(), time)?;
         }
-        directory::hand_over(&plan, fs.as_ref(), partial.path())?;
+        rewound.missing_owner = directory::hand_over(&plan, fs.as_ref(), partial.path())?;
         rewound.out = Some(partial.seal(0, 0)?.publish()?.to_string_lossy().into_owned());
         Ok(rewound)
     }
-}
-
-/// Whether findings about the new directory are only about requests that its sources have too.
-fn are_inherited(findings: &Findings) -> bool {
-    findings.iter().filter(|it| it.is_error()).all(|it| it.code == Rule::UNDECODABLE)
 }

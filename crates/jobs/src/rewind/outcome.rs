@@ -9,13 +9,14 @@ use crate::decode::Joiner;
 use crate::event::{Meter, Observer, Phase, Stopped};
 use crate::inspect::UtcTime;
 use crate::model::remedy::ProcedureStep;
-use crate::model::{EntryKind, Finding, Findings, IndexRange, IoError, LogIndex, Severity};
+use crate::model::{EntryKind, Finding, Findings, IndexRange, IoError, LogIndex, Rule, Severity};
 use crate::rewind::chunks::JOINED_BYTES_MAX;
 use crate::rewind::indexes::after;
 use crate::rewind::{BeyondLog, Plan, Warning, warnings};
 use crate::store::servers::decoders::Headline;
 use crate::store::servers::{listed, names};
 use crate::store::{OpenError, StoreError};
+use crate::vfs::Owner;
 use crate::{backup, live};
 
 /// So many of the entries that are left out are listed.
@@ -69,6 +70,9 @@ pub struct Rewound {
     /// How to start the node, and how the data comes back.
     #[serde(skip)]
     pub steps: Vec<ProcedureStep>,
+    /// The owner of the node's files, if this process may not give the new directory that owner.
+    #[serde(skip)]
+    pub missing_owner: Option<Owner>,
 }
 
 /// An entry that is not in the new directory.
@@ -121,6 +125,16 @@ impl Rewound {
             (finding.severity, finding.advice) = (severity, None);
             finding
         };
+        let restored = chain.restored.iter().take(DAMAGE_MAX).map(|link| {
+            let found = format!(
+                "the node has a damaged copy of {}; the intact one is taken from {}",
+                link.range.words(),
+                link.input.name.display()
+            );
+            let finding = Finding::note(Rule::UNDECODABLE, found).as_severity(Severity::Info);
+            finding.at_index(link.range.first())
+        });
+        let damage = chain.node.damage.iter().take(DAMAGE_MAX).map(inherited);
         Ok(Rewound {
             out: None,
             server: server.id,
@@ -141,8 +155,9 @@ impl Rewound {
             beyond_log,
             replaces_node: plan.replaces_node(),
             needs_stop: false,
-            findings: chain.node.damage.iter().take(DAMAGE_MAX).map(inherited).collect(),
+            findings: damage.chain(restored).collect(),
             steps: Vec::new(),
+            missing_owner: None,
         })
     }
 }
@@ -263,4 +278,9 @@ pub enum Refusal {
     BaseAhead { base: PathBuf, entries: IndexRange, is_backup: bool },
     #[error("the state in {} cannot be used: {why}", base.display())]
     UnsoundBase { base: PathBuf, why: String },
+    #[error(
+        "the server cannot apply entry {first}{} (R122), and no base has an intact copy or a later state",
+        if first == last { String::new() } else { format!(" and entry {last}") }
+    )]
+    Undecodable { first: LogIndex, last: LogIndex },
 }

@@ -120,8 +120,18 @@ impl<'p> Plan<'p> {
         let keeps_all = self.skipped.is_none() && self.last == node.last();
         let renews_database =
             self.undo.own_layout.is_some() && is_only_member && has_lost_state && keeps_all;
-        renews_database
-            || (self.keeps_what_it_can && node.may_need_rebuild() && !self.has_other_voters())
+        let is_broken =
+            node.may_need_rebuild() || (!node.is_backup && self.avoids_doubtful_entry());
+        renews_database || (self.keeps_what_it_can && is_broken && !self.has_other_voters())
+    }
+
+    /// Whether a base spares the server an entry that it would apply in the node, and that may be damaged.
+    fn avoids_doubtful_entry(&self) -> bool {
+        let node = self.node();
+        let is_applied = |index: LogIndex| Some(index) > node.applied;
+        let is_in_state = |it: &IndexRange| is_applied(it.last()) && it.last() <= self.state.index;
+        self.chain.restored.iter().any(|it| is_applied(it.range.last()))
+            || node.flawed.doubtful.iter().any(is_in_state)
     }
 
     pub fn replaces_node(&self) -> bool {

@@ -85,6 +85,7 @@ impl Rescue {
     pub fn may_improve(advice: &Advice) -> bool {
         match &advice.remedy {
             Remedy::Procedure(procedure) if procedure.name == RESTORE_FILE => false,
+            _ if doubted_entry(advice).is_some() => true,
             Remedy::RestoreOrContinue => !advice.lost.is_empty(),
             remedy => matches!(remedy.loses(), Loss::LaterWrites | Loss::OwnCopyOrLaterWrites),
         }
@@ -108,7 +109,10 @@ impl Rescue {
         let (last, kept) = (own.last(), last_kept(advice));
         let is_beyond_remedy = |index: LogIndex| kept.is_none_or(|kept| index > kept);
         let has_more = !own.parts.is_empty() && is_beyond_remedy(last);
-        if own.server()?.operation.undo.is_none() || !own.may_need_rebuild() || !has_more {
+        let doubted = doubted_entry(advice);
+        let has_more = has_more || doubted.is_some();
+        let is_broken = own.may_need_rebuild() || doubted.is_some();
+        if own.server()?.operation.undo.is_none() || !is_broken || !has_more {
             return None;
         }
         // Without checksums, the entry before the damage may be spoilt too. Only a repair leaves it out.
@@ -117,7 +121,7 @@ impl Rescue {
         if may_misread_near_damage(found.format) && is_damaged {
             return None;
         }
-        let chain = Chain::of(&own, &[], observer).ok()?;
+        let chain = Chain::of(&own, &[], None, observer).ok()?;
         let end = |state: &&State| {
             Some(previous(chain.first_missing_after(state.needs_after)))
                 .filter(|end| *end >= state.index)
@@ -128,9 +132,11 @@ impl Rescue {
             && own.states.iter().all(|state| state.files.is_none());
         let last_alone = chain.states.iter().filter_map(end).max();
         let last_alone = last_alone.filter(|end| is_beyond_remedy(*end) || lacks_database);
+        // A rewind without a base cannot improve on starting the server despite one entry.
+        let last_alone = last_alone.filter(|_| doubted.is_none());
         let needs_backup = last_alone.is_none_or(|end| end != last);
         let needed = chain.complete_after(last).max(LogIndex(own.reach.needs_state_at));
-        let backup_reaches = needs_backup.then_some(needed);
+        let backup_reaches = needs_backup.then_some(needed.max(doubted.unwrap_or_default()));
         let is_live_copy = own.server()?.files.state_file.is_some()
             && own.states.iter().any(|state| state.files.is_some())
             && own.summary().is_some_and(|log| !log.is_damaged);
@@ -146,4 +152,13 @@ fn last_kept(advice: &Advice) -> Option<LogIndex> {
         _ => None,
     };
     advice.lost.iter().filter_map(before).min()
+}
+
+/// The entry that the server may skip or misread, if the advice is to start despite that entry.
+fn doubted_entry(advice: &Advice) -> Option<LogIndex> {
+    let Remedy::Procedure(procedure) = &advice.remedy else { return None };
+    match (procedure.loses, procedure.lost.as_slice()) {
+        (Loss::UnprovenEntries, [Lost::Range(range)]) if range.count() == 1 => Some(range.first()),
+        _ => None,
+    }
 }

@@ -33,10 +33,15 @@ impl<'s> Chain<'s> {
     ) -> Result<&'s State, Refusal> {
         let early = self.states.iter().copied().filter(|state| state.index < cut);
         let usable = early.filter(|state| self.leads_to(state, last));
+        let doubtful = self.flawed(|it| &it.doubtful).filter(|it| it.first() <= last);
+        let last_doubtful = doubtful.map(|it| it.last().min(last)).max();
+        let is_past_doubts = |state: &State| Some(state.index) >= last_doubtful;
         let chosen = match prefers_oldest {
             true => usable.min_by_key(|state| state.index),
             // A saved file can be tied to this history less firmly than a log can.
-            false => usable.rev().max_by_key(|state| (!state.is_saved_file(), state.index)),
+            false => usable
+                .rev()
+                .max_by_key(|state| (is_past_doubts(state), !state.is_saved_file(), state.index)),
         };
         chosen.ok_or_else(|| self.why_no_state(cut, last))
     }
@@ -67,6 +72,10 @@ impl<'s> Chain<'s> {
     fn gap_after(&self, state: &State, last: LogIndex) -> Option<Refusal> {
         let gap_end = self.complete_after(last);
         let gap_start = self.first_missing_after(state.needs_after).min(gap_end.max(LogIndex(1)));
+        let is_broken = |index| self.broken.iter().any(|it| it.range.contains(index));
+        if is_broken(gap_start) && is_broken(gap_end) {
+            return Some(Refusal::Undecodable { first: gap_start, last: gap_end });
+        }
         Some(Refusal::Missing {
             from: state.files.as_ref().map_or(&self.node.name, |it| &it.source).clone(),
             index: state.needs_after,

@@ -147,19 +147,28 @@ impl<'a> Advisor<'a> {
             && self.log_of(finding).is_some_and(is_alone)
     }
 
-    /// An only voter that skips one command has more than its last backup.
+    /// An only voter that skips or misreads one command has more than its last backup.
     fn for_skipped_command(&self, finding: &Finding) -> Option<Remedy> {
         let index = finding.index.filter(|_| finding.code == Rule::UNDECODABLE)?;
         let case = Case::in_log(finding, self.log_of(finding)?);
         let server = self.description.server()?;
         let (name, effect) = (server.name, server.effect(self.description, case));
-        let text = format!(
-            "{name} skips entry {index}, and this node is the only voter, so no other node has its write. \
-             Only that write is lost, so you may start {name} all the same, and repeat the write. \
-             A backup that reaches entry {index} shows what the write was"
-        );
+        let may_misread = finding.severity == Severity::Warning
+            && !case.is_covered
+            && server.entries.request_flaw.is_some();
+        let text = match effect {
+            Effect::Loses => format!(
+                "{name} skips entry {index}, and this node is the only voter, so no other node has its write. \
+                 Only that write is lost, so you may start {name} all the same, and repeat the write. \
+                 A backup that reaches entry {index} shows what the write was"
+            ),
+            _ if may_misread => format!(
+                "Without a backup that reaches entry {index}, start {name}, and check the write of that entry"
+            ),
+            _ => return None,
+        };
         let remedy = Procedure::sentence("restore-or-continue", Loss::UnprovenEntries, &text);
-        (case.is_only_voter && !case.is_log_damaged && effect == Effect::Loses)
+        (case.is_only_voter && !case.is_log_damaged)
             .then(|| remedy.losing(Lost::Range(IndexRange::single(index))).into())
     }
 

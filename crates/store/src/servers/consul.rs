@@ -102,6 +102,7 @@ static FACTS: Facts = Facts {
         ],
         decoder: Some(&decoders::CONSUL),
         request_field: Some(b"\xaaDatacenter"),
+        request_flaw: Some(requests::flaw_of),
         request_types: REQUESTS,
         ..Facts::NONE.entries
     },

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use crate::api::{Format, Store, StoreError};
 use crate::servers::decoders::Decoder;
 use crate::servers::releases::{LogStore, PeersFile, Refusal, Release, Releases, Trouble};
+use crate::servers::replayed::RequestCheck;
 use crate::servers::snapshots::Snapshots;
 use crate::servers::state_machine::StateMachine;
 use crate::servers::{Commands, Log, Owner, Recognised, Undo};
@@ -177,6 +178,9 @@ pub struct EntryFacts {
     pub decoder: Option<&'static Decoder>,
     /// A field that only its requests have, as msgpack encodes the name.
     pub request_field: Option<&'static [u8]>,
+    /// Checks a request, given its type byte and its body. `None` if raftlog does not know which
+    /// entries the server writes.
+    pub(super) request_flaw: Option<RequestCheck>,
     /// Whether it encrypts the data of its entries, memberships included.
     pub encrypts_entries: bool,
     /// The types of request that its older releases do not know, and the release that brought them.
@@ -380,6 +384,7 @@ impl Facts {
         entries: EntryFacts {
             decoder: None,
             request_field: None,
+            request_flaw: None,
             encrypts_entries: false,
             request_types: &[],
             refuses: &[],

@@ -60,6 +60,8 @@ pub(crate) use owner::{check_also_covers, data_dir, has_usual_name};
 pub(crate) use recognised::{COPY_SUFFIXES, is_in_copied_folder, path_with_data_dir};
 pub use recognised::{Ownership, Recognised};
 #[doc(hidden)]
+pub use replayed::{EntryCheck, Soundness};
+#[doc(hidden)]
 pub use set_aside::original_of;
 pub(crate) use unknown::IN_RAFT_FOLDER;
 #[doc(hidden)]

@@ -91,6 +91,7 @@ static FACTS: Facts = Facts {
     entries: EntryFacts {
         decoder: Some(&decoders::NOMAD),
         request_field: Some(b"\xa9AuthToken"),
+        request_flaw: Some(requests::flaw_of),
         request_types: REQUESTS,
         ..Facts::NONE.entries
     },

@@ -15,8 +15,65 @@ use raftlog_model::{
 /// It is told the bytes of payload so far, and can stop the search.
 pub(super) type Progress<'p> = dyn FnMut(u64) -> ControlFlow<()> + 'p;
 
+/// Finds the flaw of a request, given its type byte and its body.
+pub(super) type RequestCheck = fn(u8, &[u8]) -> Option<Flaw>;
+
 const TYPE_OF_REQUEST: &str = "type of an entry that holds a request";
 const DATA_OF_COMMAND: &str = "data of a command";
+
+/// Whether a server can apply an entry, from best to worst.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Soundness {
+    /// raftlog sees nothing wrong.
+    Sound,
+    /// No known release writes such an entry. That alone is no damage.
+    Doubtful,
+    /// The server cannot decode or apply the entry.
+    Broken,
+}
+
+/// Judges single entries by the rules that `verify` applies to those after the snapshot.
+#[derive(Clone, Copy)]
+pub struct EntryCheck {
+    server: &'static str,
+    decoder: &'static Decoder,
+    request_flaw: Option<RequestCheck>,
+}
+
+impl EntryCheck {
+    /// `None` if raftlog cannot recognise a broken request of this server.
+    pub fn of(server: &Facts, store: &dyn Store) -> Option<EntryCheck> {
+        let decoder = server.entries.decoder.filter(|it| it.is_broken.is_some())?;
+        let request_flaw = server.entries.request_flaw.filter(|_| has_own_requests(server, store));
+        Some(EntryCheck { server: server.name, decoder, request_flaw })
+    }
+
+    /// Whether the server can apply `entry`.
+    pub fn soundness(&self, entry: &Entry) -> Soundness {
+        let EntryCheck { server, decoder, request_flaw } = *self;
+        if wrong_frame(server, decoder, entry).is_some() {
+            return if request_flaw.is_some() { Soundness::Broken } else { Soundness::Doubtful };
+        }
+        let Some((kind, body)) = request(entry) else { return Soundness::Sound };
+        if decoder.unknown_request(entry.payload_bytes()).is_some() {
+            return Soundness::Doubtful;
+        }
+        if decoder.is_broken.is_some_and(|it| it(entry.payload_bytes())) {
+            return Soundness::Broken;
+        }
+        match request_flaw.and_then(|flaw_of| flaw_of(*kind, body)) {
+            Some(Flaw::Fatal(_)) => Soundness::Broken,
+            Some(Flaw::Odd(_)) => Soundness::Doubtful,
+            None => Soundness::Sound,
+        }
+    }
+}
+
+/// Another program may lay out its directory as Consul and Nomad do. Their requests are structs or lists.
+fn has_own_requests(server: &Facts, store: &dyn Store) -> bool {
+    let is_own = |payload: &[u8]| matches!(payload.get(1), Some(0x81..=0x9f | 0xdc..=0xdf));
+    server.entries.request_field.is_none() || Commands::of(store).any(is_own)
+}
 
 /// The first error after the snapshot, or else the first warning. `flaw_of` is asked about each
 /// request, given its type byte and its body.
@@ -29,9 +86,7 @@ pub(super) fn first_changed(
     let first = log.state.snapshot_id().map_or(Some(LogIndex(1)), |id| id.index.next());
     let range = first.zip(log.last).and_then(|(first, last)| IndexRange::new(first, last.index));
     let Some((range, decoder)) = range.zip(server.entries.decoder) else { return Ok(None) };
-    // Another program may lay out its directory as Consul and Nomad do. Theirs are structs or lists.
-    let is_own = |payload: &[u8]| matches!(payload.get(1), Some(0x81..=0x9f | 0xdc..=0xdf));
-    if server.entries.request_field.is_some() && !Commands::of(store).any(is_own) {
+    if !has_own_requests(server, store) {
         return Ok(None);
     }
     let (mut odd, mut read_bytes) = (None, 0u64);

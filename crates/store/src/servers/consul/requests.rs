@@ -54,7 +54,7 @@ pub(super) fn changed(
     first_changed(&super::FACTS, (store, log), progress, |_, kind, body| flaw_of(kind, body))
 }
 
-fn flaw_of(first: u8, body: &[u8]) -> Option<Flaw> {
+pub(super) fn flaw_of(first: u8, body: &[u8]) -> Option<Flaw> {
     if ONLY_IN_SNAPSHOTS.contains(&first) {
         return Some(Flaw::Fatal(format!("has the type {first}, which only snapshots use")));
     }

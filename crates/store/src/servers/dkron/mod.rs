@@ -75,6 +75,7 @@ static FACTS: Facts = Facts {
     entries: EntryFacts {
         refuses: &[refuses_times(TimeForm::New, Releases::All)],
         decoder: Some(&decoders::DKRON),
+        request_flaw: Some(|_, _| None),
         ..Facts::NONE.entries
     },
     operation: OperationFacts {

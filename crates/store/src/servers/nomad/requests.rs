@@ -5,7 +5,7 @@ use crate::servers::Log;
 use crate::servers::nomad::root_keys::KeyUses;
 use crate::servers::replayed::{Progress, first_changed};
 use crate::servers::shapes::Shape::{Any, List, Number, OneOf, Optional, Struct, Text};
-use crate::servers::shapes::{Shape, flaw, foreign_field};
+use crate::servers::shapes::{Flaw, Shape, flaw, foreign_field};
 use crate::servers::snapshots::Snapshots;
 use raftlog_model::Finding;
 
@@ -54,15 +54,19 @@ pub(super) fn changed(
         }
         if kind == VARIABLE {
             keys.add_variable(located, body);
-        } else if let Some(flaw) = foreign_field(body, "Var", "VarApplyState") {
-            return Some(flaw);
         }
-        flaw(body, shape(kind)?)
+        flaw_of(first, body)
     })?;
     match changed {
         None => keys.unknown(log, snapshots, &mut || progress(log.payload_bytes)),
         found => Ok(found),
     }
+}
+
+pub(super) fn flaw_of(first: u8, body: &[u8]) -> Option<Flaw> {
+    let kind = first & !IGNORABLE;
+    let foreign = (kind != VARIABLE).then(|| foreign_field(body, "Var", "VarApplyState")).flatten();
+    foreign.or_else(|| flaw(body, shape(kind)?))
 }
 
 /// `None` for the types of Enterprise and of newer releases.
