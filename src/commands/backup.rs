@@ -444,7 +444,7 @@ fn offer_exclusion(
     let step = Step::both(say, context.rerun_with(&flags.join(" ")));
     // A nightly run is quiet, and so prints no next steps.
     if session.flags.messages.quiet {
-        answer.text.push_str(&step.lines("next:", session.out));
+        tell(&step.lines("next:", session.err));
     }
     answer.next.steps([step]);
 }
@@ -464,7 +464,7 @@ fn note_files_outside(
     if !names.is_empty() {
         note = format!("note  the backup LACKS these files of the node: {names}\n");
         let say = format!("to have {names} too, back up the whole data directory");
-        let command = command_to_pack_all(session, arguments, description);
+        let command = command_to_pack_all(arguments, description);
         step = command.filter(|_| whole.is_none()).map(|command| Step::both(say, command));
     }
     // A nightly run is quiet, and would never show that its archives are incomplete.
@@ -496,16 +496,11 @@ fn files_outside(session: &Session, source: &Path, node: &Recognised) -> Option<
     Some(names.filter(is_outside).map(|name| name.display().to_string()).collect())
 }
 
-fn command_to_pack_all(
-    session: &Session,
-    arguments: &Resolved<'_>,
-    description: &Recognised,
-) -> Option<String> {
+fn command_to_pack_all(arguments: &Resolved<'_>, description: &Recognised) -> Option<String> {
     let node = description.data_dir.as_deref().unwrap_or_else(|| parent_of(&description.store));
     let command = remedy::backup_step(node).command?;
-    let flags = session.context(node).redb_flags();
     let live = if arguments.flags.live.live { " --live" } else { "" };
-    Some(format!("{command}{flags}{live}"))
+    Some(format!("{command}{live}"))
 }
 
 /// The step for a backup whose `findings` say that it leaves out Raft state.
@@ -525,7 +520,7 @@ fn step_to_pack_all(
         true => "back up the whole data directory",
         false => "back up the whole data directory, without that --exclude",
     };
-    Some(Step::both(say, command_to_pack_all(session, arguments, description)?))
+    Some(Step::both(say, command_to_pack_all(arguments, description)?))
 }
 
 /// Whether the store at `path` has no error when nothing is excluded. A running one is not read again.

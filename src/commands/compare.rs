@@ -13,9 +13,10 @@ use crate::store::servers::Recovers;
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::*;
+use crate::ui::location;
 use crate::ui::nodes::{Given, Located, Stored};
 use crate::ui::opening::source_at;
-use crate::ui::quote::{group_flag, quoted_path};
+use crate::ui::quote::group_flag;
 use crate::ui::remedy;
 use crate::ui::report::findings::explain_commands;
 use crate::ui::report::{Exit, Sources, cluster};
@@ -46,7 +47,7 @@ pub fn run(session: &Session, arguments: &Compare) -> Result<Exit> {
             _ => Exit::Findings,
         };
         answer.advice = nodes.iter().find_map(|node| node.read.as_ref().err()?.advice.clone());
-        answer.next = next_steps(session, arguments, &comparison, &nodes);
+        answer.next = next_steps(arguments, &comparison, &nodes);
         let untold = std::mem::take(&mut comparison.untold);
         let Comparison { outcome, joint_groups, obstacles, compared_state, .. } = comparison;
         answer.text = cluster::full_text(
@@ -137,33 +138,28 @@ pub fn node_called<'n>(nodes: &'n [Given], name: &str) -> Option<&'n Given> {
     nodes.iter().find(|node| node.name.to_string_lossy() == name)
 }
 
-fn next_steps(
-    session: &Session,
-    arguments: &Compare,
-    comparison: &Comparison,
-    nodes: &[Given],
-) -> Next {
-    let (mut next, flags) = (Next::default(), session.flags.redb.as_flags());
+fn next_steps(arguments: &Compare, comparison: &Comparison, nodes: &[Given]) -> Next {
+    let mut next = Next::default();
     next.steps(order_of_starts(comparison));
     next.steps(cautious_order_of_starts(comparison));
     match comparison.serious_conflict() {
         Some(conflict) => {
-            next.steps(inspect_steps(conflict, nodes, &flags));
+            next.steps(inspect_steps(conflict, nodes));
             let is_local = |remedy: &Remedy| matches!(remedy, Remedy::Procedure(it) if it.is_local);
-            next.extend(remedy::command_for(&comparison.outcome.findings, &flags, is_local));
+            next.extend(remedy::command_for(&comparison.outcome.findings, is_local));
         }
         None => {
             let compared =
                 comparison.outcome.cluster.nodes.iter().filter(|node| node.left_out.is_none());
             let compared: Vec<_> =
                 compared.filter_map(|node| node_called(nodes, &node.path)).collect();
-            next.steps(verify_steps(
-                if compared.is_empty() { nodes.iter().collect() } else { compared },
-                &flags,
-            ));
+            next.steps(verify_steps(if compared.is_empty() {
+                nodes.iter().collect()
+            } else {
+                compared
+            }));
             next.steps(
-                recover_step(arguments, comparison, nodes, &flags)
-                    .filter(|_| comparison.lacks_majority()),
+                recover_step(arguments, comparison, nodes).filter(|_| comparison.lacks_majority()),
             );
         }
     }
@@ -176,7 +172,7 @@ fn next_steps(
         next.steps(failure.steps_among_others());
     }
     let unopened = nodes.iter().filter(|node| node.read.is_ok() && node.server().is_none());
-    next.steps(unopened.map(|node| node.at_home("verify", &flags)));
+    next.steps(unopened.map(|node| node.at_home("verify", "")));
     next
 }
 
@@ -195,7 +191,7 @@ fn cautious_order_of_starts(comparison: &Comparison) -> Vec<Step> {
 
 fn remedy_steps(finding: Option<&Finding>) -> Vec<Step> {
     let advice = finding.and_then(|finding| finding.advice.as_ref());
-    advice.map(|advice| remedy::in_words(advice, "").steps).unwrap_or_default()
+    advice.map(|advice| remedy::in_words(advice).steps).unwrap_or_default()
 }
 
 fn why_not_opened(node: &Given) -> String {
@@ -207,28 +203,23 @@ fn why_not_opened(node: &Given) -> String {
 }
 
 /// One `verify` command for the nodes on this machine, and one for each other node.
-fn verify_steps(mut nodes: Vec<&Given>, flags: &str) -> Vec<Step> {
+fn verify_steps(mut nodes: Vec<&Given>) -> Vec<Step> {
     nodes.sort_by(|a, b| a.name.cmp(&b.name));
     nodes.dedup_by(|a, b| a.name == b.name);
     let (far, near): (Vec<_>, Vec<_>) =
         nodes.into_iter().partition(|node| matches!(node.read, Ok(Stored::Summary(_))));
-    let paths: Vec<String> = near.iter().map(|node| quoted_path(&node.name)).collect();
+    let paths: Vec<&PathBuf> = near.iter().map(|node| &node.name).collect();
     let here =
-        (!near.is_empty()).then(|| Step::run(format!("raftlog verify {}{flags}", paths.join(" "))));
-    here.into_iter().chain(far.into_iter().map(|node| node.at_home("verify", flags))).collect()
+        (!near.is_empty()).then(|| Step::run(location::command_on_all("verify", &paths, "")));
+    here.into_iter().chain(far.into_iter().map(|node| node.at_home("verify", ""))).collect()
 }
 
 /// The command for a cluster that lost its majority for good. `None` if raftlog cannot recover the
 /// cluster.
-fn recover_step(
-    arguments: &Compare,
-    comparison: &Comparison,
-    nodes: &[Given],
-    flags: &str,
-) -> Option<Step> {
+fn recover_step(arguments: &Compare, comparison: &Comparison, nodes: &[Given]) -> Option<Step> {
     let mut servers = nodes.iter().filter_map(|node| node.server()?);
-    let paths: Vec<String> = nodes.iter().map(|node| quoted_path(&node.name)).collect();
-    let (paths, group) = (paths.join(" "), group_flag(arguments.group.chosen().as_ref()));
+    let paths: Vec<&PathBuf> = nodes.iter().map(|node| &node.name).collect();
+    let group = group_flag(arguments.group.chosen().as_ref());
     let kept = comparison.node_to_keep();
     if matches!(kept, Err(Refusal::DoesNotStart { .. } | Refusal::NoLog)) {
         return None;
@@ -238,13 +229,13 @@ fn recover_step(
     servers.any(|server| server.operation.recovers == Recovers::BySteps).then(|| {
         Step::both(
             "if the other voters are lost for good",
-            format!("raftlog recover {paths}{group}{flags}{member}"),
+            location::command_on_all("recover", &paths, &format!("{group}{member}")),
         )
     })
 }
 
 /// The commands that show where two nodes differ.
-fn inspect_steps(conflict: &Conflict, nodes: &[Given], flags: &str) -> Vec<Step> {
+fn inspect_steps(conflict: &Conflict, nodes: &[Given]) -> Vec<Step> {
     let index = conflict.index.0;
     let range = format!("{}..{}", index.saturating_sub(1), index.saturating_add(1));
     let group = group_flag(Some(&conflict.group).filter(|group| group.name().is_some()));
@@ -252,10 +243,10 @@ fn inspect_steps(conflict: &Conflict, nodes: &[Given], flags: &str) -> Vec<Step>
         .iter()
         .filter_map(|side| node_called(nodes, &side.path))
         .collect();
-    let more = format!(" --entries --index {range} --payload auto{group}{flags}");
+    let more = format!(" --entries --index {range} --payload auto{group}");
     let mut next: Vec<Step> = two.iter().map(|node| node.reading("inspect", &more)).collect();
     if conflict.kind == ConflictKind::Impossible {
-        next.extend(verify_steps(two, flags));
+        next.extend(verify_steps(two));
     }
     next
 }

@@ -10,8 +10,9 @@ use crate::model::{GroupId, Selection};
 use crate::node::advise;
 use crate::ui::failure::Result;
 use crate::ui::flags::*;
+use crate::ui::location;
 use crate::ui::opening::source_at;
-use crate::ui::quote::{group_flag, quoted_path};
+use crate::ui::quote::group_flag;
 use crate::ui::report::output::tell;
 use crate::ui::report::{Exit, Sources, difference, words};
 use crate::ui::session::{Answer, Session};
@@ -97,10 +98,11 @@ fn diff(session: &Session, arguments: &Diff, answer: &mut Answer<Difference>) ->
             // store. That name does not exist in the store with the unnamed log, so the command for
             // that store gets no group flag.
             let has_single_log = opened.store.groups().is_ok_and(|all| all == [GroupId::Unnamed]);
-            let (path, group) = (quoted_path(path), group_flag(group.filter(|_| !has_single_log)));
-            let flags = session.flags.redb.as_flags();
+            let group = group_flag(group.filter(|_| !has_single_log));
             let live = if arguments.live.live { " --live" } else { "" };
-            answer.next.push(format!("raftlog inspect {path} {view_flags}{group}{flags}{live}"));
+            answer
+                .next
+                .push(location::command("inspect", path, &format!(" {view_flags}{group}")) + live);
         }
     }
     answer.result = Some(difference);

@@ -298,7 +298,7 @@ impl<'c> Guess<'c> {
             (None, None) if lists(ADDRESS_FLAGS, &typed) => {
                 value()?;
                 let reason =
-                    "raftlog reads the node's data directory, so run it on the node's machine";
+                    "the node's data directory is needed, so run raftlog on the node's machine";
                 self.has_address = true;
                 self.reasons.push(reason.to_owned());
                 self.flags.push("--live".to_owned());
@@ -335,7 +335,7 @@ impl<'c> Guess<'c> {
         let name = source.file_name().unwrap_or("raft".as_ref());
         let detour = Detour::to(&OsFs, source, &with_suffix(&dir.join(name), ".tar.gz.age"))?;
         *target = detour.archive.to_string_lossy().into_owned();
-        self.reasons.push("raftlog does not encrypt, but age can".to_owned());
+        self.reasons.push("archives are not encrypted, but age can encrypt them".to_owned());
         Some(detour)
     }
 

@@ -259,7 +259,7 @@ fn show_overview(
     let group = group.filter(|_| reached.backup.is_none());
     answer.next.push(context.on_path("verify") + &group_flag(group.as_ref()));
     if reached.backup.is_none() && !session.live.live {
-        answer.next.extend(remedy::repair_command(&findings, &context.redb_flags()));
+        answer.next.extend(remedy::repair_command(&findings));
         let compact = compact::suggestion(session.fs.as_ref(), &opened);
         answer.next.extend(compact.filter(|_| findings.errors() == 0));
     }
@@ -619,7 +619,7 @@ fn report_unopened(session: &Session, items: Items, source: &Source, failure: &F
     let found = failure.all_findings();
     if stream.begin(source).is_ok_and(|flow| flow.is_continue()) {
         for finding in found.iter() {
-            let _reported_by_end = stream.finding(finding, &session.flags.redb.as_flags());
+            let _reported_by_end = stream.finding(finding);
         }
     }
     let summary = Summary::of(&found, session.elapsed_ms());

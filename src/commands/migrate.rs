@@ -272,9 +272,7 @@ pub fn copy(
             other_tables::chown_hint(session, arguments, (&opened.description.store, target_path));
     }
     // If the source is damaged, `repair` may recover entries that the copy lacks.
-    answer
-        .next
-        .extend(remedy::repair_command(&answer.findings, &session.context(path).redb_flags()));
+    answer.next.extend(remedy::repair_command(&answer.findings));
     Ok(())
 }
 

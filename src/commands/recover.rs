@@ -22,11 +22,11 @@ use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::one_of;
 use crate::ui::nodes::{Given, Home, Located, Stored};
 use crate::ui::quote::{group_flag, quoted, quoted_path};
-use crate::ui::remedy;
 use crate::ui::report::Paint;
 use crate::ui::report::{Exit, words};
 use crate::ui::session::Session;
 use crate::ui::step::Step;
+use crate::ui::{location, remedy};
 
 /// The servers whose directories may look like any program's.
 static SERVERS: LazyLock<Vec<Owner>> = LazyLock::new(|| listed(Facts::uses_raft_folder));
@@ -73,7 +73,7 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
         }
         let (comparison, nodes) =
             compare::open_and_compare(session, &arguments.compare, &mut answer.sources)?;
-        let refused = |why: &Refusal| refused(session, why, arguments, &nodes);
+        let refused = |why: &Refusal| refused(why, arguments, &nodes);
         let mut servers = nodes.iter().filter_map(Given::server).peekable();
         let all_unsupported = servers.peek().is_some() && recover::is_hopeless(servers);
         // Why each node that could not be opened is in the way, and what to do about it.
@@ -94,8 +94,7 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
                  node and leave it out of the command",
                 path.display()
             );
-            let flags = session.flags.redb.as_flags();
-            let hint = format!("raftlog verify {}{flags}", quoted_path(path));
+            let hint = location::command("verify", path, "");
             return Err(Failure::new(Kind::Refused, message).command(hint));
         }
         let planned = plan(session, arguments, &comparison, &nodes);
@@ -188,7 +187,7 @@ fn plan(
         }
         let is_own = matches!(why, Refusal::Doubtful { .. }) && arguments.address.is_empty();
         let advice = comparison.own_way.clone().filter(|_| is_own);
-        Box::new(Failure { advice, ..*refused(session, &why, arguments, nodes) })
+        Box::new(Failure { advice, ..*refused(&why, arguments, nodes) })
     };
     let member = arguments.member.as_deref();
     let renamed = member.and_then(|id| recover::renamed_voter(&comparison.outcome.cluster, id));
@@ -288,15 +287,13 @@ fn at_home(node: &Given) -> Option<Recognised> {
     Some(description)
 }
 
-fn refused(session: &Session, why: &Refusal, arguments: &Recover, nodes: &[Given]) -> Box<Failure> {
+fn refused(why: &Refusal, arguments: &Recover, nodes: &[Given]) -> Box<Failure> {
     let kind = match why {
         Refusal::UnknownProgram => Kind::Unsupported,
         Refusal::NoLog => Kind::NotFound,
         _ => Kind::Refused,
     };
-    let paths = arguments.compare.nodes.iter().map(|path| quoted_path(path));
     let group = group_flag(arguments.compare.group.chosen().as_ref());
-    let flags = session.flags.redb.as_flags();
     Failure::new(kind, why.to_string()).hints([match why {
         Refusal::UnknownMember { .. } => Step::say("say which member the node is: --member ID"),
         Refusal::NoSuchMember { .. } => Step::say(
@@ -308,16 +305,13 @@ fn refused(session: &Session, why: &Refusal, arguments: &Recover, nodes: &[Given
         ),
         Refusal::Unreadable { path } if let Some(node) = node_called(nodes, path) => match node.read {
             // A summary does not say whether a repair can help.
-            Ok(Stored::Summary(_)) => node.at_home("verify", &flags),
-            _ => node.at_home("repair", &format!(" --out REPAIRED{flags}")),
+            Ok(Stored::Summary(_)) => node.at_home("verify", ""),
+            _ => node.at_home("repair", " --out REPAIRED"),
         }
         Refusal::DoesNotStart { path, .. } if let Some(node) = node_called(nodes, path) => {
-            node.at_home("verify", &flags)
+            node.at_home("verify", "")
         }
-        _ => Step::run(format!(
-            "raftlog compare {}{group}{flags}",
-            paths.collect::<Vec<_>>().join(" ")
-        )),
+        _ => Step::run(location::command_on_all("compare", &arguments.compare.nodes, &group)),
     }])
 }
 

@@ -102,7 +102,7 @@ fn repair(session: &Session, arguments: &Arguments, answer: &mut Answer<Outcome>
     let inherited =
         correction.or_else(|| is_unsound.then(|| advice_of_verify(session, path)).flatten());
     let without_new_log = match &inherited {
-        Some(advice) => Some(remedy_in_full(advice, &session.context(path).redb_flags())),
+        Some(advice) => Some(remedy_in_full(advice)),
         None => advice.as_ref().and_then(steps_without_log),
     };
     (answer.findings, answer.advice) = (findings, inherited.or(advice.clone()));
@@ -114,7 +114,7 @@ fn repair(session: &Session, arguments: &Arguments, answer: &mut Answer<Outcome>
     let is_replaced = rebuild.as_ref().is_some_and(|it| it.surely_keeps().is_some());
     // The report no longer has the last resort, so the steps must.
     let last_resort = advice.as_ref().filter(|_| is_replaced && repair.rejoin);
-    let without_new_log = without_new_log.or(last_resort.map(|it| remedy_in_full(it, "")));
+    let without_new_log = without_new_log.or(last_resort.map(|it| remedy_in_full(it)));
     let outcome = (&repair, &account, advice.as_ref().filter(|_| !is_replaced));
     answer.text = repaired::text_with_advice(&from, &to, outcome, &answer.findings, session.out);
     if let Some(((verdict, rest), rebuild)) = answer.text.split_once('\n').zip(rebuild.as_ref()) {
@@ -219,7 +219,7 @@ fn steps_without_log(advice: &Advice) -> Option<Vec<Step>> {
         Remedy::Procedure(procedure) => procedure.is_local && procedure.because.is_some(),
         remedy => matches!(remedy, Remedy::StartOnSnapshot(..)),
     };
-    has_commands.then(|| remedy::hints(advice, ""))
+    has_commands.then(|| remedy::hints(advice))
 }
 
 fn open(
@@ -243,7 +243,7 @@ fn open(
         let mut failure = errors::for_store(error, &session.context(path));
         // The usual remedy of damage is this command.
         if let Some(advice) = failure.advice.take_if(|it| matches!(it.remedy, Remedy::Repair(_))) {
-            let own = remedy::hints(&advice, &session.context(path).redb_flags());
+            let own = remedy::hints(&advice);
             failure.hints.retain(|hint| !own.contains(hint));
             failure
                 .hints
@@ -385,7 +385,7 @@ fn next_steps(
         // The node has to rejoin its cluster with an empty directory, so suggest a backup first.
         let mut next = vec![Step { say: None, ..backup_step(&arguments.source) }];
         if !redb_flags(&repair.told).is_empty() {
-            let say = "raftlog needs these flags to find the log in the new store".to_owned();
+            let say = "these flags are needed to find the log in the new store".to_owned();
             next.push(Step { say: Some(say), ..verify(&arguments.out) });
         }
         return next;

@@ -311,11 +311,14 @@ fn failure(session: &Session, arguments: &Rewind, error: Error) -> Box<Failure> 
             });
             return Failure::new(Kind::Refused, message).hints(steps);
         }
-        Error::Refused(Refusal::Apart(base)) => Step::say(format!(
-            "take that backup as the node, with any earlier bases: raftlog rewind {} --before {} --out NEW",
-            quoted_path(&base),
-            arguments.before.map_or("INDEX".to_owned(), |it| it.to_string())
-        )),
+        Error::Refused(Refusal::Apart(base)) => Step::both(
+            "take that backup as the node, with any earlier bases",
+            format!(
+                "raftlog rewind {} --before {} --out NEW",
+                quoted_path(&base),
+                arguments.before.map_or("INDEX".to_owned(), |it| it.to_string())
+            ),
+        ),
         Error::Refused(Refusal::IsState(_)) => Step::say("restore it with the server's own tool"),
         Error::Refused(Refusal::Damaged(_) | Refusal::NodeAhead(_)) => {
             Step::run(context.on_path("verify"))

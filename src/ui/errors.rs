@@ -22,6 +22,7 @@ use crate::store::{Choice, Found, OpenError, OpenOptions, Recognised, StoreError
 use crate::ui::failure::{Context, Failure, Kind};
 use crate::ui::finding_parts;
 use crate::ui::flags::time_form_word;
+use crate::ui::location;
 use crate::ui::quote::{exclude_flag, new_path, quoted, quoted_path};
 use crate::ui::remedy::{self, NO_LOG_LEFT};
 use crate::ui::report::{explain, words};
@@ -54,7 +55,7 @@ pub fn for_io(error: &IoError, context: &Context) -> Box<Failure> {
             failed(Kind::NoSpace).command(format!("df -h {parent}"))
         }
         ErrorKind::OutOfMemory => failed(Kind::Io)
-            .hint("raftlog needs about three times the size of the largest entry; see the limits:")
+            .hint("the memory must hold about three times the size of the largest entry; see the limits:")
             .command("ulimit -v; free -h"),
         ErrorKind::FileTooLarge => {
             failed(Kind::Io).hint("`ulimit -f` or the file system limits the file size")
@@ -85,10 +86,10 @@ fn for_finding(finding: Finding, context: &Context) -> Box<Failure> {
     failure.hints = match &finding.advice {
         Some(advice) if matches!(advice.remedy, Remedy::Repair(_)) => {
             failure.facts.extend(own.iter().map(|effect| ("repair", effect.to_string())));
-            remedy::hints(advice, &context.redb_flags())
+            remedy::hints(advice)
         }
         Some(_) if !own.is_empty() => own,
-        Some(advice) => remedy::hints(advice, &context.redb_flags()),
+        Some(advice) => remedy::hints(advice),
         None => vec![Step::say(NO_LOG_LEFT)],
     };
     let code = finding.code.to_string();
@@ -168,7 +169,7 @@ pub fn for_live(error: live::Error, context: &Context) -> Box<Failure> {
         }
         live::Error::Pause { source, .. } => Failure::new(Kind::Io, message)
             .cause(source)
-            .hint("raftlog pauses a process as a debugger does, which may need root:")
+            .hint("pausing a process works as in a debugger, and may need root:")
             .command(format!("sudo {}", context.command_line())),
         _ => Failure::new(Kind::Internal, message),
     }
@@ -190,15 +191,14 @@ fn hints_while_in_use(path: &Path, found: Option<&Recognised>, holder: &Holder) 
     if let Some(save) = server.and_then(|server| server.operation.snapshot_command) {
         // The log is locked, so only the name of the process can tell a fork from its original.
         let forks = servers::all().filter(|fork| by_process.is_none() && fork.fork_of == server);
-        let forks: String =
-            forks.filter_map(|fork| Some(format!(" (or `{}`)", fork.process?))).collect();
-        hints.push(Step::say(format!(
-            "to back up the running server: {save}{forks}, then raftlog verify backup.snap"
-        )));
+        let forks: String = forks
+            .filter_map(|fork| Some(format!(" (or the same with `{}`)", fork.process?)))
+            .collect();
+        hints.push(Step::both(format!("to back up the running server{forks}"), save));
+        hints.push(Step::run("raftlog verify backup.snap"));
     }
     if found.is_some_and(|found| found.format.can_be_followed()) {
-        let path = quoted_path(path);
-        let follow = format!("raftlog inspect {path} --entries --follow");
+        let follow = location::command("inspect", path, " --entries --follow");
         hints.push(Step::both("to read the log while it is in use", follow));
     }
     hints
@@ -253,13 +253,10 @@ pub fn for_store(error: impl Into<OpenError>, context: &Context) -> Box<Failure>
             failure.hints(remedy::steps_of(&steps, &context.path))
         }
         StoreError::Unsupported { path, what, way_out } => {
-            let steps =
-                advice.map(|advice| remedy::in_words(&advice, "").steps).unwrap_or_default();
+            let steps = advice.map(|advice| remedy::in_words(&advice).steps).unwrap_or_default();
             let command = steps.into_iter().find_map(|step| step.command);
-            let way_out =
-                command.into_iter().fold(way_out, |words, command| format!("{words}: {command}"));
             Failure::new(Kind::Unsupported, message(&path, &what))
-                .hint(way_out)
+                .hints([Step { say: Some(way_out), command }])
                 .hints(instead_of_follow(found.as_ref(), context))
         }
         StoreError::Ambiguous { path, what, candidates, by } => {
@@ -291,7 +288,7 @@ fn not_found(mut failure: Box<Failure>, path: &Path, context: &Context) -> Box<F
     let is_repair = context.arguments.iter().any(|argument| argument == "repair");
     failure.advice.take_if(|advice| is_repair && matches!(advice.remedy, Remedy::Repair(_)));
     if let Some(advice) = &failure.advice {
-        let hints = remedy::hints(advice, "");
+        let hints = remedy::hints(advice);
         return failure.hints(hints);
     }
     if let Some(again) = on_member_of(&path.join("db"), context) {
@@ -533,7 +530,7 @@ pub fn for_migrate(
                     failure.hint("convert a sound backup of this node, not the log of another node")
                 }
             };
-            let repair = remedy::repair_command(&outcome.findings, &context.redb_flags());
+            let repair = remedy::repair_command(&outcome.findings);
             (failure.hints(repair.map(Step::run)).command(context.on_path("verify")), Some(outcome))
         }
         migrate::Error::Unfit { outcome, .. } => {
@@ -750,7 +747,7 @@ pub fn foreign_hints(path: &Path, foreign: &Foreign) -> Vec<Step> {
             vec![Step::run(format!("unzip {quoted} -d {new}"))]
         }
         Foreign::Other { .. } if is_stream => {
-            vec![Step::say("save it to a file, then: raftlog verify FILE")]
+            vec![Step::both("save it to a file, and check that file", "raftlog verify FILE")]
         }
         Foreign::Other { .. } => vec![Step::run(format!("raftlog inspect {quoted}"))],
     }

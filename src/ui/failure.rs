@@ -10,7 +10,7 @@ use crate::store::{Found, Recognised};
 use crate::ui::quote::{REDB_FLAGS, quoted, quoted_path};
 use crate::ui::report::{ErrorNote, Exit, Paint, findings, words};
 use crate::ui::step::Step;
-use crate::ui::{finding_parts, remedy, sentences};
+use crate::ui::{finding_parts, location, remedy, sentences};
 use crate::vfs::Fs;
 use std::sync::Arc;
 
@@ -367,21 +367,22 @@ impl Context {
     /// Another command that reads the same path.
     pub fn on_path(&self, command: &str) -> String {
         let live = if self.has("--live") { " --live" } else { "" };
-        format!("raftlog {command} {}{}{live}", quoted_path(&self.path), self.redb_flags())
+        location::command(command, &self.path, "") + live
     }
 
-    /// The `--redb-*` flags from the command line, each with a leading space.
+    /// The flags that locate the log of the path, each with a leading space.
     pub fn redb_flags(&self) -> String {
-        const WAL_DIR: &str = "--wal-dir";
-        let is_wal_dir = |it: &&OsString| it.as_encoded_bytes().starts_with(WAL_DIR.as_bytes());
-        let has_one_wal_dir = self.arguments.iter().filter(is_wal_dir).count() == 1;
+        location::flags(&[&self.path])
+    }
+
+    /// The `--redb-*` flags as the command line has them, each with a leading space.
+    pub(super) fn given_redb_flags(&self) -> String {
         let mut flags = String::new();
         let mut arguments = self.arguments.iter();
         while let Some(argument) = arguments.next() {
             let text = argument.to_string_lossy();
             let flag = text.split_once('=').map_or(&*text, |(flag, _)| flag);
-            let is_kept = REDB_FLAGS.contains(&flag) || (flag == WAL_DIR && has_one_wal_dir);
-            if !is_kept {
+            if !REDB_FLAGS.contains(&flag) {
                 continue;
             }
             flags.push_str(&format!(" {}", quoted(argument)));
@@ -439,6 +440,7 @@ mod tests {
         assert_eq!(dry.on_path("verify"), "raftlog verify 'a b.redb'");
         let redb = ["verify", "--redb-codec=raw", "x", "--redb-logs-table", "my log", "-q"];
         let wanted = "raftlog inspect x --redb-codec=raw --redb-logs-table 'my log'";
+        location::record(context(&redb, "x").given_redb_flags(), std::iter::empty());
         assert_eq!(context(&redb, "x").on_path("inspect"), wanted);
         let with_timeouts = ["verify", "--lock-timeout", "1s", "x", "--lock-timeout=2s"];
         let wanted = "raftlog verify x --lock-timeout 30s";

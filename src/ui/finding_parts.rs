@@ -43,9 +43,9 @@ pub fn own_remedy(finding: &Finding) -> Vec<Step> {
     };
     // Whether to repair, and with which flags, is for the command to say.
     if matches!(advice.remedy, Remedy::Repair(_)) || !is_on_disk(finding, &advice.subject) {
-        return as_steps(&remedy::in_words(advice, "").ending, &advice.subject);
+        return as_steps(&remedy::in_words(advice).ending, &advice.subject);
     }
-    remedy_in_full(advice, "")
+    remedy_in_full(advice)
 }
 
 /// No command can change a file in an archive.
@@ -55,8 +55,8 @@ fn is_on_disk(finding: &Finding, subject: &Path) -> bool {
 }
 
 /// The steps of a remedy, one sentence each, between its reasons and its warnings.
-pub fn remedy_in_full(advice: &Advice, flags: &str) -> Vec<Step> {
-    let (worded, subject) = (remedy::in_words(advice, flags), &*advice.subject);
+pub fn remedy_in_full(advice: &Advice) -> Vec<Step> {
+    let (worded, subject) = (remedy::in_words(advice), &*advice.subject);
     let remedy::Remarks { before, after } = remedy::remarks(&advice.remedy);
     let steps = worded.steps.iter().flat_map(|step| step.by_sentence(subject));
     as_steps(&before, subject).into_iter().chain(steps).chain(as_steps(&after, subject)).collect()

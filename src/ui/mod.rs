@@ -9,6 +9,7 @@ pub(crate) mod flags;
 pub(crate) mod interruption;
 pub(crate) mod kept_copies;
 pub(crate) mod layout_file;
+pub(crate) mod location;
 pub(crate) mod nodes;
 pub(crate) mod opening;
 pub mod optimisation;

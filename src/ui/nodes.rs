@@ -12,9 +12,9 @@ use crate::compare::nodes::{Compared, Untold, UntoldKind};
 use crate::compare::summary::{BYTES_MAX, NoSummary, Summary};
 use crate::store::{OpenStore, Owner};
 use crate::ui::failure::{Failure, Kind, Result};
+use crate::ui::location;
 use crate::ui::opening::{source_at, source_of};
 use crate::ui::pipe::is_piped;
-use crate::ui::quote::quoted_path;
 use crate::ui::report::{Source, words};
 use crate::ui::session::Session;
 use crate::ui::step::Step;
@@ -147,7 +147,7 @@ impl Given {
     /// `raftlog COMMAND PATH MORE` on the node's own files.
     pub fn at_home(&self, command: &str, more: &str) -> Step {
         let path = self.home.as_ref().map_or(&self.name, |home| &home.path);
-        let command = format!("raftlog {command} {}{more}", quoted_path(path));
+        let command = location::command(command, path, more);
         Step {
             say: self.home.as_ref().map(|home| format!("on {}", home.machine())),
             ..Step::run(command)
@@ -158,7 +158,7 @@ impl Given {
     pub fn reading(&self, command: &str, more: &str) -> Step {
         match &self.read {
             Ok(Stored::Summary(_)) => self.at_home(command, more),
-            _ => Step::run(format!("raftlog {command} {}{more}", quoted_path(&self.name))),
+            _ => Step::run(location::command(command, &self.name, more)),
         }
     }
 }
@@ -215,7 +215,7 @@ impl Session {
             .take(HEAD_BYTES)
             .read_to_end(&mut bytes)
             .map_err(self.io_failure("read", path))?;
-        let again = "make it again on the node's machine: raftlog summary DIR";
+        let again = [Step::both("make it again on the node's machine", "raftlog summary DIR")];
         if !Summary::begins(&bytes) {
             let is_named = path.extension().is_some_and(|end| end == "summary");
             let what = if bytes.is_empty() {
@@ -224,7 +224,7 @@ impl Session {
                 "holds no summary"
             };
             return match is_piped(path) || is_named {
-                true => Err(Failure::new(Kind::NotFound, format!("{name} {what}")).hint(again)),
+                true => Err(Failure::new(Kind::NotFound, format!("{name} {what}")).hints(again)),
                 false => Ok(None),
             };
         }
@@ -234,7 +234,7 @@ impl Session {
         Summary::from_json(&bytes).map(Some).map_err(|error| match error {
             NoSummary::Newer(_) => Failure::new(Kind::Unsupported, format!("{name}: {error}"))
                 .hint("use the raftlog that made it"),
-            _ => Failure::new(Kind::Damaged, format!("{name}: {error}")).hint(again),
+            _ => Failure::new(Kind::Damaged, format!("{name}: {error}")).hints(again),
         })
     }
 }

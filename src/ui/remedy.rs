@@ -13,6 +13,7 @@ use crate::model::{FaultKind, Findings, LogIndex};
 use crate::store::snapshots::TERM_BEGINS_ANEW;
 use crate::store::{Recognised, procedure_of, quoted, rejoin, shell_command};
 use crate::ui::flags::time_form_word;
+use crate::ui::location;
 use crate::ui::quote::{new_path, quoted_path};
 use crate::ui::replacement::test_of_copy;
 use crate::ui::step::Step;
@@ -66,9 +67,9 @@ impl LostEntries {
     }
 }
 
-/// Puts `advice` into words. `flags` are the `--redb-*` flags that find the log, each with a leading space.
-pub fn in_words(advice: &Advice, flags: &str) -> WordedRemedy {
-    let mut worded = in_paragraphs(advice, flags);
+/// Puts `advice` into words.
+pub fn in_words(advice: &Advice) -> WordedRemedy {
+    let mut worded = in_paragraphs(advice);
     // A script finds the condition of a command, and what it destroys, in the same step.
     let lines = |step: &Step| match step.command {
         Some(_) => vec![step.clone()],
@@ -79,7 +80,7 @@ pub fn in_words(advice: &Advice, flags: &str) -> WordedRemedy {
 }
 
 /// As [`in_words`], but a step may have several sentences.
-fn in_paragraphs(advice: &Advice, flags: &str) -> WordedRemedy {
+fn in_paragraphs(advice: &Advice) -> WordedRemedy {
     let subject = &*advice.subject;
     let path = quoted_path(subject);
     let backup = || backup_step(subject);
@@ -96,9 +97,10 @@ fn in_paragraphs(advice: &Advice, flags: &str) -> WordedRemedy {
         }
         Remedy::BackUpAll => sentence("back-up-all", "Back up the whole data directory"),
         Remedy::Repair(effect) => {
-            let command = format!(
-                "raftlog repair {path} --out {}{flags}",
-                new_path(&beside(subject), ".repaired")
+            let command = location::command(
+                "repair",
+                subject,
+                &format!(" --out {}", new_path(&beside(subject), ".repaired")),
             );
             let (ending, say) = repair_words(*effect);
             ("repair", ending, vec![Step::both(say, command)])
@@ -137,9 +139,13 @@ fn in_paragraphs(advice: &Advice, flags: &str) -> WordedRemedy {
             ("convert", format!(". {step}"), vec![step, back])
         }
         Remedy::Compare => {
-            let say =
-                format!("compare this node with another node: raftlog compare {path} OTHER_NODE");
-            ("compare", ": `raftlog compare`".to_owned(), vec![Step::say(say)])
+            // `--wal-dir` is given once for each node.
+            let flags = location::flags(&[subject]);
+            let is_apart = flags != location::flags::<&Path>(&[]);
+            let other = if is_apart { " --wal-dir OTHER_WAL_DIR" } else { "" };
+            let command = format!("raftlog compare {path} OTHER_NODE{flags}{other}");
+            let step = Step::both("compare this node with another node", command);
+            ("compare", ": `raftlog compare`".to_owned(), vec![step])
         }
         Remedy::Rearrange(disorder, changes) => {
             let (ending, steps) = rearranging(disorder, changes, subject);
@@ -227,11 +233,9 @@ fn in_paragraphs(advice: &Advice, flags: &str) -> WordedRemedy {
             };
             sentence("start-after-leader", &text)
         }
-        Remedy::NameDirectory(dir) => (
-            "name-directory",
-            String::new(),
-            vec![Step::run(format!("raftlog verify {}", quoted_path(dir)))],
-        ),
+        Remedy::NameDirectory(dir) => {
+            ("name-directory", String::new(), vec![Step::run(location::command("verify", dir, ""))])
+        }
         Remedy::NameOne(_) => sentence("name-one", "give the path of the one you want"),
         Remedy::RenameSegments => {
             sentence("rename-segments", "rename the files with mv, then try again")
@@ -286,6 +290,7 @@ pub fn steps_of(steps: &[ProcedureStep], subject: &Path) -> Vec<Step> {
     let word = |word: &Word| match word {
         Word::Shell(text) => text.clone(),
         Word::Unused(path, suffix) => new_path(&beside(path), suffix),
+        Word::Node(node) => quoted_path(node) + &location::flags(&[node]),
         _ => new_path(&subject_name(subject), ".aside"),
     };
     let step = |ProcedureStep { say, command, .. }: &ProcedureStep| Step {
@@ -298,7 +303,7 @@ pub fn steps_of(steps: &[ProcedureStep], subject: &Path) -> Vec<Step> {
 /// The [`Wording`](crate::model::remedy::Wording) of the command line, for a manifest, a summary or
 /// a note, which keep a finding as one text.
 pub fn wording(kind: &FaultKind, advice: &Advice) -> FaultKind {
-    let ending = in_words(advice, "").ending;
+    let ending = in_words(advice).ending;
     match kind.clone() {
         FaultKind::Note { found } => FaultKind::Note { found: found + &ending },
         FaultKind::Rule { expected, found } => FaultKind::Rule { expected, found: found + &ending },
@@ -318,30 +323,26 @@ pub fn last_sentence(advice: &Advice) -> String {
     {
         return whole.to_owned();
     }
-    in_paragraphs(advice, "").steps.into_iter().rev().find_map(|step| step.say).unwrap_or_default()
+    in_paragraphs(advice).steps.into_iter().rev().find_map(|step| step.say).unwrap_or_default()
 }
 
 /// The command of the first finding whose remedy `is_wanted`.
-pub fn command_for(
-    findings: &Findings,
-    flags: &str,
-    is_wanted: impl Fn(&Remedy) -> bool,
-) -> Option<String> {
+pub fn command_for(findings: &Findings, is_wanted: impl Fn(&Remedy) -> bool) -> Option<String> {
     let advice = findings
         .iter()
         .filter_map(|finding| finding.advice.as_ref())
         .find(|advice| is_wanted(&advice.remedy))?;
-    in_words(advice, flags).steps.into_iter().find_map(|step| step.command)
+    in_words(advice).steps.into_iter().find_map(|step| step.command)
 }
 
 /// The `repair` command, if it would recover more than a plain read.
-pub fn repair_command(findings: &Findings, flags: &str) -> Option<String> {
-    command_for(findings, flags, |remedy| matches!(remedy, Remedy::Repair(_)))
+pub fn repair_command(findings: &Findings) -> Option<String> {
+    command_for(findings, |remedy| matches!(remedy, Remedy::Repair(_)))
 }
 
 /// The hints of a command that cannot go on because of a fault with this remedy.
-pub fn hints(advice: &Advice, flags: &str) -> Vec<Step> {
-    let steps = in_words(advice, flags).steps;
+pub fn hints(advice: &Advice) -> Vec<Step> {
+    let steps = in_words(advice).steps;
     match &advice.remedy {
         Remedy::Repair(RepairEffect::Searches) => steps,
         Remedy::Repair(_) => {
@@ -354,9 +355,7 @@ pub fn hints(advice: &Advice, flags: &str) -> Vec<Step> {
         | Remedy::SaveAndStop
         | Remedy::Start(_) => {
             vec![Step::run(match advice.subject.is_dir() {
-                true => {
-                    format!("raftlog backup {}{flags} NEW.tar.gz", quoted_path(&advice.subject))
-                }
+                true => location::command("backup", &advice.subject, " NEW.tar.gz"),
                 false => "raftlog backup DATA_DIR NEW.tar.gz".to_owned(),
             })]
         }
@@ -411,7 +410,7 @@ pub fn backup_step(subject: &Path) -> Step {
     let node = Recognised::around(&OsFs, subject).data_dir;
     let node = node.as_deref().unwrap_or(subject);
     let archive = new_path(&subject_name(node), ".tar.gz");
-    Step::both("save the node as it is", format!("raftlog backup {} {archive}", quoted_path(node)))
+    Step::both("save the node as it is", location::command("backup", node, &format!(" {archive}")))
 }
 
 fn repair_words(effect: RepairEffect) -> (String, &'static str) {
@@ -426,7 +425,7 @@ fn repair_words(effect: RepairEffect) -> (String, &'static str) {
         ),
         RepairEffect::Decides => (
             ". `raftlog repair` says what to do next".to_owned(),
-            "find out how far the log reaches",
+            "determine how far the log reaches",
         ),
         RepairEffect::Completes => (
             ". `raftlog repair` writes a directory with every entry".to_owned(),

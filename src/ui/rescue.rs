@@ -86,7 +86,7 @@ impl Rebuild {
     pub fn before(&self, usual: Vec<Step>) -> Vec<Step> {
         let fallback = |step: Step| match &step.command {
             Some(_) if self.surely_keeps().is_some() => Step::say(step.to_string()),
-            Some(command) if step.may_change_node() => {
+            Some(command) if !command.starts_with("raftlog ") || command.contains(" && ") => {
                 Step { command: Some(format!("test ! -e {} && {command}", self.out)), ..step }
             }
             _ => step,
@@ -126,7 +126,7 @@ fn opening(last: LogIndex, is_only_voter: bool) -> Vec<Step> {
             "",
         ),
         false => (
-            "raftlog cannot tell whether this node is the only voter, and a `rewind` is right only if it is",
+            "The files do not show whether this node is the only voter, and a `rewind` is right only if it is",
             "this is the only voter and ",
         ),
     };

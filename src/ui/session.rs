@@ -276,9 +276,8 @@ impl Session {
             tell(&step.lines(&self.err.warning("owner:"), self.err));
         }
         if !is_quiet {
-            let lines = if command == "verify" { Step::lines_apart } else { Step::lines };
             for (at, next) in answer.next.0.iter().enumerate() {
-                tell(&lines(next, if at == 0 { "next:" } else { "     " }, self.err));
+                tell(&next.lines(if at == 0 { "next:" } else { "     " }, self.err));
             }
         }
         self.print_duration();
@@ -297,7 +296,6 @@ impl Session {
         if let Some(failure) = &answer.failure {
             findings.merge(failure.all_findings());
         }
-        let flags = &self.context(Path::new("")).redb_flags();
         let show = |finding: &Finding| {
             let (mut shown, advice) = (Shown::from(finding), finding.advice.as_ref());
             let rebuild =
@@ -307,7 +305,7 @@ impl Session {
             {
                 shown.next = rebuild.before(shown.next);
             }
-            Advised::new(shown, advice, flags, &answer.rebuilds)
+            Advised::new(shown, advice, &answer.rebuilds)
         };
         let (sources, failure) = (answer.sources.clone(), answer.failure.as_ref());
         let envelope = Envelope {
@@ -322,7 +320,7 @@ impl Session {
                 || (it.kind == Kind::NotFound && it.hints.len() > 1)
         };
         document(&AdvisedEnvelope {
-            envelope: Advised::new(envelope, advice, flags, &answer.rebuilds),
+            envelope: Advised::new(envelope, advice, &answer.rebuilds),
             next: match failure {
                 // `error.hint` has room only for the first step.
                 Some(failure) if has_steps(failure) && answer.next.0.is_empty() => {
@@ -360,9 +358,9 @@ impl Session {
             Err(Stopped::Failed(error)) => {
                 let failure =
                     Failure::new(Kind::Io, "cannot write to standard output").cause(error);
-                self.print_failure(
-                    &failure.hint("check where the output goes, and the free space: df -h ."),
-                )
+                let check =
+                    Step::both("check where the output goes, and the free space", "df -h .");
+                self.print_failure(&failure.hints([check]))
             }
         }
     }

@@ -5,7 +5,6 @@ use std::path::Path;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use unicode_width::UnicodeWidthStr;
 
 use crate::ui::report::{Paint, words};
 use crate::ui::sentences;
@@ -41,48 +40,18 @@ impl Step {
         steps
     }
 
-    /// Whether the step runs more than raftlog, which itself changes no node.
-    pub fn may_change_node(&self) -> bool {
-        self.command.as_ref().is_some_and(|it| !it.starts_with("raftlog ") || it.contains(" && "))
-    }
-
     /// The step after a `label` of five columns.
     pub fn lines(&self, label: &str, paint: Paint) -> String {
-        format!("{label} {}\n", self.wrapped("next: ".len(), paint))
+        format!("{label} {}\n", self.indented("next: ".len(), paint))
     }
 
-    /// As [`Step::lines`], but a command that may change a node has a line of its own, which can be
-    /// pasted whole.
-    pub fn lines_apart(&self, label: &str, paint: Paint) -> String {
-        match (&self.say, &self.command) {
-            (Some(say), Some(command)) if self.may_change_node() => {
-                Step::say(format!("{say}:")).lines(label, paint)
-                    + &Step::run(command).lines("     ", paint)
-            }
-            _ => self.lines(label, paint),
-        }
-    }
-
-    /// The step from column `indent` on. On a terminal it is wrapped between words, and a command so
-    /// that it can still be copied into a shell.
-    pub fn wrapped(&self, indent: usize, paint: Paint) -> String {
-        /// After so much text on its line, a command is hard to find.
-        const SAY_MAX: usize = 180;
-        let whole = match (&self.say, &self.command) {
-            (Some(say), Some(command)) if paint.width.is_none() && say.width() > SAY_MAX => {
-                format!("{say}:\n{:indent$}{command}", "")
-            }
-            _ => self.to_string(),
-        };
-        let Some(width) = paint.width.filter(|width| indent + whole.width() > *width) else {
-            return whole;
-        };
-        let width = width.saturating_sub(indent).max(20);
+    /// The step from column `indent` on. On a terminal its sentence is wrapped between words. Its command
+    /// has a line of its own and is never wrapped, so that it can be copied.
+    pub fn indented(&self, indent: usize, paint: Paint) -> String {
+        let width = paint.width.map(|width| width.saturating_sub(indent).max(20));
         let colon = if self.command.is_some() { ":" } else { "" };
-        let said =
-            self.say.iter().flat_map(|say| words::wrap(&format!("{say}{colon}"), Some(width)));
-        let lines: Vec<String> =
-            said.chain(self.command.iter().flat_map(|it| continued(it, width))).collect();
+        let said = self.say.iter().flat_map(|say| words::wrap(&format!("{say}{colon}"), width));
+        let lines: Vec<String> = said.chain(self.command.clone()).collect();
         lines.join(&format!("\n{:indent$}", ""))
     }
 
@@ -109,31 +78,6 @@ pub fn append_remedy(steps: &mut Vec<Step>, mut more: Vec<Step>) {
     steps.append(&mut more);
 }
 
-/// Breaks a command between its arguments, with the shell's backslash. Quoted text stays whole.
-fn continued(command: &str, width: usize) -> Vec<String> {
-    const CONTINUATION: &str = " \\";
-    let (mut is_quoted, mut is_escaped) = (false, false);
-    let arguments = command.split(|letter| {
-        let was_escaped = std::mem::replace(&mut is_escaped, !is_quoted && letter == '\\');
-        is_quoted ^= letter == '\'' && !was_escaped;
-        letter == ' ' && !is_quoted && !was_escaped
-    });
-    let mut lines: Vec<String> = Vec::new();
-    for argument in arguments {
-        match lines.last_mut() {
-            Some(line) if line.width() + 1 + argument.width() + CONTINUATION.len() <= width => {
-                line.extend([" ", argument]);
-            }
-            Some(line) => {
-                line.push_str(CONTINUATION);
-                lines.push(argument.to_owned());
-            }
-            None => lines.push(argument.to_owned()),
-        }
-    }
-    lines
-}
-
 /// What is worth doing after a command.
 #[derive(Default)]
 pub struct Next(pub Vec<Step>);
@@ -157,16 +101,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_long_command_is_continued_outside_its_quotes() {
+    fn a_command_has_a_line_of_its_own_and_is_never_wrapped() {
         let mut narrow = Paint::PLAIN;
         narrow.width = Some(30);
-        let step = Step::both("if you can", r"mv 'it'\''s a long name of a log' new && sync");
+        let step = Step::both("if you can read the old log again", "raftlog verify 'a long name'");
         insta::assert_snapshot!(step.lines("hint:", narrow), @r"
-        hint: if you can:
-              mv \
-              'it'\''s a long name of a log' \
-              new && sync
+        hint: if you can read the old
+              log again:
+              raftlog verify 'a long name'
         ");
-        assert_eq!(step.lines("hint:", Paint::PLAIN), format!("hint: {step}\n"));
+        insta::assert_snapshot!(step.lines("hint:", Paint::PLAIN), @r"
+        hint: if you can read the old log again:
+              raftlog verify 'a long name'
+        ");
     }
 }

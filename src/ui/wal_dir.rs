@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use crate::store::servers::usual_place_of_log;
 use crate::ui::failure::{Failure, Kind, Result};
+use crate::ui::location;
 use crate::ui::session::Session;
 use crate::vfs::graft::Graft;
 
@@ -33,6 +34,8 @@ impl Session {
                 self.fs = Arc::new(graft.map_err(self.io_failure("access", node))?);
             }
         }
+        let redb_flags = self.context(Path::new("")).given_redb_flags();
+        location::record(redb_flags, nodes.iter().map(AsRef::as_ref).zip(&dirs));
         Ok(self)
     }
 }

@@ -233,8 +233,8 @@ fn the_printed_commands_save_entries_from_a_truncated_archive() {
     let archive = fs::OpenOptions::new().write(true).open(dir.path().join("a.tgz")).unwrap();
     archive.set_len(archive.metadata().unwrap().len() * 3 / 4).unwrap();
     let (code, _, err) = raftlog_in(dir.path(), &["restore", "a.tgz", "new"]);
-    let commands = err.lines().find_map(|line| line.split_once("save what is left: "));
-    let (_, commands) = commands.unwrap_or_else(|| panic!("{code}: {err}"));
+    assert_eq!(code, 1, "{err}");
+    let commands = crate::support::command_after(&err, "save what is left");
     let binary = Path::new(RAFTLOG).parent().unwrap();
     let path = format!("{}:{}", binary.display(), std::env::var("PATH").unwrap());
     let mut shell = Command::new("sh");

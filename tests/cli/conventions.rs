@@ -193,7 +193,7 @@ fn standard_input_must_be_an_archive_and_can_be_given_only_once() {
     let (code, _, err) =
         result_of(&binary().args(["verify", "-"]).stdin(log).output().expect("runs"));
     assert_eq!(code, 15, "{err}");
-    assert!(err.contains("then: raftlog verify FILE\n"), "{err}");
+    assert!(err.contains(":\n      raftlog verify FILE\n"), "{err}");
     let (code, _, err) = run("verify - -");
     assert_eq!(code, 2, "{err}");
     assert!(err.contains("only once"), "{err}");
@@ -503,7 +503,10 @@ fn backup_of_a_locked_log_explains_how_to_back_up_a_running_server() {
         stderr
     };
     let consul = back_up_locked("consul-new-times", "consul", "consul/raft/raft.db");
-    assert!(consul.contains(": consul snapshot save backup.snap, then raftlog verify"), "{consul}");
+    assert!(
+        consul.contains("  consul snapshot save backup.snap\nhint: raftlog verify"),
+        "{consul}"
+    );
     let dkron = back_up_locked("dkron-single", "dkron-single", "dkron-single/raft/raft.db");
     assert!(consul.contains(" - --live\n") && dkron.contains(" - --live\n"), "{consul}{dkron}");
 }

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use crate::support::{archives, raftlog_in};
+use crate::support::{archives, raftlog_in, without_label};
 
 fn json_in(dir: &Path, arguments: &[&str]) -> Value {
     let (_, out, err) = raftlog_in(dir, &[arguments, &["--json"]].concat());
@@ -176,7 +176,10 @@ fn at_80_columns_no_command_breaks_a_word() {
             // A progress bar is drawn over itself.
             for line in shown.split(['\r', '\n']).filter(|line| !line.contains('\x1b')) {
                 let is_one_word = line.split_whitespace().any(|word| word.len() > 60);
-                assert!(line.chars().count() <= 80 || is_one_word, "{trouble}: {command}: {line}");
+                let is_command =
+                    ["raftlog ", "mv "].iter().any(|it| without_label(line).starts_with(it));
+                let fits = line.chars().count() <= 80;
+                assert!(fits || is_one_word || is_command, "{trouble}: {command}: {line}");
             }
         }
     }

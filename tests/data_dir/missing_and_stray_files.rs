@@ -440,8 +440,7 @@ fn the_printed_commands_fix_a_log_that_is_one_level_too_deep() {
             }
         }
         let (code, _, shown) = verify(&dir);
-        let command = shown.split("move it back: ").nth(1).and_then(|rest| rest.lines().next());
-        let command = command.unwrap_or_else(|| panic!("{shown}"));
+        let command = crate::support::command_after(&shown, "move it back");
         let done =
             std::process::Command::new("sh").args(["-c", command]).status().expect("a shell");
         assert!(code == 1 && done.success(), "{command}");

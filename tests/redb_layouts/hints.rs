@@ -51,16 +51,6 @@ impl fmt::Display for Trail {
     }
 }
 
-/// The command in a hint, which is a sentence, a command, or `sentence: command`.
-fn command_in(hint: &str) -> Option<&str> {
-    let starts = [0].into_iter().chain(hint.match_indices(": ").map(|(at, _)| at + 2));
-    starts.map(|at| &hint[at..]).find(|rest| {
-        // A sentence may begin with the program's name too.
-        let verb = rest.strip_prefix("raftlog ").and_then(|rest| rest.split(' ').next());
-        matches!(verb, Some("migrate" | "inspect" | "verify" | "repair" | "explain" | "formats"))
-    })
-}
-
 /// Runs the migration `start` in `dir`, and then the first hinted command after each refusal, until
 /// a migration is done.
 pub fn follow(dir: &Path, start: &str) -> Trail {
@@ -75,8 +65,7 @@ pub fn try_follow(dir: &Path, start: &str) -> Result<Trail, Trail> {
         if code != 12 {
             return Ok(trail);
         }
-        let hints = err.lines().filter_map(|line| line.strip_prefix("hint: "));
-        let mut commands = hints.filter_map(command_in);
+        let mut commands = crate::support::raftlog_commands(&err).into_iter();
         let mut next = commands.next().unwrap_or_default();
         if let Some((_, file)) = next.split_once(" --layout > ") {
             trail.run(dir, next, &[0, 3]);

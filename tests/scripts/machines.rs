@@ -39,7 +39,7 @@ fn summaries_and_backups_give_the_answer_of_directories() {
 #[test]
 fn steps_name_the_host_and_the_path() {
     let shell = with_cluster();
-    let step = format!("on host-s1: raftlog recover {} --write", shell.path("s1").display());
+    let step = format!("on host-s1:\n      raftlog recover {} --write", shell.path("s1").display());
     shell.says(0, "raftlog recover s1.summary", &step);
     shell.says(0, "raftlog recover s1.tgz", "raftlog restore s1.tgz");
     shell.says(0, "raftlog compare s1.tgz s2 s3", "only if its server has not run since");

@@ -140,8 +140,8 @@ fn a_hint_that_changes_a_path_keeps_every_other_argument() {
         let line =
             |words: &str| format!("raftlog {}", words.replace('@', "--live --exclude '*.key'"));
         let printed = shell.run(code, &line(typed));
-        let hint = printed.lines().rfind(|line| line.starts_with("hint:")).unwrap();
-        assert_eq!(command_in(hint, "raftlog "), line(meant), "{typed}");
+        let hint = crate::support::raftlog_commands(&printed).pop().expect(&printed);
+        assert_eq!(hint, line(meant), "{typed}");
     }
 }
 

@@ -405,3 +405,23 @@ pub fn peak_kib(child: &mut std::process::Child) -> u64 {
     }
     peak
 }
+
+/// A printed line without its indentation, and without the label of a step.
+pub fn without_label(line: &str) -> &str {
+    let line = line.trim_start();
+    let labels = ["next: ", "hint: ", "note: ", "owner: ", "next      "];
+    labels.iter().find_map(|label| line.strip_prefix(label)).unwrap_or(line)
+}
+
+/// The printed commands that run raftlog. Each has a line of its own.
+pub fn raftlog_commands(printed: &str) -> Vec<&str> {
+    printed.lines().map(without_label).filter(|line| line.starts_with("raftlog ")).collect()
+}
+
+/// The command below the printed sentence that ends with `words`.
+#[track_caller]
+pub fn command_after<'p>(printed: &'p str, words: &str) -> &'p str {
+    let rest = printed.split_once(&format!("{words}:\n")).map(|(_, rest)| rest);
+    let line = rest.and_then(|rest| rest.lines().next());
+    line.unwrap_or_else(|| panic!("no command after {words:?}: {printed}")).trim_start()
+}

@@ -29,8 +29,9 @@ fn hint(case: &Case, typed: &str) -> String {
 #[track_caller]
 fn hint_of_failure(case: &Case, typed: &str, code: i32) -> String {
     let printed = case.says(typed, code, &[]);
-    let last = printed.lines().rfind(|line| line.starts_with("hint:")).unwrap();
-    last.rsplit_once(" raftlog ").unwrap().1.to_owned()
+    let last =
+        printed.lines().rfind(|line| line.starts_with("hint:") || line.starts_with("      "));
+    last.unwrap().rsplit_once(" raftlog ").unwrap().1.to_owned()
 }
 
 #[track_caller]

@@ -14,11 +14,12 @@ fn list(value: &Value) -> &[Value] {
 
 /// The steps as they are printed.
 fn lines(steps: &Value) -> Vec<String> {
-    let line = |step: &Value| {
-        let parts = [&step["say"], &step["command"]].map(Value::as_str);
-        parts.into_iter().flatten().collect::<Vec<_>>().join(": ")
+    let lines = |step: &Value| {
+        let (say, command) = (step["say"].as_str(), step["command"].as_str());
+        let colon = if command.is_some() { ":" } else { "" };
+        say.map(|say| format!("{say}{colon}")).into_iter().chain(command.map(str::to_owned))
     };
-    list(steps).iter().map(line).collect()
+    list(steps).iter().flat_map(lines).collect()
 }
 
 #[track_caller]
@@ -53,8 +54,7 @@ fn check_nodes(dir: &Path, depth: usize) -> usize {
     findings.iter().for_each(|it| assert_one_sentence(it["message"].as_str().unwrap()));
     let advised: Vec<_> = findings.iter().filter_map(|it| it.get("next")).collect();
     if !advised.is_empty() {
-        // A command that may change the node stands below its sentence.
-        let text = printed(dir, &["verify", "."]).replace(":\n      ", ": ");
+        let text = printed(dir, &["verify", "."]);
         for steps in &advised {
             list(steps).iter().filter_map(|it| it["say"].as_str()).for_each(assert_one_sentence);
             for step in lines(steps) {

@@ -1,9 +1,9 @@
 //! Changes to the files of a node, as values. Formats and servers describe them, and only the executor
 //! in `raftlog_jobs::change` carries them out.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use crate::remedy::{FileChange, Loss, Obstacle, Remedy, Word};
+use crate::remedy::{Disorder, FileChange, Loss, Obstacle, Remedy, Word};
 
 /// One part of a change. Whatever it replaces or removes is kept, so that the change can be reverted.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -124,16 +124,26 @@ impl Remedy {
                 [id] => vec![Action::Write { file: file.clone(), bytes: id.as_bytes().to_vec() }],
                 _ => Vec::new(),
             },
-            Remedy::Rearrange(_, changes) => changes.iter().flat_map(FileChange::actions).collect(),
+            Remedy::Rearrange(_, changes) => rearranging(changes),
             _ => Vec::new(),
         }
     }
 
     /// What the operator must allow before [`Remedy::actions`] are carried out.
     pub fn losses(&self) -> Losses {
+        if let Remedy::Procedure(procedure) = self
+            && let Some(losses) = procedure.losses
+        {
+            return losses;
+        }
         match (self, self.loses()) {
             (Remedy::MoveAway(Obstacle::Vote | Obstacle::OneOfTwoVotes, _), _) => Losses::VOTE,
-            (Remedy::StartOnSnapshot(..), _) => Losses::ALL,
+            // The segment that is moved may be the one that belongs to the node.
+            (Remedy::MoveAway(Obstacle::ForeignSegment, _), _) => Losses::ENTRIES,
+            // The server may have written to the log that is replaced.
+            (Remedy::StartOnSnapshot(..) | Remedy::Rearrange(Disorder::Newer(_), _), _) => {
+                Losses::ALL
+            }
             (_, Loss::Nothing | Loss::TornWrite) => Losses::NONE,
             (_, Loss::UnprovenEntries | Loss::LaterWrites) => Losses::ENTRIES,
             (_, Loss::OwnCopy | Loss::OwnCopyOrLaterWrites) => Losses::ALL,
@@ -141,18 +151,61 @@ impl Remedy {
     }
 }
 
-impl FileChange {
-    fn actions(&self) -> Vec<Action> {
-        match self {
-            FileChange::Move(from, to) => vec![Action::Move { from: from.clone(), to: to.clone() }],
-            FileChange::RemoveDirectory(dir) => vec![Action::SetAside(dir.clone())],
+/// Each of the `changes` builds on the one before it, as shell commands do. Actions instead all refer to
+/// the state before the change, and replace what is at their destination.
+fn rearranging(changes: &[FileChange]) -> Vec<Action> {
+    let mut actions = Vec::new();
+    for change in changes {
+        match change {
+            FileChange::Move(from, to) => {
+                // As for `mv`, a final slash means "into this directory".
+                let is_inside = to.as_os_str().as_encoded_bytes().ends_with(b"/");
+                let name = from.file_name().filter(|_| is_inside);
+                let to = name.map_or_else(|| to.clone(), |name| to.join(name));
+                let from = take_origin(&mut actions, from);
+                actions.retain(|earlier| !vacates(earlier, &to));
+                actions.push(Action::Move { from, to });
+            }
+            FileChange::RemoveDirectory(dir) => actions.push(Action::SetAside(dir.clone())),
             FileChange::Unpack(_, files) => {
-                let decompress = |file: &PathBuf| Action::Decompress {
-                    file: file.clone(),
-                    to: file.with_extension(""),
-                };
-                files.iter().map(decompress).collect()
+                for packed in files {
+                    let file = take_origin(&mut actions, packed);
+                    actions.push(Action::Decompress { file, to: packed.with_extension("") });
+                }
             }
         }
+    }
+    actions
+}
+
+/// Where the file at `path` was before the `actions`. Removes the action that moves it there.
+fn take_origin(actions: &mut Vec<Action>, path: &Path) -> PathBuf {
+    let is_arrival = |it: &mut Action| matches!(it, Action::Move { to, .. } if to == path);
+    match actions.extract_if(.., is_arrival).next() {
+        Some(Action::Move { from, .. }) => from,
+        _ => path.to_owned(),
+    }
+}
+
+/// Whether `action` only makes room at `path`.
+fn vacates(action: &Action, path: &Path) -> bool {
+    matches!(action, Action::SetAside(old) | Action::Move { from: old, .. } if old == path)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_actions_of_a_rearrangement_refer_to_the_state_before_it() {
+        let step = |from: &str, to: &str| FileChange::Move(from.into(), to.into());
+        let moving = |from: &str, to: &str| [Action::Move { from: from.into(), to: to.into() }];
+        let remove = FileChange::RemoveDirectory("a".into());
+        assert_eq!(rearranging(&[step("a/a", "b"), remove, step("b", "a")]), moving("a/a", "a"));
+        assert_eq!(rearranging(&[step("a", "a.older"), step("b", "a")]), moving("b", "a"));
+        assert_eq!(rearranging(&[step("a/b", "c/")]), moving("a/b", "c/b"));
+        let unpack = FileChange::Unpack(&["gunzip"], vec!["a.gz".into()]);
+        let in_place = Action::Decompress { file: "a".into(), to: "a".into() };
+        assert_eq!(rearranging(&[step("a", "a.gz"), unpack]), [in_place]);
     }
 }

@@ -4,7 +4,7 @@
 use std::fmt;
 use std::path::PathBuf;
 
-use crate::change::Action;
+use crate::change::{Action, Losses};
 use crate::remedy::{Loss, Lost, Remedy};
 
 /// The steps of a remedy of one server.
@@ -27,6 +27,8 @@ pub struct Procedure {
     pub needs_backup: bool,
     /// Why the server cannot use a repaired log, if that is the reason for it.
     pub because: Option<&'static str>,
+    /// What its actions give up, if that is less than `loses` implies.
+    pub(crate) losses: Option<Losses>,
     /// What the calls of earlier releases return for it.
     pub(crate) released: Option<Remedy>,
 }
@@ -53,19 +55,61 @@ pub enum Word {
     Aside,
     /// The whole command that makes raftlog carry out these actions.
     Change(Vec<Action>),
+    /// The path of a node, and the flags that locate its log.
+    Node(PathBuf),
+    /// The whole command that installs what another program writes.
+    Apply {
+        /// The path of the result.
+        result: PathBuf,
+        /// If it is given, the result has the name that [`Word::Unused`] makes of both.
+        suffix: Option<&'static str>,
+        /// The node or log that the result replaces.
+        node: PathBuf,
+    },
 }
 
 #[doc(hidden)]
 impl Procedure {
     /// A procedure without steps.
     pub fn new(name: &'static str, loses: Loss) -> Procedure {
-        let (lost, steps, ending, is_local, needs_backup, because, released) = Default::default();
-        Procedure { name, loses, lost, steps, ending, is_local, needs_backup, because, released }
+        Procedure {
+            name,
+            loses,
+            lost: Vec::new(),
+            steps: Vec::new(),
+            ending: String::new(),
+            is_local: false,
+            needs_backup: false,
+            because: None,
+            losses: None,
+            released: None,
+        }
     }
 
     /// A procedure that is one sentence, which also ends the message.
     pub fn sentence(name: &'static str, loses: Loss, text: &str) -> Procedure {
-        Procedure::new(name, loses).ending(format!(". {text}")).step(text, [])
+        Procedure::sentences(name, loses, [text])
+    }
+
+    /// A procedure with a step for each of these sentences, which also end the message.
+    pub fn sentences<S: AsRef<str>>(
+        name: &'static str,
+        loses: Loss,
+        sentences: impl IntoIterator<Item = S>,
+    ) -> Procedure {
+        sentences.into_iter().fold(Procedure::new(name, loses), |mut procedure, sentence| {
+            procedure.ending.extend([". ", sentence.as_ref()]);
+            procedure.say(sentence.as_ref())
+        })
+    }
+
+    /// Adds a step without a command.
+    pub fn say(self, sentence: &str) -> Procedure {
+        self.step(sentence, [])
+    }
+
+    pub fn giving_up(self, losses: Losses) -> Procedure {
+        Procedure { losses: Some(losses), ..self }
     }
 
     pub fn ending(self, ending: impl Into<String>) -> Procedure {

@@ -9,6 +9,7 @@ use crate::ui::failure::{Context, Failure, Kind};
 use crate::ui::quote::quoted_path;
 use crate::ui::report::words;
 use crate::ui::session::Session;
+use crate::ui::step::Step;
 use crate::verify::{Problem, Report};
 
 /// Takes the problem out of `report`.
@@ -50,7 +51,8 @@ pub fn failure_of(problem: Problem, foreign: Option<&Foreign>, context: &Context
                 format!("{}: {message}; --group and --unnamed are for stores", path.display());
             Failure::new(Kind::Usage, message)
                 .command(context.on_path("verify"))
-                .hint(format!("raftlog restore {} NEW, then raftlog verify NEW", quoted_path(path)))
+                .command(format!("raftlog restore {} NEW", quoted_path(path)))
+                .command("raftlog verify NEW")
         }
         Problem::DirectoryInStream => {
             let message = format!(
@@ -58,7 +60,8 @@ pub fn failure_of(problem: Problem, foreign: Option<&Foreign>, context: &Context
                 foreign.map(Foreign::words).unwrap_or_default()
             );
             Failure::new(Kind::Unsupported, message)
-                .hint("cat > NEW.tar.gz, and then raftlog verify NEW.tar.gz")
+                .hints([Step::both("send the archive to this command instead", "cat > NEW.tar.gz")])
+                .command("raftlog verify NEW.tar.gz")
         }
         Problem::UnfinishedRestore(left) => {
             let message = format!(

@@ -111,8 +111,7 @@ impl<'l> Listing<'l> {
                 }
             };
 
-        let flags = session.context(path).redb_flags();
-        let mut verdict = VerdictWithStart::new(verdict, report.start, &flags, rebuild.as_ref());
+        let mut verdict = VerdictWithStart::new(verdict, report.start, rebuild.as_ref());
         verdict.backup = backup;
         self.verdicts.stores.push(verdict);
         self.answer.findings.merge(report.findings);

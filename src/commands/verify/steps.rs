@@ -24,15 +24,13 @@ pub fn next_steps(context: &Context, report: &Report, verdict: &StoreVerdict) ->
         Remedy::Procedure(procedure) if procedure.is_local => true,
         _ => verdict.error.is_none() || advice.is_untold(),
     };
-    let steps = advice
-        .filter(is_new)
-        .map(|advice| finding_parts::remedy_in_full(advice, &context.redb_flags()));
+    let steps = advice.filter(is_new).map(|advice| finding_parts::remedy_in_full(advice));
     let first = steps_to_unpack(context, verdict).unwrap_or_else(|| {
         next_step(context, report, verdict).map(Step::run).into_iter().collect()
     });
     let mut steps: Vec<_> = first.into_iter().chain(steps.into_iter().flatten()).collect();
     for then in report.start.iter().flat_map(|start| &start.then) {
-        append_remedy(&mut steps, finding_parts::remedy_in_full(then, &context.redb_flags()));
+        append_remedy(&mut steps, finding_parts::remedy_in_full(then));
     }
     if steps.is_empty() && report.archive.is_none() { tidying(context, report) } else { steps }
 }
@@ -92,8 +90,8 @@ fn next_step(context: &Context, report: &Report, verdict: &StoreVerdict) -> Opti
         return None;
     }
     let flags = context.redb_flags();
-    let salvage = remedy::repair_command(findings, &flags)
-        .filter(|_| verdict.format.as_deref() != Some("archive"));
+    let salvage =
+        remedy::repair_command(findings).filter(|_| verdict.format.as_deref() != Some("archive"));
     if salvage.is_some() || !is_store || findings.is_sound() {
         return salvage;
     }
@@ -104,7 +102,7 @@ fn next_step(context: &Context, report: &Report, verdict: &StoreVerdict) -> Opti
     // A copy is no help while the log has errors that it would keep.
     let is_copy = |remedy: &Remedy| matches!(remedy, Remedy::Copy(_) | Remedy::RewriteTimes(..));
     let is_cured = worst.remedy().is_some_and(is_copy);
-    let copy = remedy::command_for(findings, &flags, is_copy);
+    let copy = remedy::command_for(findings, is_copy);
     if copy.is_some() && (is_cured || findings.errors() == 0) {
         return copy;
     }

@@ -289,15 +289,9 @@ pub(crate) struct AdvisedEnvelope<R> {
 }
 
 impl<T> Advised<T> {
-    /// `flags` are the `--redb-*` flags for suggested commands.
-    pub(crate) fn new(
-        value: T,
-        advice: Option<&Advice>,
-        flags: &str,
-        rebuilds: &[Rebuild],
-    ) -> Advised<T> {
+    pub(crate) fn new(value: T, advice: Option<&Advice>, rebuilds: &[Rebuild]) -> Advised<T> {
         let worded = |advice| {
-            let mut worded = remedy::in_words(advice, flags);
+            let mut worded = remedy::in_words(advice);
             rebuilds.iter().for_each(|it| it.improve(advice, &mut worded));
             worded
         };

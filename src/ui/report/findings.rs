@@ -14,7 +14,7 @@ use crate::ui::step::Step;
 const LISTED_PER_CODE: u64 = 10;
 
 /// Indentation that aligns a finding's continuation lines with its message.
-const INDENT: usize = 14;
+pub(super) const INDENT: usize = 14;
 
 /// The width of the labels below a message.
 const LABEL: usize = 10;
@@ -84,7 +84,7 @@ pub(crate) fn lines_of(finding: &Finding, paint: Paint) -> String {
 fn steps_text(steps: &[Step], paint: Paint) -> String {
     let line = |(at, step): (usize, &Step)| {
         let label = if at == 0 { "next" } else { "" };
-        let step = step.escaped().wrapped(INDENT + LABEL, paint);
+        let step = step.escaped().indented(INDENT + LABEL, paint);
         format!("{:INDENT$}{label:<LABEL$}{step}\n", "")
     };
     steps.iter().enumerate().map(line).collect()

@@ -86,11 +86,10 @@ impl VerdictWithStart {
     pub(crate) fn new(
         verdict: StoreVerdict,
         start: Option<Start>,
-        flags: &str,
         rebuild: Option<&Rebuild>,
     ) -> Self {
         let worded = |start: &Start| -> Option<WordedRemedy> {
-            let mut worded = remedy::in_words(start.advice.as_ref()?, flags);
+            let mut worded = remedy::in_words(start.advice.as_ref()?);
             let is_start = matches!(
                 start.advice.as_ref()?.remedy.clone().released(),
                 Remedy::Start(_) | Remedy::StartOnSnapshot(..)
@@ -100,7 +99,7 @@ impl VerdictWithStart {
                 worded.name = "restore-or-continue";
             }
             for then in &start.then {
-                append_remedy(&mut worded.steps, remedy::in_words(then, flags).steps);
+                append_remedy(&mut worded.steps, remedy::in_words(then).steps);
             }
             if let Some(rebuild) = rebuild {
                 rebuild.improve(start.advice.as_ref()?, &mut worded);

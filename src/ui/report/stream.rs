@@ -167,7 +167,7 @@ impl Stream {
         store: Option<&dyn Store>,
     ) -> ControlFlow<()> {
         match item {
-            EntryItem::Finding(fault) => self.finding(&(*fault).clone().into(), ""),
+            EntryItem::Finding(fault) => self.finding(&(*fault).clone().into()),
             EntryItem::Entry(entry) => {
                 let Writer::Csv { names, writer, requests: Some(requests) } = &mut self.writer
                 else {
@@ -203,7 +203,7 @@ impl Stream {
     /// Prints an item for `--records`. Returns `Break` when nothing more can be written.
     pub fn record(&mut self, item: &RecordItem<'_>) -> ControlFlow<()> {
         match item {
-            RecordItem::Finding(fault) => self.finding(&(*fault).clone().into(), ""),
+            RecordItem::Finding(fault) => self.finding(&(*fault).clone().into()),
             RecordItem::Record(record) => {
                 self.item(*record, |record, text| cells(record, &RECORD_COLUMNS, text))
             }
@@ -232,7 +232,7 @@ impl Stream {
     }
 
     /// Prints a finding between the items. CSV has no column for it, so it goes to standard error.
-    pub(crate) fn finding(&mut self, finding: &Finding, flags: &str) -> ControlFlow<()> {
+    pub(crate) fn finding(&mut self, finding: &Finding) -> ControlFlow<()> {
         self.found.push(finding.clone());
         match &self.writer {
             Writer::Text(text) => self.output.write(&findings::lines_of(finding, text.paint)),
@@ -240,7 +240,6 @@ impl Stream {
                 let finding = Advised::new(
                     ShownLine { finding: finding.into() },
                     finding.advice.as_ref(),
-                    flags,
                     &[],
                 );
                 self.output.fill(|buffer| line(&finding, buffer))

@@ -9,7 +9,7 @@ use anstyle::{AnsiColor, Style};
 use clap::ValueEnum;
 use rustix::termios::tcgetwinsize;
 
-use crate::ui::report::words;
+use crate::ui::report::{findings, words};
 
 /// When colour is used. `Auto` obeys `NO_COLOR` and `CLICOLOR_FORCE`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
@@ -66,16 +66,17 @@ impl Paint {
         Paint { colored, width: stream.is_terminal().then(columns) }
     }
 
-    /// Breaks the lines that are wider than the terminal between words, and indents their rest.
+    /// Breaks the lines that are wider than the terminal between words, and indents their rest. The
+    /// lines below a finding's message are kept: they are laid out already, and may be commands.
     pub(crate) fn folded(self, text: &str) -> String {
         const INDENT: &str = "      ";
         let Some(width) = self.width else { return text.to_owned() };
         let fold = |line: &str| {
-            if textwrap::core::display_width(line) <= width {
-                return line.to_owned();
-            }
             let rest = line.trim_start_matches(' ');
             let (own, _) = line.split_at(line.len() - rest.len());
+            if own.len() >= findings::INDENT || textwrap::core::display_width(line) <= width {
+                return line.to_owned();
+            }
             let further = if own.len() < INDENT.len() { INDENT } else { own };
             textwrap::fill(
                 rest,

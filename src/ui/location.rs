@@ -1,0 +1,61 @@
+//! The flags that locate a node: `--wal-dir` and `--redb-*`.
+//!
+//! A printed command that lacks them reads other files than the command that printed it. Findings are
+//! rendered by public functions that take no session, so the flags are recorded once, when the command
+//! line is parsed, and every command about a node is built by [`command`].
+
+use std::cell::RefCell;
+use std::path::{Path, PathBuf};
+
+use crate::store::servers::usual_place_of_log;
+use crate::ui::quote::quoted_path;
+use crate::vfs::os::OsFs;
+use crate::vfs::{Fs, parent_of};
+
+#[derive(Default)]
+struct Location {
+    /// The `--redb-*` flags, each with a leading space.
+    redb_flags: String,
+    /// Each `--wal-dir`, after the [`log_folder`] of its node.
+    wal_dirs: Vec<(PathBuf, PathBuf)>,
+}
+
+thread_local! {
+    static CURRENT: RefCell<Location> = RefCell::default();
+}
+
+/// Records the flags of the command that this thread runs. `wal_dirs` has each node with its `--wal-dir`.
+pub fn record<'p>(redb_flags: String, wal_dirs: impl Iterator<Item = (&'p Path, &'p PathBuf)>) {
+    let wal_dirs = wal_dirs.filter_map(|(node, dir)| Some((log_folder(node)?, dir.clone())));
+    CURRENT.set(Location { redb_flags, wal_dirs: wal_dirs.collect() });
+}
+
+/// `raftlog NAME NODE`, then `more`, which is empty or has a leading space, and then the flags.
+pub fn command(name: &str, node: &Path, more: &str) -> String {
+    command_on_all(name, &[node], more)
+}
+
+/// As [`command`], for several nodes.
+pub fn command_on_all<P: AsRef<Path>>(name: &str, nodes: &[P], more: &str) -> String {
+    let paths: Vec<String> = nodes.iter().map(|node| quoted_path(node.as_ref())).collect();
+    format!("raftlog {name} {}{more}{}", paths.join(" "), flags(nodes))
+}
+
+/// The flags for a command that reads these `nodes`, each with a leading space.
+pub fn flags<P: AsRef<Path>>(nodes: &[P]) -> String {
+    CURRENT.with_borrow(|Location { redb_flags, wal_dirs }| {
+        let flag = |node: &P| {
+            let folder = wal_dirs.first().and_then(|_| log_folder(node.as_ref()))?;
+            let (_, dir) = wal_dirs.iter().find(|(known, _)| *known == folder)?;
+            Some(format!(" --wal-dir {}", quoted_path(dir)))
+        };
+        // A command takes `--wal-dir` for each of its nodes, or for none.
+        let wal_flags: Option<String> = nodes.iter().map(flag).collect();
+        format!("{redb_flags}{}", wal_flags.unwrap_or_default())
+    })
+}
+
+/// The folder in which the log of `node` usually lies. It is the same for every spelling of `node`.
+fn log_folder(node: &Path) -> Option<PathBuf> {
+    OsFs.canonicalize(parent_of(&usual_place_of_log(&OsFs, node)?)).ok()
+}
