@@ -356,7 +356,13 @@ fn verify_suggests_gunzip_for_a_compressed_write_ahead_log() {
     let packed = logs[0].with_extension("log.gz");
     fs::rename(&logs[0], &packed).expect("renamed");
     let report = verify_output(&path, 1);
-    assert!(report.contains(&format!("unpack it first:\n                        gunzip {}", text(&packed))), "{report}");
+    assert!(
+        report.contains(&format!(
+            "unpack it first:\n                        gunzip {}",
+            text(&packed)
+        )),
+        "{report}"
+    );
     // A compressed copy next to the original is harmless.
     fs::copy(&packed, &logs[0]).expect("copied");
     let (_, report, _) = result_of(&raftlog(["verify", text(&path)]));

@@ -22,7 +22,7 @@ const HOUSES: [(&str, Floors); 4] = [
         "crates/store/src",
         &[
             &["api", "codec", "io", "salvage", "target"],
-            &["containers"],
+            &["containers", "journal"],
             &["formats"],
             &["servers"],
             &["open"],
@@ -32,7 +32,7 @@ const HOUSES: [(&str, Floors); 4] = [
         "crates/jobs/src",
         &[
             &["archive", "copy", "decode", "histogram"],
-            &["node"],
+            &["change", "node"],
             &[
                 "compact", "compare", "dual", "export", "inspect", "live", "migrate", "repair",
                 "runbook",

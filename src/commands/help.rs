@@ -16,11 +16,12 @@ const EXAMPLES: &str = include_str!("examples.txt");
 const TEMPLATE_HEAD: &str = "{about-with-newline}\n{before-help}{usage-heading} {usage}\n\n";
 
 /// The commands, by what one wants.
-const GROUPS: [(&str, &[&str]); 6] = [
+const GROUPS: [(&str, &[&str]); 7] = [
     ("Look", &["inspect", "verify", "diff", "compare", "summary"]),
     ("Save", &["backup", "restore", "export"]),
     ("Move", &["migrate", "compact", "runbook"]),
     ("Rescue", &["repair", "rewind", "recover"]),
+    ("Install", &["apply", "revert", "discard"]),
     ("Measure", &["simulate", "bench"]),
     ("Reference", &["explain", "formats", "schema", "completions", "man"]),
 ];

@@ -2,12 +2,14 @@
 //! and the job's outcome into a report and an exit code. The doc comments on commands and flags become
 //! the text of `--help`, the manual pages and the completions.
 
+mod apply;
 mod backup;
 mod bench;
 mod compact;
 mod compare;
 mod completions;
 mod diff;
+mod discard;
 mod explain;
 mod export;
 mod formats;
@@ -19,6 +21,7 @@ mod migrate;
 mod recover;
 mod repair;
 mod restore;
+mod revert;
 mod rewind;
 mod runbook;
 mod schema;
@@ -45,8 +48,8 @@ pub use help::command;
 
 /// Shows, verifies, backs up, converts and rescues Raft logs.
 ///
-/// raftlog recognises a store by its content, not by its name. It writes to a source only for
-/// compact --in-place and recover --write. A target gets its name only when it is complete and has
+/// raftlog recognises a store by its content, not by its name. It changes a node only for
+/// --in-place, apply, revert and recover --write, and keeps the files that it replaces. A target gets its name only when it is complete and has
 /// been compared with its source.
 #[derive(Debug, Parser)]
 #[command(name = "raftlog", version, disable_help_subcommand = true)]
@@ -85,10 +88,16 @@ enum Command {
     Compare(compare::Compare),
     /// Bring back a cluster that lost its majority, or has new addresses
     Recover(recover::Recover),
-    /// Copy whatever is still readable from a damaged store into a new one
+    /// Fix a damaged node, or copy what is still readable into a new store
     Repair(repair::Arguments),
     /// Write a copy of a node as it was before an entry, or without one entry
     Rewind(rewind::Rewind),
+    /// Install a result that repair, rewind, compact or migrate has written
+    Apply(apply::Apply),
+    /// Put back the files that the last change to a node has replaced
+    Revert(revert::Revert),
+    /// Delete the old files that changes to a node have kept
+    Discard(discard::Discard),
     /// Print Dkron's jobs as JSON, without a server
     Export(export::Export),
     /// Print a script that moves a cluster to another log format, and back
@@ -238,6 +247,9 @@ fn dispatch(session: &Session, command: Command) -> Result<Exit> {
         Command::Rewind(given) => {
             rewind::run(&plain(&given.store, &[&given.node])?.with_live(given.live), given)
         }
+        Command::Apply(given) => apply::run(&plain(&given.store, &[&given.node])?, given),
+        Command::Revert(given) => revert::run(&plain(&given.store, &[&given.node])?, given),
+        Command::Discard(given) => discard::run(&plain(&given.store, &[&given.node])?, given),
         Command::Export(given) => {
             export::run(&plain(&given.store, &[&given.node])?.with_live(given.live), given)
         }

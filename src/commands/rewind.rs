@@ -4,21 +4,22 @@ use std::path::{Path, PathBuf};
 
 use clap::{ArgGroup, Args};
 
+use crate::change::{Change, Installation};
 use crate::inspect::UtcTime;
-use crate::model::{LogIndex, Severity};
-use crate::rewind::{Cut, Error, Refusal, Request};
+use crate::model::{IndexRange, LogIndex, Severity};
+use crate::rewind::{Cut, Error, Refusal, Request, Rewound};
 use crate::store::open::recognise;
-use crate::store::servers::usual_place_of_log;
 use crate::store::{Found, OpenOptions};
+use crate::ui::changing::InPlace;
 use crate::ui::failure::{Failure, Kind, Result};
-use crate::ui::flags::{LiveArgs, StoreArgs, TargetArgs};
+use crate::ui::flags::{LiveArgs, LossArgs, StoreArgs, TargetArgs};
 use crate::ui::opening::source_at;
 use crate::ui::quote::{new_path, quoted, quoted_path};
 use crate::ui::report::output::tell;
 use crate::ui::report::rewound::{SHOWN_MAX, text};
 use crate::ui::report::stream::shown_time;
 use crate::ui::report::{Exit, Sources, words};
-use crate::ui::session::{Session, chown_command, exit_for_severity};
+use crate::ui::session::{Answer, Session, chown_command, exit_for_severity};
 use crate::ui::step::Step;
 use crate::ui::when::When;
 use crate::ui::{errors, remedy};
@@ -39,8 +40,13 @@ pub struct Rewind {
     #[arg(long, value_name = "INDEX")]
     pub skip: Option<u64>,
     /// The new data directory
-    #[arg(long, value_name = "DIR", required_unless_present = "dry_run")]
+    #[arg(long, value_name = "DIR", required_unless_present_any = ["dry_run", "in_place"])]
     pub out: Option<PathBuf>,
+    /// Replace the node's own log and state, and keep the old files for `raftlog revert`
+    #[arg(long, conflicts_with_all = ["out", "live"])]
+    pub in_place: bool,
+    #[command(flatten)]
+    pub loss: LossArgs,
     /// A backup or the server's own snapshot file, with an earlier state or entries; may be repeated
     #[arg(long, value_name = "BACKUP")]
     pub base: Vec<PathBuf>,
@@ -55,72 +61,192 @@ pub struct Rewind {
     pub store: StoreArgs,
 }
 
+impl Rewind {
+    /// For `repair --in-place`: keeps the entries of `node` up to `last`.
+    pub(super) fn rebuilding(
+        node: &Path,
+        last: LogIndex,
+        base: &[PathBuf],
+        dry_run: bool,
+    ) -> Rewind {
+        let (until, skip, out, loss, member, live, store) = Default::default();
+        Rewind {
+            node: node.to_owned(),
+            before: Some(last.0.saturating_add(1)),
+            base: base.to_vec(),
+            in_place: true,
+            target_args: TargetArgs { dry_run, yes: false },
+            until,
+            skip,
+            out,
+            loss,
+            member,
+            live,
+            store,
+        }
+    }
+}
+
 pub fn run(session: &Session, arguments: &Rewind) -> Result<Exit> {
-    let mut request = Request::new(cut(session, arguments)?);
+    let cut = cut(session, arguments)?;
+    session.run("rewind", |answer| {
+        answer.sources = Sources::One(source_at(&arguments.node));
+        match arguments.in_place {
+            true => replace_node(session, arguments, cut, answer),
+            false => write_copy(session, arguments, cut, answer),
+        }
+    })
+}
+
+/// Runs the job, and writes `out` unless this is a dry run.
+fn rewind(session: &Session, arguments: &Rewind, cut: Cut, out: Option<&Path>) -> Result<Rewound> {
+    let mut request = Request::new(cut);
     request.bases.clone_from(&arguments.base);
     request.member.clone_from(&arguments.member);
+    request.is_in_place = arguments.in_place;
     (request.live, request.scratch) = (session.live_options(), session.scratch_dir());
+    let (node, TargetArgs { dry_run, yes }) = (&arguments.node, arguments.target_args);
+    let target = out.map(|out| session.target(out, yes)).transpose()?;
+    // The job says what is wrong with a source that is missing.
+    let sources = session.flags.wal_dir.iter().chain([node]).filter(|source| source.exists());
+    for (source, target) in sources.flat_map(|source| Some(source).zip(target.as_ref())) {
+        target
+            .refuse_overlap(source)
+            .map_err(|error| errors::for_store(error, &session.context(node)))?;
+    }
+    let is_locked = |error: &Error| matches!(error, Error::Source(_, error) if error.is_locked());
+    let rewound = session.retry_while_locked(is_locked, |lock_timeout| {
+        request.open = OpenOptions { lock_timeout, ..session.open_options() };
+        let (fs, clock, watch) = (&session.fs, &session.clock, &mut session.watch());
+        match target.clone().filter(|_| !dry_run) {
+            Some(target) => request.run(fs, clock, node, target, watch),
+            None => request.dry_run(fs, clock, node, watch),
+        }
+    });
+    rewound.map_err(|error| failure(session, arguments, error))
+}
+
+fn write_copy(
+    session: &Session,
+    arguments: &Rewind,
+    cut: Cut,
+    answer: &mut Answer<Rewound>,
+) -> Result<()> {
     let (node, dry_run) = (&arguments.node, arguments.target_args.dry_run);
-    session.run("rewind", |answer| {
-        answer.sources = Sources::One(source_at(node));
-        let target = arguments
-            .out
-            .as_ref()
-            .map(|out| session.target(out, arguments.target_args.yes))
-            .transpose()?;
-        let wal_dir = session.flags.wal_dir.first();
-        for (target, source) in target.iter().flat_map(|it| wal_dir.into_iter().chain([node]).map(move |dir| (it, dir))) {
-            // The job says what is wrong with a source that is missing.
-            let overlap = if source.exists() { target.refuse_overlap(source) } else { Ok(()) };
-            overlap.map_err(|error| errors::for_store(error, &session.context(node)))?;
-        }
-        let is_locked =
-            |error: &Error| matches!(error, Error::Source(_, error) if error.is_locked());
-        let rewound = session.retry_while_locked(is_locked, |lock_timeout| {
-            request.open = OpenOptions { lock_timeout, ..session.open_options() };
-            let (fs, clock, watch) = (&session.fs, &session.clock, &mut session.watch());
-            match target.clone().filter(|_| !dry_run) {
-                Some(target) => request.run(fs, clock, node, target, watch),
-                None => request.dry_run(fs, clock, node, watch),
+    let rewound = rewind(session, arguments, cut, arguments.out.as_deref())?;
+    report(session, arguments, &rewound, answer);
+    match arguments.out.as_ref() {
+        Some(out) if !dry_run => {
+            let mut steps = remedy::steps_of(&rewound.steps, node);
+            if let Some(command) =
+                rewound.apply_step.and_then(|at| steps.get_mut(at)?.command.as_mut())
+            {
+                command.push_str(&session.flags_of_apply(rewound.losses()));
             }
-        });
-        let rewound = rewound.map_err(|error| failure(session, arguments, error))?;
-        answer.text = text(&rewound, node, session.out);
-        let worst = rewound.findings.worst().max(rewound.warnings.first().map(|_| Severity::Warning));
-        (answer.is_plan, answer.exit) = (dry_run, exit_for_severity(worst, false));
-        if let Some(index) = rewound.warnings.iter().filter_map(|it| it.before).min() {
-            answer.next.steps([Step::both("cut earlier", instead(session, arguments, node, &format!("--before {index}")))]);
-        }
-        if let Some(range) = rewound.left_out_range.filter(|it| it.count() > SHOWN_MAX as u64 && !rewound.left_out.is_empty()) {
-            let list = session.context(node).on_path("inspect");
-            answer.next.push(format!("{list} --entries --index {}..", range.first()));
-        }
-        match arguments.out.as_ref() {
-            Some(out) if !dry_run => {
-                let mut steps = remedy::steps_of(&rewound.steps, node);
-                match wal_dir {
-                    _ if rewound.needs_stop => steps.push(again_when_stopped(session, out)),
-                    Some(dir) if rewound.replaces_node => steps.insert(steps.len().saturating_sub(1), log_back(session, node, dir)),
-                    Some(_) => steps.insert(0, Step::say("Start the copy without --wal-dir, which names the original log. The copy has its own")),
-                    None => {}
-                }
-                answer.next.steps(steps);
-                answer.chown = match node.is_dir() {
-                    true => session.chown_hint(node, out).filter(|_| rewound.replaces_node),
-                    false => rewound.missing_owner.map(|owner| chown_command(owner, out)),
-                };
+            if rewound.needs_stop {
+                steps.push(again_when_stopped(session, out));
+            } else if !rewound.replaces_node && !session.flags.wal_dir.is_empty() {
+                let own_log = "Start the copy without --wal-dir, which names the original log. The copy has its own";
+                steps.insert(0, Step::say(own_log));
             }
-            Some(_) => answer.next.push(session.context(node).without_dry_run()),
-            None => answer.next.push(session.context(node).without_dry_run() + " --out NEW"),
+            answer.next.steps(steps);
+            answer.chown = rewound
+                .missing_owner
+                .filter(|_| !node.is_dir())
+                .map(|owner| chown_command(owner, out));
         }
-        answer.findings = rewound.findings.clone();
-        answer.result = Some(rewound);
-        Ok(())
-    })
+        Some(_) => answer.next.push(session.context(node).without_dry_run()),
+        None => answer.next.push(session.context(node).without_dry_run() + " --out NEW"),
+    }
+    answer.result = Some(rewound);
+    Ok(())
+}
+
+fn replace_node(
+    session: &Session,
+    arguments: &Rewind,
+    cut: Cut,
+    answer: &mut Answer<Rewound>,
+) -> Result<()> {
+    let Some(mut in_place) =
+        session.in_place("rewind", &arguments.node, arguments.target_args.dry_run, answer)?
+    else {
+        return Ok(());
+    };
+    if in_place.report_repetition(answer)? {
+        return Ok(());
+    }
+    let (rewound, change) = prepare(session, arguments, cut, &mut in_place)?;
+    report(session, arguments, &rewound, answer);
+    answer.result = Some(rewound);
+    in_place.carry_out(&change, arguments.loss.allowed(), answer)
+}
+
+/// Writes the new directory inside the node, and returns the change that installs it.
+pub(super) fn prepare(
+    session: &Session,
+    arguments: &Rewind,
+    cut: Cut,
+    in_place: &mut InPlace<'_>,
+) -> Result<(Rewound, Change)> {
+    let scratch = in_place.scratch()?;
+    let mut rewound = rewind(session, arguments, cut, Some(&scratch))?;
+    if rewound.skipped.is_none() && rewound.has_other_voters {
+        let message = format!(
+            "{}: the cluster has other voters, and the rewound node would be the only voter of a second cluster",
+            words::path(&arguments.node)
+        );
+        let beside = "to read the earlier data, write a copy, and start it apart from the cluster";
+        let copy = format!(
+            "{} --out NEW",
+            with_cut(
+                session,
+                arguments,
+                &arguments.node,
+                &format!("--before {}", rewound.last_index.0.saturating_add(1))
+            )
+        );
+        return Err(Failure::new(Kind::Refused, message).hints([Step::both(beside, copy)]));
+    }
+    let mut installation = Installation::of(scratch);
+    installation.losses = rewound.losses();
+    let mut change = in_place.change_for(&installation)?;
+    change.conditions.clone_from(&rewound.conditions);
+    rewound.replaces_node = true;
+    rewound.out = rewound.out.and(Some(arguments.node.to_string_lossy().into_owned()));
+    Ok((rewound, change))
+}
+
+fn report(session: &Session, arguments: &Rewind, rewound: &Rewound, answer: &mut Answer<Rewound>) {
+    let node = &arguments.node;
+    answer.text = text(rewound, node, session.out);
+    let worst = rewound.findings.worst().max(rewound.warnings.first().map(|_| Severity::Warning));
+    (answer.is_plan, answer.exit) =
+        (arguments.target_args.dry_run, exit_for_severity(worst, false));
+    answer.findings = rewound.findings.clone();
+    // These commands read the entries that the node is about to lose.
+    if arguments.in_place && !answer.is_plan {
+        return;
+    }
+    if let Some(index) = rewound.warnings.iter().filter_map(|it| it.before).min() {
+        let earlier = instead(session, arguments, node, &format!("--before {index}"));
+        answer.next.steps([Step::both("cut earlier", earlier)]);
+    }
+    let is_long =
+        |range: &IndexRange| range.count() > SHOWN_MAX as u64 && !rewound.left_out.is_empty();
+    if let Some(range) = rewound.left_out_range.filter(is_long) {
+        let list = session.context(node).on_path("inspect");
+        answer.next.push(format!("{list} --entries --index {}..", range.first()));
+    }
 }
 
 /// The command that plans another `cut` of `node`, with the same bases.
 fn instead(session: &Session, arguments: &Rewind, node: &Path, cut: &str) -> String {
+    with_cut(session, arguments, node, cut) + " --dry-run"
+}
+
+/// The command for another `cut` of `node`, with the same bases and without a target.
+fn with_cut(session: &Session, arguments: &Rewind, node: &Path, cut: &str) -> String {
     let bases = arguments
         .base
         .iter()
@@ -129,7 +255,7 @@ fn instead(session: &Session, arguments: &Rewind, node: &Path, cut: &str) -> Str
     let member = arguments.member.iter().filter(|_| node == arguments.node);
     let flags: String =
         bases.chain(member.map(|id| format!(" --member {}", quoted(id.as_ref())))).collect();
-    format!("{} {cut}{flags} --dry-run", session.context(node).on_path("rewind"))
+    format!("{} {cut}{flags}", session.context(node).on_path("rewind"))
 }
 
 /// The same command without `--live`, and with a target beside `out`.
@@ -156,16 +282,6 @@ fn use_base(node: &Path, base: &Path, is_backup: bool) -> [Step; 2] {
         )),
     };
     [Step::say(format!("Do not rewind without {base}: that loses these writes too")), instead]
-}
-
-/// Moves the new log from its usual place in `node` to the directory of `--wal-dir`.
-fn log_back(session: &Session, node: &Path, dir: &Path) -> Step {
-    let usual = quoted_path(&usual_place_of_log(session.fs.as_ref(), node).unwrap_or_default());
-    let (aside, dir) = (new_path(dir, ".aside"), quoted_path(dir));
-    let command = format!(
-        "ls {usual}/*.wal && mkdir {aside} && mv {dir}/*.wal {aside}/ && mv {usual}/* {dir}/ && rmdir {usual}"
-    );
-    Step::both("and the new log into --wal-dir", command)
 }
 
 fn cut_time(session: &Session, arguments: &Rewind) -> Option<UtcTime> {

@@ -389,7 +389,7 @@ pub fn with_archives(fs: &Arc<dyn Fs>, dir: &Path) -> Option<Step> {
 }
 
 /// The command again, with each of the tables in a redb file that may be a log.
-fn with_each_table(path: &Path, context: &Context) -> Vec<Step> {
+pub fn with_each_table(path: &Path, context: &Context) -> Vec<Step> {
     const TABLES_MAX: usize = 3;
     let step = |table: String| {
         let table = quoted(OsStr::new(&table));

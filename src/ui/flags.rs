@@ -10,6 +10,7 @@ use jiff::{Span, SpanRelativeTo};
 
 use crate::inspect::PayloadMode;
 use crate::migrate::{ACCEPTABLE, LossName};
+use crate::model::change::Losses;
 use crate::model::{Code, Durability, GroupId, TimeForm};
 use crate::simulate::DiskModel;
 use crate::store::codec::ValueCodec;
@@ -119,6 +120,33 @@ pub struct TargetArgs {
     /// Replace an interrupted run's output
     #[arg(long)]
     pub yes: bool,
+}
+
+/// What a change to a node may lose.
+#[derive(Clone, Debug, Default, Args)]
+pub struct LossArgs {
+    /// Change the node even if that loses: entries, vote, or all [default if given alone: all]
+    #[arg(long, value_name = "LOSS", value_delimiter = ',', num_args = 0..=1)]
+    #[arg(default_missing_value = "all", hide_possible_values = true)]
+    allow_loss: Vec<AllowedLoss>,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum AllowedLoss {
+    Entries,
+    Vote,
+    All,
+}
+
+impl LossArgs {
+    pub fn allowed(&self) -> Losses {
+        let losses = self.allow_loss.iter().map(|loss| match loss {
+            AllowedLoss::Entries => Losses::ENTRIES,
+            AllowedLoss::Vote => Losses::VOTE,
+            AllowedLoss::All => Losses::ALL,
+        });
+        losses.fold(Losses::NONE, Losses::and)
+    }
 }
 
 /// What a copy may lose, and which rules its log may break.

@@ -43,15 +43,17 @@ pub fn command_on_all<P: AsRef<Path>>(name: &str, nodes: &[P], more: &str) -> St
 
 /// The flags for a command that reads these `nodes`, each with a leading space.
 pub fn flags<P: AsRef<Path>>(nodes: &[P]) -> String {
-    CURRENT.with_borrow(|Location { redb_flags, wal_dirs }| {
-        let flag = |node: &P| {
-            let folder = wal_dirs.first().and_then(|_| log_folder(node.as_ref()))?;
-            let (_, dir) = wal_dirs.iter().find(|(known, _)| *known == folder)?;
-            Some(format!(" --wal-dir {}", quoted_path(dir)))
-        };
-        // A command takes `--wal-dir` for each of its nodes, or for none.
-        let wal_flags: Option<String> = nodes.iter().map(flag).collect();
-        format!("{redb_flags}{}", wal_flags.unwrap_or_default())
+    let flag = |node: &P| Some(format!(" --wal-dir {}", quoted_path(&wal_dir_of(node.as_ref())?)));
+    // A command takes `--wal-dir` for each of its nodes, or for none.
+    let wal_flags: Option<String> = nodes.iter().map(flag).collect();
+    CURRENT.with_borrow(|location| location.redb_flags.clone() + &wal_flags.unwrap_or_default())
+}
+
+/// The `--wal-dir` that was given for `node`.
+pub fn wal_dir_of(node: &Path) -> Option<PathBuf> {
+    CURRENT.with_borrow(|Location { wal_dirs, .. }| {
+        let folder = wal_dirs.first().and_then(|_| log_folder(node))?;
+        wal_dirs.iter().find(|(known, _)| *known == folder).map(|(_, dir)| dir.clone())
     })
 }
 

@@ -1,5 +1,6 @@
 //! What the operator sees and types: flags that commands share, reports, errors and remedies.
 
+pub(crate) mod changing;
 pub(crate) mod destination;
 pub(crate) mod errors;
 pub(crate) mod extent;

@@ -278,6 +278,18 @@ fn in_paragraphs(advice: &Advice) -> WordedRemedy {
     WordedRemedy { name, loses: loss_name(advice.remedy.loses()), lost, steps, ending }
 }
 
+/// What the operator must observe when starting the server after the actions of `remedy`.
+pub fn conditions(remedy: &Remedy) -> Vec<String> {
+    let condition = match remedy {
+        Remedy::StartOnSnapshot(..) => TERM_BEGINS_ANEW,
+        Remedy::MoveAway(Obstacle::OneOfTwoVotes, _) => {
+            "start this node only when the others have a leader"
+        }
+        _ => return Vec::new(),
+    };
+    vec![condition.to_owned()]
+}
+
 fn starting(last: LogIndex) -> String {
     format!(
         "If a backup reaches beyond entry {last}, restore it. If not, and if no other server has \

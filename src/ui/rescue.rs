@@ -3,10 +3,13 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use crate::model::change::Losses;
 use crate::model::remedy::{Advice, Loss};
 use crate::model::{Findings, LogIndex};
 use crate::rewind::Rescue;
-use crate::ui::quote::{new_path, quoted_path};
+use crate::ui::changing::consent_flag;
+use crate::ui::location;
+use crate::ui::quote::new_path;
 use crate::ui::remedy::{LostEntries, WordedRemedy, beside};
 use crate::ui::session::Session;
 use crate::ui::step::Step;
@@ -20,43 +23,47 @@ pub fn costly_advice(findings: &Findings) -> Option<&Advice> {
 /// The rewinds that keep more of one node than its remedies do.
 pub struct Rebuild {
     subject: Arc<Path>,
-    rescue: Rescue,
-    /// The directory that a rewind writes, quoted.
-    out: String,
-    steps: Vec<Step>,
-    is_only_voter: bool,
+    pub rescue: Rescue,
+    pub is_only_voter: bool,
+    /// Whether the rewind must read a repaired log instead of the node's.
+    pub needs_repair: bool,
+    /// Whether the operator has asked for a result outside the node.
+    wants_copy: bool,
 }
 
 impl Rebuild {
     /// `None` unless a rewind keeps more than `advice`.
     pub fn instead_of(session: &Session, advice: &Advice) -> Option<Rebuild> {
-        if !Rescue::may_improve(advice) {
-            return None;
-        }
-        let (world, watch) = ((&session.fs, &session.clock as _), &mut session.watch());
-        let options = (session.open_options(), session.live_options());
-        let rescue = Rescue::instead_of(advice, world, options, watch)?;
-        Some(Rebuild::new(session, advice, rescue, Vec::new()))
+        Rebuild::for_node_of(session, Some(advice).filter(|it| Rescue::may_improve(it))?)
     }
 
-    /// The `rescue` is possible after the steps of `preparation`.
-    pub fn new(
-        session: &Session,
-        advice: &Advice,
-        rescue: Rescue,
-        preparation: Vec<Step>,
-    ) -> Rebuild {
-        let out = new_path(&beside(&rescue.node), ".rebuilt");
-        let flags = session.context(&rescue.node).redb_flags();
-        let is_only_voter = advice.remedy.loses() == Loss::LaterWrites;
-        let rewinds = rewinds(&rescue, is_only_voter, &flags, &out);
-        Rebuild {
-            subject: Arc::clone(&advice.subject),
-            steps: [opening(rescue.last, is_only_voter), preparation, rewinds].concat(),
-            is_only_voter,
-            rescue,
-            out,
-        }
+    /// `None` unless a rewind can bring back the node that `advice` is about.
+    pub fn for_node_of(session: &Session, advice: &Advice) -> Option<Rebuild> {
+        let (world, watch) = ((&session.fs, &session.clock as _), &mut session.watch());
+        let options = (session.open_options(), session.live_options());
+        Some(Rebuild::new(advice, Rescue::instead_of(advice, world, options, watch)?))
+    }
+
+    pub fn new(advice: &Advice, rescue: Rescue) -> Rebuild {
+        let is_only_voter =
+            !matches!(advice.remedy.loses(), Loss::OwnCopy | Loss::OwnCopyOrLaterWrites);
+        let subject = Arc::clone(&advice.subject);
+        Rebuild { subject, rescue, is_only_voter, needs_repair: false, wants_copy: false }
+    }
+
+    /// For a `rescue` that is possible only with a repaired log.
+    pub fn after_repair(advice: &Advice, rescue: Rescue) -> Rebuild {
+        Rebuild { needs_repair: true, ..Rebuild::new(advice, rescue) }
+    }
+
+    /// For a command with `--out`, whose steps leave the node alone until `raftlog apply`.
+    pub fn as_copy(self) -> Rebuild {
+        Rebuild { wants_copy: true, ..self }
+    }
+
+    /// `repair --in-place` refuses unless the files show that there are no other voters.
+    fn is_in_place(&self) -> bool {
+        self.needs_repair || self.is_only_voter && !self.wants_copy
     }
 
     pub fn keeps_as_much_as(&self, other: &Rescue) -> bool {
@@ -69,33 +76,21 @@ impl Rebuild {
     }
 
     /// For a report that stands above the steps.
-    pub fn pointer(&self) -> &'static str {
-        match (self.is_only_voter, self.rescue.best_without_backup()) {
-            (true, Some(_)) => "this only voter keeps most with the `raftlog rewind` below",
-            (true, None) => {
-                "if you have a backup, this only voter keeps more with the `raftlog rewind` below"
-            }
-            (false, Some(_)) => "an only voter keeps most with the `raftlog rewind` below",
-            (false, None) => {
-                "an only voter that has a backup keeps more with the `raftlog rewind` below"
-            }
-        }
+    pub fn pointer(&self) -> String {
+        let command = if self.is_in_place() { "repair --in-place" } else { "rewind" };
+        let claim = match (self.is_only_voter, self.rescue.best_without_backup()) {
+            (true, Some(_)) => "this only voter keeps most",
+            (true, None) => "if you have a backup, this only voter keeps more",
+            (false, Some(_)) => "an only voter keeps most",
+            (false, None) => "an only voter that has a backup keeps more",
+        };
+        format!("{claim} with the `raftlog {command}` below")
     }
 
-    /// The rewinds, and then the `usual` steps in a form in which they cannot spoil a rebuilt node.
+    /// The rewinds, and then the `usual` steps. Those cannot harm a rebuilt node, because each command
+    /// that changes a node first checks that it still applies.
     pub fn before(&self, usual: Vec<Step>) -> Vec<Step> {
-        let fallback = |step: Step| match &step.command {
-            Some(_) if self.surely_keeps().is_some() => Step::say(step.to_string()),
-            Some(command) if !command.starts_with("raftlog ") || command.contains(" && ") => {
-                Step { command: Some(format!("test ! -e {} && {command}", self.out)), ..step }
-            }
-            _ => step,
-        };
-        let is_done = |step: &Step| {
-            step.command.is_some() && self.steps.iter().any(|own| own.command == step.command)
-        };
-        let rest = usual.into_iter().filter(|step| !is_done(step));
-        self.steps.iter().cloned().chain(rest.map(fallback)).collect()
+        [opening(self.rescue.last, self.is_only_voter), self.rewinds(), usual].concat()
     }
 
     /// Whether `advice` is about this node, and loses writes.
@@ -136,56 +131,85 @@ fn opening(last: LogIndex, is_only_voter: bool) -> Vec<Step> {
     vec![Step::say(voters), Step::say(newer_backup)]
 }
 
-fn rewinds(rescue: &Rescue, is_only_voter: bool, flags: &str, out: &str) -> Vec<Step> {
-    let rewind = |condition: Option<String>, last: LogIndex, base: &str| {
-        let (node, cut) = (quoted_path(&rescue.node), last.0.saturating_add(1));
-        let condition = match (is_only_voter, condition) {
+impl Rebuild {
+    /// The command that keeps the entries up to `last`. `base` is empty, or the flag with a leading space.
+    fn command(&self, last: LogIndex, base: &str) -> String {
+        let node = &self.rescue.node;
+        if self.is_in_place() {
+            let losses = if last < self.rescue.last { Losses::ENTRIES } else { Losses::NONE };
+            return location::command(
+                "repair",
+                node,
+                &format!(" --in-place{base}{}", consent_flag(losses)),
+            );
+        }
+        let (cut, out) = (last.0.saturating_add(1), new_path(&beside(node), ".rebuilt"));
+        format!("{} --before {cut}{base} --out {out}", location::command("rewind", node, ""))
+    }
+
+    /// The step that keeps the entries up to `last`, under a `condition`.
+    fn step(&self, condition: Option<String>, last: LogIndex, base: &str) -> Step {
+        let condition = match (self.is_only_voter, condition) {
             (true, None) => String::new(),
             (true, Some(it)) => format!("if {it}, "),
             (false, None) => "if this is the only voter, ".to_owned(),
             (false, Some(it)) => format!("if this is the only voter and {it}, "),
         };
-        Step::both(
-            format!("{condition}keep every entry up to {last}"),
-            format!("raftlog rewind {node}{flags} --before {cut}{base} --out {out}"),
-        )
-    };
-    let joined = rescue.backup_reaches.map(|needed| {
+        Step::both(format!("{condition}keep every entry up to {last}"), self.command(last, base))
+    }
+
+    /// The step that keeps every readable entry, if that needs a backup.
+    pub fn step_with_backup(&self) -> Option<Step> {
+        let needed = self.rescue.backup_reaches?;
         let reach =
             if needed.0 > 0 { format!(" that reaches entry {needed}") } else { String::new() };
         let condition = format!(
             "BACKUP is a backup or a saved snapshot{reach}, and the cluster was not restored since it was taken"
         );
-        rewind(Some(condition), rescue.last, " --base BACKUP")
-    });
-    let loss = |last: LogIndex| {
-        Step::say(format!(
-            "The next command leaves out the entries after {last}, so its result lacks their writes"
-        ))
-    };
-    let mut steps = match (rescue.best_without_backup(), joined) {
-        (Some(last), None) => vec![rewind(None, last, "")],
-        // Such a copy usually is the newest backup.
-        (Some(last), Some(joined)) if rescue.is_live_copy => {
-            vec![loss(last), rewind(None, last, ""), Step::say(format!("or instead, {joined}"))]
-        }
-        (Some(last), Some(joined)) => {
-            let refused = format!(
-                "If `rewind` refuses a backup that reaches beyond entry {last}, stop here and follow the steps of that refusal"
-            );
-            let condition = format!("no backup reaches beyond entry {last}");
-            vec![joined, Step::say(refused), loss(last), rewind(Some(condition), last, "")]
-        }
-        (None, joined) => Vec::from_iter(joined),
-    };
-    let otherwise = match rescue.best_without_backup() {
-        Some(_) => "no `rewind` works",
-        None => "you have no such backup",
-    };
-    let then = [
-        "Once a `rewind` has worked, run the step that it prints, which puts the result in place, and stop there",
-        &format!("A restore destroys every write after its backup, so read on only if {otherwise}"),
-    ];
-    steps.extend(then.map(Step::say));
-    steps
+        Some(self.step(Some(condition), self.rescue.last, " --base BACKUP"))
+    }
+
+    fn rewinds(&self) -> Vec<Step> {
+        let (rescue, joined) = (&self.rescue, self.step_with_backup());
+        let name = if self.is_in_place() { "repair" } else { "rewind" };
+        let rewind = |condition, last| self.step(condition, last, "");
+        let loss = |last: LogIndex| {
+            Step::say(format!(
+                "The next command leaves out the entries after {last}, so its result lacks their writes"
+            ))
+        };
+        let mut steps = match (rescue.best_without_backup(), joined) {
+            (Some(last), None) => vec![rewind(None, last)],
+            // Such a copy usually is the newest backup.
+            (Some(last), Some(joined)) if rescue.is_live_copy => {
+                let say = joined.say.map(|say| format!("or instead, {say}"));
+                vec![loss(last), rewind(None, last), Step { say, ..joined }]
+            }
+            (Some(last), Some(joined)) => {
+                let refused = format!(
+                    "If `{name}` refuses a backup that reaches beyond entry {last}, stop here and follow the steps of that refusal"
+                );
+                let condition = format!("no backup reaches beyond entry {last}");
+                vec![joined, Step::say(refused), loss(last), rewind(Some(condition), last)]
+            }
+            (None, joined) => Vec::from_iter(joined),
+        };
+        let otherwise = match rescue.best_without_backup() {
+            Some(_) => format!("no `{name}` works"),
+            None => "you have no such backup".to_owned(),
+        };
+        let then = [
+            match self.is_in_place() {
+                true => "Once one of these commands has worked, stop there",
+                false => {
+                    "Once a `rewind` has worked, run the step that it prints, which puts the result in place, and stop there"
+                }
+            },
+            &format!(
+                "A restore destroys every write after its backup, so read on only if {otherwise}"
+            ),
+        ];
+        steps.extend(then.map(Step::say));
+        steps
+    }
 }

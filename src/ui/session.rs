@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 
+use crate::change::Changed;
 use crate::event::{Event, Observer};
 use crate::model::remedy::Advice;
 use crate::model::{Finding, Findings, IoError, Severity};
@@ -71,6 +72,10 @@ pub struct Answer<R> {
     pub rebuilds: Vec<Rebuild>,
     /// The `chown` command that root has to run, if raftlog could not set the target's owner.
     pub chown: Option<String>,
+    /// What the command has done to the node.
+    pub change: Option<Changed>,
+    /// The command that takes that back. It is no next step, so it stands apart from them.
+    pub undo: Option<Step>,
 }
 
 impl<R> Answer<R> {
@@ -88,6 +93,8 @@ impl<R> Answer<R> {
             advice: None,
             rebuilds: Vec::new(),
             chown: None,
+            change: None,
+            undo: None,
         }
     }
 }
@@ -241,7 +248,10 @@ impl Session {
     fn print<R: Serialize>(&self, command: &'static str, answer: Answer<R>) -> Exit {
         /// Commands that print no result on success under `--quiet`, because the exit code is
         /// enough.
-        const SILENT: [&str; 6] = ["verify", "migrate", "compact", "backup", "restore", "repair"];
+        const SILENT: [&str; 9] = [
+            "verify", "migrate", "compact", "backup", "restore", "repair", "apply", "revert",
+            "discard",
+        ];
         /// Commands whose result has text to copy, which must keep its lines.
         const UNFOLDED: [&str; 1] = ["recover"];
         let exit = answer.exit;
@@ -276,6 +286,7 @@ impl Session {
             tell(&step.lines(&self.err.warning("owner:"), self.err));
         }
         if !is_quiet {
+            answer.undo.iter().for_each(|step| tell(&step.lines("undo:", self.err)));
             for (at, next) in answer.next.0.iter().enumerate() {
                 tell(&next.lines(if at == 0 { "next:" } else { "     " }, self.err));
             }
@@ -320,6 +331,7 @@ impl Session {
                 || (it.kind == Kind::NotFound && it.hints.len() > 1)
         };
         document(&AdvisedEnvelope {
+            change: answer.change.clone(),
             envelope: Advised::new(envelope, advice, &answer.rebuilds),
             next: match failure {
                 // `error.hint` has room only for the first step.

@@ -5,6 +5,8 @@
 pub mod archive;
 pub mod backup;
 #[doc(hidden)]
+pub mod change;
+#[doc(hidden)]
 pub mod compact;
 pub mod compare;
 #[allow(missing_docs)]

@@ -101,6 +101,7 @@ rules! {
     REMOVED_NODE 134 like REFUSED_DATA, Error, "a node that its cluster has removed";
     CHANGED_VALUE 135 like STATE_MISMATCH, Error, "a stored value differs from its write in the log";
     LOST_COMMIT 136 like COMMIT_BEYOND_LOG, Error, "committed entries that a majority lacks";
+    UNFINISHED_CHANGE 137 like MISSING_FILES, Error, "raftlog was interrupted while it changed the node";
 }
 
 impl Rule {

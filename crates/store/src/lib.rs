@@ -25,6 +25,8 @@
 mod compat;
 mod containers;
 mod formats;
+#[doc(hidden)]
+pub mod journal;
 pub mod open;
 pub mod servers;
 
@@ -69,6 +71,6 @@ pub use servers::{Owner, Recognised};
 pub use target::{LogSink, SpaceEstimator};
 
 #[doc(hidden)]
-pub use api::{Reach, StateMark, place_of};
+pub use api::{Barrier, Reach, StateMark, place_of};
 #[doc(hidden)]
 pub use compat::root::*;

@@ -139,6 +139,8 @@ impl Fs for FullDisk {
         metadata(path: &Path) -> io::Result<Metadata>;
         canonicalize(path: &Path) -> io::Result<PathBuf>;
         rename_new(from: &Path, to: &Path) -> io::Result<()>;
+        move_to(from: &Path, to: &Path) -> io::Result<()>;
+        link(from: &Path, to: &Path) -> io::Result<()>;
         set_attributes(path: &Path, mode: u32, modified_unix_ns: i128) -> io::Result<()>;
         hand_over(path: &Path, owner: Owner, mode: u32) -> io::Result<()>;
         check_writable(dir: &Path) -> io::Result<()>;

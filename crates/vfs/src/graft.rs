@@ -110,6 +110,7 @@ impl Fs for Graft {
         fn deleted_file() -> Option<(Holder, PathBuf)>;
         fn scratch_file() -> io::Result<Box<dyn VfsFile>>;
         fn move_up() -> io::Result<()>;
+        fn is_mount_point() -> io::Result<bool>;
     }
 
     fn as_vfs(&self) -> &dyn Vfs {
@@ -143,6 +144,23 @@ impl Fs for Graft {
 
     fn rename_new(&self, from: &Path, to: &Path) -> io::Result<()> {
         self.below.rename_new(&self.real(from), &self.real(to))
+    }
+
+    fn move_to(&self, from: &Path, to: &Path) -> io::Result<()> {
+        self.below.move_to(&self.real(from), &self.real(to))
+    }
+
+    fn exchange_across(&self, one: &Path, other: &Path) -> io::Result<()> {
+        self.below.exchange_across(&self.real(one), &self.real(other))
+    }
+
+    fn link(&self, from: &Path, to: &Path) -> io::Result<()> {
+        self.below.link(&self.real(from), &self.real(to))
+    }
+
+    fn writer_of_any(&self, paths: &[PathBuf]) -> Option<(PathBuf, Holder)> {
+        let real: Vec<PathBuf> = paths.iter().map(|path| self.real(path).into_owned()).collect();
+        self.below.writer_of_any(&real)
     }
 
     fn exchange(&self, one: &Path, other: &Path) -> io::Result<()> {

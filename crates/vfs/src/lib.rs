@@ -383,6 +383,22 @@ pub trait Fs: Vfs {
     fn exchange(&self, _one: &Path, _other: &Path) -> io::Result<()> {
         Err(io::ErrorKind::Unsupported.into())
     }
+    /// Renames atomically into any directory of the same file system, replacing any existing file at
+    /// `to`. The rename is durable after both directories are synced.
+    #[doc(hidden)]
+    fn move_to(&self, _from: &Path, _to: &Path) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+    /// Like [`Fs::exchange`], for any two directories of one file system.
+    #[doc(hidden)]
+    fn exchange_across(&self, _one: &Path, _other: &Path) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+    /// Gives the file `from` the additional name `to`, a hard link.
+    #[doc(hidden)]
+    fn link(&self, _from: &Path, _to: &Path) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
     /// Sets permission bits and modification time.
     fn set_attributes(&self, path: &Path, mode: u32, modified_unix_ns: i128) -> io::Result<()>;
     /// Changes the owner of a file or directory, and then its permission bits. Refuses symbolic
@@ -433,6 +449,14 @@ pub trait Fs: Vfs {
     fn writers(&self, _path: &Path) -> io::Result<Writers> {
         Ok(Writers::Unknown)
     }
+    /// Like [`Fs::writers`], for many files in one search. Returns one that is open, and its writer.
+    #[doc(hidden)]
+    fn writer_of_any(&self, paths: &[PathBuf]) -> Option<(PathBuf, Holder)> {
+        paths.iter().find_map(|path| match self.writers(path) {
+            Ok(Writers::Seen(holder)) => Some((path.clone(), holder)),
+            _ => None,
+        })
+    }
     /// Looks for a process that still uses the deleted file `path`, or a file in the deleted
     /// directory `path`. Returns the process and a path through which the file can still be opened,
     /// or `None` if no such process is found.
@@ -443,9 +467,11 @@ pub trait Fs: Vfs {
     fn scratch_file(&self, _dir: &Path) -> io::Result<Box<dyn VfsFile>> {
         Err(io::ErrorKind::Unsupported.into())
     }
-    /// Whether something is mounted at the directory `dir`.
+    /// Whether something is mounted at `dir`, which may also be a file.
     fn is_mount_point(&self, dir: &Path) -> io::Result<bool> {
-        Ok(self.metadata(dir)?.identity.0 != self.metadata(&dir.join(".."))?.identity.0)
+        let found = self.metadata(dir)?;
+        Ok(found.kind == FileKind::Dir
+            && found.identity.0 != self.metadata(&dir.join(".."))?.identity.0)
     }
     /// Moves `path` out of its directory into the one above. `AlreadyExists` if its name is taken
     /// there.

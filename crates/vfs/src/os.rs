@@ -179,10 +179,19 @@ impl Fs for OsFs {
         rename_new(path, &parent_of(path).with_file_name(name))
     }
 
+    fn move_to(&self, from: &Path, to: &Path) -> io::Result<()> {
+        fs::rename(from, to)
+    }
+
+    fn link(&self, from: &Path, to: &Path) -> io::Result<()> {
+        fs::hard_link(from, to)
+    }
+
     fn is_mount_point(&self, dir: &Path) -> io::Result<bool> {
         // A bind mount may be on the device of its parent.
+        let found = fs::metadata(dir)?;
         Ok(system::is_mount_root(dir)
-            || fs::metadata(dir)?.dev() != fs::metadata(dir.join(".."))?.dev())
+            || found.is_dir() && found.dev() != fs::metadata(dir.join(".."))?.dev())
     }
 
     fn scratch_file(&self, dir: &Path) -> io::Result<Box<dyn VfsFile>> {
@@ -191,6 +200,10 @@ impl Fs for OsFs {
 
     fn exchange(&self, one: &Path, other: &Path) -> io::Result<()> {
         check_same_directory(one, other)?;
+        self.exchange_across(one, other)
+    }
+
+    fn exchange_across(&self, one: &Path, other: &Path) -> io::Result<()> {
         match system::exchange(one, other) {
             // A file system that does not support the flag, such as NFS, returns `EINVAL`.
             Err(Errno::INVAL | Errno::NOSYS | Errno::OPNOTSUPP) => {
@@ -257,6 +270,10 @@ impl Fs for OsFs {
 
     fn writers(&self, path: &Path) -> io::Result<Writers> {
         open_files::writers(path)
+    }
+
+    fn writer_of_any(&self, paths: &[PathBuf]) -> Option<(PathBuf, Holder)> {
+        open_files::writer_of_any(paths)
     }
 
     #[cfg(all(target_os = "linux", not(feature = "fallbacks")))]

@@ -140,7 +140,7 @@ impl<'l> Listing<'l> {
         };
         let rebuild = advice.and_then(|advice| Rebuild::instead_of(session, advice));
         let usual = next_steps(&session.context(path), report, verdict);
-        lines.extend(rebuild.as_ref().map(|it| detail("first", it.pointer())));
+        lines.extend(rebuild.as_ref().map(|it| detail("first", &it.pointer())));
         let plan = rebuild.as_ref().map_or(usual.clone(), |it| it.before(usual.clone()));
         let [plan, usual] = [plan, usual].map(|it| finding_parts::after_precautions(findings, it));
         // Of several stores, only the worst gets its steps at the end.

@@ -283,6 +283,9 @@ pub(crate) struct Advised<T> {
 pub(crate) struct AdvisedEnvelope<R> {
     #[serde(flatten)]
     pub envelope: Advised<Envelope<R, Summary, Advised<Shown>>>,
+    /// What the command has done to the node; absent unless it was asked to change the node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub change: Option<crate::change::Changed>,
     /// What is worth doing next, in order; absent if nothing is.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub next: Vec<Step>,

@@ -2,6 +2,7 @@
 //! explanations. Nothing here reads a log.
 
 pub mod archive;
+pub(crate) mod changed;
 pub mod cluster;
 pub(crate) mod contents;
 pub mod difference;

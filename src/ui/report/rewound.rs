@@ -16,6 +16,7 @@ pub fn text(rewound: &Rewound, node: &Path, paint: Paint) -> String {
         out, skipped, last_index, state_from, state_index, earliest_index, left_out, ..
     } = rewound;
     let (verdict, to) = match out {
+        Some(out) if Path::new(out) == node => (paint.good("done"), String::new()),
         Some(out) => {
             (paint.good("done"), format!(" -> {}", words::escaped_except_backslashes(out)))
         }

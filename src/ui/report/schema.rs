@@ -11,9 +11,10 @@ use crate::ui::report::{
 use crate::{backup, bench, compare, inspect, migrate, simulate};
 
 /// Commands that print JSON.
-pub(crate) const ALL_NAMES: [&str; 16] = [
+pub(crate) const ALL_NAMES: [&str; 19] = [
     "inspect", "verify", "migrate", "compact", "backup", "restore", "diff", "compare", "recover",
-    "simulate", "repair", "formats", "bench", "summary", "rewind", "export",
+    "simulate", "repair", "formats", "bench", "summary", "rewind", "export", "apply", "revert",
+    "discard",
 ];
 
 /// Those of the first releases. The length is part of its type.
@@ -61,6 +62,8 @@ pub fn of(command: &str) -> Option<Schema> {
         "summary" => schema_for!(compare::summary::SummaryFile),
         "repair" => schema_for!(AdvisedEnvelope<super::repaired::Outcome>),
         "rewind" => schema_for!(AdvisedEnvelope<crate::rewind::Rewound>),
+        "apply" | "revert" => schema_for!(AdvisedEnvelope<crate::change::Changed>),
+        "discard" => schema_for!(AdvisedEnvelope<crate::change::Discarded>),
         "export" => schema_for!(Vec<ExportedJob>),
         "formats" => schema_for!(AdvisedEnvelope<Formats>),
         "simulate" => schema_for!(

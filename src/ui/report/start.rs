@@ -114,7 +114,8 @@ impl VerdictWithStart {
     }
 }
 
-pub(crate) fn text(start: &Start, is_verbose: bool, paint: Paint) -> String {
+/// The line that says whether the server will start.
+pub(crate) fn answer_line(start: &Start, paint: Paint) -> String {
     let mut server = start.server.unwrap_or("the program").to_owned();
     server.extend(start.directory.as_ref().map(|dir| format!(" on {}", words::path(dir))));
     let answer = match (start.answer, start.starts) {
@@ -144,7 +145,11 @@ pub(crate) fn text(start: &Start, is_verbose: bool, paint: Paint) -> String {
     let reason = start.reason.as_ref().or(condition.as_ref());
     let reason = reason.map(String::as_str).map(words::escaped_except_backslashes);
     let reason = reason.map_or(String::new(), |reason| format!(" ({reason})"));
-    let mut text = detail("start", &(answer + &reason));
+    detail("start", &(answer + &reason))
+}
+
+pub(crate) fn text(start: &Start, is_verbose: bool, paint: Paint) -> String {
+    let mut text = answer_line(start, paint);
     if !is_verbose {
         let own = start.own_not_checked();
         return text

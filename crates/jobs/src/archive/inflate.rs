@@ -80,6 +80,14 @@ pub(super) struct ReaderState {
     pub end: Option<End>,
 }
 
+/// The decompressed contents of `source`, which is the file `path`.
+pub(crate) fn decompressing(
+    source: impl Read + Send + 'static,
+    path: &Path,
+) -> io::Result<impl Read> {
+    Inflater::new(Box::new(source), path)
+}
+
 impl Inflater {
     /// Reads `source`. `path` is used in error messages.
     pub fn new(source: Box<dyn Read + Send>, path: &Path) -> io::Result<Inflater> {

@@ -41,6 +41,7 @@ use crate::model::{Fault, IoError};
 pub(crate) use compress::Method;
 pub use digest::{BLOCK_OF_ZEROS, ContentDigester, Digest, Digester, Sha};
 pub use header::{Extent, MTIME_S_MAX, Member, MemberKind, check_name, fits_sparse_header};
+pub(crate) use inflate::decompressing;
 pub use pack::Packer;
 pub use stream::{FileReader, FileSink, HashingWriter};
 pub use unpack::{Content, End, Piece, Unpacker, member_place};

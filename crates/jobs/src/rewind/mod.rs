@@ -17,17 +17,18 @@ mod rescue;
 mod saved;
 mod skip;
 mod states;
-mod swap;
 mod until;
 mod warnings;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crate::change::{self, Fingerprint, Installation, Node};
 use crate::event::Observer;
 use crate::inspect::UtcTime;
 use crate::live;
 use crate::model::LogIndex;
+use crate::model::change::Losses;
 use crate::store::OpenOptions;
 use crate::store::target::{PartialTarget, Target};
 use crate::vfs::{Clock, Fs};
@@ -35,7 +36,6 @@ use chain::Chain;
 use directory::Directory;
 use input::Input;
 use plan::Plan;
-use swap::Swap;
 
 pub use beyond::BeyondLog;
 pub use outcome::{Error, LeftOut, Refusal, Rewound};
@@ -71,13 +71,24 @@ pub struct Request {
     pub live: Option<live::Options>,
     /// Where backups are unpacked.
     pub scratch: PathBuf,
+    /// Whether the caller installs the result at once, and so needs no command for that.
+    #[doc(hidden)]
+    pub is_in_place: bool,
 }
 
 impl Request {
     /// A request without bases.
     pub fn new(cut: Cut) -> Request {
         let (bases, member, open, live) = Default::default();
-        Request { cut, bases, member, open, live, scratch: std::env::temp_dir() }
+        Request {
+            cut,
+            bases,
+            member,
+            open,
+            live,
+            scratch: std::env::temp_dir(),
+            is_in_place: false,
+        }
     }
 
     /// Reads the data directory or backup `node`, and writes `target`. No source is written.
@@ -141,21 +152,43 @@ impl Request {
         rewound.replaces_node &= !rewound.needs_stop;
         let directory = Directory::of(&plan, self.member.as_deref())?;
         rewound.member = directory.member();
+        rewound.conditions = procedures::conditions(&plan);
         let Some(target) = target else { return Ok(rewound) };
         let mut sources =
             self.bases.iter().map(PathBuf::as_path).chain([if own.is_backup { node } else { top }]);
         sources.try_for_each(|source| target.refuse_overlap(source))?;
-        let swap = Swap::of(&plan).filter(|_| rewound.replaces_node);
-        let last_write = swap.as_ref().map(|it| it.last_write(fs.as_ref())).transpose()?;
-        rewound.steps = procedures::steps(&plan, &rewound, target.path(), swap.as_ref());
+        let out = target.path().to_owned();
         let partial = PartialTarget::directory(target)?;
         directory.write(&plan, (fs, partial.path()), observer)?;
         rewound.findings.merge(directory.check(&plan, (fs, partial.path()), clock, observer)?);
-        if let Some(time) = last_write {
-            swap::write_stamp(fs.as_ref(), partial.path(), time)?;
-        }
+        let needs_command = rewound.replaces_node && !own.is_backup && !self.is_in_place;
+        let apply = needs_command.then(|| {
+            let fingerprint =
+                self.fingerprint(fs, top, partial.path(), rewound.losses(), observer)?;
+            Ok::<_, Error>(Installation::of(&out).command(top, fingerprint))
+        });
+        procedures::add_steps(&plan, &mut rewound, &out, apply.transpose()?);
         rewound.missing_owner = directory::hand_over(&plan, fs.as_ref(), partial.path())?;
         rewound.out = Some(partial.seal(0, 0)?.publish()?.to_string_lossy().into_owned());
         Ok(rewound)
+    }
+
+    /// The fingerprint for installing `result` in `node`, whose log is still locked.
+    fn fingerprint(
+        &self,
+        fs: &Arc<dyn Fs>,
+        node: &Path,
+        result: &Path,
+        losses: Losses,
+        observer: &mut dyn Observer,
+    ) -> Result<Fingerprint, Error> {
+        let fingerprint = Node::at(fs, node, &self.open).and_then(|node| {
+            let change = Installation::of(result).change(&node, &OpenOptions::default())?;
+            Fingerprint::of(&node, Some(&change), losses, observer)
+        });
+        fingerprint.map_err(|error| match error {
+            change::Error::Store(error) => Error::Store(error),
+            other => Error::Mismatch(other.to_string()),
+        })
     }
 }

@@ -8,6 +8,7 @@ use serde::Serialize;
 use crate::decode::Joiner;
 use crate::event::{Meter, Observer, Phase, Stopped};
 use crate::inspect::UtcTime;
+use crate::model::change::Losses;
 use crate::model::remedy::ProcedureStep;
 use crate::model::{EntryKind, Finding, Findings, IndexRange, IoError, LogIndex, Rule, Severity};
 use crate::rewind::chunks::JOINED_BYTES_MAX;
@@ -73,6 +74,18 @@ pub struct Rewound {
     /// The owner of the node's files, if this process may not give the new directory that owner.
     #[serde(skip)]
     pub missing_owner: Option<Owner>,
+    /// The position among `steps` of the `raftlog apply` command. The caller adds its own flags.
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub apply_step: Option<usize>,
+    /// What the operator must observe when starting the server on the new files, in sentences.
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub conditions: Vec<String>,
+    /// Whether the log shows voters other than this node.
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub has_other_voters: bool,
 }
 
 /// An entry that is not in the new directory.
@@ -93,6 +106,11 @@ pub struct LeftOut {
 }
 
 impl Rewound {
+    /// What the node lacks if the new files replace its own.
+    pub fn losses(&self) -> Losses {
+        if self.left_out_range.is_some() { Losses::ENTRIES } else { Losses::NONE }
+    }
+
     pub(super) fn of(plan: &Plan<'_>, observer: &mut dyn Observer) -> Result<Rewound, Error> {
         let Plan { server, chain, state, last, skipped, .. } = *plan;
         let beyond_log = BeyondLog::of(chain);
@@ -158,6 +176,9 @@ impl Rewound {
             findings: damage.chain(restored).collect(),
             steps: Vec::new(),
             missing_owner: None,
+            apply_step: None,
+            conditions: Vec::new(),
+            has_other_voters: plan.has_other_voters(),
         })
     }
 }

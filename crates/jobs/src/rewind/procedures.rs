@@ -5,66 +5,78 @@ use std::path::Path;
 use crate::model::LogIndex;
 use crate::model::remedy::{Loss, Procedure, ProcedureStep, Word};
 use crate::rewind::input::Input;
-use crate::rewind::swap::Swap;
 use crate::rewind::{Plan, Rewound};
 use crate::store::quoted_path;
 use crate::store::servers::undo::{Deletion, Occasion, Undo};
 
-/// For the new directory `out`.
-pub(super) fn steps(
-    plan: &Plan<'_>,
-    rewound: &Rewound,
-    out: &Path,
-    swap: Option<&Swap>,
-) -> Vec<ProcedureStep> {
-    let (steps, name) = (Procedure::new("rewind", Loss::LaterWrites), plan.server.name);
-    let (undo, last) = (plan.undo, plan.last);
+/// Sets the steps for the new directory `out`. `apply` is the command that installs it in the node.
+pub(super) fn add_steps(plan: &Plan<'_>, rewound: &mut Rewound, out: &Path, apply: Option<String>) {
+    let (steps, last) = (Procedure::new("rewind", Loss::LaterWrites), plan.last);
     if rewound.needs_stop {
         let stale = format!(
             "This copy lacks every write after entry {last}, and the server may still be writing. Do not start it, or put it in the place of the node"
         );
-        return steps.step(&stale, []).steps;
+        rewound.steps = steps.step(&stale, []).steps;
+        return;
     }
-    let swap = swap.map(|it| it.command(out)).unwrap_or_default();
+    if !plan.replaces_node() {
+        rewound.steps = steps_for_copy(plan, rewound, out);
+        return;
+    }
     let loss = format!("The node then lacks every write after entry {last}");
-    if let Some(index) = plan.skipped {
-        let all = format!(
-            "start no node yet: skip entry {index} in the same way on every stopped node that has it. If one of them is refused, replace no files"
-        );
-        let replace = "put the new files in the place of the old ones";
-        let replace = match plan.node().is_backup {
-            true => format!("only if the node has not run since this backup, {replace}. {loss}"),
-            false => format!(
-                "{replace}. This refuses if the node has run since, because its newer writes would be lost"
-            ),
-        };
-        return [Some(all.as_str()), undo.warning_about_skip]
-            .into_iter()
-            .flatten()
-            .fold(steps, |steps, it| steps.step(it, []))
-            .step(&replace, swap)
-            .step(
-                "check that no node was forgotten, then start them all: raftlog compare NODE...",
-                [],
-            )
-            .steps;
-    }
-    if plan.is_rebuild() {
+    let install = match (plan.skipped, plan.node().is_backup) {
+        (Some(index), false) => format!(
+            "install the new files, in which entry {index} is a no-op. The command refuses if the node has run since"
+        ),
+        (Some(_), true) => format!(
+            "only if the node has not run since this backup, use the new directory in place of the node's. {loss}"
+        ),
         // Damage may have taken the entries that added other voters.
-        let replace = "only if this node is the only voter, or THE CLUSTER CAN LOSE DATA: with the server stopped, put \
-                       the new files in the place of the old ones, which are kept";
-        let identity = match (undo.own_layout, undo.keyrings) {
-            (Some(_), _) => ". It has a new cluster id",
-            (None, []) => "",
-            (None, _) => {
-                ". It keeps its gossip key. The rest of the new directory has another one, and is not needed"
-            }
-        };
-        return steps
-            .step(&format!("{replace}. {loss}"), swap)
-            .step(&format!("start {name} as usual{identity}"), [])
-            .steps;
+        (None, _) => format!(
+            "only if this node is the only voter, or THE CLUSTER CAN LOSE DATA: with the server stopped, put \
+             the new files in the place of the old ones, which are kept. {loss}"
+        ),
+    };
+    let first = plan.skipped.map(|index| format!(
+        "start no node yet: skip entry {index} in the same way on every stopped node that has it. If one of them is refused, replace no files"
+    ));
+    let warning = plan.skipped.and(plan.undo.warning_about_skip);
+    let steps =
+        first.as_deref().into_iter().chain(warning).fold(steps, |steps, it| steps.step(it, []));
+    rewound.apply_step = apply.is_some().then_some(steps.steps.len());
+    let steps = steps.step(&install, Vec::from_iter(apply.map(Word::Shell)));
+    rewound.steps = match plan.skipped {
+        Some(_) => steps.step(
+            "check that no node was forgotten, then start them all",
+            [Word::shell("raftlog compare NODE...")],
+        ),
+        None => steps.step(&start_as_usual(plan), []),
     }
+    .steps;
+}
+
+/// What the operator must observe once the new files are in the node.
+pub(super) fn conditions(plan: &Plan<'_>) -> Vec<String> {
+    let Some(index) = plan.skipped else { return vec![start_as_usual(plan)] };
+    let others = plan.has_other_voters().then(|| format!(
+        "start no node until entry {index} is skipped on every node that has it, which `raftlog compare` checks. If a node refuses the skip, revert the others"
+    ));
+    others.into_iter().chain(plan.undo.warning_about_skip.map(str::to_owned)).collect()
+}
+
+fn start_as_usual(plan: &Plan<'_>) -> String {
+    let identity = match (plan.undo.own_layout, plan.undo.keyrings) {
+        (Some(_), _) => ". It has a new cluster id",
+        (None, []) => "",
+        (None, _) => ". It keeps its gossip key",
+    };
+    format!("start {} as usual{identity}", plan.server.name)
+}
+
+/// For a copy that runs beside the cluster.
+fn steps_for_copy(plan: &Plan<'_>, rewound: &Rewound, out: &Path) -> Vec<ProcedureStep> {
+    let (steps, name, undo) =
+        (Procedure::new("rewind", Loss::LaterWrites), plan.server.name, plan.undo);
     let id = rewound.member.as_ref().map_or(String::new(), |id| format!(", as the member {id}"));
     let start = format!(
         "start {name} on {}{id}. It is the only voter. Wait until it leads: until then it may send clients on to the cluster. Set COPY to the URL of its API, and CLUSTER to that of the cluster",

@@ -4,6 +4,17 @@ use std::fmt;
 
 use raftlog_model::Code;
 
+/// What keeps a program from opening a log that is a directory, while raftlog changes several files of
+/// its node. A log that is one file is itself replaced with a marker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Barrier {
+    /// A marker in place of this file, whose contents the program checks.
+    Marker(&'static str),
+    /// A directory at this path, which the program must open as a file.
+    Directory(&'static str),
+}
+
 /// What is true of every store of a format.
 pub struct Facts {
     /// How a store is recognised, in one line.
@@ -168,6 +179,25 @@ formats! {
 }
 
 impl Format {
+    /// `None` if a log in this format is one file.
+    #[doc(hidden)]
+    pub fn barrier(self) -> Option<Barrier> {
+        Some(match self {
+            Format::Redb | Format::BoltDb | Format::RaftFastlog => return None,
+            Format::FastLog => Barrier::Marker("anchor.fastlog"),
+            Format::RaftWal => Barrier::Marker("wal-meta.db"),
+            Format::Dqlite => Barrier::Marker("metadata1"),
+            // etcd would take a file for a torn last segment, and truncate it.
+            Format::EtcdWal => Barrier::Directory("ffffffffffffffff-ffffffffffffffff.wal"),
+            Format::RaftEngine | Format::RocksDb | Format::Pebble | Format::Badger => {
+                Barrier::Directory("LOCK")
+            }
+            Format::Dgraph => Barrier::Directory("wal.meta"),
+            Format::DEngine => Barrier::Directory("logs/log.data"),
+            Format::Lmdb => Barrier::Directory("data.mdb"),
+        })
+    }
+
     /// Whether a log can be read while its server appends to it.
     pub fn can_be_followed(self) -> bool {
         self.facts().can_follow

@@ -24,7 +24,7 @@ pub use error::{
     describe_group, fault_with_expected, fault_with_message, indexes, io_error, leftover,
     leftover_fault, place_of, reject_named_group,
 };
-pub use format::Format;
+pub use format::{Barrier, Format};
 pub use opening::{OpeningStep, OpeningWatch, unwatched};
 pub use options::{OpenOptions, Reading, SinkOptions};
 pub use profile::{HASHICORP_MEMBERSHIPS, Holds, Profile, VoteForm};

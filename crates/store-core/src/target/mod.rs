@@ -17,7 +17,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::api::{StoreError, io_error};
-use crate::target::ownership::Ownership;
 use raftlog_vfs::{
     FileKind, Fs, Held, LockError, LockState, Metadata, OpenMode, VfsFile, parent_of,
 };
@@ -25,7 +24,7 @@ use raftlog_vfs::{
 #[doc(hidden)]
 pub use name::partial_of;
 #[doc(hidden)]
-pub use ownership::missing_owner;
+pub use ownership::{Ownership, missing_owner};
 #[doc(hidden)]
 pub use sink::LogSink;
 #[doc(hidden)]
@@ -44,8 +43,12 @@ const PARTIAL_SUFFIX: &str = ".partial";
 /// The temporary name inside a directory that is filled.
 #[doc(hidden)]
 pub const INSIDE: &str = ".raftlog.partial";
+/// The folder of a node in which raftlog prepares its changes, and keeps the files that they replace.
+#[doc(hidden)]
+pub const CHANGES_FOLDER: &str = ".raftlog";
 /// The folder that a new file system has.
-const LOST_AND_FOUND: &str = "lost+found";
+#[doc(hidden)]
+pub const LOST_AND_FOUND: &str = "lost+found";
 
 /// A validated path for a target. Nothing has been created yet.
 #[derive(Clone)]
@@ -196,11 +199,14 @@ impl Target {
             None => parent,
         };
         let partial = partial_of(&path);
+        let is_among_nodes_files = |below: &Path| {
+            !below.iter().any(|name| name.as_encoded_bytes().starts_with(CHANGES_FOLDER.as_bytes()))
+        };
         let what = if path == source {
             "target and source are the same"
         } else if source.starts_with(&partial) {
             "the source is at or below the target's temporary path (NAME.partial)"
-        } else if path.starts_with(&source) {
+        } else if path.strip_prefix(&source).is_ok_and(is_among_nodes_files) {
             "the target is inside its source"
         } else if source.starts_with(&path) {
             "the source is inside the target"

@@ -22,7 +22,8 @@ struct OwnerAndMode {
 
 /// Owner and mode for the files and directories of a target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Ownership {
+#[doc(hidden)]
+pub struct Ownership {
     file: OwnerAndMode,
     dir: OwnerAndMode,
 }
@@ -32,7 +33,7 @@ impl Ownership {
     ///
     /// # Errors
     /// When the metadata of the store cannot be read.
-    pub(crate) fn of(fs: &dyn Fs, path: &Path) -> Result<Ownership, StoreError> {
+    pub fn of(fs: &dyn Fs, path: &Path) -> Result<Ownership, StoreError> {
         let top = fs.metadata(path).map_err(io_error("access", path))?;
         if top.kind != FileKind::Dir {
             let mode = top.mode & 0o666 | FILE_MODE_MIN;
@@ -70,7 +71,7 @@ impl Ownership {
     ///
     /// # Errors
     /// When the metadata of a file cannot be read, or the file cannot be synced.
-    pub(crate) fn apply(&self, fs: &dyn Fs, path: &Path) -> Result<(), StoreError> {
+    pub fn apply(&self, fs: &dyn Fs, path: &Path) -> Result<(), StoreError> {
         let top = fs.symlink_metadata(path).map_err(io_error("access", path))?;
         let mut names: Vec<(PathBuf, Metadata)> = match top.kind {
             FileKind::Dir => fs.walk(path, FILES_MAX).map_err(io_error("list", path))?,

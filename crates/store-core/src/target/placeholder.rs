@@ -31,9 +31,15 @@ const LAST_LINE: &str = "This file keeps the old program from starting with an e
 /// The contents of a placeholder for the FastLog at `fastlog`. A relative path counts from the
 /// directory of the placeholder, and so stays right if that directory is moved or copied.
 pub fn bytes(fastlog: &Path) -> Vec<u8> {
+    refused_file(&format!("{FIRST_LINE}{}\n{LAST_LINE}", fastlog.display()))
+}
+
+/// The contents of a file that redb refuses, with `text` for the people who look at it.
+#[doc(hidden)]
+pub fn refused_file(text: &str) -> Vec<u8> {
     let mut bytes = MAGIC.to_vec();
     bytes.resize(TEXT_AT, 0xff);
-    bytes.extend_from_slice(format!("{FIRST_LINE}{}\n{LAST_LINE}", fastlog.display()).as_bytes());
+    bytes.extend_from_slice(text.as_bytes());
     bytes.resize(bytes.len().max(BYTES), b'\n');
     bytes
 }
@@ -68,15 +74,15 @@ pub(crate) fn locate(fs: &dyn Fs, path: &Path, written: &Path) -> PathBuf {
         .unwrap_or(named)
 }
 
-/// Writes a placeholder for the existing FastLog at `fastlog`.
-///
-/// # Errors
-/// When a path cannot be resolved, or the file cannot be written.
-pub fn create(target: Target, fastlog: &Path) -> Result<(), StoreError> {
-    let resolve = |path: &Path| target.fs().canonicalize(path).map_err(io_error("resolve", path));
-    let (dir, fastlog) = (resolve(parent_of(target.path()))?, resolve(fastlog)?);
-    // Beside a placeholder, the copy of an interrupted import would count as complete.
-    remove_tree(target.fs().as_ref(), &with_suffix(&fastlog, ".importing"))?;
+/// The copy that an interrupted import has left. Beside a placeholder it would count as complete.
+#[doc(hidden)]
+pub fn unfinished_import(fastlog: &Path) -> PathBuf {
+    with_suffix(fastlog, ".importing")
+}
+
+/// The contents of a placeholder in the directory `dir`. Both paths are absolute, and have no links.
+#[doc(hidden)]
+pub fn bytes_in(dir: &Path, fastlog: &Path) -> Vec<u8> {
     let mut relative = PathBuf::new();
     for ancestor in dir.ancestors() {
         if let Ok(below) = fastlog.strip_prefix(ancestor) {
@@ -85,7 +91,18 @@ pub fn create(target: Target, fastlog: &Path) -> Result<(), StoreError> {
         }
         relative.push("..");
     }
-    let bytes = bytes(&relative);
+    bytes(&relative)
+}
+
+/// Writes a placeholder for the existing FastLog at `fastlog`.
+///
+/// # Errors
+/// When a path cannot be resolved, or the file cannot be written.
+pub fn create(target: Target, fastlog: &Path) -> Result<(), StoreError> {
+    let resolve = |path: &Path| target.fs().canonicalize(path).map_err(io_error("resolve", path));
+    let (dir, fastlog) = (resolve(parent_of(target.path()))?, resolve(fastlog)?);
+    remove_tree(target.fs().as_ref(), &unfinished_import(&fastlog))?;
+    let bytes = bytes_in(&dir, &fastlog);
     let (partial, file) = PartialTarget::file(target.with_permissions_of(&fastlog)?)?;
     file.write_at(0, &bytes).map_err(io_error("write", partial.path()))?;
     file.sync().map_err(io_error("sync", partial.path()))?;

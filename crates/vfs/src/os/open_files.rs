@@ -2,6 +2,7 @@
 //! of a process, and `/proc/PID/fdinfo` records how each was opened. Without these, as on macOS, no
 //! process is found.
 
+use std::collections::HashMap;
 use std::fs;
 use std::io;
 use std::os::unix::fs::MetadataExt;
@@ -50,6 +51,20 @@ pub(super) fn visit_descriptors(
     file: &fs::Metadata,
     mut visit: impl FnMut(u32, Option<&str>) -> bool,
 ) -> ProcessCounts {
+    let files = HashMap::from([(identity(file), ())]);
+    visit_descriptors_of(&files, |(), pid, fdinfo| visit(pid, fdinfo))
+}
+
+fn identity(file: &fs::Metadata) -> (u64, u64) {
+    (file.dev(), file.ino())
+}
+
+/// Like [`visit_descriptors`], for several `files` by device and inode. `visit` also receives the
+/// value of the file.
+fn visit_descriptors_of<T>(
+    files: &HashMap<(u64, u64), T>,
+    mut visit: impl FnMut(&T, u32, Option<&str>) -> bool,
+) -> ProcessCounts {
     let mut counts = ProcessCounts::default();
     for (pid, process) in other_processes() {
         let descriptors = match fs::read_dir(process.join("fd")) {
@@ -65,9 +80,9 @@ pub(super) fn visit_descriptors(
         counts.examined += 1;
         for descriptor in descriptors.flatten() {
             let Ok(found) = fs::metadata(descriptor.path()) else { continue };
-            if (found.dev(), found.ino()) == (file.dev(), file.ino()) {
+            if let Some(file) = files.get(&identity(&found)) {
                 let fdinfo = process.join("fdinfo").join(descriptor.file_name());
-                if visit(pid, fs::read_to_string(fdinfo).ok().as_deref()) {
+                if visit(file, pid, fs::read_to_string(fdinfo).ok().as_deref()) {
                     return counts;
                 }
             }
@@ -90,6 +105,19 @@ pub(super) fn writers(path: &Path) -> io::Result<Writers> {
         None if counts.examined + counts.permission_denied == 0 => Writers::Unknown,
         None => Writers::NoneSeen { hidden: counts.permission_denied },
     })
+}
+
+/// Looks for another process that has one of these files open for writing.
+pub(super) fn writer_of_any(paths: &[PathBuf]) -> Option<(PathBuf, Holder)> {
+    let existing =
+        paths.iter().filter_map(|path| Some((identity(&fs::metadata(path).ok()?), path)));
+    let mut writer = None;
+    visit_descriptors_of(&existing.collect(), |path, pid, fdinfo| {
+        let holder = || Holder { pid: Some(pid), name: process_name(pid) };
+        writer = fdinfo.is_none_or(may_write).then(|| (path.to_path_buf(), holder()));
+        writer.is_some()
+    });
+    writer
 }
 
 /// Looks for a process that still has the deleted file `path` open, or a file that was in the

@@ -68,6 +68,10 @@ pub(super) struct NameEvent {
     pub(super) call: CallNo,
     pub(super) dir: Ino,
     pub(super) change: NameChange,
+    /// For a rename between directories: the other directory, and its change.
+    source: Option<(Ino, NameChange)>,
+    /// The directories that must still be synced before the change is durable.
+    unsynced: Vec<Ino>,
 }
 
 #[derive(Clone)]
@@ -109,11 +113,19 @@ impl NameChange {
 }
 
 impl NameEvent {
+    /// Each directory that the event changes, with its change.
+    pub(super) fn parts(&self) -> impl Iterator<Item = (Ino, &NameChange)> {
+        let source = self.source.iter().map(|(dir, change)| (*dir, change));
+        std::iter::once((self.dir, &self.change)).chain(source)
+    }
+
     /// Whether both events change the same name, in which case the later event cannot survive
     /// without the earlier one.
     pub(super) fn changes_same_name(&self, other: &NameEvent) -> bool {
-        let others = other.change.names();
-        self.dir == other.dir && self.change.names().iter().any(|name| others.contains(name))
+        self.parts().any(|(dir, change)| {
+            let mut in_same_dir = other.parts().filter(|(other_dir, _)| *other_dir == dir);
+            in_same_dir.any(|(_, it)| change.names().iter().any(|name| it.names().contains(name)))
+        })
     }
 }
 
@@ -264,8 +276,21 @@ impl Disk {
     }
 
     fn change_names(&mut self, dir: Ino, change: NameChange) -> io::Result<()> {
-        change.apply(Arc::make_mut(&mut self.dir_mut(dir)?.current));
-        let event = NameEvent { change_no: self.new_change(), call: self.next_call, dir, change };
+        self.change_names_with_source(dir, change, None)
+    }
+
+    fn change_names_with_source(
+        &mut self,
+        dir: Ino,
+        change: NameChange,
+        source: Option<(Ino, NameChange)>,
+    ) -> io::Result<()> {
+        let unsynced = source.iter().map(|(dir, _)| *dir).chain([dir]).collect();
+        let (change_no, call) = (self.new_change(), self.next_call);
+        let event = NameEvent { change_no, call, dir, change, source, unsynced };
+        for (dir, change) in event.parts() {
+            change.apply(Arc::make_mut(&mut self.dir_mut(dir)?.current));
+        }
         self.name_events.push(event);
         Ok(())
     }
@@ -291,11 +316,22 @@ impl Disk {
         self.add(path, Node::Dir(DirNode::new(Arc::default(), PRIVATE_DIR_MODE))).map(|_| ())
     }
 
-    /// Renames within one directory, so only the file name of `to` is used.
+    /// Gives the file `from` the additional name `to`.
+    pub(super) fn link(&mut self, from: &Path, to: &Path) -> io::Result<()> {
+        let (ino, (dir, name)) = (self.find(from)?, self.parent_and_name(to)?);
+        self.file(ino)?;
+        if self.dir(dir)?.current.contains_key(&name) {
+            return Err(io::ErrorKind::AlreadyExists.into());
+        }
+        self.change_names(dir, NameChange::Add { name, ino })
+    }
+
+    /// A power cut leaves the old name or the new one, also if they are in different directories.
     pub(super) fn rename(&mut self, from: &Path, to: &Path, replace: bool) -> io::Result<()> {
         let ino = self.find(from)?;
-        let (dir, from_name) = self.parent_and_name(from)?;
-        let to_name = Name::from(to.file_name().ok_or(io::ErrorKind::InvalidInput)?);
+        let (from_dir, from_name) = self.parent_and_name(from)?;
+        to.file_name().ok_or(io::ErrorKind::InvalidInput)?;
+        let (dir, to_name) = self.parent_and_name(to)?;
         let is_dir = matches!(self.node(ino)?, Node::Dir(_));
         if let Some(target) = self.dir(dir)?.current.get(&to_name) {
             if !replace {
@@ -313,15 +349,27 @@ impl Disk {
                 _ => {}
             }
         }
-        self.change_names(dir, NameChange::Move { from: from_name, to: to_name, ino })
+        if from_dir == dir {
+            return self.change_names(dir, NameChange::Move { from: from_name, to: to_name, ino });
+        }
+        let source = (from_dir, NameChange::Remove { name: from_name });
+        self.change_names_with_source(dir, NameChange::Add { name: to_name, ino }, Some(source))
     }
 
-    /// Swaps two names of one directory. A power cut keeps both changes or neither.
+    /// Swaps two names. A power cut keeps both changes or neither.
     pub(super) fn exchange(&mut self, one: &Path, other: &Path) -> io::Result<()> {
-        let ((dir, name), (_, other_name)) =
+        let ((dir, name), (other_dir, other_name)) =
             (self.parent_and_name(one)?, self.parent_and_name(other)?);
         let (one, other) = ((name, self.find(one)?), (other_name, self.find(other)?));
-        self.change_names(dir, NameChange::Swap { one, other })
+        if dir == other_dir {
+            return self.change_names(dir, NameChange::Swap { one, other });
+        }
+        let source = (other_dir, NameChange::Add { name: other.0, ino: one.1 });
+        self.change_names_with_source(
+            dir,
+            NameChange::Add { name: one.0, ino: other.1 },
+            Some(source),
+        )
     }
 
     pub(super) fn remove(&mut self, path: &Path) -> io::Result<()> {
@@ -405,11 +453,17 @@ impl Disk {
 
     /// Makes the names in one directory durable, or all names if `only_in` is `None`.
     pub(super) fn make_names_durable(&mut self, only_in: Option<Ino>) -> io::Result<()> {
-        let is_due = |event: &NameEvent| only_in.is_none_or(|dir| event.dir == dir);
-        let (due, waiting) = std::mem::take(&mut self.name_events).into_iter().partition(is_due);
-        self.name_events = waiting;
-        for event in due {
-            event.change.apply(Arc::make_mut(&mut self.dir_mut(event.dir)?.durable));
+        for mut event in std::mem::take(&mut self.name_events) {
+            event.unsynced.retain(|dir| only_in.is_some_and(|synced| synced != *dir));
+            let is_waiting = !event.unsynced.is_empty()
+                || self.name_events.iter().any(|earlier| earlier.changes_same_name(&event));
+            if is_waiting {
+                self.name_events.push(event);
+                continue;
+            }
+            for (dir, change) in event.parts() {
+                change.apply(Arc::make_mut(&mut self.dir_mut(dir)?.durable));
+            }
         }
         Ok(())
     }

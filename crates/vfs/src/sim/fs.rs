@@ -470,11 +470,26 @@ impl Fs for SimFs {
         self.mutate(from, operation, |disk| disk.rename(from, to, replace))
     }
 
+    fn move_to(&self, from: &Path, to: &Path) -> io::Result<()> {
+        let operation = Operation::Rename { to: Arc::from(to) };
+        let replace = true;
+        self.mutate(from, operation, |disk| disk.rename(from, to, replace))
+    }
+
+    /// A watcher and a trace see this as the creation of a file.
+    fn link(&self, from: &Path, to: &Path) -> io::Result<()> {
+        self.mutate(to, Operation::Open(OpenMode::CreateNew), |disk| disk.link(from, to))
+    }
+
     fn exchange(&self, one: &Path, other: &Path) -> io::Result<()> {
+        check_same_directory(one, other)?;
+        self.exchange_across(one, other)
+    }
+
+    fn exchange_across(&self, one: &Path, other: &Path) -> io::Result<()> {
         if !self.state().can_exchange {
             return Err(io::ErrorKind::Unsupported.into());
         }
-        check_same_directory(one, other)?;
         let operation = Operation::Rename { to: Arc::from(other) };
         self.mutate(one, operation, |disk| disk.exchange(one, other))
     }

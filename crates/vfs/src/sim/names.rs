@@ -102,8 +102,9 @@ impl Tree {
             let Ok(dir) = disk.dir(ino) else { continue };
             let mut names = Arc::clone(&dir.durable);
             let events = disk.name_events.iter().zip(kept.flags());
-            for (event, _) in events.filter(|(event, survives)| **survives && event.dir == ino) {
-                event.change.apply(Arc::make_mut(&mut names));
+            let parts = events.filter(|(_, survives)| **survives).flat_map(|(it, _)| it.parts());
+            for (_, change) in parts.filter(|(dir, _)| *dir == ino) {
+                change.apply(Arc::make_mut(&mut names));
             }
             for (name, child) in names.iter() {
                 let mut child_path: Vec<u8> = path.clone();

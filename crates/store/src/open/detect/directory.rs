@@ -8,6 +8,7 @@ use crate::api::leftover;
 use crate::api::{Choice, Format, OpenOptions, RedbSchema, StoreError, StoreFile};
 use crate::formats::etcd_wal::{DERIVED_NAMES_MAX, needed_names};
 use crate::formats::format_of_remains;
+use crate::journal;
 use crate::open::detect::destroyed::{destroyed_original, doubts};
 use crate::open::detect::missing::{
     empty_raft_db_fault, misplaced_log_fault, missing_log_fault, nested_folder_fault,
@@ -23,7 +24,7 @@ use crate::open::detect::redb_files::{
 };
 use crate::open::detect::walk::{Candidate, DirectoryContents, OtherFile, directory_store};
 use crate::open::detect::{
-    NAMES_LOST, RENAMED, another_format, describe, is_named_like_log, not_found,
+    NAMES_LOST, RENAMED, another_format, describe, is_named_like_log, not_found, refuse_unfinished,
 };
 use crate::open::{OpenError, reads};
 use crate::servers::questions::{Claim, Observation};
@@ -52,6 +53,9 @@ pub(super) fn detect_directory(
         return Ok(describe(fs, path, store, faults, options)?);
     }
     let mut contents = DirectoryContents::below(fs, path)?;
+    for home in &contents.changed_dirs {
+        refuse_unfinished(journal::all_in(fs, home)?)?;
+    }
     // A running server may be in the middle of creating its log.
     let mut missing_at = place_without_log(&contents).filter(|_| !options.live);
     let mut candidates = mem::take(&mut contents.candidates);

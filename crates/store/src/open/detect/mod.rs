@@ -21,6 +21,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::api::{Format, OpenOptions, StoreError, StoreFile, io_error};
+use crate::journal::{self, Recorded};
 use crate::open::OpenError;
 use crate::open::detect::directory::detect_directory;
 use crate::open::detect::missing::{compressed_part_faults, missing_log_fault};
@@ -36,6 +37,8 @@ pub use crate::api::NO_SUCH_PATH;
 #[doc(hidden)]
 pub use crate::compat::detect::*;
 pub use crate::io::packing::Packing;
+#[doc(hidden)]
+pub use procedures::FINISH_CHANGE;
 
 /// The message for renamed etcd segments.
 pub const RENAMED: &str = "these are renamed etcd WAL segments; rename each to the \
@@ -64,6 +67,7 @@ pub fn recognise(fs: &Arc<dyn Fs>, path: &Path, options: &OpenOptions) -> Result
 }
 
 fn find(fs: &Arc<dyn Fs>, path: &Path, options: &OpenOptions) -> Result<Found, OpenError> {
+    refuse_unfinished(journal::concerning(fs.as_ref(), path)?)?;
     let metadata = match fs.metadata(path) {
         Ok(metadata) => metadata,
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
@@ -80,6 +84,14 @@ fn find(fs: &Arc<dyn Fs>, path: &Path, options: &OpenOptions) -> Result<Found, O
         FileKind::Link | FileKind::Other => {
             Err(not_found(path, "neither a file nor a directory", Vec::new()))
         }
+    }
+}
+
+/// No finding about the files of a half-changed node would be right, and its remedy could do harm.
+fn refuse_unfinished(changes: Vec<Recorded>) -> Result<(), OpenError> {
+    match changes.iter().find(|change| !change.status.is_finished()) {
+        Some(change) => Err(procedures::unfinished_change(change).into()),
+        None => Ok(()),
     }
 }
 

@@ -11,6 +11,7 @@ use crate::open::reads;
 use crate::servers;
 use crate::servers::content::is_leftover;
 use crate::servers::content::{Content, content};
+use crate::target::CHANGES_FOLDER;
 use raftlog_vfs::{FileKind, Fs, Metadata};
 
 /// Maximum directory depth of the search.
@@ -89,6 +90,8 @@ pub(super) struct DirectoryContents {
     /// Paths where a server would expect its log, judging by the surrounding files. The log may be
     /// missing.
     pub(super) expected_log_paths: Vec<PathBuf>,
+    /// The directories in which raftlog has recorded changes.
+    pub(super) changed_dirs: Vec<PathBuf>,
     unfollowed_links: Vec<PathBuf>,
     /// Number of files and directories that were checked.
     names_checked: usize,
@@ -168,7 +171,10 @@ impl DirectoryContents {
         dir: &Path,
         next: &mut Vec<PathBuf>,
     ) -> Result<(), StoreError> {
-        let names = fs.list(dir).map_err(io_error("list", dir))?;
+        let mut names = fs.list(dir).map_err(io_error("list", dir))?;
+        if names.extract_if(.., |name| name.ends_with(CHANGES_FOLDER)).count() > 0 {
+            self.changed_dirs.push(dir.to_owned());
+        }
         if fastlog::is_archive(dir, &names) {
             // The log itself is elsewhere, and is read together with its archive.
             self.note(format!("{}: the archive of a FastLog, not the log itself", dir.display()));

@@ -1,0 +1,182 @@
+//! Removes the files that changes have kept, or moves them out of the node.
+
+use std::path::{Path, PathBuf};
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::change::files::{Unsynced, duplicate, exists, failed, files_below, moved, tree};
+use crate::change::lease::{check_trust, other_unfinished};
+use crate::change::work_dirs::{OLD, remove_work_dir, suffix_of};
+use crate::change::{Error, Node, switch};
+use crate::event::Observer;
+use crate::store::journal::{Recorded, Status, parse_name, resolved};
+use crate::store::target::{CHANGES_FOLDER, remove_tree};
+use crate::store::{unused_name, with_suffix};
+use crate::vfs::{FileKind, Fs, LockError, parent_of};
+
+/// The `result` object in the JSON output of `discard`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
+#[non_exhaustive]
+pub struct Discarded {
+    /// The numbers of the changes that can no longer be reverted.
+    pub changes: Vec<u64>,
+    /// The size of their old files.
+    pub bytes: u64,
+    /// The directories to which those files were moved, one for each change; empty if they were deleted.
+    pub moved_to: Vec<String>,
+}
+
+/// The directories and files that hold what `change` has replaced.
+fn old_files(change: &Recorded) -> Vec<PathBuf> {
+    let beside =
+        change.kept_beside().filter(|_| change.status == Status::Applied).map(Path::to_owned);
+    change.journal.work_dirs.iter().map(|dir| dir.join(OLD)).chain(beside).collect()
+}
+
+/// The size of the old files that `changes` keep.
+pub fn kept_bytes(fs: &dyn Fs, changes: &[Recorded]) -> u64 {
+    let tops: Vec<PathBuf> = changes.iter().flat_map(old_files).collect();
+    let files = files_below(fs, tops.iter().map(PathBuf::as_path)).unwrap_or_default();
+    files
+        .iter()
+        .filter_map(|file| Some(fs.metadata(file).ok()?.size_bytes))
+        .fold(0, u64::saturating_add)
+}
+
+impl Node {
+    /// Deletes the old files of all its changes, or moves them into `to`. Its server may be running.
+    ///
+    /// # Errors
+    /// `OtherUnfinished` if an interrupted change can still be finished or reverted; see [`Error`].
+    pub fn discard(
+        &self,
+        to: Option<&Path>,
+        dry_run: bool,
+        observer: &mut dyn Observer,
+    ) -> Result<Discarded, Error> {
+        let (fs, folder) = (self.fs.as_ref(), self.home.join(CHANGES_FOLDER));
+        let _claim = fs.claim(&folder).map_err(|error| match error {
+            LockError::Held(_) => Error::Busy,
+            LockError::Io(error) => failed("lock", &folder)(error),
+        })?;
+        if let Some(unfinished) = self.unfinished() {
+            // Once a server has written to one of two complete logs, only the operator can choose.
+            let mut barriers =
+                unfinished.journal.barriers.iter().map(|it| switch::is_barrier(fs, it));
+            if to.is_none() || barriers.any(|is_in_place| is_in_place.unwrap_or(true)) {
+                return Err(other_unfinished(unfinished));
+            }
+        }
+        if let Some(to) = to.filter(|to| resolved(fs, to).iter().any(|name| name == CHANGES_FOLDER))
+        {
+            return Err(Error::Unfit(to.to_owned(), "this is among the files that are discarded"));
+        }
+        self.changes.iter().try_for_each(|change| check_trust(fs, change))?;
+        let kept: Vec<PathBuf> = self.changes.iter().flat_map(old_files).collect();
+        if let Some((path, holder)) =
+            fs.writer_of_any(&files_below(fs, kept.iter().map(PathBuf::as_path))?)
+        {
+            return Err(crate::store::StoreError::Locked { path, holder }.into());
+        }
+        let live = self.changes.iter().filter(|change| change.status != Status::Reverted);
+        let mut discarded = Discarded {
+            changes: live.clone().map(|change| change.number).collect(),
+            bytes: kept_bytes(fs, &self.changes),
+            moved_to: Vec::new(),
+        };
+        if dry_run {
+            return Ok(discarded);
+        }
+        if let Some(to) = to {
+            for change in live {
+                discarded.moved_to.extend(
+                    copy_out(fs, change, to, observer)?
+                        .map(|dir| dir.to_string_lossy().into_owned()),
+                );
+            }
+        }
+        self.changes.iter().try_for_each(|change| remove(fs, change))?;
+        self.remove_leftovers()?;
+        Ok(discarded)
+    }
+
+    /// Removes the copies of runs that were killed before they wrote a journal.
+    fn remove_leftovers(&self) -> Result<(), Error> {
+        let fs = self.fs.as_ref();
+        let logs = self
+            .logs
+            .iter()
+            .flat_map(|log| [self.enter(&log.path).anchor, self.locate(&log.path, true).anchor]);
+        for anchor in logs.chain([self.home.clone()]) {
+            let names = fs.list(&anchor.join(CHANGES_FOLDER)).unwrap_or_default();
+            let suffix = if anchor == self.home { String::new() } else { suffix_of(&self.home) };
+            for dir in &names {
+                let name = dir.file_name().and_then(|name| name.to_str()?.strip_suffix(&suffix));
+                let Some(number) = name.and_then(|name| name.parse::<u64>().ok()) else { continue };
+                // Another log in the same directory may have changes of its own.
+                let journals = fs.list(&self.home.join(CHANGES_FOLDER)).unwrap_or_default();
+                let has_journal = journals
+                    .iter()
+                    .filter_map(|it| parse_name(it))
+                    .any(|(other, _)| other == number);
+                if !has_journal && files_below(fs, [dir.join(OLD).as_path()])?.is_empty() {
+                    remove_work_dir(fs, dir)?;
+                }
+            }
+        }
+        let _fails_unless_empty = fs.remove_dir(&self.home.join(CHANGES_FOLDER));
+        Ok(())
+    }
+}
+
+/// Copies the old files of `change` into a new directory in `to`, durably. `None` if it has none.
+fn copy_out(
+    fs: &dyn Fs,
+    change: &Recorded,
+    to: &Path,
+    observer: &mut dyn Observer,
+) -> Result<Option<PathBuf>, Error> {
+    let tops = old_files(change);
+    if files_below(fs, tops.iter().map(PathBuf::as_path))?.is_empty() {
+        return Ok(None);
+    }
+    let node = change.home.file_name().unwrap_or("node".as_ref());
+    let dir = unused_name(fs, &to.join(node), &format!(".before-{}", change.number));
+    let (partial, mut unsynced) = (with_suffix(&dir, ".partial"), Unsynced::default());
+    remove_tree(fs, &partial)?;
+    let mut copy = || {
+        for top in &tops {
+            let base = if top.ends_with(OLD) { top } else { parent_of(top) };
+            for (from, _) in tree(fs, top)?.into_iter().filter(|(_, kind)| *kind == FileKind::File)
+            {
+                let copy = unused_name(fs, &moved(&from, base, &partial), "");
+                unsynced.create_dirs(fs, parent_of(&copy))?;
+                duplicate(fs, (&from, &copy), observer)?;
+                unsynced.add(&copy);
+            }
+        }
+        unsynced.sync(fs)?;
+        unsynced.rename(fs, &partial, &dir)?;
+        unsynced.sync(fs)
+    };
+    copy().inspect_err(|_| drop(remove_tree(fs, &partial)))?;
+    Ok(Some(dir))
+}
+
+/// The journal goes last, so that an interrupted run can be repeated. `revert` notices missing files.
+fn remove(fs: &dyn Fs, change: &Recorded) -> Result<(), Error> {
+    for path in old_files(change) {
+        // A directory that is half deleted must not pass for a complete one.
+        if path.ends_with(OLD) && exists(fs, &path)? {
+            let doomed = unused_name(fs, &path, ".discarded");
+            fs.rename(&path, &doomed)
+                .and_then(|()| fs.sync_dir(parent_of(&path)))
+                .map_err(failed("remove", &path))?;
+        }
+        remove_tree(fs, &path)?;
+    }
+    change.journal.work_dirs.iter().try_for_each(|dir| remove_work_dir(fs, dir))?;
+    let file = change.file();
+    fs.remove(&file).and_then(|()| fs.sync_dir(parent_of(&file))).map_err(failed("remove", &file))
+}

@@ -1,0 +1,144 @@
+//! The file operations that the parts of the executor share.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use crate::change::Error;
+use crate::change::inventory::{Progress, digest_of_file, for_each_block};
+use crate::event::Observer;
+use crate::model::IoError;
+use crate::store::target::{CHANGES_FOLDER, LOST_AND_FOUND};
+use crate::vfs::{FileKind, Fs, OpenMode, VfsFile, parent_of};
+
+/// The executor refuses a directory with more names below it than this.
+pub(super) const NAMES_MAX: usize = 100_000;
+
+/// Adds the operation and its path to an I/O error.
+pub(super) fn failed(action: &'static str, path: &Path) -> impl Fn(io::Error) -> Error {
+    move |error| IoError::new(action, path, error).into()
+}
+
+/// What `path` itself is; `None` if it does not exist. Any other error must not pass for a missing
+/// file, because missing files tell how far a change has got.
+pub(super) fn kind_of(fs: &dyn Fs, path: &Path) -> Result<Option<FileKind>, Error> {
+    use io::ErrorKind::{NotADirectory, NotFound};
+    match fs.symlink_metadata(path) {
+        Ok(found) => Ok(Some(found.kind)),
+        Err(error) if matches!(error.kind(), NotFound | NotADirectory) => Ok(None),
+        Err(error) => Err(failed("access", path)(error)),
+    }
+}
+
+pub(super) fn exists(fs: &dyn Fs, path: &Path) -> Result<bool, Error> {
+    Ok(kind_of(fs, path)?.is_some())
+}
+
+/// The paths in `dir`, without the folders that belong to raftlog or to the file system.
+pub(super) fn children(fs: &dyn Fs, dir: &Path) -> Result<Vec<PathBuf>, Error> {
+    let listed = fs.list(dir).map_err(failed("list", dir))?;
+    let names = listed.iter().filter_map(|path| path.file_name());
+    let own = names.filter(|name| *name != CHANGES_FOLDER && *name != LOST_AND_FOUND);
+    Ok(own.map(|name| dir.join(name)).collect())
+}
+
+/// `top` and everything below it, parents first. Links are not followed.
+pub(super) fn tree(fs: &dyn Fs, top: &Path) -> Result<Vec<(PathBuf, FileKind)>, Error> {
+    let (mut found, mut waiting) = (Vec::new(), vec![top.to_owned()]);
+    while let Some(path) = waiting.pop() {
+        let Some(kind) = kind_of(fs, &path)? else { continue };
+        if kind == FileKind::Dir {
+            waiting.extend(children(fs, &path)?);
+        }
+        found.push((path, kind));
+        if found.len() + waiting.len() > NAMES_MAX {
+            return Err(Error::Unfit(top.to_owned(), "it has more than 100,000 files"));
+        }
+    }
+    Ok(found)
+}
+
+/// The regular files at or below these paths, sorted.
+pub(super) fn files_below<'p>(
+    fs: &dyn Fs,
+    tops: impl IntoIterator<Item = &'p Path>,
+) -> Result<Vec<PathBuf>, Error> {
+    let mut files = BTreeSet::new();
+    for top in tops {
+        let found = tree(fs, top)?.into_iter();
+        files.extend(found.filter(|(_, kind)| *kind == FileKind::File).map(|(path, _)| path));
+    }
+    Ok(files.into_iter().collect())
+}
+
+/// The path of `path` after its ancestor `from`, or `path` itself, has moved to `to`.
+pub(super) fn moved(path: &Path, from: &Path, to: &Path) -> PathBuf {
+    to.iter().chain(path.strip_prefix(from).unwrap_or(path)).collect()
+}
+
+/// Copies a file without its holes. The caller syncs the copy.
+pub(super) fn copy_contents(
+    fs: &dyn Fs,
+    (from, to): (&Path, &Path),
+    progress: &mut Progress<'_>,
+) -> Result<Box<dyn VfsFile>, Error> {
+    let copy = fs.open(to, OpenMode::CreateNew).map_err(failed("create", to))?;
+    let size = for_each_block(fs, from, progress, |offset, block| {
+        copy.write_at(offset, block).map_err(failed("write", to))?;
+        copy.write_out(offset, block.len() as u64);
+        Ok(())
+    })?;
+    copy.set_size(size).map_err(failed("write", to))?;
+    Ok(copy)
+}
+
+/// Copies a file with its owner and mode, syncs the copy, and compares it.
+pub(super) fn duplicate(
+    fs: &dyn Fs,
+    (from, to): (&Path, &Path),
+    observer: &mut dyn Observer,
+) -> Result<(), Error> {
+    let found = fs.metadata(from).map_err(failed("access", from))?;
+    let mut progress = Progress::copying(found.size_bytes.saturating_mul(3), observer)?;
+    let copy = copy_contents(fs, (from, to), &mut progress)?;
+    let _needs_root = fs.hand_over(to, found.owner, found.mode);
+    copy.sync().map_err(failed("sync", to))?;
+    if digest_of_file(fs, from, &mut progress)? != digest_of_file(fs, to, &mut progress)? {
+        return Err(Error::Mismatch(from.to_owned()));
+    }
+    progress.finish()
+}
+
+/// The directories whose names have changed since they were last synced.
+#[derive(Default)]
+pub(super) struct Unsynced(BTreeSet<PathBuf>);
+
+impl Unsynced {
+    /// Notes that the name `path` was created or removed.
+    pub fn add(&mut self, path: &Path) {
+        self.0.insert(parent_of(path).to_owned());
+    }
+
+    pub fn rename(&mut self, fs: &dyn Fs, from: &Path, to: &Path) -> Result<(), Error> {
+        fs.move_to(from, to).map_err(failed("rename", from))?;
+        self.add(from);
+        self.add(to);
+        Ok(())
+    }
+
+    /// Creates `dir` and its missing parents, and returns the topmost of them.
+    pub fn create_dirs(&mut self, fs: &dyn Fs, dir: &Path) -> Result<Option<PathBuf>, Error> {
+        if exists(fs, dir)? {
+            return Ok(None);
+        }
+        let above = self.create_dirs(fs, parent_of(dir))?;
+        fs.create_dir(dir).map_err(failed("create", dir))?;
+        self.add(dir);
+        Ok(above.or(Some(dir.to_owned())))
+    }
+
+    pub fn sync(&mut self, fs: &dyn Fs) -> Result<(), Error> {
+        let dirs = std::mem::take(&mut self.0);
+        dirs.iter().try_for_each(|dir| fs.sync_dir(dir).map_err(failed("sync", dir)))
+    }
+}

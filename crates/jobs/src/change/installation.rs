@@ -1,0 +1,304 @@
+//! The change that puts a job's result in place, and the fingerprint that ties the two together.
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+use std::str::FromStr;
+
+use xxhash_rust::xxh3::Xxh3;
+
+use crate::change::files::{exists, failed};
+use crate::change::inventory::Inventory;
+use crate::change::plan::targets_of;
+use crate::change::{Change, Error, Lease, Log, Node};
+use crate::event::Observer;
+use crate::model::change::{Action, Losses};
+use crate::store::journal::resolved;
+use crate::store::open::recognise;
+use crate::store::target::placeholder;
+use crate::store::{Format, Found, OpenOptions, Recognised, quoted_path, with_suffix};
+use crate::vfs::parent_of;
+
+/// A result, and how it gets into a node.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Installation {
+    /// A log, which replaces the node's log. Or a data directory, whose log, snapshots and state file
+    /// replace those of the node.
+    pub result: PathBuf,
+    /// Where a log belongs, if not at the usual place for its format.
+    pub at: Option<PathBuf>,
+    /// Further files, each with its path in the node.
+    pub also: Vec<(PathBuf, PathBuf)>,
+    /// Further files of the node that must go.
+    pub set_aside: Vec<PathBuf>,
+    /// What the node lacks afterwards.
+    pub losses: Losses,
+}
+
+impl Installation {
+    /// For a result that needs nothing else, and loses nothing.
+    pub fn of(result: impl Into<PathBuf>) -> Installation {
+        Installation { result: result.into(), ..Installation::default() }
+    }
+
+    /// The change that installs the result in `node`.
+    ///
+    /// # Errors
+    /// If the result is neither a log nor a data directory, or has no place in the node.
+    pub fn change(&self, node: &Node, options: &OpenOptions) -> Result<Change, Error> {
+        let options = OpenOptions { format: None, ..options.clone() };
+        let result = match recognise(&node.fs, &self.result, &options) {
+            Ok(Found::Store(found)) => *found,
+            Ok(_) => {
+                return Err(Error::Unfit(self.result.clone(), "this is an archive, not a result"));
+            }
+            Err(error) => return Err(Error::Unrecognised(self.result.clone(), Box::new(error))),
+        };
+        let own = node.description().ok_or_else(|| {
+            Error::Unfit(node.home.clone(), "raftlog cannot tell which log in it to replace")
+        })?;
+        let fs = node.fs.as_ref();
+        if [&own.store, &node.home].iter().any(|it| resolved(fs, it) == resolved(fs, &self.result))
+        {
+            return Err(Error::Unfit(self.result.clone(), "this is the node itself, not a result"));
+        }
+        let mut change = match result.store == self.result {
+            true => self.of_log(node, own, result.format)?,
+            false => of_directory(node, own, &result)?,
+        };
+        let also = self.also.iter().cloned().map(|(new, at)| Action::Install { new, at });
+        change.actions.extend(also.chain(self.set_aside.iter().cloned().map(Action::SetAside)));
+        Ok(Change { losses: self.losses, ..change })
+    }
+
+    /// The command that installs the result in the node at `path`, without the flags that locate the node
+    /// and without `--allow-loss`. It works from any directory.
+    pub fn command(&self, path: &Path, fingerprint: Fingerprint) -> String {
+        let word = |path: &Path| quoted_path(&std::path::absolute(path).unwrap_or(path.to_owned()));
+        let mut line =
+            format!("raftlog apply {} {} --expect {fingerprint}", word(&self.result), word(path));
+        line.extend(self.at.iter().map(|at| format!(" --at {}", word(at))));
+        line.extend(
+            self.also.iter().map(|(new, at)| format!(" --also {} {}", word(new), word(at))),
+        );
+        line.extend(self.set_aside.iter().map(|path| format!(" --set-aside {}", word(path))));
+        line
+    }
+
+    /// Where a log in `format` is installed in the node that `own` describes.
+    pub fn place(&self, node: &Node, own: &Recognised, format: Format) -> PathBuf {
+        let (fs, log) = (node.fs.as_ref(), &own.store);
+        let by_server = || {
+            let opens = own
+                .server()
+                .filter(|it| it.store(format).is_some())
+                .map(|_| crate::store::servers::all())?;
+            let spots =
+                opens.flat_map(|it| it.log.opens).filter(|spot| spot.format == Some(format));
+            spots
+                .filter_map(|spot| Some(log.with_file_name(Path::new(spot.path).file_name()?)))
+                .next()
+        };
+        let by_placeholder = || {
+            let mut beside = fs.list(parent_of(log)).ok()?.into_iter();
+            beside.find(|path| {
+                let target = placeholder::read(fs, path).ok().flatten();
+                target.is_some_and(|target| resolved(fs, &target) == resolved(fs, log))
+            })
+        };
+        let usual = match (own.format, format) {
+            (old, new) if old == new => None,
+            (Format::Redb, Format::FastLog) => Some(with_suffix(log, ".fastlog")),
+            (Format::FastLog, Format::Redb) => by_placeholder(),
+            _ => by_server(),
+        };
+        self.at.clone().or(usual).unwrap_or_else(|| log.clone())
+    }
+
+    fn of_log(&self, node: &Node, own: &Recognised, format: Format) -> Result<Change, Error> {
+        let (fs, log) = (node.fs.as_ref(), &own.store);
+        let at = self.place(node, own, format);
+        let mut change = Change::default();
+        let is_in_place = resolved(fs, &at) == resolved(fs, &self.result);
+        if !is_in_place {
+            change.actions.push(Action::Install { new: self.result.clone(), at: at.clone() });
+        }
+        if resolved(fs, &at) != resolved(fs, log) {
+            let is_free = fs.list(&at).is_ok_and(|names| {
+                names.iter().all(|it| it.ends_with(crate::store::target::CHANGES_FOLDER))
+            }) || fs.metadata(&at).is_err()
+                || placeholder::read(fs, &at).is_ok_and(|target| target.is_some());
+            if !is_free && !is_in_place {
+                return Err(Error::Unfit(at, "the new log belongs here, but the path is taken"));
+            }
+            change.actions.extend(match (own.format, format) {
+                (Format::Redb, Format::FastLog) if fs.list(log).is_err() => {
+                    let bytes =
+                        placeholder::bytes_in(&resolved(fs, parent_of(log)), &resolved(fs, &at));
+                    vec![
+                        Action::Write { file: log.clone(), bytes },
+                        Action::SetAside(placeholder::unfinished_import(&at)),
+                    ]
+                }
+                _ => vec![Action::SetAside(log.clone())],
+            });
+        }
+        change.new_log = Some(Log::new(at, format));
+        Ok(change)
+    }
+}
+
+/// Replaces the folder of the log, and the state file. The other files of a node, such as its gossip
+/// keys, stay.
+fn of_directory(node: &Node, own: &Recognised, result: &Recognised) -> Result<Change, Error> {
+    let fs = node.fs.as_ref();
+    let unfit = |why| Error::Unfit(result.path.clone(), why);
+    let top = own
+        .data_dir
+        .as_ref()
+        .ok_or_else(|| unfit("this is a data directory, but the node is only a log"))?;
+    let log =
+        result.store.strip_prefix(&result.path).map_err(|_| unfit("its log is outside of it"))?;
+    let folder = log.parent().filter(|it| it.file_name().is_some()).unwrap_or(log);
+    let own_folder = parent_of(own.server_place.as_ref().unwrap_or(&own.store));
+    if folder != log && resolved(fs, own_folder) != resolved(fs, &top.join(folder)) {
+        return Err(unfit(
+            "its log is in another folder than the node's, so it is of another server",
+        ));
+    }
+    let state_file = result
+        .server()
+        .or(own.server())
+        .and_then(|it| it.files.state_file)
+        .map(|it| Path::new(it.name));
+    let mut change = Change::default();
+    for part in [folder].into_iter().chain(state_file) {
+        let (new, at) = (result.path.join(part), top.join(part));
+        change.actions.push(if exists(fs, &new)? {
+            Action::Install { new, at }
+        } else {
+            Action::SetAside(at)
+        });
+    }
+    change.new_log = Some(Log::new(top.join(log), result.format));
+    Ok(change)
+}
+
+/// Identifies the contents of a node, the result that was made from it, and what installing it loses.
+/// It guards against mistakes, not against attackers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Fingerprint {
+    node: u64,
+    /// `None` if another program is yet to write the result.
+    result: Option<u64>,
+    losses: Losses,
+}
+
+impl Fingerprint {
+    /// For a `change` that installs a result, or else for any result with these `losses`.
+    ///
+    /// # Errors
+    /// If a file cannot be read.
+    pub fn of(
+        node: &Node,
+        change: Option<&Change>,
+        losses: Losses,
+        observer: &mut dyn Observer,
+    ) -> Result<Fingerprint, Error> {
+        Fingerprint::reading(node, &mut Inventory::default(), change, losses, observer)
+    }
+
+    fn reading(
+        node: &Node,
+        known: &mut Inventory,
+        change: Option<&Change>,
+        losses: Losses,
+        observer: &mut dyn Observer,
+    ) -> Result<Fingerprint, Error> {
+        let (fs, watched) = (node.fs.as_ref(), node.watched());
+        let watched = || watched.iter().map(PathBuf::as_path);
+        known.read(fs, watched(), observer)?;
+        let mut hasher = Xxh3::new();
+        hasher.update(losses.names().concat().as_bytes());
+        for action in change.iter().flat_map(|change| &change.actions) {
+            for path in targets_of(action).into_iter().map(|path| resolved(fs, path)) {
+                hasher.update(
+                    path.strip_prefix(&node.home).unwrap_or(&path).as_os_str().as_encoded_bytes(),
+                );
+            }
+            if let Action::Install { new, .. } = action {
+                let new = fs.canonicalize(new).map_err(failed("access", new))?;
+                known.read(fs, [new.as_path()], observer)?;
+                hasher.update(&known.part([new.as_path()]).digest(&new).to_le_bytes());
+            }
+        }
+        let of_node = known.part(watched()).digest(&node.home) as u64;
+        Ok(Fingerprint { node: of_node, result: change.map(|_| hasher.digest()), losses })
+    }
+
+    /// What installing the result loses.
+    pub fn losses(self) -> Losses {
+        self.losses
+    }
+
+    /// Whether the result is exactly the one that raftlog wrote and compared, if this matches.
+    pub fn covers_result(self) -> bool {
+        self.result.is_some()
+    }
+}
+
+impl Lease<'_> {
+    /// Checks that the node, and the `result` that `change` installs, are those of `expected`.
+    ///
+    /// # Errors
+    /// `NodeDiffers` or `ResultDiffers`, or if a file cannot be read.
+    pub fn expect(
+        &mut self,
+        expected: Fingerprint,
+        result: &Path,
+        change: &Change,
+        observer: &mut dyn Observer,
+    ) -> Result<(), Error> {
+        let change = expected.result.map(|_| change);
+        let found =
+            Fingerprint::reading(&self.node, &mut self.known, change, expected.losses, observer)?;
+        if found.node != expected.node {
+            return Err(Error::NodeDiffers);
+        }
+        if found == expected { Ok(()) } else { Err(Error::ResultDiffers(result.to_owned())) }
+    }
+}
+
+/// The losses by the digit that ends a fingerprint.
+const LOSSES: [Losses; 4] = [Losses::NONE, Losses::ENTRIES, Losses::VOTE, Losses::ALL];
+
+impl fmt::Display for Fingerprint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:016x}", self.node)?;
+        self.result.iter().try_for_each(|result| write!(f, "{result:016x}"))?;
+        write!(f, "-{}", LOSSES.iter().position(|it| *it == self.losses).unwrap_or_default())
+    }
+}
+
+impl FromStr for Fingerprint {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Fingerprint, &'static str> {
+        let parse = || {
+            let (digests, losses) = text.split_once('-')?;
+            let (node, result) =
+                digests.split_at_checked(16).filter(|(_, it)| matches!(it.len(), 0 | 16))?;
+            Some(Fingerprint {
+                node: u64::from_str_radix(node, 16).ok()?,
+                result: (!result.is_empty())
+                    .then(|| u64::from_str_radix(result, 16))
+                    .transpose()
+                    .ok()?,
+                losses: *LOSSES.get(losses.parse::<usize>().ok()?)?,
+            })
+        };
+        parse().ok_or(
+            "this is not a whole fingerprint: copy the line that raftlog printed with the result",
+        )
+    }
+}

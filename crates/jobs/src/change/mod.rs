@@ -1,0 +1,152 @@
+//! The executor: the only code that changes the files of a node. `docs/apply.md` has its guarantees.
+//!
+//! [`Lease::take`] locks a [`Node`]. [`Lease::execute`] then expands a [`Change`] into single paths
+//! (`plan`), prepares their new contents beside them (`stage`), writes a journal, and renames the
+//! files (`switch`). The journal alone is enough to finish the renames or to take them back.
+
+mod discard;
+mod error;
+mod files;
+mod installation;
+mod inventory;
+mod lease;
+mod node;
+mod plan;
+mod stage;
+mod switch;
+mod work_dirs;
+
+use std::path::PathBuf;
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::model::change::{Action, Losses};
+use crate::store::journal::{Recorded, Status};
+
+pub use discard::{Discarded, kept_bytes};
+pub use error::Error;
+pub use installation::{Fingerprint, Installation};
+pub use lease::Lease;
+pub use node::{Log, Node};
+
+/// What is to happen to a node. All its actions take effect together, or none does.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Change {
+    /// The actions. Their paths refer to the node as it is before the change.
+    pub actions: Vec<Action>,
+    /// What the node lacks afterwards.
+    pub losses: Losses,
+    /// The log afterwards, if it has another path or format than before.
+    pub new_log: Option<Log>,
+    /// The old file keeps its name with this suffix, instead of going into the folder of changes.
+    pub old_suffix: Option<&'static str>,
+    /// What the operator must observe when starting the server, in sentences.
+    pub conditions: Vec<String>,
+    /// A directory on another disk for the old log, if the node's disk has no room for two logs.
+    pub keep_in: Option<PathBuf>,
+}
+
+impl Change {
+    /// A change that loses nothing.
+    pub fn of(actions: impl IntoIterator<Item = Action>) -> Change {
+        Change { actions: actions.into_iter().collect(), ..Change::default() }
+    }
+}
+
+/// Who asks for a change. A later run with the same values is a repetition.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Origin {
+    /// The name of the command.
+    pub command: String,
+    /// The arguments that decide its result, in any form.
+    pub request: String,
+}
+
+impl Origin {
+    /// See the fields.
+    pub fn new(command: &str, request: impl Into<String>) -> Origin {
+        Origin { command: command.to_owned(), request: request.into() }
+    }
+
+    /// Whether `change` was made for the same command and arguments.
+    pub fn has_made(&self, change: &Recorded) -> bool {
+        (&self.command, &self.request) == (&change.journal.command, &change.journal.request)
+    }
+}
+
+/// What a run has done to the node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Effect {
+    /// The node has its new files.
+    Applied,
+    /// The node has its old files again.
+    Reverted,
+    /// Nothing, because the node already was as requested.
+    AlreadyDone,
+    /// Nothing, because this was a dry run.
+    Planned,
+}
+
+/// The `change` object in the JSON output of commands that change a node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[non_exhaustive]
+pub struct Changed {
+    /// What this run has done.
+    pub effect: Effect,
+    /// The number of the change in its node; null if none was recorded.
+    pub number: Option<u64>,
+    /// The paths that got other contents or another owner, or were removed.
+    pub paths: Vec<String>,
+    /// The directories and files that hold the old contents.
+    pub kept: Vec<String>,
+    /// What the node has given up: `entries`, `vote`, or both.
+    pub loses: Vec<&'static str>,
+    /// What the operator must observe when starting the server.
+    pub conditions: Vec<String>,
+}
+
+impl Changed {
+    /// The report of a dry run.
+    pub fn planned(change: &Change) -> Changed {
+        let paths = change.actions.iter().flat_map(plan::targets_of);
+        Changed {
+            effect: Effect::Planned,
+            number: None,
+            paths: paths.map(|path| path.to_string_lossy().into_owned()).collect(),
+            kept: Vec::new(),
+            loses: change.losses.names(),
+            conditions: change.conditions.clone(),
+        }
+    }
+
+    /// The report for a change that has a journal.
+    pub fn recorded(change: &Recorded, effect: Effect) -> Changed {
+        let journal = &change.journal;
+        let text = |path: &std::path::Path| path.to_string_lossy().into_owned();
+        let owned = journal.handovers.iter().map(|it| &*it.path);
+        let mut paths: Vec<String> =
+            switch::changed_paths(journal).chain(owned).map(text).collect();
+        paths.sort();
+        paths.dedup();
+        let is_applied = change.status == Status::Applied;
+        let old_dirs = journal
+            .work_dirs
+            .iter()
+            .map(|dir| dir.join(work_dirs::OLD))
+            .filter(|dir| switch::kept_files(journal).any(|kept| kept.starts_with(dir)));
+        let kept = old_dirs.map(|dir| text(&dir)).chain(change.kept_beside().map(text));
+        Changed {
+            effect,
+            number: Some(change.number),
+            paths,
+            kept: kept.filter(|_| is_applied).collect(),
+            loses: Vec::new(),
+            conditions: if is_applied { journal.conditions.clone() } else { Vec::new() },
+        }
+    }
+}

@@ -1,0 +1,229 @@
+//! The node that a change applies to: its directory, its logs, and the files that its server writes.
+
+use std::path::{Component, Path, PathBuf};
+use std::sync::Arc;
+
+use crate::change::Error;
+use crate::model::Rule;
+use crate::store::journal::{self, Recorded, resolved};
+use crate::store::open::recognise;
+use crate::store::servers::{all, usual_format_at};
+use crate::store::{Format, Found, OpenError, OpenOptions, Owner, Recognised, StoreError};
+use crate::vfs::{FileKind, Fs, parent_of};
+
+/// A log, which need not exist.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Log {
+    /// Its file or directory.
+    pub path: PathBuf,
+    /// Its format.
+    pub format: Format,
+}
+
+impl Log {
+    /// See the fields.
+    pub fn new(path: impl Into<PathBuf>, format: Format) -> Log {
+        Log { path: path.into(), format }
+    }
+}
+
+/// A data directory, or a log outside of one. It may be damaged in any way.
+#[derive(Clone)]
+pub struct Node {
+    pub(super) fs: Arc<dyn Fs>,
+    /// The directory that gets the folder of changes, without links.
+    pub(super) home: PathBuf,
+    /// Its log. A directory may also have two, or no sign of one.
+    pub(super) logs: Vec<Log>,
+    /// The logs, and the other paths that hold Raft state, whether or not they exist.
+    pub(super) parts: Vec<PathBuf>,
+    /// Its changes so far, oldest first.
+    pub(super) changes: Vec<Recorded>,
+    description: Option<Recognised>,
+}
+
+/// A path of a node, with its links resolved.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Spot {
+    pub real: PathBuf,
+    /// The topmost directory of the node from which `real` is reached without passing a link or a mount
+    /// point. Files can be renamed between `real` and any other path below it.
+    pub anchor: PathBuf,
+}
+
+impl Node {
+    /// The node at `path`: a data directory, or a log.
+    ///
+    /// # Errors
+    /// `Unrecognised` if nothing is there, or something that is not a node.
+    pub fn at(fs: &Arc<dyn Fs>, path: &Path, options: &OpenOptions) -> Result<Node, Error> {
+        let mut changes = journal::concerning(fs.as_ref(), path)?;
+        let (description, mut logs) = match recognise(fs, path, options) {
+            Ok(Found::Store(found)) => (Some(*found), Vec::new()),
+            Ok(_) => return Err(Error::Unfit(path.to_owned(), "this is an archive, not a node")),
+            Err(ref error) if let Some(home) = home_of_unfinished(error) => {
+                if changes.is_empty() {
+                    changes = journal::all_in(fs.as_ref(), home)?;
+                }
+                (None, Vec::new())
+            }
+            // A change may have removed the path.
+            Err(error) if !is_damaged_node(fs.as_ref(), path, &error) && changes.is_empty() => {
+                return Err(Error::Unrecognised(path.to_owned(), Box::new(error)));
+            }
+            Err(error) => (place_of_log(fs.as_ref(), path, &error), candidates(fs, &error)),
+        };
+        let mut parts = Vec::new();
+        if let Some(found) = &description {
+            let places = [&found.store].into_iter().chain(&found.server_place);
+            logs.extend(places.map(|place| Log::new(place, found.format)));
+            parts = other_parts(fs.as_ref(), found);
+            if changes.is_empty() {
+                changes = journal::concerning(fs.as_ref(), &found.store)?;
+            }
+        }
+        parts.extend(logs.iter().map(|log| log.path.clone()));
+        let home = match changes.last() {
+            Some(change) => change.home.clone(),
+            None => home_of(fs.as_ref(), path, description.as_ref()),
+        };
+        changes.retain(|change| change.home == home);
+        Ok(Node { fs: Arc::clone(fs), home, logs, parts, changes, description })
+    }
+
+    /// The directory that has the folder of changes.
+    pub fn home(&self) -> &Path {
+        &self.home
+    }
+
+    /// What is known about its log, or about the place of a missing one.
+    pub fn description(&self) -> Option<&Recognised> {
+        self.description.as_ref()
+    }
+
+    /// Its changes so far, oldest first.
+    pub fn changes(&self) -> &[Recorded] {
+        &self.changes
+    }
+
+    /// The change that was interrupted.
+    pub fn unfinished(&self) -> Option<&Recorded> {
+        self.changes.iter().find(|change| !change.status.is_finished())
+    }
+
+    /// The real paths of its parts.
+    pub(super) fn watched(&self) -> Vec<PathBuf> {
+        self.parts.iter().map(|part| resolved(self.fs.as_ref(), part)).collect()
+    }
+
+    /// Resolves `path`. A link in its last component is followed only if `follows_link`.
+    pub(super) fn locate(&self, path: &Path, follows_link: bool) -> Spot {
+        let fs = self.fs.as_ref();
+        let (dir, name) = match path.components().next_back() {
+            Some(Component::Normal(name)) => (self.enter(parent_of(path)), name),
+            _ => return self.enter(path),
+        };
+        let itself = dir.real.join(name);
+        match fs.canonicalize(path) {
+            Ok(real) if follows_link && real != itself => self.spot_outside(real),
+            _ => Spot { real: itself, anchor: dir.anchor },
+        }
+    }
+
+    /// The spot of the directory `dir`, whose anchor is that of the names in it.
+    pub(super) fn enter(&self, dir: &Path) -> Spot {
+        let (fs, real) = (self.fs.as_ref(), resolved(self.fs.as_ref(), dir));
+        let is_own_anchor = real == self.home || fs.is_mount_point(&real).unwrap_or_default();
+        let above = match dir.components().next_back() {
+            _ if is_own_anchor => None,
+            Some(Component::Normal(name)) => {
+                Some(self.enter(parent_of(dir))).filter(|it| it.real.join(name) == real)
+            }
+            _ => (dir != real).then(|| self.enter(&real)),
+        };
+        // No directory above the node or above the target of a link is the node's to write in.
+        let is_nodes = |above: &Spot| {
+            above.real.starts_with(&self.home)
+                || dir.ancestors().skip(1).any(|it| resolved(fs, it) == self.home)
+                || self.logs.iter().any(|log| above.real.starts_with(resolved(fs, &log.path)))
+        };
+        let is_missing = fs.metadata(&real).is_err();
+        match above.filter(|above| is_missing || is_nodes(above)) {
+            Some(above) => Spot { real, anchor: above.anchor },
+            None => Spot { anchor: real.clone(), real },
+        }
+    }
+
+    fn spot_outside(&self, real: PathBuf) -> Spot {
+        Spot { anchor: self.enter(parent_of(&real)).anchor, real }
+    }
+}
+
+fn home_of_unfinished(error: &OpenError) -> Option<&Path> {
+    let journal = error.finding().filter(|it| it.code == Rule::UNFINISHED_CHANGE)?.file()?;
+    journal.parent()?.parent()
+}
+
+/// Whether `error` says only that the log at the existing `path` is damaged, missing or not alone.
+fn is_damaged_node(fs: &dyn Fs, path: &Path, error: &OpenError) -> bool {
+    let is_about_log = matches!(
+        error.other(),
+        None | Some(StoreError::NotFound { .. } | StoreError::Ambiguous { .. })
+    );
+    is_about_log && fs.metadata(path).is_ok()
+}
+
+/// Where the log of a node that was not recognised is, or should be.
+fn place_of_log(fs: &dyn Fs, path: &Path, error: &OpenError) -> Option<Recognised> {
+    if let Some(found) = error.description() {
+        return Some(found.clone());
+    }
+    let is_file = fs.metadata(path).is_ok_and(|found| found.kind == FileKind::File);
+    let server = error.remains.as_deref().map(|(server, _)| *server);
+    let usual = server.and_then(|server| Some(path.join(server.files.raft_state.first()?)));
+    let named = error.finding().and_then(|it| it.file()).map(Path::to_owned);
+    let log = named.or(usual).or(is_file.then(|| path.to_owned()))?;
+    let mut found = Recognised::around(fs, &log);
+    found.format = usual_format_at(&log);
+    found.data_dir = found.data_dir.or((!is_file && log != path).then(|| path.to_owned()));
+    Some(found)
+}
+
+/// The logs of a directory that has several.
+fn candidates(fs: &Arc<dyn Fs>, error: &OpenError) -> Vec<Log> {
+    let alone = OpenOptions { alone: true, ..OpenOptions::default() };
+    let log = |path: &PathBuf| match recognise(fs, path, &alone) {
+        Ok(Found::Store(found)) => Some(Log::new(path, found.format)),
+        _ => None,
+    };
+    error.candidates().iter().filter_map(log).collect()
+}
+
+/// The paths beside a log that its server writes.
+fn other_parts(fs: &dyn Fs, found: &Recognised) -> Vec<PathBuf> {
+    let Recognised { store, format, files, other_logs, data_dir, .. } = found;
+    let is_link =
+        |path: &PathBuf| fs.symlink_metadata(path).is_ok_and(|it| it.kind == FileKind::Link);
+    let mut parts: Vec<PathBuf> = files.iter().map(|it| it.path.clone()).filter(is_link).collect();
+    parts.extend(other_logs.iter().cloned());
+    let (Some(server), Some(top)) = (found.server(), data_dir) else { return parts };
+    if !found.is_whole_node() {
+        let usual = all().flat_map(|it: Owner| it.log.opens).filter(|_| server.uses_raft_folder());
+        let logs = usual.filter(|it| it.format.is_some_and(|it| server.store(it).is_some()));
+        let names = logs.filter_map(|it| Path::new(it.path).file_name()?.to_str());
+        let names =
+            names.chain(["snapshots", "snap"]).chain(server.files.snapshot_folders.iter().copied());
+        parts.extend(names.map(|name| store.with_file_name(name)));
+    }
+    parts.extend(server.files.state_file.map(|file| top.join(file.name)));
+    parts.extend(server.stable_file(*format, store));
+    parts
+}
+
+fn home_of(fs: &dyn Fs, path: &Path, found: Option<&Recognised>) -> PathBuf {
+    let is_dir = |path: &&Path| fs.metadata(path).is_ok_and(|found| found.kind == FileKind::Dir);
+    // A log that is a directory may be a volume, beside which nothing can be written.
+    let data_dir = found.and_then(|it| it.data_dir.as_deref()).filter(is_dir);
+    resolved(fs, data_dir.or(Some(path).filter(is_dir)).unwrap_or(parent_of(path)))
+}

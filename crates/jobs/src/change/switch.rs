@@ -1,0 +1,303 @@
+//! Carries out the renames of a journal, forwards or backwards, from wherever an earlier run stopped.
+//!
+//! A swap is done when its incoming file is gone and its outgoing file is there. So each function here
+//! first looks at what exists, and can be repeated after a crash at any point.
+
+use std::io::ErrorKind;
+use std::path::Path;
+
+use crate::change::Error;
+use crate::change::files::{Unsynced, duplicate, exists, failed, kind_of};
+use crate::change::inventory::{FileDigest, Progress, digest_of_file};
+use crate::event::{Observer, Unobserved};
+use crate::store::journal::{Handover, Journal, Swap};
+use crate::store::target::{placeholder, remove_tree};
+use crate::store::{unused_name, with_suffix};
+use crate::vfs::{FileKind, Fs, OpenMode, Owner, parent_of};
+
+/// Which files the node is to have in the end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Direction {
+    New,
+    Old,
+}
+
+/// The contents of a file that no program takes for a log. redb would overwrite a file that lacks its
+/// magic number, so this begins as the placeholder of a redb log does.
+pub(super) fn marker() -> Vec<u8> {
+    placeholder::refused_file(
+        "raftlog is changing this node, or was interrupted.\n\
+         Do not delete this file: run `raftlog verify` on the data directory.\n",
+    )
+}
+
+/// The swaps in the order of `direction`. Those of one batch do not depend on each other.
+fn batches(journal: &Journal, direction: Direction) -> Vec<Vec<Swap>> {
+    let one_by_one =
+        |swaps: &[Swap]| swaps.iter().map(|swap| vec![swap.clone()]).collect::<Vec<_>>();
+    let batches =
+        [one_by_one(&journal.close), vec![journal.switch.clone()], one_by_one(&journal.open)]
+            .concat();
+    match direction {
+        Direction::New => batches,
+        Direction::Old => {
+            batches.iter().rev().map(|batch| batch.iter().map(Swap::reversed).collect()).collect()
+        }
+    }
+}
+
+/// The files that the node no longer has after the change.
+pub(super) fn kept_files(journal: &Journal) -> impl Iterator<Item = &Path> {
+    let comes_back =
+        |kept: &&Path| journal.open.iter().any(|swap| swap.incoming.as_deref() == Some(kept));
+    let leaving =
+        journal.close.iter().chain(&journal.switch).filter_map(|swap| swap.outgoing.as_deref());
+    leaving.filter(move |kept| !comes_back(kept))
+}
+
+/// The paths whose contents differ after the change. Other paths only hold a barrier for a while.
+pub(super) fn changed_paths(journal: &Journal) -> impl Iterator<Item = &Path> {
+    let gates = journal
+        .close
+        .iter()
+        .zip(&journal.open)
+        .filter(|(close, open)| close.outgoing != open.incoming);
+    journal.switch.iter().chain(gates.map(|(_, open)| open)).map(|swap| &*swap.path)
+}
+
+/// Whether all barriers are in place, so that no server can have written since.
+pub(super) fn is_blocked(fs: &dyn Fs, journal: &Journal) -> Result<bool, Error> {
+    for barrier in &journal.barriers {
+        if !is_barrier(fs, barrier)? {
+            return Ok(false);
+        }
+    }
+    Ok(!journal.barriers.is_empty())
+}
+
+/// Whether the barrier at `path` is in place.
+pub(super) fn is_barrier(fs: &dyn Fs, path: &Path) -> Result<bool, Error> {
+    match kind_of(fs, path)? {
+        Some(FileKind::Dir) => Ok(fs.list(path).map_err(failed("list", path))?.is_empty()),
+        Some(FileKind::File) => is_marker(fs, path),
+        _ => Ok(false),
+    }
+}
+
+fn is_marker(fs: &dyn Fs, file: &Path) -> Result<bool, Error> {
+    let (marker, observer) = (FileDigest::of_marker(), &mut Unobserved);
+    Ok(fs.metadata(file).map_err(failed("access", file))?.size_bytes == marker.size_bytes
+        && digest_of_file(fs, file, &mut Progress::copying(0, observer)?)? == marker)
+}
+
+/// Whether the node already has the files of `direction`, so that [`run`] would replace none of them.
+pub(super) fn is_complete(
+    fs: &dyn Fs,
+    journal: &Journal,
+    direction: Direction,
+) -> Result<bool, Error> {
+    let Some(last) = batches(journal, direction).into_iter().rfind(|batch| !batch.is_empty())
+    else {
+        return Ok(true);
+    };
+    for Swap { path, incoming, outgoing, .. } in &last {
+        let identity = |path: &Path| fs.symlink_metadata(path).ok().map(|found| found.identity);
+        let is_done = match (incoming, outgoing) {
+            (Some(incoming), _) => !exists(fs, incoming)? || identity(incoming) == identity(path),
+            (None, Some(outgoing)) => exists(fs, outgoing)?,
+            (None, None) => true,
+        };
+        if !is_done {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+/// Gives the node the files of `direction`, durably. `observer` cannot stop this.
+pub(super) fn run(
+    fs: &dyn Fs,
+    journal: &Journal,
+    direction: Direction,
+    observer: &mut dyn Observer,
+) -> Result<(), Error> {
+    let mut switch =
+        Switch { fs, unsynced: Unsynced::default(), observer: &mut Unstoppable(observer) };
+    if direction == Direction::New {
+        journal.handovers.iter().try_for_each(|it| hand_over(fs, it, direction))?;
+    }
+    for batch in batches(journal, direction) {
+        switch.batch(&batch)?;
+    }
+    if direction == Direction::Old {
+        journal.handovers.iter().try_for_each(|it| hand_over(fs, it, direction))?;
+    }
+    Ok(())
+}
+
+/// Prepares the files of an interrupted run for the other functions. The renames that it has made are
+/// synced, so that no later one can overtake them.
+pub(super) fn settle(fs: &dyn Fs, journal: &Journal) -> Result<(), Error> {
+    let mut unsynced = Unsynced::default();
+    for swap in journal.swaps() {
+        finish_exchange(fs, swap, &mut unsynced)?;
+        finish_exchange(fs, &swap.reversed(), &mut unsynced)?;
+        let Swap { path, incoming, outgoing, .. } = swap;
+        for name in [path].into_iter().chain(incoming).chain(outgoing) {
+            if kind_of(fs, parent_of(name))? == Some(FileKind::Dir) {
+                unsynced.add(name);
+            }
+        }
+    }
+    unsynced.sync(fs)
+}
+
+/// After an exchange the old file has the name of the incoming one. Only its kind shows that.
+fn finish_exchange(fs: &dyn Fs, swap: &Swap, unsynced: &mut Unsynced) -> Result<(), Error> {
+    let Swap {
+        incoming: Some(incoming),
+        outgoing: Some(outgoing),
+        incoming_is_dir: Some(is_dir),
+        ..
+    } = swap
+    else {
+        return Ok(());
+    };
+    match kind_of(fs, incoming)? {
+        Some(kind) if (kind == FileKind::Dir) != *is_dir => unsynced.rename(fs, incoming, outgoing),
+        _ => Ok(()),
+    }
+}
+
+/// Whether a run stopped between the two renames that stand in for an exchange, and no server has
+/// created a file at that path since.
+pub(super) fn is_between_renames(fs: &dyn Fs, journal: &Journal) -> Result<bool, Error> {
+    for swap in journal.swaps().filter(|swap| swap.incoming_is_dir.is_some()) {
+        if let (Some(incoming), Some(outgoing)) = (&swap.incoming, &swap.outgoing)
+            && exists(fs, incoming)?
+            && exists(fs, outgoing)?
+            && !exists(fs, &swap.path)?
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+fn hand_over(
+    fs: &dyn Fs,
+    Handover { path, before, after }: &Handover,
+    direction: Direction,
+) -> Result<(), Error> {
+    let access = if direction == Direction::New { after } else { before };
+    let owner = Owner { uid: access.uid, gid: access.gid };
+    // The change may have set the file aside already.
+    let Ok(found) = fs.symlink_metadata(path) else { return Ok(()) };
+    if (found.owner, found.mode) != (owner, access.mode) {
+        fs.hand_over(path, owner, access.mode).map_err(failed("change the owner of", path))?;
+    }
+    let synced = match found.kind {
+        FileKind::Dir => fs.sync_dir(path),
+        _ => fs.open(path, OpenMode::Read).and_then(|file| file.sync()),
+    };
+    synced.map_err(failed("sync", path))
+}
+
+/// Shows progress, but ignores Ctrl-C: finishing takes no longer than going back.
+struct Unstoppable<'o>(&'o mut dyn Observer);
+
+impl Observer for Unstoppable<'_> {
+    fn on(&mut self, event: &crate::event::Event) -> std::ops::ControlFlow<()> {
+        let _ignored = self.0.on(event);
+        std::ops::ControlFlow::Continue(())
+    }
+}
+
+struct Switch<'s> {
+    fs: &'s dyn Fs,
+    unsynced: Unsynced,
+    observer: &'s mut dyn Observer,
+}
+
+impl Switch<'_> {
+    fn batch(&mut self, swaps: &[Swap]) -> Result<(), Error> {
+        let mut has_second_names = false;
+        for swap in swaps {
+            has_second_names |= self.take_out(swap)?;
+        }
+        // The next rename takes the first name of such a file.
+        if has_second_names {
+            self.unsynced.sync(self.fs)?;
+        }
+        swaps.iter().try_for_each(|swap| self.put_in(swap))?;
+        self.unsynced.sync(self.fs)
+    }
+
+    /// Gives the old file its place among the kept ones. Returns whether it still has its name in the
+    /// node too, which is so if a file replaces it: a server that found the name free would start empty.
+    fn take_out(&mut self, swap: &Swap) -> Result<bool, Error> {
+        let (fs, Swap { path, incoming, outgoing, .. }) = (self.fs, swap);
+        let (Some(outgoing), Some(old)) = (outgoing, kind_of(fs, path)?) else { return Ok(false) };
+        let new = incoming.as_deref().map(|path| kind_of(fs, path)).transpose()?;
+        if new == Some(None) || exists(fs, outgoing)? {
+            return Ok(false);
+        }
+        if (old, new) == (FileKind::File, Some(Some(FileKind::File))) {
+            // Some file systems have no hard links, and the old files may be kept on another disk.
+            if fs.link(path, outgoing).is_err() {
+                self.copy_over(path, outgoing)?;
+            }
+            self.unsynced.add(outgoing);
+            return Ok(true);
+        }
+        if let Some(incoming) = incoming.as_deref().filter(|_| swap.incoming_is_dir.is_some()) {
+            match fs.exchange_across(path, incoming) {
+                Err(error) if error.kind() == ErrorKind::Unsupported => {}
+                exchanged => {
+                    exchanged.map_err(failed("replace", path))?;
+                    self.unsynced.add(path);
+                    return finish_exchange(fs, swap, &mut self.unsynced).map(|()| false);
+                }
+            }
+        }
+        self.unsynced.rename(fs, path, outgoing).map(|()| false)
+    }
+
+    fn put_in(&mut self, Swap { path, incoming, .. }: &Swap) -> Result<(), Error> {
+        let fs = self.fs;
+        let Some(incoming) = incoming else { return Ok(()) };
+        let Some(new) = kind_of(fs, incoming)? else { return Ok(()) };
+        // A server that failed to start behind the barrier may have created a directory.
+        if kind_of(fs, path)?.is_some_and(|there| there == FileKind::Dir || new == FileKind::Dir) {
+            self.unsynced.rename(fs, path, &unused_name(fs, incoming, ".stray"))?;
+        }
+        match fs.move_to(incoming, path) {
+            Err(error) if error.kind() == ErrorKind::CrossesDevices && new == FileKind::File => {
+                self.copy_over(incoming, path)?;
+                fs.sync_dir(parent_of(path)).map_err(failed("sync", parent_of(path)))?;
+            }
+            renamed => {
+                renamed.map_err(failed("replace", path))?;
+                self.unsynced.add(path);
+            }
+        }
+        // A rename between two names of one file does nothing.
+        if exists(fs, incoming)? {
+            fs.remove(incoming).map_err(failed("remove", incoming))?;
+        }
+        self.unsynced.add(incoming);
+        Ok(())
+    }
+
+    /// Makes `to` a copy of the file `from` in one step.
+    fn copy_over(&mut self, from: &Path, to: &Path) -> Result<(), Error> {
+        let partial = with_suffix(to, ".raftlog.partial");
+        remove_tree(self.fs, &partial)?;
+        let copied = duplicate(self.fs, (from, &partial), self.observer)
+            .and_then(|()| self.fs.rename(&partial, to).map_err(failed("rename", &partial)));
+        if copied.is_err() {
+            let _reports_first_error = remove_tree(self.fs, &partial);
+        }
+        copied
+    }
+}

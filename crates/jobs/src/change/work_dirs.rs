@@ -1,0 +1,132 @@
+//! The directories in which one change prepares its new files and keeps the old ones.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::change::files::{Unsynced, exists, failed, files_below};
+use crate::change::{Error, Node};
+use crate::store::journal::parse_name;
+use crate::store::target::{CHANGES_FOLDER, remove_tree};
+use crate::vfs::{Fs, parent_of};
+
+/// The folder for the files that leave the node.
+pub(super) const OLD: &str = "old";
+/// The folder for the files that enter it.
+pub(super) const NEW: &str = "new";
+/// The folder for the barriers.
+pub(super) const BARRIERS: &str = "barriers";
+/// The name under which a job writes its result.
+pub(super) const RESULT: &str = "result";
+
+/// One directory for each anchor that the change touches. Unless [`WorkDirs::keep`] is called, dropping
+/// this removes them.
+pub(super) struct WorkDirs {
+    fs: Arc<dyn Fs>,
+    home: PathBuf,
+    pub number: u64,
+    by_anchor: BTreeMap<PathBuf, PathBuf>,
+    pub unsynced: Unsynced,
+}
+
+impl WorkDirs {
+    /// For the next change of `node`. Nothing is created yet.
+    pub fn new(node: &Node) -> WorkDirs {
+        let files = node.fs.list(&node.home.join(CHANGES_FOLDER)).unwrap_or_default();
+        let last = files.iter().filter_map(|file| Some(parse_name(file)?.0)).max();
+        WorkDirs {
+            fs: Arc::clone(&node.fs),
+            home: node.home.clone(),
+            number: last.unwrap_or_default().saturating_add(1),
+            by_anchor: BTreeMap::new(),
+            unsynced: Unsynced::default(),
+        }
+    }
+
+    /// The directory for `anchor`, which is created by the first call.
+    pub fn at(&mut self, anchor: &Path) -> Result<PathBuf, Error> {
+        if let Some(dir) = self.by_anchor.get(anchor) {
+            return Ok(dir.clone());
+        }
+        let (fs, folder) = (self.fs.as_ref(), anchor.join(CHANGES_FOLDER));
+        let mut dir = folder.join(match anchor == self.home {
+            true => self.number.to_string(),
+            false => format!("{}{}", self.number, suffix_of(&self.home)),
+        });
+        // An interrupted run leaves only copies. Old files are the node's own, also without a journal.
+        while !files_below(fs, [dir.join(OLD).as_path()])?.is_empty() {
+            dir.as_mut_os_string().push("+");
+        }
+        remove_tree(fs, &dir)?;
+        self.by_anchor.insert(anchor.to_owned(), dir.clone());
+        for new in [&folder, &dir] {
+            if !exists(fs, new)? {
+                fs.create_dir(new).map_err(failed("create", new))?;
+                share_with_owner_of(fs, anchor, new);
+            }
+            // A run that was killed may have created the folder without syncing its name.
+            self.unsynced.add(new);
+        }
+        Ok(dir)
+    }
+
+    /// The path at which the file `real` below `anchor` is held in `folder`. Its parents are created.
+    pub fn place(&mut self, folder: &str, anchor: &Path, real: &Path) -> Result<PathBuf, Error> {
+        let below =
+            real.strip_prefix(anchor).unwrap_or(Path::new(real.file_name().unwrap_or_default()));
+        let path = self.at(anchor)?.join(folder).join(below);
+        let fs = self.fs.as_ref();
+        if let Some(top) = self.unsynced.create_dirs(fs, parent_of(&path))? {
+            let created = path.ancestors().skip(1).take_while(|dir| dir.starts_with(&top));
+            created.for_each(|dir| share_with_owner_of(fs, anchor, dir));
+        }
+        Ok(path)
+    }
+
+    /// Whether `path` was written into the directory for `anchor`.
+    pub fn holds(&self, anchor: &Path, path: &Path) -> bool {
+        self.by_anchor.get(anchor).is_some_and(|dir| path.starts_with(dir))
+    }
+
+    pub fn all(&self) -> impl Iterator<Item = &PathBuf> {
+        self.by_anchor.values()
+    }
+
+    /// Leaves the directories in place, because a journal refers to them.
+    pub fn keep(&mut self) {
+        self.by_anchor.clear();
+    }
+}
+
+impl Drop for WorkDirs {
+    fn drop(&mut self) {
+        for dir in self.by_anchor.values() {
+            // What cannot be removed now is removed by the next change.
+            let _best_effort = remove_work_dir(self.fs.as_ref(), dir);
+        }
+    }
+}
+
+/// Tells the work directories of `home` from those of other nodes on the same disk.
+pub(super) fn suffix_of(home: &Path) -> String {
+    format!("-{:016x}", xxh3_64(home.as_os_str().as_encoded_bytes()))
+}
+
+/// Removes a work directory, and the folder of changes if nothing else is in it.
+pub(super) fn remove_work_dir(fs: &dyn Fs, dir: &Path) -> Result<(), Error> {
+    remove_tree(fs, dir)?;
+    let _fails_unless_empty = fs.remove_dir(parent_of(dir));
+    Ok(())
+}
+
+/// Gives `path` to the owner of the directory `anchor`, who may later verify, back up or revert the
+/// node without root. Only root can do that, and nobody else needs to.
+pub(super) fn share_with_owner_of(fs: &dyn Fs, anchor: &Path, path: &Path) {
+    if let (Ok(anchor), Ok(found)) = (fs.metadata(anchor), fs.metadata(path)) {
+        // The names and journals are no secret from those who may read the node. Each file keeps its mode.
+        let readable = anchor.mode & if found.mode & 0o100 == 0 { 0o044 } else { 0o055 };
+        let _needs_root = fs.hand_over(path, anchor.owner, found.mode | readable);
+    }
+}

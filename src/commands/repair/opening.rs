@@ -1,0 +1,132 @@
+//! Opens the source of `repair`, and says what to do if it cannot be opened.
+
+use std::path::Path;
+
+use crate::backup::{self, Foreign};
+use crate::commands::repair::Arguments;
+use crate::model::remedy::Remedy;
+use crate::node::watching;
+use crate::store::codec::ValueCodec;
+use crate::store::open::{can_salvage, reads, recognise};
+use crate::store::redb::schemas;
+use crate::store::{
+    DamagedStore, Format, Found, Level, OpenError, OpenOptions, StoreError, unused_name,
+};
+use crate::ui::errors;
+use crate::ui::failure::{Kind, Result};
+use crate::ui::opening::source_found;
+use crate::ui::quote::quoted_path;
+use crate::ui::remedy::NO_LOG_LEFT;
+use crate::ui::report::Sources;
+use crate::ui::session::Session;
+use crate::ui::step::Step;
+
+pub(super) fn open(
+    session: &Session,
+    arguments: &Arguments,
+    options: &OpenOptions,
+    sources: &mut Sources,
+) -> Result<DamagedStore> {
+    let path = &arguments.source;
+    let damaged = session.retry_while_locked(OpenError::is_locked, |lock_timeout| {
+        let options = OpenOptions { lock_timeout, ..options.clone() };
+        watching(&mut session.watch(), |watch| {
+            DamagedStore::open(&session.fs, &session.clock, path, &options, watch)
+        })
+    });
+    damaged.map_err(|error| {
+        let is_unknown =
+            matches!(error.other(), Some(StoreError::NotFound { .. })) && options.format.is_none();
+        let found = error.found.clone();
+        *sources = Sources::One(source_found(path, found.as_ref()));
+        let is_hidden = matches!(*error.cause, crate::store::open::Cause::Hidden(..));
+        let mut failure = errors::for_store(error, &session.context(path));
+        // The usual remedy of damage is this command.
+        if failure.advice.take_if(|it| matches!(it.remedy, Remedy::Repair(_))).is_some() {
+            let tables = is_hidden.then(|| errors::with_each_table(path, &session.context(path)));
+            let last_resort =
+                Step::say(format!("if nothing of this log can be saved, {NO_LOG_LEFT}"));
+            failure.hints = tables.into_iter().flatten().chain([last_resort]).collect();
+        }
+        match found {
+            Some(Found::Archive(_)) => failure.hints = steps_for_archive(session, path),
+            Some(Found::Store(found))
+                if failure.kind == Kind::Unsupported
+                    && reads(found.format)
+                    && !can_salvage(found.format) =>
+            {
+                failure.hints =
+                    vec![Step::say(format!("do what `raftlog verify` advises, or {NO_LOG_LEFT}"))];
+            }
+            Some(Found::Store(found))
+                if failure.kind == Kind::Damaged && found.format == Format::Redb =>
+            {
+                failure.hints.splice(..0, with_each_encoding(session, arguments, options));
+            }
+            _ => {}
+        }
+        if !is_unknown || session.fs.metadata(path).is_err() {
+            return failure;
+        }
+        let opens = |format: &Format| {
+            let options = OpenOptions { format: Some(*format), ..options.clone() };
+            can_salvage(*format) && recognise(&session.fs, path, &options).is_ok()
+        };
+        let formats = Format::ALL.into_iter().filter(opens).map(Format::as_str);
+        match formats.collect::<Vec<_>>().as_slice() {
+            [] => failure,
+            [format] => failure.hint(format!("if you know the format: --from {format}")),
+            [others @ .., last] => {
+                let others = others.join(", ");
+                failure.hint(format!("if you know the format: --from {others} or {last}"))
+            }
+        }
+    })
+}
+
+/// The command again, with each encoding in which entries of a redb file can be saved. Other data may
+/// decode by chance, so the operator has to choose.
+fn with_each_encoding(
+    session: &Session,
+    arguments: &Arguments,
+    options: &OpenOptions,
+) -> Vec<Step> {
+    const ENCODINGS_MAX: usize = 3;
+    if options.redb.schema.is_some() || options.redb.codec.is_some() {
+        return Vec::new();
+    }
+    let path = &arguments.source;
+    let saves_entries = |name: &&str| {
+        let mut options = options.clone();
+        options.redb.schema = Some((*name).to_owned());
+        let damaged = watching(&mut session.watch(), |watch| {
+            DamagedStore::open(&session.fs, &session.clock, path, &options, watch)
+        });
+        damaged.is_ok_and(|it| it.salvage.has_entries())
+    };
+    let step = |name| {
+        let command = session.context(path).rerun_with(&format!("--redb-schema {name}"));
+        Step::both(format!("if the entries are in {name}"), command)
+    };
+    let encodings = schemas::all().filter(|it| !it.known && it.codec != ValueCodec::Raw);
+    encodings.map(|it| it.name()).filter(saves_entries).take(ENCODINGS_MAX).map(step).collect()
+}
+
+/// The steps that get the files out of the archive at `path`, and repair them if they hold a log.
+fn steps_for_archive(session: &Session, path: &Path) -> Vec<Step> {
+    let check = || backup::verify(&session.fs, path, Level::Quick, &mut session.watch());
+    let foreign = match (!backup::begins_as_backup(session.fs.as_ref(), path)).then(check) {
+        Some(Ok(checked)) => checked.foreign,
+        Some(Err(backup::Error::Foreign { foreign, .. })) => Some(foreign),
+        _ => None,
+    };
+    let dir = unused_name(session.fs.as_ref(), Path::new("unpacked"), "");
+    let (archive, new) = (quoted_path(path), quoted_path(&dir));
+    let unpack = match foreign {
+        None => format!("raftlog restore {archive} {new}"),
+        Some(Foreign::Tree { .. }) => format!("mkdir {new} && tar -xf {archive} -C {new}"),
+        Some(other) => return errors::foreign_hints(path, &other),
+    };
+    let again = session.context(path).with_paths(&[&dir]);
+    [unpack].into_iter().chain(again).map(Step::run).collect()
+}

@@ -1,0 +1,39 @@
+//! `revert`: puts back the files that a change has replaced.
+
+use std::path::PathBuf;
+
+use clap::Args;
+
+use crate::change::Origin;
+use crate::ui::failure::Result;
+use crate::ui::flags::StoreArgs;
+use crate::ui::opening::source_at;
+use crate::ui::report::{Exit, Sources};
+use crate::ui::session::Session;
+
+#[derive(Debug, Args)]
+pub struct Revert {
+    /// The data directory or the log of a stopped server
+    pub node: PathBuf,
+    /// An earlier change, once the later ones are reverted; `raftlog inspect` lists them
+    #[arg(long, value_name = "NUMBER")]
+    pub change: Option<u64>,
+    /// Check everything, but change nothing
+    #[arg(long)]
+    pub dry_run: bool,
+    #[command(flatten)]
+    pub store: StoreArgs,
+}
+
+pub fn run(session: &Session, arguments: &Revert) -> Result<Exit> {
+    let Revert { node, change, dry_run, .. } = arguments;
+    session.run("revert", |answer| {
+        answer.sources = Sources::One(source_at(node));
+        let mut in_place = session.lock_node(Origin::new("revert", ""), node, *dry_run)?;
+        let reverted = in_place.lease.revert(*change, *dry_run, &mut session.watch());
+        let changed = reverted.map_err(|error| in_place.failure(error))?;
+        in_place.report(changed.clone(), None, answer);
+        answer.result = Some(changed);
+        Ok(())
+    })
+}

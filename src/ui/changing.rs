@@ -1,0 +1,363 @@
+//! What the commands that change a node share: the lock, the consent, the check afterwards, and the
+//! `raftlog apply` line for a result that is installed later.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::change::{
+    Change, Changed, Effect, Error, Fingerprint, Installation, Lease, Node, Origin,
+};
+use crate::event::Unobserved;
+use crate::model::Severity;
+use crate::model::change::{Action, Losses};
+use crate::store::OpenOptions;
+use crate::store::journal::resolved;
+use crate::store::redb::described::LogLayout;
+use crate::store::servers::usual_place_of_log;
+use crate::store::{RedbSchema, StoreError};
+use crate::ui::failure::{Context, Failure, Kind, Result};
+use crate::ui::quote::{quoted_path, redb_flags};
+use crate::ui::report::table::detail;
+use crate::ui::report::{Exit, changed, findings, start, words};
+use crate::ui::session::{Answer, Session, exit_for_severity};
+use crate::ui::step::Step;
+use crate::ui::{errors, location};
+use crate::verify::{self, Problem};
+use crate::vfs::graft::Graft;
+use crate::vfs::os::OsFs;
+use crate::vfs::{Clock, Fs};
+
+/// A locked node that a command is about to change.
+pub struct InPlace<'s> {
+    session: &'s Session,
+    pub lease: Lease<'s>,
+    origin: Origin,
+    /// The node, as the operator named it.
+    path: PathBuf,
+    dry_run: bool,
+}
+
+impl Session {
+    pub fn node(&self, path: &Path) -> Result<Node> {
+        Node::at(&self.fs, path, &self.open_options())
+            .map_err(|error| failure(error, &self.context(path)))
+    }
+
+    /// Locks the node at `path`, and waits for that for up to `--lock-timeout`.
+    pub fn lock_node(&self, origin: Origin, path: &Path, dry_run: bool) -> Result<InPlace<'_>> {
+        let lease = self.retry_while_locked(Error::is_locked, |wait| {
+            let lease = Lease::take(Node::at(&self.fs, path, &self.open_options())?, &self.clock);
+            if lease.as_ref().is_err_and(Error::is_locked) {
+                self.clock.sleep(wait);
+            }
+            lease
+        });
+        let lease = lease.map_err(|error| failure(error, &self.context(path)))?;
+        Ok(InPlace { session: self, lease, origin, path: path.to_owned(), dry_run })
+    }
+
+    /// Locks the node for `command`. `None` if the same command was interrupted there: its change is then
+    /// finished, and reported in `answer`.
+    pub fn in_place<R>(
+        &self,
+        command: &str,
+        path: &Path,
+        dry_run: bool,
+        answer: &mut Answer<R>,
+    ) -> Result<Option<InPlace<'_>>> {
+        let origin = Origin::new(command, request_of(self.context(path)));
+        self.lock_node(origin, path, dry_run)?.unless_interrupted(answer)
+    }
+
+    /// The step that installs a result in the node at `path`. The caller still holds the node's lock.
+    pub fn step_to_apply(&self, path: &Path, installation: &Installation) -> Result<Step> {
+        Ok(Step::run(
+            self.apply_command(path, installation)? + &self.flags_of_apply(installation.losses),
+        ))
+    }
+
+    /// The command of [`Session::step_to_apply`], without the flags of [`Session::flags_of_apply`].
+    pub fn apply_command(&self, path: &Path, installation: &Installation) -> Result<String> {
+        let node = self.node(path)?;
+        let fingerprint = installation.change(&node, &self.open_options()).and_then(|change| {
+            Fingerprint::of(&node, Some(&change), installation.losses, &mut self.watch())
+        });
+        let fingerprint = fingerprint.map_err(|error| failure(error, &self.context(path)))?;
+        Ok(installation.command(path, fingerprint))
+    }
+
+    /// The flags that locate the node from any directory, and those that allow `losses`. Each has a
+    /// leading space.
+    pub fn flags_of_apply(&self, losses: Losses) -> String {
+        let wal_dirs = self
+            .flags
+            .wal_dir
+            .iter()
+            .map(|dir| format!(" --wal-dir {}", quoted_path(&absolute(dir))));
+        let schema = self.flags.redb.schema();
+        let redb = match LogLayout::file_in(&schema) {
+            Some(file) => {
+                let others = RedbSchema { schema: None, ..schema };
+                format!(
+                    " --redb-layout {}{}",
+                    quoted_path(&absolute(file.as_ref())),
+                    redb_flags(&others)
+                )
+            }
+            None => redb_flags(&schema),
+        };
+        wal_dirs.chain([redb, consent_flag(losses)]).collect()
+    }
+}
+
+/// The command that installs in `node` a `result` that another program is yet to write. For a node that
+/// cannot be read, it is the command that says why.
+pub fn command_to_apply_later(result: &Path, node: &Path, losses: Losses) -> String {
+    let mut fs: Arc<dyn Fs> = Arc::new(OsFs);
+    let wal_dir = location::wal_dir_of(node).zip(usual_place_of_log(&OsFs, node));
+    if let Some(graft) =
+        wal_dir.as_ref().and_then(|(dir, place)| Graft::new(Arc::clone(&fs), place, dir).ok())
+    {
+        fs = Arc::new(graft);
+    }
+    let found = Node::at(&fs, node, &OpenOptions::default());
+    let Ok(fingerprint) = found.and_then(|it| Fingerprint::of(&it, None, losses, &mut Unobserved))
+    else {
+        return location::command("verify", node, "");
+    };
+    let wal_flag = wal_dir.map(|(dir, _)| format!(" --wal-dir {}", quoted_path(&absolute(&dir))));
+    Installation::of(result).command(node, fingerprint)
+        + &wal_flag.unwrap_or_default()
+        + &consent_flag(losses)
+}
+
+fn absolute(path: &Path) -> PathBuf {
+    std::path::absolute(path).unwrap_or(path.to_owned())
+}
+
+/// The flag that allows `losses`, with a leading space. Empty if there are none.
+pub fn consent_flag(losses: Losses) -> String {
+    match losses {
+        Losses::NONE => String::new(),
+        losses => format!(" --allow-loss {}", losses.names().join(",")),
+    }
+}
+
+/// The command line without the flags that do not decide its result.
+fn request_of(mut context: Context) -> String {
+    const SWITCHES: [&str; 7] =
+        ["--dry-run", "--json", "--quiet", "-q", "--verbose", "-v", "--yes"];
+    context.arguments = without_consent(&context).arguments;
+    for flag in ["--output", "--format", "--progress", "--color", "--lock-timeout"] {
+        context.arguments = context.arguments_without(Some(flag));
+    }
+    context.arguments.retain(|word| !SWITCHES.iter().any(|switch| word == switch));
+    context.command_line()
+}
+
+/// `--allow-loss` may come without a value.
+fn without_consent(context: &Context) -> Context {
+    let mut context = context.clone();
+    let is_flag = |word: Option<&std::ffi::OsString>| {
+        word.is_none_or(|it| it.as_encoded_bytes().starts_with(b"-"))
+    };
+    let words = context.arguments.iter().enumerate();
+    let valued = words
+        .filter(|(at, word)| *word != "--allow-loss" || !is_flag(context.arguments.get(at + 1)));
+    context.arguments = valued.map(|(_, word)| word.clone()).collect();
+    context.arguments = context.arguments_without(Some("--allow-loss"));
+    context
+}
+
+impl InPlace<'_> {
+    /// `None` if an interrupted run of the same command was finished instead. `repair` finishes any.
+    pub fn unless_interrupted<R>(mut self, answer: &mut Answer<R>) -> Result<Option<Self>> {
+        let Some(unfinished) = self.lease.node().unfinished() else { return Ok(Some(self)) };
+        if self.origin.command != "repair" && !self.origin.has_made(unfinished) {
+            self.lease
+                .check(&Change::default(), Losses::NONE)
+                .map_err(|error| self.failure(error))?;
+        }
+        let finished = self.lease.finish(self.dry_run, &mut self.session.watch());
+        let changed = finished.map_err(|error| self.failure(error))?;
+        self.report(changed, None, answer);
+        Ok(None)
+    }
+
+    /// If the same command has made the last change, and the node is still as that left it, reports this
+    /// and returns true.
+    pub fn report_repetition<R>(&mut self, answer: &mut Answer<R>) -> Result<bool> {
+        let repetition = self.lease.repetition(&self.origin, &mut self.session.watch());
+        let changed = repetition.map_err(|error| self.failure(error))?;
+        Ok(changed.map(|changed| self.report(changed, None, answer)).is_some())
+    }
+
+    /// See [`Lease::scratch`].
+    pub fn scratch(&mut self) -> Result<PathBuf> {
+        self.lease.scratch(self.dry_run).map_err(|error| self.failure(error))
+    }
+
+    /// The change that installs a result. In a dry run the result need not exist.
+    pub fn change_for(&self, installation: &Installation) -> Result<Change> {
+        if self.dry_run && self.session.fs.metadata(&installation.result).is_err() {
+            let log = self.lease.node().description().map(|found| found.store.clone());
+            let at = installation.at.clone().or(log).unwrap_or(self.path.clone());
+            let mut change = Change::of([Action::Install { new: installation.result.clone(), at }]);
+            change.actions.extend(installation.set_aside.iter().cloned().map(Action::SetAside));
+            change.losses = installation.losses;
+            return Ok(change);
+        }
+        installation
+            .change(self.lease.node(), &self.session.open_options())
+            .map_err(|error| self.failure(error))
+    }
+
+    /// Carries out `change`, or only checks it in a dry run. Adds to `answer` what has happened, and how
+    /// the node is now.
+    pub fn carry_out<R>(
+        mut self,
+        change: &Change,
+        allowed: Losses,
+        answer: &mut Answer<R>,
+    ) -> Result<()> {
+        let changed = match self.dry_run {
+            true => self.lease.check(change, allowed).map(|()| Changed::planned(change)),
+            false => self.lease.execute(&self.origin, change, allowed, &mut self.session.watch()),
+        };
+        let changed = changed.map_err(|error| {
+            answer.next.0.clear();
+            self.failure(error)
+        })?;
+        self.report(changed, change.new_log.as_ref().map(|log| log.path.as_path()), answer);
+        Ok(())
+    }
+
+    pub fn failure(&self, error: Error) -> Box<Failure> {
+        failure(error, &self.session.context(&self.path))
+    }
+
+    /// Adds `changed` to `answer`. The node is verified if it has got new files.
+    pub fn report<R>(&self, changed: Changed, new_log: Option<&Path>, answer: &mut Answer<R>) {
+        let (session, home) = (self.session, self.lease.node().home());
+        let is_there = |path: &&Path| session.fs.metadata(path).is_ok();
+        let path =
+            [Some(&*self.path), new_log].into_iter().flatten().find(is_there).unwrap_or(home);
+        let is_heading = answer.text.is_empty();
+        answer.text += &changed::text(&changed, (&self.path, home), is_heading, session.out);
+        answer.is_plan = self.dry_run;
+        answer.next.steps(changed.conditions.iter().map(Step::say));
+        match changed.effect {
+            Effect::Planned => answer.next.push(session.context(path).without_dry_run()),
+            Effect::Applied => {
+                answer.undo = Some(Step::run(session.context(path).on_path("revert")));
+                self.verify(path, new_log, answer);
+            }
+            _ => {}
+        }
+        answer.change = Some(changed);
+    }
+
+    fn verify<R>(&self, path: &Path, new_log: Option<&Path>, answer: &mut Answer<R>) {
+        let (session, node) = (self.session, self.lease.node());
+        // Only the whole directory shows whether its server will start.
+        let data_dir = node.description().and_then(|found| found.data_dir.as_deref());
+        let is_dir = session.fs.list(path).is_ok();
+        let checked = data_dir
+            .or(new_log.filter(|log| {
+                !is_dir || !resolved(session.fs.as_ref(), log).starts_with(node.home())
+            }))
+            .unwrap_or(path);
+        let mut request = verify::Request::default();
+        request.open = session.open_options();
+        let report = request.run(&session.fs, &session.clock, checked, &mut session.watch());
+        let again = session.context(checked).on_path("verify");
+        let is_unread =
+            |problem: &Problem| !matches!(problem, Problem::Store(it) if it.finding().is_some());
+        if let Some(problem) = report.problem.as_ref().filter(|it| is_unread(it)) {
+            let why = words::escaped_except_backslashes(&problem.to_string());
+            answer.text +=
+                &detail("verify", &format!("{} ({why})", session.out.warning("not done")));
+            answer.exit = answer.exit.more_serious(Exit::Warnings);
+            return answer.next.push(again);
+        }
+        let worst = report.findings.worst().filter(|worst| *worst > Severity::Info);
+        let verdict = match worst {
+            None => session.out.good("sound"),
+            Some(Severity::Error) => session.out.bad("NOT SOUND"),
+            Some(_) => session.out.warning("sound, with warnings"),
+        };
+        answer.text += &detail("verify", &verdict);
+        if let Some(start) = &report.start {
+            answer.text += &start::answer_line(start, session.out);
+        }
+        if worst.is_some() {
+            answer.text += &findings::text(&report.findings, session.out);
+            answer.next.push(again);
+        }
+        answer.exit = answer.exit.more_serious(exit_for_severity(worst, false));
+    }
+}
+
+/// The failure for a change to the node at the path of `context`.
+pub fn failure(error: Error, context: &Context) -> Box<Failure> {
+    let message = format!("{}: {error}", words::path(&context.path));
+    let refused = || Failure::new(Kind::Refused, &message);
+    let verify = || Step::both("to see how the node is now", context.on_path("verify"));
+    let ways_out = || {
+        [
+            Step::both("to finish it", context.on_path("repair") + " --in-place"),
+            Step::both("to keep the old files instead", context.on_path("revert")),
+        ]
+    };
+    match error {
+        Error::Store(error @ StoreError::Locked { .. }) => Failure::new(Kind::Locked, format!("{error}; nothing was changed"))
+            .hint("stop the server, and keep its service manager from starting it")
+            .hints([Step::both("to wait for it", context.rerun_with("--lock-timeout 30s"))]),
+        Error::Store(StoreError::Io(error)) => {
+            let mut failure = errors::for_io(&error, context);
+            failure.message.push_str("; nothing was changed");
+            if failure.kind == Kind::NoSpace {
+                failure.hints.insert(0, Step::say("the node's disk needs room for the new files beside the old ones"));
+                let elsewhere = "if the log is one file, the old one can go to another disk first. DIR must survive a reboot";
+                failure.hints.extend(context.has("apply").then(|| Step::both(elsewhere, context.rerun_with("--keep-in DIR"))));
+            }
+            failure
+        }
+        Error::Store(error) => errors::for_store(error, context),
+        Error::Unrecognised(path, error) => {
+            let failure = errors::for_store(*error, &Context { path: path.clone(), ..context.clone() });
+            if path == context.path {
+                return failure;
+            }
+            let message = format!("the result cannot be installed: {}", failure.message);
+            Failure::new(Kind::Refused, message).hint("make the result again; the node is unchanged")
+        }
+        Error::Busy => Failure::new(Kind::Locked, message).hint("wait until that run has ended"),
+        Error::Opened(..) => Failure::new(Kind::Locked, message).hint("stop the server, and keep its service manager from starting it"),
+        Error::OtherUnfinished { .. } => refused().hints(ways_out()),
+        Error::Loss(losses) => {
+            let again = without_consent(context).rerun_with(consent_flag(losses).trim_start());
+            Failure::new(Kind::Loss, message + "; nothing was changed").hints([Step::both("to accept that loss", again)])
+        }
+        Error::NodeDiffers => refused()
+            .hint("installing it could lose later writes and votes. If the node still needs a result, make a new one")
+            .hints([verify()]),
+        Error::ResultDiffers(_) => refused().hint("use the command exactly as it was printed, or make the result again"),
+        Error::HasRun { .. } => refused()
+            .hint("going on would lose the writes and votes since then, so nothing was changed")
+            .hints([Step::both("to leave the node as it is, and move the old files out of it", context.on_path("discard") + " --to DIR")]),
+        Error::NoChange => Failure::new(Kind::NotFound, message)
+            .hint("name the data directory that was changed. After `raftlog discard`, only a backup has the old files"),
+        Error::KeptMissing(_) => refused().hint("if it is on a disk of its own, mount that disk"),
+        Error::Untrusted { .. } => refused().hint("run this command as that user"),
+        Error::Mismatch(_) => Failure::new(Kind::Mismatch, message + "; nothing was changed").hint("check the disk and the memory, and try again"),
+        Error::Unfinished(cause) => {
+            let cause = failure(*cause, context);
+            let kind = if cause.kind == Kind::NoSpace { Kind::NoSpace } else { Kind::Io };
+            let failure = Failure::new(kind, message).hint("correct the cause first, and move no file by hand").hints(ways_out());
+            Box::new(Failure { causes: cause.causes, ..*failure })
+        }
+        Error::Unfit(..) => Failure::new(Kind::Refused, format!("{error}; nothing was changed")).hints([verify()]),
+        _ => refused().hints([verify()]),
+    }
+}

@@ -1,0 +1,52 @@
+//! What a command has done to a node, as text.
+
+use std::path::Path;
+
+use crate::change::{Changed, Effect};
+use crate::ui::report::table::detail;
+use crate::ui::report::{Paint, words};
+
+/// So many paths are named. The JSON has them all.
+const PATHS_SHOWN: usize = 4;
+
+/// `node` is the path that the operator gave, and `home` the directory from which paths are shown.
+/// Unless `is_heading`, the lines continue the report of the job that made the new files.
+pub fn text(
+    changed: &Changed,
+    (node, home): (&Path, &Path),
+    is_heading: bool,
+    paint: Paint,
+) -> String {
+    let (verdict, label, what) = match changed.effect {
+        Effect::Planned => (paint.strong("plan"), "to change", "nothing is changed in a dry run"),
+        Effect::Reverted => (paint.good("done"), "put back", "the node has its old files again"),
+        Effect::AlreadyDone => {
+            (paint.good("done"), "", "this was done before, so nothing was changed")
+        }
+        _ => (paint.good("done"), "changed", "the node has its new files"),
+    };
+    let mut text = match is_heading || changed.effect == Effect::AlreadyDone {
+        true => format!("{verdict}  {}: {what}\n", words::path(node)),
+        false => String::new(),
+    };
+    let below_home =
+        |path: &String| words::path(Path::new(path).strip_prefix(home).unwrap_or(path.as_ref()));
+    let mut paths: Vec<String> = changed.paths.iter().take(PATHS_SHOWN).map(below_home).collect();
+    paths.extend(
+        (changed.paths.len() > PATHS_SHOWN)
+            .then(|| format!("and {} more", changed.paths.len() - PATHS_SHOWN)),
+    );
+    if !label.is_empty() && !paths.is_empty() {
+        text += &detail(label, &paths.join(", "));
+    }
+    if !changed.loses.is_empty() {
+        text += &detail("loses", &format!("{}, as allowed", changed.loses.join(" and ")));
+    }
+    for kept in changed.kept.iter().filter(|_| changed.effect == Effect::Applied) {
+        text += &detail(
+            "old files",
+            &format!("{}, until `raftlog discard`", words::path(kept.as_ref())),
+        );
+    }
+    text
+}
