@@ -23,10 +23,11 @@ fn repair_copies_the_sound_prefix_and_reports_what_it_dropped() {
         let target = out(name);
         json(code, &["repair", "--json", text(from), "--out", text(&target)])
     };
-    // A torn write: the copy ends where etcd itself would truncate the log.
+    // A torn write: the copy ends where etcd itself would truncate the log. A zeroed sector
+    // looks the same, so later entries may be lost.
     let report = repair(3, &unpacked(TORN), "torn");
     let result = &report["result"];
-    assert_eq!((&result["entries"], &result["open_end"]), (&14.into(), &false.into()));
+    assert_eq!((&result["entries"], &result["open_end"]), (&14.into(), &true.into()));
     assert!(result["dropped"][0]["reason"].as_str().expect("why").contains("torn"), "{result}");
     let name = "0000000000000000-0000000000000000.wal";
     let copy = fs::read(out("torn").join(name)).expect("copied");

@@ -123,7 +123,8 @@ fn a_torn_tail_is_cut_from_the_copy_and_reported() {
     assert_eq!(outcome.code, 3, "{}", outcome.report);
     torn.assert_first_entries(&outcome, 400);
     let result = &outcome.report["result"];
-    assert_eq!((&result["holes_total"], &result["open_end"]), (&0.into(), &false.into()));
+    // A zeroed sector looks the same, so entry 401 may have been acknowledged.
+    assert_eq!((&result["holes_total"], &result["open_end"]), (&0.into(), &true.into()));
     let cut = &result["dropped"][0];
     assert!(cut["reason"].as_str().is_some_and(|reason| reason.contains("entry 401")), "{result}");
     assert!(cut["place"]["file"].as_str().is_some_and(|file| file.ends_with(".wal")), "{result}");

@@ -1,5 +1,6 @@
 //! What raftlog answers and advises on the data directories of troubled servers.
 
+mod broken_entries;
 mod changed_entries;
 mod dkron;
 mod drilled_servers;
@@ -25,6 +26,7 @@ mod undo_proofs;
 mod undo_swaps;
 mod vault_store;
 mod whole_directory;
+mod zeroed_sectors;
 
 use std::path::PathBuf;
 

@@ -68,6 +68,9 @@ pub(crate) fn text_with_advice(
     let verdict = match account.is_settled() {
         false => paint.bad("PARTIAL"),
         true if seems_whole && account.torn_end => paint.warning(DOUBTFUL_END),
+        true if seems_whole && !account.zeroed_entries.is_empty() => {
+            paint.warning("an entry may be damaged, but the snapshot covers it")
+        }
         true if is_cut => paint.warning(PERHAPS_WHOLE),
         true if seems_whole && account.ends_on_sector_boundary && repair.beside.is_empty() => {
             paint.good("no entry is known to be missing")
@@ -88,7 +91,7 @@ pub(crate) fn text_with_advice(
     for (count, what) in [
         (repair.from_commit_before, "recovered from the previous database commit"),
         (repair.from_orphans, orphans),
-        (repair.unchecked.saturating_sub(zeroed_count(account, repair)), unproven_words(repair)),
+        (repair.unchecked.saturating_sub(account.zeroed_after_snapshot), unproven_words(repair)),
     ] {
         if count > 0 {
             line("", &format!("{} {what}", entries(count)));
@@ -175,7 +178,7 @@ pub(crate) fn text_with_advice(
         };
         line("unusable", &format!("no server can use this log{why}"));
     }
-    if advice.is_none() && repair.wholeness() == Wholeness::Unproven && !account.covers_unchecked {
+    if advice.is_none() && repair.wholeness() == Wholeness::Unproven {
         line(
             "advice",
             "do not start a node on this log before you have compared it with another node's, or with a backup",
@@ -226,28 +229,20 @@ pub(crate) fn text_with_advice(
     text + &findings::brief(found, paint)
 }
 
-/// How many of the unchecked entries have a zeroed sector.
-fn zeroed_count(account: &Account, repair: &Repair) -> u64 {
-    match repair.format == Format::BoltDb.as_str() {
-        // BoltDB has no other unchecked entries, and the list may be incomplete.
-        true => repair.unchecked,
-        false => account.zeroed_entries.len() as u64,
-    }
-}
-
 /// Says which writes a zeroed sector may have destroyed.
 fn zeroed_lines(repair: &Repair, account: &Account) -> Vec<String> {
     const INDEXES_SHOWN: usize = 5;
     let mut lines = Vec::new();
     if !account.zeroed_entries.is_empty() {
-        let count = zeroed_count(account, repair);
+        let (count, is_covered) =
+            (account.zeroed_entries.len(), account.zeroed_after_snapshot == 0);
         let shown = account.zeroed_entries.iter().take(INDEXES_SHOWN).map(ToString::to_string);
         let mut indexes = shown.collect::<Vec<_>>().join(", ");
-        if count > INDEXES_SHOWN as u64 {
+        if count > INDEXES_SHOWN {
             indexes.push_str(" and more");
         }
         let (entries, have) = if count == 1 { ("entry", "has") } else { ("entries", "have") };
-        let effect = match account.covers_unchecked {
+        let effect = match is_covered {
             true => "The snapshot has the result, so this node does not apply the zeros",
             false => "The server would apply the zeros instead of what was written",
         };
@@ -255,7 +250,7 @@ fn zeroed_lines(repair: &Repair, account: &Account) -> Vec<String> {
             "{entries} {indexes} {have} a disk sector of zeros, which is copied as it is. {effect}"
         ));
         let way = "`raftlog rewind --base BACKUP` takes an intact copy from a backup";
-        lines.extend((!account.covers_unchecked).then(|| way.to_owned()));
+        lines.extend((!is_covered).then(|| way.to_owned()));
     }
     let after = repair.last_index.map_or(String::new(), |last| format!(" after {last}"));
     if account.torn_end && !repair.open_end {

@@ -11,7 +11,6 @@ use serde::Serialize;
 
 use crate::model::{GroupId, IndexRange, LogIndex, LogState, Severity, Term};
 use crate::repair::Repair;
-use crate::repair::zeros::has_torn_end;
 use crate::store::Store;
 use crate::store::salvage::{Salvage, StateOrigin, indexes_not_kept};
 
@@ -36,7 +35,7 @@ pub struct Account {
     pub lost_keys: Vec<LostKey>,
     /// Tables with rows that share the source's file with the log, and that the new file lacks.
     pub lost_tables: Vec<String>,
-    /// Entries that were copied with a sector of zeros in their data, in a format without checksums. They count as `unchecked`. At most 1,000.
+    /// Entries that were copied with a sector of zeros in their data, in a format without checksums. Unless a snapshot covers them, they count as `unchecked`. At most 1,000.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub zeroed_entries: Vec<LogIndex>,
     /// Whether an incomplete write was dropped that may instead be a zeroed sector with acknowledged entries or a vote.
@@ -45,9 +44,9 @@ pub struct Account {
     /// Whether the log ends exactly on a sector boundary, so that a zeroed last sector would have left no trace.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ends_on_sector_boundary: bool,
-    /// Whether a snapshot or a state file has the result of every entry that counts as `unchecked`.
+    /// How many entries with a sector of zeros no snapshot covers.
     #[serde(skip)]
-    pub covers_unchecked: bool,
+    pub zeroed_after_snapshot: u64,
 }
 
 /// A stable key that the new store lacks.
@@ -84,7 +83,6 @@ impl Account {
             unknown_groups: salvage.may_lack_groups(),
             kept_tables: kept.map(|(name, _)| name).collect(),
             lost_tables: lost.map(|(name, _)| name).collect(),
-            torn_end: has_torn_end(salvage),
             ends_on_sector_boundary: salvage.ends_on_sector_boundary(),
             ..Account::default()
         }

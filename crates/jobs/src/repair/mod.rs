@@ -136,8 +136,8 @@ struct Seen {
 struct Zeroed {
     /// The first [`HOLES_MAX`] of them.
     listed: Vec<LogIndex>,
-    /// How many of them a snapshot covers.
-    covered: u64,
+    /// How many of them no snapshot covers.
+    after_snapshot: u64,
 }
 
 /// Whether the usual reader can return an entry that damage has spoilt, and that a salvage leaves out.
@@ -177,8 +177,9 @@ fn run_and_examine(
     let mut zeroed = Zeroed::default();
     let written = job.copy(&mut repair, &mut zeroed, &snapshots, raised, observer)?;
     let mut seen = job.examine_source(source, &mut repair, &snapshots, observer)?;
-    seen.account.covers_unchecked = repair.unchecked > 0 && repair.unchecked == zeroed.covered;
+    seen.account.zeroed_after_snapshot = zeroed.after_snapshot;
     seen.account.zeroed_entries = zeroed.listed;
+    seen.account.torn_end = zeros::has_torn_end(job.fs.as_ref(), job.salvage);
     seen.account.raised_term = raised;
     repair.rejoin |= job.has_fatal_hole(&repair, &snapshots);
     repair.holes_covered_to = job.holes_covered_to(&repair, &snapshots);
@@ -309,10 +310,11 @@ impl Job<'_> {
                     zeros::has_zeroed_sector(self.fs.as_ref(), self.salvage.format(), &located);
                 let entry = located.entry;
                 if is_zeroed.map_err(StoreError::from)? {
-                    repair.count_unchecked(position);
                     zeroed.listed.extend((zeroed.listed.len() < HOLES_MAX).then_some(entry.index));
-                    zeroed.covered +=
-                        u64::from(Some(entry.index) <= self.covered_to(&group, snapshots));
+                    if Some(entry.index) > self.covered_to(&group, snapshots) {
+                        repair.count_unchecked(position);
+                        zeroed.after_snapshot += 1;
+                    }
                 }
                 first.get_or_insert(entry.index);
                 checker.add(&entry);

@@ -58,7 +58,7 @@ impl Repaired {
             repair.misses_entries() && !repair.covered_by_snapshot && !are_holes_covered;
         // A log with an older term may lack the entries since that term, although it shows no gap.
         let may_be_older = repair.has_older_state() && !self.has_state_file;
-        let may_be_changed = repair.unchecked > 0 && !account.covers_unchecked;
+        let may_be_changed = repair.unchecked > 0;
         let lacks_group = account.unknown_groups
             || !account.lost_groups.is_empty()
             || !repair.lost_names().is_empty();

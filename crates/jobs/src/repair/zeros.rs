@@ -1,6 +1,6 @@
 //! Finds the places where a disk may have replaced a sector with zeros, and no checksum proves it.
 
-use crate::model::{Code, IoError};
+use crate::model::{Code, IoError, Place};
 use crate::store::salvage::{SECTOR_BYTES, Salvage};
 use crate::store::{Format, Located};
 use crate::vfs::{Fs, OpenMode, read_exact_at};
@@ -43,13 +43,26 @@ fn has_aligned_zeros(bytes: &[u8], offset: u64) -> bool {
     })
 }
 
-/// Whether an incomplete write was dropped from a file that its server preallocates. A power cut leaves
-/// the same bytes there as a zeroed sector that held acknowledged records.
-pub(super) fn has_torn_end(salvage: &dyn Salvage) -> bool {
+/// Whether an incomplete write with zeros in or after it was dropped. In a file that its server
+/// preallocates, a power cut leaves the same bytes as a zeroed sector that held acknowledged records.
+pub(super) fn has_torn_end(fs: &dyn Fs, salvage: &dyn Salvage) -> bool {
     let groups = salvage.groups();
     let dropped = groups.iter().flat_map(|group| &salvage.salvaged(group).dropped);
+    let mut torn = dropped.chain(salvage.left_out()).filter(|it| it.code == Code::TORN_WRITE);
     matches!(salvage.format(), Format::EtcdWal | Format::RaftWal | Format::Dqlite)
-        && dropped.chain(salvage.left_out()).any(|fault| fault.code == Code::TORN_WRITE)
+        && torn.any(|it| it.place.as_ref().and_then(|at| has_zeros_from(fs, at)).unwrap_or(true))
+}
+
+/// Whether the file of `place` ends in zeros, or has a run of them soon after `place`.
+fn has_zeros_from(fs: &dyn Fs, place: &Place) -> Option<bool> {
+    const SEARCHED_BYTES: u64 = 1 << 20;
+    let file = fs.open(&place.file, OpenMode::Read).ok()?;
+    let size_bytes = file.size().ok()?;
+    let len = size_bytes.checked_sub(place.offset_bytes)?.min(SEARCHED_BYTES);
+    let (mut head, mut end) = (vec![0; usize::try_from(len).ok()?], [0; 8]);
+    read_exact_at(file.as_ref(), place.offset_bytes, &mut head).ok()?;
+    read_exact_at(file.as_ref(), size_bytes.checked_sub(end.len() as u64)?, &mut end).ok()?;
+    Some(end == [0; 8] || has_long_zeros(&head))
 }
 
 #[cfg(test)]

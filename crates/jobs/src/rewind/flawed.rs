@@ -17,6 +17,8 @@ pub(super) struct Flawed {
     pub doubtful: Vec<IndexRange>,
     /// The doubtful entries that only the rest of the node gives away, such as one with an unknown key.
     reported: Vec<LogIndex>,
+    /// The notes about entries with a sector of zeros. A copy has other offsets, so it does not show them.
+    pub zeroed: Vec<Finding>,
 }
 
 impl Flawed {
@@ -25,12 +27,10 @@ impl Flawed {
         let mut flawed = Flawed::default();
         let Some(check) = input.entry_check else { return Ok(flawed) };
         let findings = input.log.as_ref().map(|(_, node)| node.findings()).unwrap_or_default();
-        // R119 is a note if an entry has a sector of zeros.
-        let is_doubt = |it: &&Finding| {
-            [(Rule::UNDECODABLE, Severity::Warning), (Rule::DAMAGED_DATABASE, Severity::Info)]
-                .contains(&(it.code, it.severity))
-        };
-        flawed.reported = findings.iter().filter(is_doubt).filter_map(|it| it.index).collect();
+        flawed.reported = findings.iter().flat_map(suspects).flatten().collect();
+        let is_zeroed =
+            |it: &&Finding| (it.code, it.severity) == (Rule::DAMAGED_DATABASE, Severity::Info);
+        flawed.zeroed = findings.iter().filter(is_zeroed).cloned().collect();
         let mut meter = Meter::start(Phase::Reading, None, None, observer)?;
         for entry in input.parts.iter().flat_map(|part| input.entries(Some(*part))) {
             let entry = entry?;
@@ -45,6 +45,19 @@ impl Flawed {
         }
         meter.finish(observer)?;
         Ok(flawed)
+    }
+}
+
+/// The entries that `finding` shows to be changed, although they can be read.
+fn suspects(finding: &Finding) -> [Option<LogIndex>; 2] {
+    match (finding.code, finding.severity) {
+        // R119 is a note if an entry has a sector of zeros.
+        (Rule::UNDECODABLE, Severity::Warning)
+        | (Rule::DAMAGED_DATABASE, Severity::Info)
+        | (Rule::CHANGED_VALUE, _) => [finding.index, None],
+        // Either of the two terms may be wrong.
+        (Rule::FALLING_TERM, _) => [finding.index, finding.index.and_then(LogIndex::previous)],
+        _ => [None, None],
     }
 }
 
@@ -75,12 +88,21 @@ impl Stored<'_> {
     }
 }
 
-/// Whether `entry` is what damage may have made of `intact`, which has the same index, term and time.
+/// Whether `entry` is what damage may have made of `intact`, which has the same index and time.
 pub(super) fn is_damaged_copy(entry: Stored<'_>, intact: Stored<'_>) -> bool {
     let (bytes, intact_bytes) = (entry.entry.payload_bytes(), intact.entry.payload_bytes());
     // A changed length breaks the envelope, and a changed field name leaves no data at all.
     let has_same_size = bytes.len() == intact_bytes.len() || bytes.is_empty();
-    let is_changed = (entry.entry.kind, bytes) != (intact.entry.kind, intact_bytes);
+    let has_same_request = (entry.entry.kind, bytes) == (intact.entry.kind, intact_bytes);
+    let is_changed = match entry.entry.term == intact.entry.term {
+        true => !has_same_request,
+        // A client may repeat a request under a new leader, so the log itself must show the damage.
+        false => {
+            has_same_request
+                && !bytes.is_empty()
+                && entry.input.flawed.reported.contains(&entry.entry.index)
+        }
+    };
     is_changed
         && has_same_size
         && (entry.soundness() > intact.soundness() || has_lost_sectors(bytes, intact_bytes))

@@ -177,14 +177,14 @@ fn replaced_by_state(
 
 fn compare((in_chain, in_base): (Stored<'_>, Stored<'_>), has_common_past: bool) -> Pair {
     let (own, other) = (in_chain.entry, in_base.entry);
-    if own.term != other.term {
-        return Pair::OtherTerm;
-    }
     if !times_differ(own, other) {
         let is_own = is_damaged_copy(in_chain, in_base);
         if is_own || is_damaged_copy(in_base, in_chain) {
             return Pair::Damaged { is_own };
         }
+    }
+    if own.term != other.term {
+        return Pair::OtherTerm;
     }
     let is_equal = own.payload_bytes() == other.payload_bytes() && !times_differ(own, other);
     // The nodes of some servers each write their own first entry.

@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use crate::backup::{self, Foreign, Innermost};
 use crate::event::Observer;
+use crate::model::{Code, IndexRange, Rule, Severity};
 use crate::model::{
     Entry, EntryKind, Finding, GroupId, HeadRun, LogIndex, LogState, Server, SnapshotNote, Term,
 };
-use crate::model::{IndexRange, Rule, Severity};
 use crate::node::{Log, NodeState, check_snapshots, watching};
 use crate::rewind::flawed::Flawed;
 use crate::rewind::indexes::next;
@@ -27,7 +27,8 @@ const PARTS_MAX: usize = 1_000;
 /// A cluster changes its members a few times a year.
 const CHANGES_MAX: usize = 4_096;
 
-const DAMAGE: [Rule; 7] = [
+const DAMAGE: [Rule; 8] = [
+    Rule::WRONG_INDEX,
     Rule::HOLE,
     Rule::COMMIT_BEYOND_LOG,
     Rule::TORN_WRITE,
@@ -237,6 +238,9 @@ impl Input {
         {
             match piece {
                 Ok(HeadPiece::Run(run)) => self.add_run(&run),
+                // Damage to the index may have reached other fields too.
+                Ok(HeadPiece::One(one))
+                    if one.faults.iter().any(|it| it.code == Code::WRONG_INDEX) => {}
                 Ok(HeadPiece::One(one)) => self.add_run(&HeadRun::single(&one.head)),
                 Err(StoreError::Fault(_)) => {}
                 Err(error) => return Err(error.into()),

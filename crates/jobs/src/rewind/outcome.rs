@@ -152,6 +152,14 @@ impl Rewound {
             let finding = Finding::note(Rule::UNDECODABLE, found).as_severity(Severity::Info);
             finding.at_index(link.range.first())
         });
+        let zeroed = chain.links.iter().flat_map(|link| {
+            let replayed = after(state.index, last).and_then(|it| it.intersection(link.range));
+            let is_replayed = move |it: &&Finding| {
+                replayed.zip(it.index).is_some_and(|(all, at)| all.contains(at))
+            };
+            link.input.flawed.zeroed.iter().filter(is_replayed)
+        });
+        let zeroed = zeroed.take(DAMAGE_MAX).map(|it| it.clone().as_severity(Severity::Warning));
         let damage = chain.node.damage.iter().take(DAMAGE_MAX).map(inherited);
         Ok(Rewound {
             out: None,
@@ -173,7 +181,7 @@ impl Rewound {
             beyond_log,
             replaces_node: plan.replaces_node(),
             needs_stop: false,
-            findings: damage.chain(restored).collect(),
+            findings: damage.chain(zeroed).chain(restored).collect(),
             steps: Vec::new(),
             missing_owner: None,
             apply_step: None,
