@@ -1,7 +1,10 @@
 //! `recover`: plans the recovery of a cluster that lost a majority of its voters, and writes the
 //! `peers.json` that gives the surviving server its new membership.
 
+mod writing;
+
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::sync::LazyLock;
 
 use clap::Args;
@@ -14,6 +17,7 @@ use crate::compare::summary::relocated;
 use crate::model::Server;
 use crate::model::remedy::{Advice, Remedy};
 use crate::node::NodeState;
+use crate::store::servers::questions::{Means, RecoveryStep};
 use crate::store::servers::snapshots::undialable;
 use crate::store::servers::{Facts, UNKNOWN_PROGRAM, listed};
 use crate::store::{Level, Owner, Recognised};
@@ -33,9 +37,15 @@ static SERVERS: LazyLock<Vec<Owner>> = LazyLock::new(|| listed(Facts::uses_raft_
 
 #[derive(Debug, Args)]
 pub struct Recover {
-    /// Write peers.json next to the log of the node to keep
+    /// Write peers.json next to the log of the node to keep, or the YAML files of dqlite
     #[arg(long)]
     pub write: bool,
+    /// For dqlite, after .reconfigure: copy the log of the first node to the others
+    #[arg(long, conflicts_with_all = ["write", "member", "address"], hide_short_help = true)]
+    pub copy_log: bool,
+    /// With --copy-log: accept that the other nodes lose their own entries and votes
+    #[arg(long, requires = "copy_log", hide_short_help = true)]
+    pub allow_loss: bool,
     /// Id of the node to keep, if its files do not record it
     #[arg(long, value_name = "ID")]
     pub member: Option<String>,
@@ -73,6 +83,9 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
         }
         let (comparison, nodes) =
             compare::open_and_compare(session, &arguments.compare, &mut answer.sources)?;
+        if arguments.copy_log {
+            return writing::copy_log(session, &nodes, arguments.allow_loss, answer);
+        }
         let refused = |why: &Refusal| refused(why, arguments, &nodes);
         let mut servers = nodes.iter().filter_map(Given::server).peekable();
         let all_unsupported = servers.peek().is_some() && recover::is_hopeless(servers);
@@ -107,11 +120,12 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
             answer.advice =
                 unopened.chain(errors.map(|error| error.advice.as_ref())).flatten().next().cloned();
         })?;
-        let Plan { recovery, other_peers, removed, .. } = &mut plan;
+        let Plan { recovery, other_peers, removed, steps, .. } = &mut plan;
+        let files = writing::files(session, recovery.peers.iter().chain(&*other_peers), steps);
         let kept = node_called(&nodes, &recovery.keep);
         let home = kept.and_then(|node| node.home.as_ref());
         // On its own machine, the node is the only one given.
-        let write_there = kept.filter(|_| home.is_some() && recovery.peers.is_some()).map(|node| {
+        let write_there = kept.filter(|_| home.is_some() && !files.is_empty()).map(|node| {
             let member =
                 arguments.member.iter().map(|id| format!(" --member {}", quoted(id.as_ref())));
             let server = arguments.server.map(|server| format!(" --server {}", server.id()));
@@ -128,7 +142,11 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
                     .collect::<String>(),
             )
         });
-        let elsewhere = nodes.iter().find(|node| node.home.is_some() && !other_peers.is_empty());
+        let has_copies =
+            nodes.len() > 1 && steps.iter().any(|it| matches!(it.means, Means::CopyLog(_)));
+        let elsewhere = nodes
+            .iter()
+            .find(|node| node.home.is_some() && (!other_peers.is_empty() || has_copies));
         let not_here =
             write_there.clone().or(elsewhere.map(|_| Step::say("run the command without --write")));
         if let Some(step) = not_here.filter(|_| arguments.write) {
@@ -139,16 +157,20 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
             return Err(Failure::new(Kind::Refused, message).hints([step]));
         }
         if arguments.write {
-            let Some(peers) = &mut recovery.peers else {
+            if files.is_empty() {
                 let message = "this server uses no peers.json: to see the recovery steps, run the \
                                command without --write";
                 return Err(Failure::new(Kind::Usage, message));
-            };
-            std::iter::once(peers)
-                .chain(&mut *other_peers)
-                .try_for_each(|peers| write(session, peers))?;
+            }
+            writing::write(session, &nodes, &files)?;
+            recovery.peers.iter_mut().chain(&mut *other_peers).for_each(|it| it.written = true);
         }
-        answer.text = text(recovery, other_peers, removed, home, session.out);
+        let write = write_there.clone().and_then(|step| step.command);
+        let write = write.unwrap_or_else(|| session.context(Path::new("")).rerun_with("--write"));
+        let steps: Vec<Step> =
+            steps.iter().map(|step| worded(step, (!arguments.write).then_some(&write))).collect();
+        recovery.steps = steps.iter().map(Step::to_string).collect();
+        answer.text = text(recovery, steps, other_peers, removed, home, session.out);
         answer.exit = if recovery.lost.is_empty() { Exit::Ok } else { Exit::Warnings };
         let lost = recovery.lost.iter().find(|lost| Some(lost.last()) <= recovery.last_index);
         answer.next.steps(lost.zip(kept).map(|(lost, node)| {
@@ -263,14 +285,14 @@ fn plan(
         let step = "THE OTHER MEMBERS ARE REMOVED: stop them for good, or there will be two clusters. To keep them, \
                     give an --address for each of them too";
         // The file is written after the first step, which must stay the backup.
-        if let Some(backup) = plan.recovery.steps.first_mut() {
-            *backup = format!("{step}. Then {backup}");
+        if let Some(backup) = plan.steps.first_mut() {
+            backup.say = format!("{step}. Then {}", backup.say);
         }
     }
     if renamed.is_some() && members.is_none() {
         let step = "the file keeps its old address, which nodes that join will dial: if that has changed too, give \
                     --address ID=HOST:PORT";
-        plan.recovery.steps.insert(1, step.to_owned());
+        plan.steps.insert(1, RecoveryStep::new(step, Means::Person));
     }
     Ok((plan, members.into_iter().flatten().map(|it| (it.id, it.address)).collect()))
 }
@@ -306,7 +328,7 @@ fn refused(why: &Refusal, arguments: &Recover, nodes: &[Given]) -> Box<Failure> 
         Refusal::Unreadable { path } if let Some(node) = node_called(nodes, path) => match node.read {
             // A summary does not say whether a repair can help.
             Ok(Stored::Summary(_)) => node.at_home("verify", ""),
-            _ => node.at_home("repair", " --out REPAIRED"),
+            _ => node.at_home("repair", " --in-place"),
         }
         Refusal::DoesNotStart { path, .. } if let Some(node) = node_called(nodes, path) => {
             node.at_home("verify", "")
@@ -315,22 +337,22 @@ fn refused(why: &Refusal, arguments: &Recover, nodes: &[Given]) -> Box<Failure> 
     }])
 }
 
-/// Writes `peers.json` where the server looks for it. The file gets the owner of the directory that
-/// it is written to.
-fn write(session: &Session, peers: &mut Peers) -> Result<()> {
-    for (path, text) in peers.files(session.fs.as_ref()) {
-        let raft = path.parent().unwrap_or(path);
-        let replace_partial = true;
-        let target = session.target(path, replace_partial)?.with_permissions_of(raft);
-        let target = target.map_err(|error| errors::for_target(error, session, path))?;
-        session.write_file(target, text)?;
+/// `write` is the command that writes the files; `None` if that has been done.
+fn worded(RecoveryStep { say, means, .. }: &RecoveryStep, write: Option<&String>) -> Step {
+    match (means, write) {
+        (Means::Command(command), _) => Step::both(say, command),
+        (Means::Write(_), Some(command)) => Step::both(say, command),
+        (Means::Write(_), None) => Step::say(format!("done: {say}")),
+        (Means::CopyLog(dirs), _) => {
+            Step::both(say, location::command_on_all("recover", dirs, " --copy-log --allow-loss"))
+        }
+        _ => Step::say(say),
     }
-    peers.written = true;
-    Ok(())
 }
 
 fn text(
     recovery: &Recovery,
+    steps: Vec<Step>,
     other_peers: &[Peers],
     removed: &[Server],
     home: Option<&Home>,
@@ -367,33 +389,36 @@ fn text(
     }
     let mut text = paint.folded(&text);
     // The text of a file is copied, so its lines must not be folded.
-    let mut steps: Vec<(String, &str)> =
-        recovery.steps.iter().map(|step| (words::escaped_except_backslashes(step), "")).collect();
+    let mut steps: Vec<(Step, &str)> = steps.iter().map(|step| (step.escaped(), "")).collect();
     // The first step is a backup. The operator writes `peers.json` after it, before any server
     // starts.
     steps.splice(
         1..1,
-        recovery.peers.as_ref().map(|peers| (peers_step(peers, home), peers.text.as_str())),
+        recovery
+            .peers
+            .as_ref()
+            .map(|peers| (Step::say(peers_step(peers, home)), peers.text.as_str())),
     );
     steps.splice(
         2..2,
         other_peers.iter().map(|peers| {
             let verb = if peers.written { "is written too" } else { "needs the same text" };
-            (format!("{} {verb}", words::path(&peers.path)), "")
+            (Step::say(format!("{} {verb}", words::path(&peers.path))), "")
         }),
     );
     let restore = home.filter(|home| home.kind == "backup").map(|home| {
         let (backup, place) = (quoted(home.node.as_ref()), home.words());
-        let step = format!(
+        let say = format!(
             "if {place} is still there, it may be newer than this backup: run recover with it \
-             instead. Otherwise put the backup there: raftlog restore {backup} {}",
-            quoted_path(&home.path)
+             instead. Otherwise put the backup there"
         );
-        (words::escaped_except_backslashes(&step), "")
+        let command = format!("raftlog restore {backup} {}", quoted_path(&home.path));
+        (Step::both(say, command).escaped(), "")
     });
     steps.splice(0..0, restore);
     for (number, (step, file)) in steps.iter().enumerate() {
-        text.push_str(&paint.folded(&format!("{}. {step}\n", number + 1)));
+        let label = format!("{}. ", number + 1);
+        text.push_str(&format!("{label}{}\n", step.indented(label.len(), paint)));
         text.extend(
             file.lines().map(|line| format!("     {}\n", words::escaped_except_backslashes(line))),
         );

@@ -41,6 +41,9 @@ pub struct Arguments {
     /// Carry out only the remedy with this name, as verify prints it
     #[arg(long, value_name = "NAME", conflicts_with_all = ["out", "base", "from"], hide_short_help = true)]
     pub remedy: Option<String>,
+    /// The node's id, for the remedy write-node-id in a cluster of several members
+    #[arg(long, value_name = "ID", requires = "remedy", hide_short_help = true)]
+    pub member: Option<String>,
     #[command(flatten)]
     pub loss: LossArgs,
     /// Format of SRC, if too little is left to recognise it

@@ -74,7 +74,7 @@ pub fn for_io(error: &IoError, context: &Context) -> Box<Failure> {
 
 /// The failure for damage after which the command cannot continue.
 fn for_finding(finding: Finding, context: &Context) -> Box<Failure> {
-    let (sentence, detail) = finding_parts::message_and_detail(&finding);
+    let (sentence, detail) = finding.message_and_detail();
     let (facts, file) = (&finding.facts, finding.file().unwrap_or(&context.path));
     let mut failure = Failure::new(Kind::Damaged, format!("{}: {sentence}", file.display()));
     failure.place.clone_from(&finding.place);
@@ -243,7 +243,9 @@ pub fn for_store(error: impl Into<OpenError>, context: &Context) -> Box<Failure>
         StoreError::NotFound { path, reason, seen } => {
             let mut failure = Failure::new(Kind::NotFound, message(&path, &reason));
             // Every renamed segment must get its name back, so all are listed.
-            let lists_all = advice.as_ref().is_some_and(|it| it.remedy == Remedy::RenameSegments);
+            let lists_all = advice
+                .as_ref()
+                .is_some_and(|it| it.remedy.clone().released() == Remedy::RenameSegments);
             failure.seen = if lists_all { seen } else { at_most_twenty(seen) };
             failure.advice = advice;
             let Some((elsewhere, steps)) = search else {
@@ -541,7 +543,7 @@ pub fn for_migrate(
                 failure.seen = list_groups(groups.iter().map(|plan| plan.group.clone()));
                 failure = failure.command(context.rerun_with("--group NAME"));
             }
-            (failure.command("raftlog formats").command(context.on_path("verify")), Some(outcome))
+            (failure.command("raftlog formats"), Some(outcome))
         }
         migrate::Error::Refused { outcome, .. } => {
             let losses = outcome.migration.plan.losses.iter().filter(|loss| !loss.accepted);
@@ -680,7 +682,7 @@ pub fn for_backup(error: backup::Error, context: &Context) -> Box<Failure> {
         backup::Error::Unsupported { .. } => Failure::new(Kind::Unsupported, message)
             .hint("use the version of raftlog that wrote it, or a newer one"),
         backup::Error::Foreign { path, foreign } => {
-            Failure::new(Kind::Unsupported, message).hints(foreign_hints(&path, &foreign))
+            Failure::new(Kind::Unsupported, message).hints(hints_or_inspect(&path, &foreign))
         }
         backup::Error::Mismatch { path, findings } => {
             let message = format!("{} differs from what raftlog wrote", path.display());
@@ -689,6 +691,14 @@ pub fn for_backup(error: backup::Error, context: &Context) -> Box<Failure> {
             failure.hint("the file was kept; try again on another disk, and report this")
         }
         backup::Error::Cancelled => Failure::cancelled(context.signal_exit),
+    }
+}
+
+/// As [`foreign_hints`]. A file that is no archive may be a log.
+pub fn hints_or_inspect(path: &Path, foreign: &Foreign) -> Vec<Step> {
+    match foreign_hints(path, foreign) {
+        hints if hints.is_empty() => vec![Step::run(location::command("inspect", path, ""))],
+        hints => hints,
     }
 }
 
@@ -749,7 +759,7 @@ pub fn foreign_hints(path: &Path, foreign: &Foreign) -> Vec<Step> {
         Foreign::Other { .. } if is_stream => {
             vec![Step::both("save it to a file, and check that file", "raftlog verify FILE")]
         }
-        Foreign::Other { .. } => vec![Step::run(format!("raftlog inspect {quoted}"))],
+        Foreign::Other { .. } => Vec::new(),
     }
 }
 

@@ -10,7 +10,7 @@ use crate::store::{Found, Recognised};
 use crate::ui::quote::{REDB_FLAGS, quoted, quoted_path};
 use crate::ui::report::{ErrorNote, Exit, Paint, findings, words};
 use crate::ui::step::Step;
-use crate::ui::{finding_parts, location, remedy, sentences};
+use crate::ui::{finding_parts, location, remedy};
 use crate::vfs::Fs;
 use std::sync::Arc;
 
@@ -153,7 +153,7 @@ impl Failure {
             return self.hints.iter().filter(|hint| hint.say.is_none()).cloned().collect();
         };
         let heading = finding.file().map(|file| format!("for {}:", file.display()));
-        let (_, detail) = finding_parts::message_and_detail(finding);
+        let (_, detail) = finding.message_and_detail();
         let steps = heading.into_iter().chain(detail).map(Step::say).chain(self.steps());
         steps.map(|step| step.escaped()).collect()
     }
@@ -194,13 +194,8 @@ impl Failure {
     }
 
     pub fn text(&self, paint: Paint) -> String {
-        // A refusal that is a server's own procedure has one step to a line.
-        let lines = match self.advice.as_ref().filter(|_| self.kind == Kind::Refused) {
-            Some(advice) => sentences::split(&self.message, &advice.subject),
-            None => vec![self.message.as_str()],
-        };
-        let lines: Vec<_> = lines.into_iter().map(words::escaped_except_backslashes).collect();
-        let mut text = format!("{} {}\n", paint.bad("error:"), lines.join(".\n       "));
+        let message = words::escaped_except_backslashes(&self.message);
+        let mut text = format!("{} {message}\n", paint.bad("error:"));
         let mut fact = |label: &str, value: &str| {
             text.push_str(&format!(
                 "  {:<9} {}\n",

@@ -22,7 +22,6 @@ pub(crate) mod remedy;
 pub(crate) mod replacement;
 pub mod report;
 pub(crate) mod rescue;
-pub(crate) mod sentences;
 pub(crate) mod session;
 pub(crate) mod step;
 mod wal_dir;

@@ -125,15 +125,9 @@ impl Session {
                     return Failure::new(Kind::Unsupported, message).command(again);
                 }
                 let verify = self.context(&path).on_path("verify");
-                let mut failure = errors::for_backup(
-                    backup::Error::Foreign { path: path.clone(), foreign },
-                    &self.context(&path),
-                );
-                failure
-                    .hints
-                    .retain(|hint| hint.command != Some(self.context(&path).on_path("inspect")));
-                failure.hints.insert(0, Step::run(verify));
-                failure
+                let hints = errors::foreign_hints(&path, &foreign);
+                let message = backup::Error::Foreign { path, foreign }.to_string();
+                Failure::new(Kind::Unsupported, message).command(verify).hints(hints)
             }
             error => errors::for_backup(error, &self.context(path)),
         })?;

@@ -1,21 +1,24 @@
-//! Turns a [`Remedy`] into sentences and commands. No other file does.
+//! Turns a [`Remedy`] into sentences and commands. A [`Procedure`] brings its own sentences, and `rescue`
+//! words the rebuild of a single-node cluster.
 
 use std::path::{Path, PathBuf};
 
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use crate::model::change::Losses;
 use crate::model::remedy::{
     Advice, Disorder, FileChange, Loss, Lost, LostFile, Obstacle, Procedure, ProcedureStep, Rejoin,
     Remedy, RepairEffect, WithoutBackup, Word,
 };
 use crate::model::{FaultKind, Findings, LogIndex};
-use crate::store::snapshots::TERM_BEGINS_ANEW;
-use crate::store::{Recognised, procedure_of, quoted, rejoin, shell_command};
+use crate::store::servers::steps_to_rejoin;
+use crate::store::snapshots::NEW_TERM_STEPS;
+use crate::store::{Recognised, procedure_of, unused_name};
+use crate::ui::changing::{command_to_apply_later, consent_flag};
 use crate::ui::flags::time_form_word;
 use crate::ui::location;
 use crate::ui::quote::{new_path, quoted_path};
-use crate::ui::replacement::test_of_copy;
 use crate::ui::step::Step;
 use crate::vfs::os::OsFs;
 use crate::vfs::parent_of;
@@ -26,6 +29,7 @@ pub use crate::store::NO_LOG_LEFT;
 const NOT_A_COPY: &str =
     "If that log is a copy from an earlier time, do not start a node of a cluster with it";
 const BACKUP_LOSES: &str = "A restore destroys every write of an only voter since its backup";
+const AFTER_LEADER: &str = "start this node only when the others have a leader";
 const PACKS: &str = "`raftlog backup` packs the directory as it is";
 
 /// What to do about a finding.
@@ -41,9 +45,6 @@ pub struct WordedRemedy {
     pub lost: Vec<LostEntries>,
     /// The steps, in order.
     pub steps: Vec<Step>,
-    /// The remedy as the end of a message, including the punctuation before it.
-    #[serde(skip)]
-    pub(super) ending: String,
 }
 
 /// Entries that a remedy gives up.
@@ -67,163 +68,215 @@ impl LostEntries {
     }
 }
 
-/// Puts `advice` into words.
-pub fn in_words(advice: &Advice) -> WordedRemedy {
-    let mut worded = in_paragraphs(advice);
-    // A script finds the condition of a command, and what it destroys, in the same step.
-    let lines = |step: &Step| match step.command {
-        Some(_) => vec![step.clone()],
-        None => step.by_sentence(&advice.subject),
-    };
-    worded.steps = worded.steps.iter().flat_map(lines).collect();
-    worded
+/// All that is said about a remedy. Each step and each remark is one sentence.
+#[derive(Default)]
+struct Words {
+    name: &'static str,
+    /// The remedy as the end of a message, including the punctuation before it. It has no commands.
+    ending: String,
+    /// Whether the node is saved first. Changes that raftlog can revert do not need that.
+    needs_backup: bool,
+    /// Whether a step restores a backup of a node that may be the only voter.
+    may_restore: bool,
+    steps: Vec<Step>,
+    /// The reasons, which a report has before the steps.
+    before: Vec<String>,
+    /// The warnings, which it has after them.
+    after: Vec<String>,
 }
 
-/// As [`in_words`], but a step may have several sentences.
-fn in_paragraphs(advice: &Advice) -> WordedRemedy {
+impl Words {
+    fn new(name: &'static str, ending: impl Into<String>, steps: impl Into<Vec<Step>>) -> Words {
+        Words { name, ending: ending.into(), steps: steps.into(), ..Words::default() }
+    }
+
+    /// A remedy without commands, whose sentences also end the message.
+    fn sentences<S: AsRef<str>>(name: &'static str, sentences: &[S]) -> Words {
+        Words::new(name, ending_of(sentences), said(sentences))
+    }
+
+    fn after_backup(self) -> Words {
+        Words { needs_backup: true, ..self }
+    }
+
+    /// For a node whose other files may hold the only copy of its data.
+    fn deleting_nothing(self, survivor: Option<&String>) -> Words {
+        let survivor = survivor.map_or(String::new(), |it| format!("{it}, and "));
+        let first = format!("Delete nothing: {survivor}{PACKS}");
+        let ending = format!(". {first}{}", self.ending);
+        Words { ending, before: vec![first], ..self.after_backup() }
+    }
+
+    /// The steps, after the backup and the warning that they need.
+    fn all_steps(&self, subject: &Path) -> Vec<Step> {
+        let backup = self.needs_backup.then(|| backup_step(subject));
+        let loss = self.may_restore.then(|| Step::say(BACKUP_LOSES));
+        backup.into_iter().chain(loss).chain(self.steps.iter().cloned()).collect()
+    }
+}
+
+fn ending_of<S: AsRef<str>>(sentences: &[S]) -> String {
+    sentences.iter().flat_map(|sentence| [". ", sentence.as_ref()]).collect()
+}
+
+fn said<S: AsRef<str>>(sentences: &[S]) -> Vec<Step> {
+    sentences.iter().map(|sentence| Step::say(sentence.as_ref())).collect()
+}
+
+/// Puts `advice` into words.
+pub fn in_words(advice: &Advice) -> WordedRemedy {
+    let words = words_for(advice);
+    WordedRemedy {
+        name: words.name,
+        loses: loss_name(advice.remedy.loses()),
+        lost: advice.lost.iter().filter_map(LostEntries::of).collect(),
+        steps: words.all_steps(&advice.subject),
+    }
+}
+
+/// The steps of a remedy, between its reasons and its warnings.
+pub fn remedy_in_full(advice: &Advice) -> Vec<Step> {
+    let words = words_for(advice);
+    [said(&words.before), words.all_steps(&advice.subject), said(&words.after)].concat()
+}
+
+/// What is worth saying about a remedy that no command can carry out, because its node is in an archive.
+pub fn without_commands(advice: &Advice) -> Vec<Step> {
+    let Words { ending, before, steps, after, .. } = words_for(advice);
+    let sentences = steps.into_iter().filter_map(|step| step.say);
+    let all = before.into_iter().chain(sentences).chain(after);
+    all.filter(|_| !ending.is_empty()).map(Step::say).collect()
+}
+
+/// The command that carries out the actions of the remedies called `name`.
+pub fn command_to_carry_out(node: &Path, name: &str, losses: Losses) -> String {
+    location::command(
+        "repair",
+        node,
+        &format!(" --in-place --remedy {name}{}", consent_flag(losses)),
+    )
+}
+
+fn words_for(advice: &Advice) -> Words {
     let subject = &*advice.subject;
-    let path = quoted_path(subject);
-    let backup = || backup_step(subject);
-    let sentence = |name, text: &str| (name, format!(". {text}"), vec![Step::say(text)]);
     let current = procedure_of(&advice.remedy);
-    let (name, ending, steps) = match current.as_ref().unwrap_or(&advice.remedy) {
+    let remedy = current.as_ref().unwrap_or(&advice.remedy);
+    let applying =
+        |name, say: &str| Step::both(say, command_to_carry_out(subject, name, remedy.losses()));
+    let converting =
+        |log: &Path, more: String| location::command("migrate", log, &(more + " --in-place"));
+    match remedy {
         Remedy::Procedure(procedure) => {
             let Procedure { name, ending, steps, needs_backup, .. } = &**procedure;
-            let steps = needs_backup.then(backup).into_iter().chain(steps_of(steps, subject));
-            (*name, ending.clone(), steps.collect())
+            let steps = procedure_steps(steps, subject, (name, remedy.losses()));
+            Words { needs_backup: *needs_backup, ..Words::new(name, ending, steps) }
         }
-        Remedy::KeepOne => {
-            sentence("keep-one", "Find out which of the two belongs here, and move the other away")
-        }
-        Remedy::BackUpAll => sentence("back-up-all", "Back up the whole data directory"),
+        Remedy::KeepOne => Words::sentences(
+            "keep-one",
+            &["Find out which of the two belongs here, and move the other away"],
+        ),
+        Remedy::BackUpAll => Words::sentences("back-up-all", &["Back up the whole data directory"]),
         Remedy::Repair(effect) => {
-            let command = location::command(
-                "repair",
-                subject,
-                &format!(" --out {}", new_path(&beside(subject), ".repaired")),
-            );
-            let (ending, say) = repair_words(*effect);
-            ("repair", ending, vec![Step::both(say, command)])
+            // A file of no known format may be no log at all.
+            let target = match subject.exists() && *effect != RepairEffect::Searches {
+                true => " --in-place".to_owned(),
+                false => format!(" --out {}", new_path(&beside(subject), ".repaired")),
+            };
+            let (sentences, say) = repair_words(*effect);
+            let step = Step::both(say, location::command("repair", subject, &target));
+            Words::new("repair", ending_of(&sentences), [step])
         }
         Remedy::Copy(format) => {
-            let command = format!(
-                "raftlog migrate {path} {} --to {format}",
-                new_path(&beside(subject), ".new")
-            );
-            let swap = Step::say(
-                "if the server has stayed stopped since, move its log away, and put the copy in its place",
-            );
-            ("copy", String::new(), vec![Step::both("a copy is free of this fault", command), swap])
+            let command = converting(subject, format!(" --to {format}"));
+            Words::new("copy", "", [Step::both("a copy is free of this fault", command)])
         }
         Remedy::RewriteTimes(log, form) => {
             let flag = format!("--time-form {}", time_form_word(*form));
-            let (old, new) = (quoted_path(log), new_path(log, ".new"));
-            let command = format!("raftlog migrate {old} {new} --to boltdb {flag}");
+            let command = converting(log, format!(" --to boltdb {flag}"));
             let ending = format!("; `raftlog migrate` writes the other form with {flag}");
-            let (is_current, kept) = (test_of_copy(&old, &new), new_path(log, ".old"));
-            let swap = Step::both(
-                "put the copy in place, unless the server has written its log since",
-                format!("{is_current} && mv {old} {kept} && mv {new} {old}"),
-            );
-            ("rewrite-times", ending, vec![Step::both("write the other form", command), swap])
+            Words::new("rewrite-times", ending, [Step::both("convert to the other form", command)])
         }
-        Remedy::Convert { log, aside, new, format } => {
-            let [log, aside, new] = [log, aside, new].map(|path| quoted_path(path));
-            let command =
-                format!("mv {log} {aside} && raftlog migrate {aside} {new} --to {format}");
-            let step = Step::both("Move the log away first, then convert it", command);
-            let back = Step::both(
-                "if that failed, put the log back, or the server would begin an empty one",
-                format!("test -e {new} || mv -n {aside} {log}"),
-            );
-            ("convert", format!(". {step}"), vec![step, back])
+        Remedy::Convert { log, new, format, .. } => {
+            let new = if new == log { String::new() } else { format!(" {}", quoted_path(new)) };
+            let say = format!("Convert the log to {format}");
+            let command = converting(log, format!("{new} --to {format}"));
+            Words::new("convert", format!(". {say}"), [Step::both(&say, command)])
         }
         Remedy::Compare => {
             // `--wal-dir` is given once for each node.
             let flags = location::flags(&[subject]);
-            let is_apart = flags != location::flags::<&Path>(&[]);
-            let other = if is_apart { " --wal-dir OTHER_WAL_DIR" } else { "" };
-            let command = format!("raftlog compare {path} OTHER_NODE{flags}{other}");
+            let has_wal_dir = flags != location::flags::<&Path>(&[]);
+            let other = if has_wal_dir { " --wal-dir OTHER_WAL_DIR" } else { "" };
+            let command =
+                format!("raftlog compare {} OTHER_NODE{flags}{other}", quoted_path(subject));
             let step = Step::both("compare this node with another node", command);
-            ("compare", ": `raftlog compare`".to_owned(), vec![step])
+            Words::new("compare", ": `raftlog compare`", [step])
         }
         Remedy::Rearrange(disorder, changes) => {
-            let (ending, steps) = rearranging(disorder, changes, subject);
-            ("rearrange", ending, steps)
+            let (name, say) = ("rearrange", rearranging(disorder, changes));
+            let (before, after) = remarks_on(disorder, changes);
+            let ending = format!("{}. {say}{}", ending_of(&before), ending_of(&after));
+            Words { before, after, ..Words::new(name, ending, [applying(name, &say)]) }
         }
         Remedy::MoveAway(obstacle, paths) => {
-            let aside = new_path(&subject_name(subject), ".aside");
-            let files: Vec<String> = paths.iter().map(|path| quoted_path(path)).collect();
-            let command = format!("mkdir -p {aside} && mv {} {aside}/", files.join(" "));
-            let step = Step::both("move these out of the data directory", command);
-            ("move-away", moving_away(*obstacle, paths), vec![step])
+            let (name, (joint, before)) = ("move-away", moving_away(*obstacle, paths));
+            let say = format!("move {} out of the data directory", names_of(paths));
+            let mut steps = vec![applying(name, &say)];
+            let mut ending = format!("{joint}{}", before.join(". "));
+            if *obstacle == Obstacle::OneOfTwoVotes {
+                steps.push(Step::say(AFTER_LEADER));
+                ending.extend([": ", AFTER_LEADER]);
+            }
+            Words { before, ..Words::new(name, ending, steps) }
         }
-        Remedy::CutTail(file, len) => {
-            let cut = Step::both(
-                "cut off these bytes",
-                format!("truncate -s {len} {}", quoted_path(file)),
-            );
-            let ending = format!(
-                ". Before you start the node, save the log with `raftlog backup`, and then {cut}"
-            );
-            let say = format!(
-                "The next command destroys all of the file from byte {len} on. Before you start the node, cut off these bytes"
-            );
-            ("cut-tail", ending, vec![backup(), Step { say: Some(say), ..cut }])
+        Remedy::CutTail(_, len) => {
+            let say = format!("Before you start the node, cut off the file at byte {len}");
+            Words::new("cut-tail", format!(". {say}"), [applying("cut-tail", &say)])
         }
         Remedy::SaveAndStop => {
             let stop = "Do not start the node on this log";
-            (
-                "save-and-stop",
-                format!(". Save the log with `raftlog backup`. {stop}"),
-                vec![backup(), Step::say(stop)],
-            )
+            let ending = format!(". Save the log with `raftlog backup`. {stop}");
+            Words::new("save-and-stop", ending, [Step::say(stop)]).after_backup()
         }
         Remedy::SaveOpenFiles { pid, file } => {
-            let (copy, steps) = saving_open_files(*pid, file.as_ref());
-            ("save-open-files", format!(". First copy the log: {copy}"), steps)
+            let ending = format!(". First pause the process, and copy the log from /proc/{pid}/fd");
+            Words::new("save-open-files", ending, saving_open_files(*pid, file.as_ref(), subject))
         }
         Remedy::RestoreFile(lost, file, otherwise) => {
-            let ending = restoring(*lost, *otherwise);
-            let step = Step::say(format!("{}: {}", file.display(), ending.1));
-            ("restore-file", ending.0.to_owned() + &ending.1, vec![step])
+            let (joint, mut sentences) = restoring(*lost, *otherwise);
+            let ending = format!("{joint}{}", sentences.join(". "));
+            if let Some(first) = sentences.first_mut() {
+                *first = format!("{}: {first}", file.display());
+            }
+            Words::new("restore-file", ending, said(&sentences))
         }
-        Remedy::RestoreLog => sentence(
-            "restore-log",
-            &format!("{BACKUP_LOSES}. Restore the log that was here before"),
-        ),
+        Remedy::RestoreLog => {
+            Words::sentences("restore-log", &[BACKUP_LOSES, "Restore the log that was here before"])
+        }
         Remedy::Rejoin(how) => {
-            let text = rejoining(how);
             let may_restore = how.other_log.is_none() && how.is_only_voter != Some(false);
-            let loss = may_restore.then(|| Step::say(BACKUP_LOSES));
-            let steps = [backup()].into_iter().chain(loss).chain([Step::say(&text)]).collect();
-            ("rejoin", format!(". {text}"), steps)
+            Words { may_restore, ..Words::sentences("rejoin", &rejoining(how)).after_backup() }
         }
         Remedy::KeepAndRejoin { survivor } => {
-            let survivor = survivor.as_ref().map_or(String::new(), |it| format!("{it}, and "));
-            let text = rejoining(&Rejoin::default());
-            (
-                "rejoin",
-                format!(". Delete nothing: {survivor}{PACKS}. {text}"),
-                vec![backup(), Step::say(BACKUP_LOSES), Step::say(text)],
-            )
+            let rejoin = Words::sentences("rejoin", &rejoining(&Rejoin::default()));
+            Words { may_restore: true, ..rejoin.deleting_nothing(survivor.as_ref()) }
         }
         Remedy::KeepImport(unfinished) => {
-            let text = format!("An interrupted import has left {}: keep it", unfinished.display());
-            (
-                "keep-import",
-                format!(". Delete nothing: {PACKS}. {text}"),
-                vec![backup(), Step::say(text)],
-            )
+            let keep = format!("An interrupted import has left {}: keep it", unfinished.display());
+            Words::sentences("keep-import", &[keep]).deleting_nothing(None)
         }
-        Remedy::FindLog => sentence(
+        Remedy::FindLog => Words::sentences(
             "find-log",
-            "This node's log may be stored elsewhere: look at the stray files that raftlog lists (R117)",
+            &[
+                "This node's log may be stored elsewhere: look at the stray files that raftlog lists (R117)",
+            ],
         ),
-        Remedy::RestoreOrContinue => sentence(
+        Remedy::RestoreOrContinue => Words::sentences(
             "restore-or-continue",
-            "this node is the only voter, so no other node can give back what it has lost: restore a \
-             backup, or continue without that",
+            &[
+                "this node is the only voter, so no other node can give back what it has lost: restore a \
+               backup, or continue without that",
+            ],
         ),
         Remedy::StartAfterLeader { has_other_voters } => {
             let start = "start this node only when the others have a leader, which sends it the missing entries";
@@ -231,78 +284,98 @@ fn in_paragraphs(advice: &Advice) -> WordedRemedy {
                 true => start.to_owned(),
                 false => format!("in a cluster, {start}; a single node needs a backup"),
             };
-            sentence("start-after-leader", &text)
+            Words::sentences("start-after-leader", &[text])
         }
         Remedy::NameDirectory(dir) => {
-            ("name-directory", String::new(), vec![Step::run(location::command("verify", dir, ""))])
+            Words::new("name-directory", "", [Step::run(location::command("verify", dir, ""))])
         }
-        Remedy::NameOne(_) => sentence("name-one", "give the path of the one you want"),
-        Remedy::RenameSegments => {
-            sentence("rename-segments", "rename the files with mv, then try again")
-        }
-        Remedy::FindNames => sentence(
-            "find-names",
-            &format!(
-                "keep all files, and take their names from a backup or an old listing of the \
-                 directory. If you cannot find all names, {NO_LOG_LEFT}"
-            ),
+        Remedy::NameOne(_) => Words::sentences("name-one", &["give the path of the one you want"]),
+        Remedy::RenameSegments => Words::sentences(
+            "rename-segments",
+            &["take all but one copy of each segment out of the directory, then try again"],
         ),
-        Remedy::Start(last) => {
-            let text = starting(*last);
-            ("start", format!(". Delete nothing: {PACKS}. {text}"), vec![backup(), Step::say(text)])
-        }
-        Remedy::StartOnSnapshot(log, last) => {
-            let text = format!("Move the log away. {}. {TERM_BEGINS_ANEW}", starting(*last));
-            let aside = new_path(&subject_name(subject), ".damaged");
-            let step = Step::both(&text, format!("mv {} {aside}", quoted_path(log)));
-            ("start", format!(". {text}"), vec![backup(), step])
+        Remedy::FindNames => Words::sentences(
+            "find-names",
+            &[
+                "keep all files, and take their names from a backup or an old listing of the directory",
+                &format!("If you cannot find all names, {NO_LOG_LEFT}"),
+            ],
+        ),
+        Remedy::Start(last) => Words::sentences("start", &starting(*last)).deleting_nothing(None),
+        Remedy::StartOnSnapshot(_, last) => {
+            let restore = format!("If a backup reaches beyond entry {last}, restore it");
+            let away = format!(
+                "If not, and if no other server has joined since, move the log away and start this one: only \
+                 entries after {last} are lost"
+            );
+            let ending = format!(". {restore}. {away}{}", ending_of(&NEW_TERM_STEPS));
+            let steps = vec![Step::say(restore), applying("start", &away)];
+            Words::new("start", ending, [steps, said(&NEW_TERM_STEPS)].concat())
         }
         Remedy::WriteNodeId(file, ids) => {
+            let (name, file) = ("write-node-id", file.display());
             let step = match ids.as_slice() {
-                [id] => Step::both(
-                    "unless the log is another cluster's, write the id of its only member into the file",
-                    format!("printf %s {} > {}", quoted(id.as_ref()), quoted_path(file)),
+                [_] => applying(
+                    name,
+                    &format!(
+                        "unless the log is another cluster's, write the id of its only member into {file}"
+                    ),
                 ),
-                ids => Step::say(format!(
-                    "write into {} the one of these ids that no other node has: {}",
-                    file.display(),
-                    ids.join(", ")
-                )),
+                ids => Step::both(
+                    format!(
+                        "as ID for {file}, take the one of these ids that no other node has: {}",
+                        ids.join(", ")
+                    ),
+                    command_to_carry_out(subject, name, Losses::NONE) + " --member ID",
+                ),
             };
-            ("write-node-id", String::new(), vec![step])
+            Words::new(name, "", [step])
         }
         // `tests/tidy` keeps every variant of this release from getting here.
-        _ => ("unknown", String::new(), Vec::new()),
-    };
-    let lost = advice.lost.iter().filter_map(LostEntries::of).collect();
-    WordedRemedy { name, loses: loss_name(advice.remedy.loses()), lost, steps, ending }
+        _ => Words::new("unknown", "", []),
+    }
 }
 
 /// What the operator must observe when starting the server after the actions of `remedy`.
 pub fn conditions(remedy: &Remedy) -> Vec<String> {
-    let condition = match remedy {
-        Remedy::StartOnSnapshot(..) => TERM_BEGINS_ANEW,
-        Remedy::MoveAway(Obstacle::OneOfTwoVotes, _) => {
-            "start this node only when the others have a leader"
-        }
-        _ => return Vec::new(),
+    let conditions: &[&str] = match remedy {
+        Remedy::StartOnSnapshot(..) => &NEW_TERM_STEPS,
+        Remedy::MoveAway(Obstacle::OneOfTwoVotes, _) => &[AFTER_LEADER],
+        _ => &[],
     };
-    vec![condition.to_owned()]
+    conditions.iter().copied().map(str::to_owned).collect()
 }
 
-fn starting(last: LogIndex) -> String {
-    format!(
-        "If a backup reaches beyond entry {last}, restore it. If not, and if no other server has \
-         joined since, start this one as it is: only entries after {last} are lost"
-    )
+fn starting(last: LogIndex) -> [String; 2] {
+    [
+        format!("If a backup reaches beyond entry {last}, restore it"),
+        format!(
+            "If not, and if no other server has joined since, start this one as it is: only entries after \
+             {last} are lost"
+        ),
+    ]
 }
 
-/// The steps of a procedure for `subject`, with free names for the files that it makes.
+/// Steps for `subject` that belong to no remedy, with free names for the files that they make.
 pub fn steps_of(steps: &[ProcedureStep], subject: &Path) -> Vec<Step> {
+    procedure_steps(steps, subject, ("", Losses::NONE))
+}
+
+/// The steps of the procedure `name`, whose changes have these `losses`.
+fn procedure_steps(
+    steps: &[ProcedureStep],
+    subject: &Path,
+    (name, losses): (&str, Losses),
+) -> Vec<Step> {
     let word = |word: &Word| match word {
         Word::Shell(text) => text.clone(),
         Word::Unused(path, suffix) => new_path(&beside(path), suffix),
         Word::Node(node) => quoted_path(node) + &location::flags(&[node]),
+        Word::Change(_) => command_to_carry_out(subject, name, losses),
+        Word::Apply { result, suffix, node } => {
+            let unused = suffix.map(|suffix| unused_name(&OsFs, &beside(result), suffix));
+            command_to_apply_later(unused.as_ref().unwrap_or(result), node, losses)
+        }
         _ => new_path(&subject_name(subject), ".aside"),
     };
     let step = |ProcedureStep { say, command, .. }: &ProcedureStep| Step {
@@ -315,7 +388,10 @@ pub fn steps_of(steps: &[ProcedureStep], subject: &Path) -> Vec<Step> {
 /// The [`Wording`](crate::model::remedy::Wording) of the command line, for a manifest, a summary or
 /// a note, which keep a finding as one text.
 pub fn wording(kind: &FaultKind, advice: &Advice) -> FaultKind {
-    let ending = in_words(advice).ending;
+    let ending = words_for(advice).ending;
+    // A sentence of its own is a detail of the finding.
+    let ending =
+        ending.strip_prefix(". ").map_or(ending.clone(), |it| [FaultKind::DETAIL, it].concat());
     match kind.clone() {
         FaultKind::Note { found } => FaultKind::Note { found: found + &ending },
         FaultKind::Rule { expected, found } => FaultKind::Rule { expected, found: found + &ending },
@@ -327,15 +403,16 @@ pub fn wording(kind: &FaultKind, advice: &Advice) -> FaultKind {
     }
 }
 
-/// A remedy in words, for a report that prints the backup and the commands itself.
-pub fn last_sentence(advice: &Advice) -> String {
-    // The last step of a procedure would lack its condition, and what it loses.
-    if let Remedy::Procedure(procedure) = &advice.remedy
-        && let Some(whole) = procedure.ending.strip_prefix(". ")
-    {
-        return whole.to_owned();
-    }
-    in_paragraphs(advice).steps.into_iter().rev().find_map(|step| step.say).unwrap_or_default()
+/// The sentences of a remedy, for a report that prints the backup and the commands itself.
+pub fn sentences_of(advice: &Advice) -> Vec<String> {
+    let Some(Remedy::Procedure(procedure)) =
+        procedure_of(&advice.remedy).or(Some(advice.remedy.clone()))
+    else {
+        return words_for(advice).steps.into_iter().filter_map(|step| step.say).collect();
+    };
+    // The sentence of any other command makes no sense without it.
+    let stands_alone = |step: &ProcedureStep| matches!(step.command[..], [] | [Word::Change(_)]);
+    procedure.steps.into_iter().filter(stands_alone).filter_map(|step| step.say).collect()
 }
 
 /// The command of the first finding whose remedy `is_wanted`.
@@ -383,9 +460,9 @@ pub fn hints(advice: &Advice) -> Vec<Step> {
 }
 
 /// How a node gets a new log.
-pub fn rejoining(how: &Rejoin) -> String {
-    let afterwards = how.afterwards.map_or(String::new(), |sentence| format!(". {sentence}"));
-    rejoin(how.is_only_voter, how.other_log.as_slice()) + &afterwards
+pub fn rejoining(how: &Rejoin) -> Vec<String> {
+    let steps = steps_to_rejoin(how.is_only_voter, how.other_log.as_slice());
+    steps.into_iter().chain(how.afterwards.map(str::to_owned)).collect()
 }
 
 fn loss_name(loss: Loss) -> &'static str {
@@ -425,192 +502,196 @@ pub fn backup_step(subject: &Path) -> Step {
     Step::both("save the node as it is", location::command("backup", node, &format!(" {archive}")))
 }
 
-fn repair_words(effect: RepairEffect) -> (String, &'static str) {
+/// What a repair with this `effect` keeps, and the sentence before its command.
+pub fn repair_words(effect: RepairEffect) -> (Vec<String>, &'static str) {
     let saves = "save what can be proven";
-    match effect {
-        RepairEffect::KeepsTransaction(number) => {
-            (format!(". `raftlog repair` keeps transaction {number}"), saves)
+    let (result, say) = match effect {
+        RepairEffect::KeepsTransaction(number) => (format!("keeps transaction {number}"), saves),
+        RepairEffect::DropsRecord => {
+            ("writes a log without this record".to_owned(), "remove this record from the log")
         }
-        RepairEffect::DropsRecord => (
-            ". `raftlog repair` writes a log without this record".to_owned(),
-            "write a log without this record",
-        ),
-        RepairEffect::Decides => (
-            ". `raftlog repair` says what to do next".to_owned(),
-            "determine how far the log reaches",
-        ),
+        RepairEffect::Decides => {
+            ("says what to do next".to_owned(), "determine how far the log reaches")
+        }
         RepairEffect::Completes => (
-            ". `raftlog repair` writes a directory with every entry".to_owned(),
-            "write a directory with every entry",
+            "writes a directory with every entry".to_owned(),
+            "rebuild the directory with every entry",
         ),
         RepairEffect::Reaches(last) => {
-            (format!(". `raftlog repair` writes a directory with every entry up to {last}"), saves)
+            (format!("writes a directory with every entry up to {last}"), saves)
         }
-        RepairEffect::FindsSegments => {
-            (". `raftlog repair` recovers their entries".to_owned(), saves)
-        }
+        RepairEffect::FindsSegments => ("recovers their entries".to_owned(), saves),
         RepairEffect::RebuildsList(file) => {
-            let ending = format!(
-                ". A repair recovers them. It recovers term and vote only if {file} still has them; otherwise \
-                 take them from a backup of that file"
+            let vote = format!(
+                "It recovers term and vote only if {file} still has them; otherwise take them from a backup of \
+                 that file"
             );
-            (ending, saves)
+            return (vec!["A repair recovers them".to_owned(), vote], saves);
         }
-        RepairEffect::Searches => (String::new(), "if this is a damaged log"),
-        _ => (String::new(), saves),
-    }
-}
-
-/// What a report says around the steps of a remedy, each with the punctuation before it.
-#[derive(Default)]
-pub struct Remarks {
-    pub before: String,
-    pub after: String,
-}
-
-/// A procedure has none, because its steps say everything.
-pub fn remarks(remedy: &Remedy) -> Remarks {
-    let current = procedure_of(remedy);
-    let before = match current.as_ref().unwrap_or(remedy) {
-        Remedy::Rearrange(disorder, changes) => return remarks_on(disorder, changes),
-        Remedy::MoveAway(obstacle, paths) => moving_away(*obstacle, paths),
-        Remedy::KeepAndRejoin { survivor: Some(it) } => {
-            format!(". Delete nothing: {it}, and {PACKS}")
-        }
-        Remedy::KeepAndRejoin { .. } | Remedy::KeepImport(_) | Remedy::Start(_) => {
-            format!(". Delete nothing: {PACKS}")
-        }
-        _ => return Remarks::default(),
+        RepairEffect::Searches => return (Vec::new(), "if this is a damaged log"),
+        _ => return (Vec::new(), saves),
     };
-    Remarks { before, after: String::new() }
+    (vec![format!("`raftlog repair` {result}")], say)
 }
 
-fn remarks_on(disorder: &Disorder, changes: &[FileChange]) -> Remarks {
+/// The reasons for a rearrangement, and its warnings.
+fn remarks_on(disorder: &Disorder, changes: &[FileChange]) -> (Vec<String>, Vec<String>) {
     let before = match (disorder, changes.first()) {
         (Disorder::Newer(other), Some(FileChange::Move(log, _))) => {
             let (log, other) = (quoted_path(log), quoted_path(other));
-            format!(". `raftlog diff {log} {other}` shows what the older log lacks")
+            vec![format!("`raftlog diff {log} {other}` shows what the older log lacks")]
         }
-        _ => String::new(),
+        _ => Vec::new(),
     };
     let after = match disorder {
         Disorder::Moved => {
-            format!(". {NOT_A_COPY}. {BACKUP_LOSES}. {}", rejoining(&Rejoin::default()))
+            [vec![NOT_A_COPY.to_owned(), BACKUP_LOSES.to_owned()], rejoining(&Rejoin::default())]
+                .concat()
         }
         Disorder::Nested(folder) => {
-            format!(". If the data directory is {}, nothing is wrong", folder.display())
+            vec![format!("If the data directory is {}, nothing is wrong", folder.display())]
         }
-        Disorder::Newer(_) | Disorder::Compressed => format!(". {NOT_A_COPY}"),
-        _ => String::new(),
+        Disorder::Newer(_) | Disorder::Compressed => vec![NOT_A_COPY.to_owned()],
+        _ => Vec::new(),
     };
-    Remarks { before, after }
+    (before, after)
 }
 
-fn rearranging(disorder: &Disorder, changes: &[FileChange], subject: &Path) -> (String, Vec<Step>) {
-    let step = |say: &str| Step::both(say, shell_command(changes));
-    let step = match disorder {
-        Disorder::Moved => step("If somebody moved the log there, move it back"),
-        Disorder::Nested(_) => step("In this case, move the folder up before you start the server"),
-        Disorder::Newer(other) => step(&format!(
-            "If {} is this node's log, back up the directory and swap the two",
-            quoted_path(other)
-        )),
-        Disorder::Compressed => step("Unpack the log before you start the server"),
-        Disorder::CompressedPart => {
-            step("The compressed file may be the cause of other findings, so unpack it first")
+fn rearranging(disorder: &Disorder, changes: &[FileChange]) -> String {
+    let say = match (disorder, changes.last()) {
+        (Disorder::Moved, _) => "If somebody moved the log there, move it back",
+        (Disorder::Nested(_), _) => "In this case, move the folder up before you start the server",
+        (Disorder::Newer(other), _) => {
+            return format!(
+                "If {} is this node's log, put it in the place of the older one",
+                quoted_path(other)
+            );
         }
-        Disorder::CompressedState => step("Decompress the state of the snapshot"),
-        _ => step("Rename the directory, so that the server finds it"),
+        (Disorder::Compressed, _) => "Unpack the log before you start the server",
+        (Disorder::CompressedPart, _) => {
+            "The compressed file may be the cause of other findings, so unpack it first"
+        }
+        (Disorder::CompressedState, _) => "Decompress the state of the snapshot",
+        (_, Some(FileChange::Move(_, to))) => {
+            return format!(
+                "Rename the directory to {}, so that the server finds it",
+                to.display()
+            );
+        }
+        _ => "Rename the directory, so that the server finds it",
     };
-    let Remarks { before, after } = remarks_on(disorder, changes);
-    let swaps = matches!((disorder, changes), (Disorder::Newer(_), [FileChange::Move(..), ..]));
-    let backup = swaps.then(|| backup_step(subject));
-    (format!("{before}. {step}{after}"), backup.into_iter().chain([step]).collect())
+    say.to_owned()
 }
 
-fn moving_away(obstacle: Obstacle, paths: &[PathBuf]) -> String {
-    let first = paths.first().map_or(Path::new(""), PathBuf::as_path);
-    let names = || {
-        let names = paths.iter().filter_map(|path| Some(path.file_name()?.to_string_lossy()));
-        names.collect::<Vec<_>>().join(" and ")
-    };
-    match obstacle {
-        Obstacle::BrokenSnapshots => format!(
-            ". The log has every entry from 1 on, so the server needs no snapshot: move the broken \
-             ones out of {}, and it starts from its log",
-            parent_of(first).display()
+fn names_of(paths: &[PathBuf]) -> String {
+    const NAMES_MAX: usize = 8;
+    let names = paths.iter().filter_map(|path| Some(path.file_name()?.to_string_lossy()));
+    let mut names: Vec<_> = names.collect();
+    if let Some(more @ 1..) = names.len().checked_sub(NAMES_MAX) {
+        names.splice(NAMES_MAX.., [format!("{more} more").into()]);
+    }
+    names.join(" and ")
+}
+
+/// The punctuation before the first sentence, and the sentences.
+fn moving_away(obstacle: Obstacle, paths: &[PathBuf]) -> (&'static str, Vec<String>) {
+    let (first, names) = (paths.first().map_or(Path::new(""), PathBuf::as_path), names_of(paths));
+    let (joint, sentences): (_, &[&str]) = match obstacle {
+        Obstacle::BrokenSnapshots => (
+            ". ",
+            &[&format!(
+                "The log has every entry from 1 on, so the server needs no snapshot: move the broken \
+                 ones out of {}, and it starts from its log",
+                parent_of(first).display()
+            )],
         ),
         Obstacle::Vote => {
-            ". This node is the only voter and needs no vote: move the file away".to_owned()
+            (". ", &["This node is the only voter and needs no vote: move the file away"])
         }
         Obstacle::Unneeded => {
-            format!(". Nothing is lost if you move {} out of the directory", names())
+            (". ", &[&format!("Nothing is lost if you move {names} out of the directory")])
         }
-        Obstacle::OneOfTwoVotes => format!(
-            ". Move {} out of the directory. That loses no entry, but the newest vote may be gone: start \
-             this node only when the others have a leader",
-            names()
+        Obstacle::OneOfTwoVotes => (
+            ". ",
+            &[
+                &format!("Move {names} out of the directory"),
+                "That loses no entry, but the newest vote may be gone",
+            ],
         ),
-        Obstacle::SnapshotCopy => ": move the copy away".to_owned(),
-        Obstacle::Stray => "; move it away".to_owned(),
-        Obstacle::ForeignSegment => {
-            ": move it away. If the other segments are the wrong ones, move those away instead"
-                .to_owned()
-        }
-        _ => ": remove it before the next start".to_owned(),
-    }
-}
-
-fn saving_open_files(pid: u32, file: Option<&(PathBuf, PathBuf)>) -> (String, Vec<Step>) {
-    let pause = format!("kill -STOP {pid}");
-    let Some((open, log)) = file else {
-        let copy = format!("copy each file of the log that ls -l /proc/{pid}/fd calls deleted");
-        return (
-            format!("{pause}, and then {copy}"),
-            vec![Step::both("pause the process", pause), Step::say(copy)],
-        );
+        Obstacle::SnapshotCopy => (": ", &["move the copy away"]),
+        Obstacle::Stray => ("; ", &["move it away"]),
+        Obstacle::ForeignSegment => (
+            ": ",
+            &["move it away", "If the other segments are the wrong ones, move those away instead"],
+        ),
+        _ => (": ", &["remove it before the next start"]),
     };
-    let copy = format!("{pause} && cp -p {} saved.db", open.display());
-    let (kill, back) = (format!("kill -KILL {pid}"), format!("mv saved.db {}", quoted_path(log)));
-    let text = format!(
-        "{copy}. If `raftlog verify saved.db` finds no error, end the process with {kill}, and then \
-         move the copy: {back}"
-    );
-    let steps = vec![
-        Step::both("pause the process, and copy the log", copy),
-        Step::both("go on only if the copy has no error", "raftlog verify saved.db"),
-        Step::both(
-            "Ending the process destroys the deleted log, and leaves only your copy. End it, and put the copy in place",
-            format!("cmp {} saved.db && {kill} && {back}", open.display()),
-        ),
-    ];
-    (text, steps)
+    (joint, sentences.iter().copied().map(str::to_owned).collect())
 }
 
-/// The punctuation before the sentence, and the sentence.
-fn restoring(lost: LostFile, otherwise: WithoutBackup) -> (&'static str, String) {
+fn saving_open_files(pid: u32, file: Option<&(PathBuf, PathBuf)>, node: &Path) -> Vec<Step> {
+    let pause = Step::both("pause the process", format!("kill -STOP {pid}"));
+    let Some((open, _)) = file else {
+        let copy = "copy each file of the log that this list calls deleted";
+        return vec![pause, Step::both(copy, format!("ls -l /proc/{pid}/fd"))];
+    };
+    let copy = unused_name(&OsFs, &subject_name(node), ".saved.db");
+    let (open, saved) = (quoted_path(open), quoted_path(&copy));
+    vec![
+        pause,
+        Step::say(
+            "if the server has written other files since this check, repeat the check, and follow its steps instead",
+        ),
+        Step::both(
+            "copy the log out of the process",
+            format!("cp -p {open} {saved} && sync {saved}"),
+        ),
+        Step::both("go on only if the copy has no error", format!("raftlog verify {saved}")),
+        Step::say("Ending the process destroys the deleted log, and leaves only your copy"),
+        Step::both("End it", format!("cmp {open} {saved} && kill -KILL {pid}")),
+        Step::both("put the copy in place", command_to_apply_later(&copy, node, Losses::NONE)),
+    ]
+}
+
+/// The punctuation before the first sentence, and the sentences.
+fn restoring(lost: LostFile, otherwise: WithoutBackup) -> (&'static str, Vec<String>) {
     let restore = match lost {
         LostFile::Store => {
             "keep the old file, and restore the key-value store from a backup as recent as this log"
         }
         _ => "restore the file from a backup",
     };
-    let otherwise = match otherwise {
-        WithoutBackup::MoveAway => {
-            let text = "Restore the store that belongs here. If there is none, move this one away; \
-                        `raftlog verify` then says what to do next";
-            return (". ", text.to_owned());
-        }
-        WithoutBackup::NewMember(command, applied) => format!(
-            ". This is the only member, so you can also make a new member from the store, with \
-             `{command}` and --skip-hash-check (from 3.5.10 on also --bump-revision 1000000000 \
-             --mark-compacted): the store records that it has applied the entries up to {applied}"
+    let (joint, sentences): (_, &[&str]) = match otherwise {
+        WithoutBackup::MoveAway => (
+            ". ",
+            &[
+                "Restore the store that belongs here",
+                "If there is none, move this one away; `raftlog verify` then says what to do next",
+            ],
         ),
-        WithoutBackup::Nothing => {
-            ". This is the only member, so no other node has the data. An older backup loses every later write, \
-             unless `raftlog rewind --base` joins it with this log".to_owned()
-        }
-        _ => ", or remove the member from the cluster and let it join again".to_owned(),
+        WithoutBackup::NewMember(command, applied) => (
+            "; ",
+            &[
+                restore,
+                &format!(
+                    "This is the only member, so you can also make a new member from the store, with \
+                     `{command}` and --skip-hash-check (from 3.5.10 on also --bump-revision 1000000000 \
+                     --mark-compacted): the store records that it has applied the entries up to {applied}"
+                ),
+            ],
+        ),
+        WithoutBackup::Nothing => (
+            "; ",
+            &[
+                restore,
+                "This is the only member, so no other node has the data",
+                "An older backup loses every later write, unless `raftlog rewind --base` joins it with this log",
+            ],
+        ),
+        _ => (
+            "; ",
+            &[&format!("{restore}, or remove the member from the cluster and let it join again")],
+        ),
     };
-    ("; ", format!("{restore}{otherwise}"))
+    (joint, sentences.iter().copied().map(str::to_owned).collect())
 }

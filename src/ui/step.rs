@@ -1,13 +1,11 @@
 //! One thing that the operator should do: a sentence, a shell command, or both.
 
 use std::fmt::{self, Display};
-use std::path::Path;
 
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::ui::report::{Paint, words};
-use crate::ui::sentences;
 
 /// One thing to do.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
@@ -29,15 +27,6 @@ impl Step {
 
     pub fn both(sentence: impl Into<String>, command: impl Into<String>) -> Step {
         Step { say: Some(sentence.into()), command: Some(command.into()) }
-    }
-
-    /// One step for each of its sentences, which may name `path`. The last has the command.
-    pub fn by_sentence(&self, path: &Path) -> Vec<Step> {
-        let said = self.say.iter().flat_map(|say| sentences::split(say, path));
-        let mut steps: Vec<Step> = said.map(Step::say).collect();
-        let say = steps.pop().and_then(|last| last.say);
-        steps.push(Step { say, command: self.command.clone() });
-        steps
     }
 
     /// The step after a `label` of five columns.

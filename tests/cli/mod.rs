@@ -11,3 +11,4 @@ mod migrate;
 mod remedies;
 mod signals;
 mod simulate;
+mod steps;

@@ -35,7 +35,7 @@ pub enum Action {
         /// The correct bytes.
         bytes: Vec<u8>,
     },
-    /// Shorten a file.
+    /// Shorten a file, or extend it with zeros.
     Truncate {
         /// The file.
         file: PathBuf,

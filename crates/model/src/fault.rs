@@ -111,6 +111,20 @@ pub enum FaultKind {
 }
 
 impl FaultKind {
+    /// In a free text, this ends the message and begins its detail. The author of the text puts it there,
+    /// because this released type cannot get another field. `Display` prints both on one line.
+    #[doc(hidden)]
+    pub const DETAIL: &str = ".\n";
+
+    /// The free text, if the fault has one.
+    pub(crate) fn text(&self) -> Option<&str> {
+        match self {
+            FaultKind::Note { found } | FaultKind::Rule { found, .. } => Some(found),
+            FaultKind::Broken { message, .. } => Some(message),
+            _ => None,
+        }
+    }
+
     /// A field `what` that has the value `found`.
     pub fn field(
         what: &'static str,
@@ -162,6 +176,11 @@ impl FaultKind {
     }
 }
 
+/// The free text of a fault, with its detail on the line of its message.
+pub(crate) fn on_one_line(text: &str) -> String {
+    text.replace(FaultKind::DETAIL, ". ")
+}
+
 impl fmt::Display for FaultKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -181,8 +200,10 @@ impl fmt::Display for FaultKind {
                 write!(f, "{what}: {expected} recorded, {found} found")
             }
             FaultKind::Missing { what, name } => write!(f, "{what} {name} is missing"),
-            FaultKind::Rule { found, .. } | FaultKind::Note { found } => f.write_str(found),
-            FaultKind::Broken { message, .. } => f.write_str(message),
+            FaultKind::Rule { found, .. } | FaultKind::Note { found } => {
+                f.write_str(&on_one_line(found))
+            }
+            FaultKind::Broken { message, .. } => f.write_str(&on_one_line(message)),
         }
     }
 }

@@ -4,6 +4,7 @@ use std::fmt;
 use std::ops::Range;
 use std::path::Path;
 
+use crate::fault::on_one_line;
 use crate::remedy::{Advice, Precaution, Remedy, Wording};
 use crate::{FaultKind, GroupId, LogIndex, Place, Rule, Severity, Term};
 
@@ -29,14 +30,12 @@ pub struct Finding {
     pub advice: Option<Advice>,
     /// What to mind besides, each with the bytes of the message in whose place it is told.
     pub(crate) precautions: Vec<(Range<usize>, Precaution)>,
-    /// The first sentence of `facts`, if details follow it.
-    pub(crate) headline: Option<String>,
 }
 
 impl Finding {
     /// A finding with the default severity of `code`.
     pub fn new(code: Rule, facts: FaultKind) -> Finding {
-        let (group, index, term, place, advice, precautions, headline) = Default::default();
+        let (group, index, term, place, advice, precautions) = Default::default();
         Finding {
             code,
             severity: code.severity(),
@@ -47,7 +46,6 @@ impl Finding {
             facts,
             advice,
             precautions,
-            headline,
         }
     }
 
@@ -139,58 +137,41 @@ impl Finding {
         self
     }
 
-    /// Ends the message, and adds a detail: one or more sentences about its cause or its consequences.
-    pub fn with_detail(mut self, detail: impl AsRef<str>) -> Finding {
-        if detail.as_ref().is_empty() {
-            return self;
-        }
-        self.end_headline();
-        self.and(". ").and(detail.as_ref())
+    /// Ends the message, and adds a detail about its cause or its consequences.
+    pub fn with_detail(self, detail: impl AsRef<str>) -> Finding {
+        self.and(FaultKind::DETAIL).and(detail.as_ref())
     }
 
-    fn end_headline(&mut self) {
-        self.headline.get_or_insert_with(|| self.facts.to_string());
-    }
-
-    /// The sentence that says what is wrong, and the details that were added to it.
+    /// The sentence that says what is wrong, and the detail that follows it.
     pub fn message_and_detail(&self) -> (String, Option<String>) {
-        let facts = self.facts.to_string();
-        // The facts are public, and may have been replaced.
-        let parts = self.headline.as_ref().and_then(|headline| {
-            let detail = facts.strip_prefix(headline)?.strip_prefix(". ")?;
-            Some((headline.clone(), Some(detail.to_owned())))
-        });
-        parts.unwrap_or((facts, None))
+        match self.facts.text().and_then(|text| text.split_once(FaultKind::DETAIL)) {
+            Some((message, detail)) => (message.to_owned(), Some(on_one_line(detail))),
+            None => (self.facts.to_string(), None),
+        }
     }
 
     /// Goes on with the message of `other`, and takes over its precautions and its remedy.
     pub fn followed_by(mut self, other: Finding) -> Finding {
         let by = self.facts.text_mut().map_or(0, |text| text.len());
-        if self.headline.is_none() {
-            self.headline = other.headline.map(|rest| format!("{}{rest}", self.facts));
-        }
         let shifted =
             other.precautions.into_iter().map(|(at, it)| (at.start + by..at.end + by, it));
         self.precautions.extend(shifted);
-        Finding { advice: other.advice, ..self.and(&other.facts.to_string()) }
+        Finding {
+            advice: other.advice,
+            ..self.and(other.facts.text().unwrap_or(&other.facts.to_string()))
+        }
     }
 
     /// Puts its precautions into its message, and its remedy if that was found together with it. A
     /// second call changes nothing.
     pub fn tell(&mut self, wording: Wording) {
         self.tell_precautions();
-        if self.advice.as_ref().is_some_and(Advice::is_untold) {
-            self.end_headline();
-        }
         if let Some(advice) = &mut self.advice {
             advice.add_to(&mut self.facts, wording);
         }
     }
 
     pub(crate) fn tell_precautions(&mut self) {
-        if !self.precautions.is_empty() {
-            self.end_headline();
-        }
         for (at, precaution) in std::mem::take(&mut self.precautions).into_iter().rev() {
             // The facts are public, and may have been replaced.
             if let Some(text) = self.facts.text_mut().filter(|text| text.get(at.clone()).is_some())

@@ -192,28 +192,7 @@ pub const NO_LOG_LEFT: &str = "restore a backup if this is the only voter, or le
 /// directory.
 #[doc(hidden)]
 pub fn rejoin(is_only_voter: Option<bool>, other_logs: &[PathBuf]) -> String {
-    if let Some(other) = other_logs.first() {
-        return format!(
-            "The data directory has another log, {}, which its server may use. Keep both logs \
-             until you know which of them the server uses",
-            other.display()
-        );
-    }
-    let advice = match is_only_voter {
-        Some(true) => {
-            "This node is the only voter, so no other node has its data. Do not empty its \
-             directory: restore a backup"
-        }
-        Some(false) => {
-            "When the other voters have a leader, move the data directory away and let the node \
-             join again. Until then, leave it in place"
-        }
-        None => {
-            "If this is the only voter, restore a backup. If there are other voters, wait until \
-             they have a leader, then move the data directory away and let the node join again"
-        }
-    };
-    advice.to_owned()
+    crate::servers::steps_to_rejoin(is_only_voter, other_logs).join(". ")
 }
 
 /// The procedure for which a variant of an earlier release stands. `None` for any other remedy.
@@ -221,19 +200,22 @@ pub fn rejoin(is_only_voter: Option<bool>, other_logs: &[PathBuf]) -> String {
 pub fn procedure_of(remedy: &Remedy) -> Option<Remedy> {
     use crate::formats::{dgraph, dqlite, rocksdb};
     use crate::servers::{etcd::procedures as etcd, swarm, tikv};
+    let listed = |dir| <dyn raftlog_vfs::Fs>::list(&raftlog_vfs::os::OsFs, dir).unwrap_or_default();
     Some(match remedy {
         Remedy::AddMemberAgain => etcd::add_member_again(),
         Remedy::NewMember { is_only_member } => etcd::new_member(*is_only_member),
         Remedy::MemberFromStore { command, store, peer, applied } => {
-            etcd::only_member(command, store, peer, *applied, Default::default())
+            etcd::only_member(command, store, peer, *applied, None)
         }
         Remedy::MoveAway(obstacle, paths) => etcd::moving_away(*obstacle, paths)?,
         Remedy::NewReplica => tikv::new_replica(),
         Remedy::RemoveStore => tikv::remove_store(),
         Remedy::RebuildReplica => dgraph::procedures::rebuild_replica(),
         Remedy::WriteCurrent(manifest) => rocksdb::procedures::write_current(manifest),
-        Remedy::DeleteTextLogs(dir) => rocksdb::procedures::delete_text_logs(dir),
-        Remedy::Refill { dir, metadata } => dqlite::procedures::refill(dir, *metadata),
+        Remedy::DeleteTextLogs(dir) => rocksdb::procedures::delete_text_logs(dir, listed(dir)),
+        Remedy::Refill { dir, metadata } => {
+            dqlite::procedures::refill(dir, &listed(dir), *metadata)
+        }
         Remedy::WriteYaml(file) => dqlite::procedures::write_yaml(file),
         Remedy::RejoinSwarm => swarm::rejoin(),
         _ => return None,

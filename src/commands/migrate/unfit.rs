@@ -35,10 +35,8 @@ pub(super) fn lead_to_mend(
     };
     // `compact` has no `--to`.
     if !answer.result.as_ref().is_some_and(begins_at_zero) || !context.has_flag("--to") {
-        return;
+        return failure.hints.push(Step::run(context.on_path("verify")));
     }
-    let verify = Step::run(context.on_path("verify"));
-    failure.hints.retain(|hint| *hint != verify);
     let mut context = context.clone();
     for flag in TARGET_FLAGS {
         context.arguments = context.arguments_without(Some(flag));

@@ -54,7 +54,9 @@ pub(super) fn repair(
     let (repairer, plan) = (Repairer { session, arguments, in_place, answer }, plan_of(&report));
     if let Some(name) = &arguments.remedy {
         let named = every_advice(&report).filter(|it| remedy::in_words(it).name == name);
-        return repairer.carry_out_all(&Vec::from_iter(named), &report);
+        let named = named.map(|advice| as_member(advice, arguments.member.as_ref()));
+        let named: Vec<Advice> = named.collect::<Result<_>>()?;
+        return repairer.carry_out_all(&Vec::from_iter(&named), &report);
     }
     let is_lossless =
         |advice: &&Advice| has_actions(advice) && advice.remedy.losses() == Losses::NONE;
@@ -101,6 +103,22 @@ fn every_advice(report: &Report) -> impl Iterator<Item = &Advice> {
     });
     let of_findings = report.findings.iter().filter_map(|it| it.advice.as_ref());
     plan_of(report).into_iter().chain(of_findings).chain(of_problem)
+}
+
+/// `advice` with only the id `member`, if it offers several for the node.
+fn as_member(advice: &Advice, member: Option<&String>) -> Result<Advice> {
+    let mut advice = advice.clone();
+    let Remedy::WriteNodeId(_, ids) = &mut advice.remedy else { return Ok(advice) };
+    let all = words::escaped(&ids.join(", "));
+    ids.retain(|id| member.is_none_or(|member| id == member));
+    if ids.len() == 1 {
+        return Ok(advice);
+    }
+    let failure = Failure::new(
+        Kind::Refused,
+        format!("the node's id must be one of {all}; nothing was changed"),
+    );
+    Err(failure.hint("give the id that no other node has with --member ID"))
 }
 
 fn has_actions(advice: &Advice) -> bool {

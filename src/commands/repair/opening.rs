@@ -125,7 +125,7 @@ fn steps_for_archive(session: &Session, path: &Path) -> Vec<Step> {
     let unpack = match foreign {
         None => format!("raftlog restore {archive} {new}"),
         Some(Foreign::Tree { .. }) => format!("mkdir {new} && tar -xf {archive} -C {new}"),
-        Some(other) => return errors::foreign_hints(path, &other),
+        Some(other) => return errors::hints_or_inspect(path, &other),
     };
     let again = session.context(path).with_paths(&[&dir]);
     [unpack].into_iter().chain(again).map(Step::run).collect()

@@ -24,7 +24,7 @@ pub fn take(session: &Session, path: &Path, report: &mut Report) -> Option<Box<F
     };
     // The commands in the usual hints do not accept an archive.
     if let Some(foreign) = entered_archive(report) {
-        failure.hints = errors::foreign_hints(path, foreign);
+        failure.hints = errors::hints_or_inspect(path, foreign);
     }
     Some(failure)
 }
@@ -84,7 +84,7 @@ fn unpacking_failure(
     let is_too_large = matches!(error, backup::Error::Foreign { .. });
     let mut failure = errors::for_backup(error, context);
     if let Some(foreign) = foreign.filter(|_| has_too_many_names) {
-        failure.hints.extend(errors::foreign_hints(&context.path, foreign));
+        failure.hints.extend(errors::hints_or_inspect(&context.path, foreign));
     }
     if is_too_large {
         failure.message = format!(

@@ -478,7 +478,9 @@ fn log_after_start(node: &NodeView, verdict: &GroupVerdict) -> String {
     let path = words::escaped_except_backslashes(&node.path);
     // `Some(false)`: this node is not the only voter.
     let rejoin = || {
-        words::escaped_except_backslashes(&rejoining(&Rejoin::new(Some(false), &node.other_logs)))
+        words::escaped_except_backslashes(
+            &rejoining(&Rejoin::new(Some(false), &node.other_logs)).join(". "),
+        )
     };
     let has_leader = !verdict.may_lead.is_empty();
     let is_one_history = is_one_history(verdict);

@@ -112,7 +112,7 @@ pub(crate) struct Shown {
 
 impl From<&model::Finding> for Shown {
     fn from(finding: &model::Finding) -> Shown {
-        let (message, detail) = finding_parts::message_and_detail(finding);
+        let (message, detail) = finding.message_and_detail();
         Shown {
             code: finding.code,
             severity: finding.severity,

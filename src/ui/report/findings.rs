@@ -92,7 +92,7 @@ fn steps_text(steps: &[Step], paint: Paint) -> String {
 
 /// Severity, code, what is wrong and where, and below it what was expected.
 fn facts_text(fault: &Finding, paint: Paint) -> String {
-    let (sentence, detail) = finding_parts::message_and_detail(fault);
+    let (sentence, detail) = fault.message_and_detail();
     let word = format!("{:<7}", fault.severity.as_str());
     let severity = match fault.severity {
         Severity::Error => paint.bad(word),

@@ -8,10 +8,9 @@ use crate::model::{Code, Findings, GroupId};
 use crate::repair::{Account, GroupRepair, Repair, Wholeness};
 use crate::store::Format;
 use crate::store::snapshots::{corrects_state, is_hashicorp_format};
-use crate::ui::remedy::last_sentence;
+use crate::ui::remedy::sentences_of;
 use crate::ui::report::table::detail;
 use crate::ui::report::{Paint, findings, words};
-use crate::ui::sentences;
 
 #[doc(hidden)]
 pub use crate::compat::repaired::*;
@@ -163,7 +162,7 @@ pub(crate) fn text_with_advice(
             _ => false,
         };
         let loss = may_restore.then_some("A restore destroys every write after its backup");
-        let sentences = sentences::split(&next, &advice.subject).into_iter().chain(loss);
+        let sentences = next.iter().map(String::as_str).chain(loss);
         for (at, sentence) in sentences.enumerate() {
             line(if at == 0 { "advice" } else { "" }, &words::escaped_except_backslashes(sentence));
         }
@@ -304,60 +303,60 @@ fn snapshot_words(repair: &Repair) -> String {
 }
 
 /// Advice for the operator: who may have the missing entries, or how to continue without them.
-fn next_step(repair: &Repair, advice: &Advice) -> String {
+fn next_step(repair: &Repair, advice: &Advice) -> Vec<String> {
+    const MAY_VOTE_TWICE: &str = "do not start the node with the new log: it may vote twice";
+    const ONLY_TO_READ: &str = "Use the new log only to read entries from it";
     if !repair.lost_names().is_empty() {
         return do_not_start(advice);
     }
     let is_any_of = |formats: [Format; 2]| formats.iter().any(|it| it.as_str() == repair.format);
-    let (remedy, advice) = (&advice.remedy, last_sentence(advice));
-    match remedy {
-        Remedy::Rejoin(_) if !repair.rejoin => {
-            format!("do not start the node with the new log: it may vote twice. {advice}")
-        }
+    let alone =
+        |sentences: &[&str]| sentences.iter().copied().map(str::to_owned).collect::<Vec<_>>();
+    let around = |before: &str, after: &[&str]| {
+        [alone(&[before]), sentences_of(advice), alone(after)].concat()
+    };
+    match &advice.remedy {
+        Remedy::Rejoin(_) if !repair.rejoin => around(MAY_VOTE_TWICE, &[]),
         Remedy::RestoreOrContinue if !repair.misses_entries() => {
-            "this node is the only voter, so its vote does not matter: use the new log".to_owned()
+            alone(&["this node is the only voter, so its vote does not matter: use the new log"])
         }
         Remedy::StartOnSnapshot(..) => {
-            format!("no server can use this log, and this node is the only voter. {advice}")
+            around("no server can use this log, and this node is the only voter", &[])
         }
-        Remedy::Rejoin(_) if repair.format == Format::Redb.as_str() => format!(
+        Remedy::Rejoin(_) if repair.format == Format::Redb.as_str() => around(
             "no server can use this log: it lacks entries that it counts as its own, so `verify` reports \
-             missing entries (R101, R105 or R107) in it. {advice}. Use the new log only to read entries from it"
+             missing entries (R101, R105 or R107) in it",
+            &[ONLY_TO_READ],
         ),
-        Remedy::Rejoin(_) if is_any_of([Format::FastLog, Format::Dqlite]) => format!(
+        Remedy::Rejoin(_) if is_any_of([Format::FastLog, Format::Dqlite]) => around(
             "no server can use this log without a snapshot of the missing entries, because a leader \
-             sends only later ones. {advice}"
+             sends only later ones",
+            &[],
         ),
-        Remedy::Rejoin(_) => format!(
-            "no server can use this log: hashicorp/raft fails with \"log not found\". {advice}. Use the \
-             new log only to read entries from it"
+        Remedy::Rejoin(_) => around(
+            "no server can use this log: hashicorp/raft fails with \"log not found\"",
+            &[ONLY_TO_READ],
         ),
         Remedy::Procedure(procedure) if let Some(why) = procedure.because => {
-            format!("no server can use this log: {why}. {advice}")
+            around(&format!("no server can use this log: {why}"), &[])
         }
-        Remedy::MoveAway(..) => {
-            "do not start the node before the others have a leader: it may vote twice. It needs \
-             no new log: `raftlog verify` on the source has the step that keeps every entry"
-                .to_owned()
-        }
-        Remedy::Procedure(_) if !repair.misses_entries() => {
-            format!("do not start the node with the new log: it may vote twice. {advice}")
-        }
-        Remedy::RestoreOrContinue if repair.holes_covered_to.is_some() => {
-            "the snapshot has the entries in the holes. This node is the only voter, so nobody \
-             else has any missing entries after the snapshot: restore a backup, or continue \
-             without these entries"
-                .to_owned()
-        }
-        _ => advice,
+        Remedy::MoveAway(..) => alone(&[
+            "do not start the node before the others have a leader: it may vote twice",
+            "It needs no new log: `raftlog verify` on the source has the step that keeps every entry",
+        ]),
+        Remedy::Procedure(_) if !repair.misses_entries() => around(MAY_VOTE_TWICE, &[]),
+        Remedy::RestoreOrContinue if repair.holes_covered_to.is_some() => alone(&[
+            "the snapshot has the entries in the holes",
+            "This node is the only voter, so nobody else has any missing entries after the snapshot: \
+             restore a backup, or continue without these entries",
+        ]),
+        _ => sentences_of(advice),
     }
 }
 
-fn do_not_start(advice: &Advice) -> String {
-    format!(
-        "do not start a node on this log; use it only to read entries. {}",
-        last_sentence(advice)
-    )
+fn do_not_start(advice: &Advice) -> Vec<String> {
+    let first = "do not start a node on this log; use it only to read entries".to_owned();
+    [vec![first], sentences_of(advice)].concat()
 }
 
 /// Names the program's own tables in the new store. They may make a restore needless.

@@ -74,7 +74,7 @@ pub fn verify_stream(
     let input = Input { source, path: Path::new("-"), archive_bytes: None, database: None };
     let mut checked = verify_input(input, level, observer)?;
     if matches!(checked.foreign, Some(Foreign::Etcd(_))) {
-        let found = "only the SHA-256 was checked. The pages and values of a database can be checked \
+        let found = "only the SHA-256 was checked.\nThe pages and values of a database can be checked \
                      in a file, but not in a stream";
         checked.findings.push(Finding::note(Rule::UNCHECKED, found));
     }

@@ -93,7 +93,7 @@ fn truncation_fault(size_bytes: u64) -> Fault {
 
 fn missing_hash_fault() -> Fault {
     let found = "no SHA-256 at the end, so the file cannot be verified: it is a copy of a member's \
-                 snap/db, or a snapshot without its end. etcd restores it only with \
+                 snap/db, or a snapshot without its end.\netcd restores it only with \
                  --skip-hash-check";
     let kind = FaultKind::Note { found: found.to_owned() };
     Fault::new(Code::REFUSED_DATA, kind)

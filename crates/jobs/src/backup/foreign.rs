@@ -259,7 +259,7 @@ impl<'s> Snapshot<'s> {
         let sealed = seal_bytes.is_some() || meta.as_ref().is_ok_and(|meta| meta.id == SEALED_ID);
         if sealed && seal_bytes.unwrap_or_default() == 0 {
             let found = format!(
-                "{SEALED_NAME} is {}. An ordinary restore of such a file ends {} with a panic{}",
+                "{SEALED_NAME} is {}.\nAn ordinary restore of such a file ends {} with a panic{}",
                 if seal_bytes.is_some() { "empty" } else { "missing" },
                 SavedForm::Sealed.servers().first().map_or("the server", |it| it.name),
                 if seal_bytes.is_some() { "" } else { "; only one with -force is accepted" },

@@ -144,9 +144,9 @@ impl Stage<'_, '_> {
             if self.known.0.get(old) != Some(&digest) {
                 return Err(Error::Mismatch(old.to_owned()));
             }
-            let ends =
+            let mut ends =
                 patches.iter().map(|(offset, bytes)| offset.saturating_add(bytes.len() as u64));
-            if ends.chain(*len).any(|end| end > digest.size_bytes) {
+            if ends.any(|end| end > digest.size_bytes) {
                 return Err(Error::Unfit(
                     old.to_owned(),
                     "the file is shorter than the change expects",

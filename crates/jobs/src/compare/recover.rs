@@ -13,6 +13,7 @@ use crate::model::remedy::{Advice, Loss, Lost, Procedure};
 use crate::model::{IndexRange, LogIndex, Server, Suffrage, Term};
 use crate::node::{Evidence, Log, NodeState};
 use crate::store::servers::questions::{Kept, PeersJson};
+use crate::store::servers::questions::{Means, RecoveryStep};
 use crate::store::servers::{self, Recovers, UNKNOWN_PROGRAM};
 use crate::store::{Owner, Recognised, rejoin};
 use crate::vfs::Fs;
@@ -309,6 +310,9 @@ pub struct Plan {
     /// The members that are none afterwards.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub removed: Vec<Server>,
+    /// The steps of `recovery`, each with what carries it out.
+    #[serde(skip)]
+    pub steps: Vec<RecoveryStep>,
 }
 
 /// The refusal for a node that a `peers.json` would crash.
@@ -404,11 +408,16 @@ impl Survivor<'_> {
             }
         };
         let backup = "back up every node that is left, before you start one".to_owned();
-        let steps = [backup, way.start]
-            .into_iter()
-            .chain(way.then)
-            .chain([join])
-            .chain(server.operation.after_start.map(str::to_owned));
+        let by_person = |say: String| RecoveryStep::new(say, Means::Person);
+        let last = [join].into_iter().chain(server.operation.after_start.map(str::to_owned));
+        let steps = [backup, way.start].map(by_person).into_iter().chain(way.then);
+        let steps: Vec<RecoveryStep> = steps.chain(last.map(by_person)).collect();
+        let in_words = |RecoveryStep { say, means, .. }: &RecoveryStep| match means {
+            Means::Command(command) => format!("{say}: {command}"),
+            Means::Write(_) => format!("{say}: raftlog recover --write"),
+            Means::CopyLog(_) => format!("{say}: raftlog recover --copy-log"),
+            _ => say.clone(),
+        };
         let recovery = Recovery {
             keep: view.path.clone(),
             last_index: view.last_index,
@@ -416,9 +425,9 @@ impl Survivor<'_> {
             lost: discarded.into_iter().chain(view.lacks.iter().copied()).collect(),
             missing_voters: verdict.servers.saturating_sub(verdict.given),
             peers,
-            steps: steps.collect(),
+            steps: steps.iter().map(in_words).collect(),
         };
-        Ok(Plan { recovery, other_peers, removed })
+        Ok(Plan { recovery, other_peers, removed, steps })
     }
 }
 

@@ -153,7 +153,7 @@ fn recovery(
         let is_guess = node.identity.as_ref().is_some_and(|it| it.evidence != Evidence::Files);
         let message = match is_guess {
             true => format!(
-                "peers.json does not name {id}, which raftlog guesses to be this node. That is right \
+                "peers.json does not name {id}, which raftlog guesses to be this node.\nThat is right \
                  if its configuration now has one of the ids in the file. If it is still {id}, then {effect}"
             ),
             false => format!("peers.json does not name this node, {id}: {effect}"),
@@ -172,7 +172,7 @@ fn recovery(
         return Some(with_recovery(fault, NO_OBSTACLE));
     }
     let message = format!(
-        "peers.json names servers that are not members according to this log: {}. The next start \
+        "peers.json names servers that are not members according to this log: {}.\nThe next start \
          replaces the members {} with {}. Omitted members may continue as a separate \
          cluster, and new members count towards the majority before they have any entries",
         ids(&new),

@@ -89,7 +89,7 @@ fn without_terms(
     // An adapter gives its entries their terms, also if raftlog cannot read its codec.
     let has_no_term = head.is_some_and(|found| found.head.term.0 == 0) && last.0 > 1;
     let words = "the entries have no terms, because they were converted as bytes: no Raft library can \
-                 run on this log. Convert it back to redb, and then with a layout";
+                 run on this log.\nConvert it back to redb, and then with a layout";
     let mut finding = Finding::note(Rule::MISSING_TERM, words).as_severity(Severity::Warning);
     finding.group = Some(group.clone());
     Ok(has_no_term.then_some(finding))

@@ -88,7 +88,7 @@ impl BadRequests {
         });
         let chunk = self.last_chunk.map(|index| {
             let found = format!(
-                "entry {index} is a chunk of a large request that no snapshot holds yet. {} panics at it if it starts \
+                "entry {index} is a chunk of a large request that no snapshot holds yet.\n{} panics at it if it starts \
                  with a peers.json",
                 self.server
             );

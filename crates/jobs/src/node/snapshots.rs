@@ -64,7 +64,7 @@ pub(super) fn foreign_snapshot(
     let dir = source.snapshots.map(Snapshots::dir).unwrap_or(Path::new(""));
     let found = format!(
         "snapshot {} belongs to another cluster: it ends at {} of term {} and has none of the \
-         members of this log, which ends at {index} of term {term}. The server would start \
+         members of this log, which ends at {index} of term {term}.\nThe server would start \
          from this snapshot",
         snapshot.id, snapshot.index, snapshot.term
     );

@@ -189,11 +189,13 @@ impl<'d> Request<'d> {
 
     /// For an only voter whose state file reaches the entry `last`.
     fn use_new_log(&self, last: LogIndex) -> Advice {
-        let text = format!(
-            "This node is the only voter, and its state file has every write up to entry {last}: use the new log. \
-             Unless that file is an older copy, no acknowledged write is lost"
-        );
-        let remedy = Procedure::sentence("use-new-log", Loss::UnprovenEntries, &text);
+        let text = [
+            format!(
+                "This node is the only voter, and its state file has every write up to entry {last}: use the new log"
+            ),
+            "Unless that file is an older copy, no acknowledged write is lost".to_owned(),
+        ];
+        let remedy = Procedure::sentences("use-new-log", Loss::UnprovenEntries, text);
         Advice::usual(
             remedy.losing(Lost::After(last)).into(),
             self.description.path.as_path().into(),

@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use crate::model::remedy::{Loss, Procedure, Remedy, Word};
+use crate::model::change::Action;
+use crate::model::remedy::{Loss, Procedure, Remedy};
 use crate::model::{Finding, Rule};
-use crate::store::{Input, Recognised, place_of, quoted_path};
+use crate::store::{Input, Recognised, place_of};
 use crate::vfs::{FileKind, Fs, Metadata, Owner, parent_of};
 
 /// So many names in the folder of the snapshots are looked at.
@@ -43,15 +44,20 @@ pub(super) fn finding(
         more => format!(" and {more} more"),
     };
     let message = format!(
-        "user {}, who owns the server's other files, cannot open this one{others}. Unless the server \
-         runs as root, it fails with \"permission denied\"",
+        "user {}, who owns the server's other files, cannot open this one{others}",
         user.uid
     );
     let seen = format!("owner {}, mode {:o}", metadata.owner, metadata.mode);
-    let paths = closed.iter().map(|(path, ..)| quoted_path(path)).collect::<Vec<_>>().join(" ");
-    let command = Word::Shell(format!("chown {user} {paths} && chmod u+rwX {paths}"));
-    let chown = Procedure::new(CHOWN, Loss::Nothing).step("as root", [command]).local();
-    let finding = Finding::expecting(Rule::NO_ACCESS, message, format!("owner {user}"), Some(seen));
+    let hand_over = |(path, ..): &&(PathBuf, u32, Metadata)| Action::SetOwner {
+        path: path.clone(),
+        uid: user.uid,
+        gid: user.gid,
+    };
+    let say = format!("as root, give these files to {user}");
+    let chown =
+        Procedure::new(CHOWN, Loss::Nothing).change(&say, closed.iter().map(hand_over)).local();
+    let finding = Finding::expecting(Rule::NO_ACCESS, message, format!("owner {user}"), Some(seen))
+        .with_detail("Unless the server runs as root, it fails with \"permission denied\"");
     Some(finding.at(place_of(first)).with_remedy(Remedy::from(chown)))
 }
 

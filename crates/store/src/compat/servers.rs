@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
 use crate::api::{Format, LogSource};
+use crate::io::shell::{quoted, quoted_path};
+use crate::servers::questions::Means;
 use crate::servers::questions::{Case, Checkup, Effect, Kept, Need, Observation, Problem};
 use crate::servers::releases::{Release, Server as Facts};
 use crate::servers::{self, Commands, Owner, Recognised, Recovers, Site};
@@ -492,8 +494,16 @@ impl Server for View {
             is_state_ahead: false,
         });
         let way = way.filter(|_| self.recovery() == Some(Recovery::Reconfigure))?;
-        let commands: Vec<&str> =
-            way.then.iter().filter_map(|it| Some(it.split_once(": ")?.1)).collect();
+        let write = |(file, text): &(PathBuf, String)| {
+            let (text, file) = (text.replace('\n', "\\n"), quoted_path(file));
+            format!("printf %b {} > {file}", quoted(text.as_ref()))
+        };
+        let commands = way.then.iter().flat_map(|step| match &step.means {
+            Means::Write(files) => files.iter().map(write).collect(),
+            Means::Command(command) => vec![command.clone()],
+            _ => Vec::new(),
+        });
+        let commands: Vec<String> = commands.collect();
         if !commands.is_empty() {
             return Some([format!("make it the only member: {}", commands.join(" && ")), way.join]);
         }

@@ -344,7 +344,7 @@ fn forget_usual_place(fs: &dyn Fs, description: &mut Recognised) {
     description.move_back = None;
     for finding in description.findings.iter_mut().filter(|it| it.file() == Some(&place)) {
         let found = format!(
-            "{} look for their log here, and this one is {}. Nothing shows which program wrote it, or \
+            "{} look for their log here, and this one is {}.\nNothing shows which program wrote it, or \
              where that program looks",
             servers::IN_RAFT_FOLDER,
             description.store.display()

@@ -11,14 +11,6 @@ use raftlog_model::remedy::{Advice, Disorder, FileChange, Obstacle, Precaution, 
 use raftlog_model::{Finding, GroupId, IndexRange, LogId, LogIndex, Rule, Severity, Term};
 use raftlog_vfs::{Clock, Fs};
 
-/// Comes before the advice to restore a backup or to join again, which gives up more.
-const GO_BACK_FIRST: Precaution = Precaution::Refrain(
-    "restore a backup yet: the newer log has the later entries that the opened log lacks. Going \
-     back to it gives up what was written to the opened log since. If it is this node's log, stop \
-     the server, move the opened log aside, and give the newer log its old name. Set the server to \
-     that log's format again before you start it. The other ways are for when you cannot go back",
-);
-
 /// A log's last entry and current term.
 #[derive(Clone, Copy)]
 struct LogEnd {
@@ -56,7 +48,8 @@ pub(crate) fn report_newer_logs(
     let path: &Path = &description.store;
     // `watch` has already counted the bytes of the opened log.
     let mut read_bytes: u64 = description.files.iter().map(|file| file.size_bytes).sum();
-    for fault in &mut description.findings {
+    let mut swaps = Vec::new();
+    for (at, fault) in description.findings.iter_mut().enumerate() {
         // Only leftovers reported as warnings can be newer logs.
         let Some(place) = fault.place.clone().filter(|_| fault.severity == Severity::Warning)
         else {
@@ -111,8 +104,9 @@ pub(crate) fn report_newer_logs(
             true => Remedy::Rearrange(Disorder::Newer(other.into()), changes),
             false => Remedy::Rejoin(Rejoin::default()),
         };
+        swaps.extend(can_swap.then_some((newer_end.last.term, newer_end.last.index, at)));
         *fault = comparison((path, own), (other, newer_end))
-            .with_precaution(can_go_back.then_some(GO_BACK_FIRST))
+            .with_precaution(can_go_back.then_some(Precaution::GoBackFirst))
             .at(place.clone())
             .with_remedy(remedy);
         // If the opened log has entries, it may be a new history that the operator chose to keep.
@@ -120,6 +114,12 @@ pub(crate) fn report_newer_logs(
         if own.last.index == LogIndex(0) {
             fault.severity = Severity::Error;
         }
+    }
+    // Only the newest of several logs can take the place of the opened one.
+    swaps.sort_unstable();
+    for (.., at) in swaps.into_iter().rev().skip(1) {
+        let advice = description.findings.get_mut(at).and_then(|it| it.advice.as_mut());
+        advice.into_iter().for_each(|advice| advice.remedy = Remedy::KeepOne);
     }
     Ok(())
 }
@@ -155,7 +155,7 @@ fn log_end(store: &dyn Store) -> Option<LogEnd> {
 fn comparison((path, own): (&Path, LogEnd), (newer, newer_end): (&Path, LogEnd)) -> Finding {
     let (log, other, LogId { index, term }) = (path.display(), newer.display(), newer_end.last);
     let found = format!(
-        "{other}: a newer log than the one that the server opens. It ends with entry {index} of term \
+        "{other}: a newer log than the one that the server opens.\nIt ends with entry {index} of term \
          {term}, but {log} "
     );
     let finding = Finding::note(Rule::STRAY_FILES, found).as_severity(Severity::Warning);

@@ -1,16 +1,16 @@
 //! Chooses the remedy of a finding. Every job asks here, so the same situation has the same remedy
 //! in all of them.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use crate::api::Format;
 use crate::formats::raft_wal::losses::{LostTail, first_in_files};
-use crate::io::shell::quoted_path;
 use crate::servers::questions::{Case, Effect, Need, Problem};
 use crate::servers::snapshots::{is_hashicorp_format, start_on_damaged_state};
 use crate::servers::{Log, Recognised};
+use raftlog_model::change::{Action, Losses};
 use raftlog_model::remedy::{
-    Advice, Loss, Lost, Obstacle, Procedure, Rejoin, Remedy, RepairEffect, Word,
+    Advice, Loss, Lost, Obstacle, Procedure, Rejoin, Remedy, RepairEffect,
 };
 use raftlog_model::{FaultKind, Finding, Findings, IndexRange, LogIndex, Rule, Severity};
 
@@ -82,7 +82,7 @@ impl<'a> Advisor<'a> {
             && let Some(file) = self.description.server().and_then(|it| it.files.state_file)
             && let FaultKind::Note { found } = &mut finding.facts
         {
-            found.push_str(&format!(". But {} has every write up to entry {last}", file.name));
+            found.push_str(&format!(".\nBut {} has every write up to entry {last}", file.name));
         }
     }
 
@@ -157,17 +157,21 @@ impl<'a> Advisor<'a> {
             && !case.is_covered
             && server.entries.request_flaw.is_some();
         let text = match effect {
-            Effect::Loses => format!(
-                "{name} skips entry {index}, and this node is the only voter, so no other node has its write. \
-                 Only that write is lost, so you may start {name} all the same, and repeat the write. \
-                 A backup that reaches entry {index} shows what the write was"
-            ),
-            _ if may_misread => format!(
+            Effect::Loses => vec![
+                format!(
+                    "{name} skips entry {index}, and this node is the only voter, so no other node has its write"
+                ),
+                format!(
+                    "Only that write is lost, so you may start {name} all the same, and repeat the write"
+                ),
+                format!("A backup that reaches entry {index} shows what the write was"),
+            ],
+            _ if may_misread => vec![format!(
                 "Without a backup that reaches entry {index}, start {name}, and check the write of that entry"
-            ),
+            )],
             _ => return None,
         };
-        let remedy = Procedure::sentence("restore-or-continue", Loss::UnprovenEntries, &text);
+        let remedy = Procedure::sentences("restore-or-continue", Loss::UnprovenEntries, text);
         (case.is_only_voter && !case.is_log_damaged)
             .then(|| remedy.losing(Lost::Range(IndexRange::single(index))).into())
     }
@@ -286,14 +290,49 @@ impl<'a> Advisor<'a> {
     }
 }
 
+/// How a node gets a new log, one sentence for each step. `is_only_voter` is `None` if unknown.
+/// `other_logs` are the other logs in its data directory.
+#[doc(hidden)]
+pub fn steps_to_rejoin(is_only_voter: Option<bool>, other_logs: &[PathBuf]) -> [String; 2] {
+    if let Some(other) = other_logs.first() {
+        return [
+            format!(
+                "The data directory has another log, {}, which its server may use",
+                other.display()
+            ),
+            "Keep both logs until you know which of them the server uses".to_owned(),
+        ];
+    }
+    let sentences = match is_only_voter {
+        Some(true) => [
+            "This node is the only voter, so no other node has its data",
+            "Do not empty its directory: restore a backup",
+        ],
+        Some(false) => [
+            "When the other voters have a leader, move the data directory away and let the node join again",
+            "Until then, leave it in place",
+        ],
+        None => [
+            "If this is the only voter, restore a backup",
+            "If there are other voters, wait until they have a leader, then move the data directory away and let \
+             the node join again",
+        ],
+    };
+    sentences.map(str::to_owned)
+}
+
 /// Moves the `log` of an only voter away, whose state file reaches the entry `last`.
 fn without_log(log: &Path, last: LogIndex) -> Remedy {
-    let text = format!(
-        "Without its log, this only voter starts and gives up the entries after {last}. \
-         Unless a backup reaches further, move the log away"
-    );
-    let moving = Word::Shell(format!(" && mv {} ", quoted_path(log)));
-    let command = [Word::shell("mkdir -p "), Word::Aside, moving, Word::Aside, Word::shell("/")];
-    let procedure = Procedure::new("restore-or-continue", Loss::LaterWrites).step(&text, command);
-    procedure.losing(Lost::After(last)).after_backup().local().into()
+    Procedure::new("restore-or-continue", Loss::LaterWrites)
+        .say(&format!(
+            "Without its log, this only voter starts and gives up the entries after {last}"
+        ))
+        .change(
+            "Unless a backup reaches further, move the log away",
+            [Action::SetAside(log.to_owned())],
+        )
+        .giving_up(Losses::ALL)
+        .losing(Lost::After(last))
+        .local()
+        .into()
 }

@@ -9,9 +9,9 @@ use data_encoding::BASE64;
 use crate::api::{StoreError, place_of};
 use crate::containers::bolt::{Pages, read_metas, survey};
 use crate::io::files::bytes_at;
-use crate::io::shell::quoted_path;
 use crate::servers::Recognised;
-use raftlog_model::remedy::{Loss, Procedure, Remedy, Word};
+use raftlog_model::change::Action;
+use raftlog_model::remedy::{Loss, Procedure, Remedy};
 use raftlog_model::{Finding, Rule, Severity};
 use raftlog_vfs::{Fs, OpenMode};
 
@@ -45,12 +45,14 @@ pub(super) fn refused(file: &Path, found: &str) -> Finding {
 }
 
 /// Moves `files` away. `then` says what the server does without them.
-pub(super) fn do_without(files: &[PathBuf], then: &str) -> Remedy {
-    let files: Vec<String> = files.iter().map(|file| quoted_path(file)).collect();
-    let files = Word::Shell(format!(" && mv {} ", files.join(" ")));
-    let command = [Word::shell("mkdir -p "), Word::Aside, files, Word::Aside, Word::shell("/")];
-    let procedure = Procedure::new("move-away", Loss::Nothing).ending(format!(". {then}"));
-    procedure.step("move these out of the data directory", command).step(then, []).local().into()
+pub(super) fn do_without(files: &[PathBuf], then: &[&str]) -> Remedy {
+    let names: Vec<_> =
+        files.iter().filter_map(|it| Some(it.file_name()?.to_string_lossy())).collect();
+    let say = format!("move {} out of the data directory", names.join(" and "));
+    let procedure = Procedure::new("move-away", Loss::Nothing)
+        .ending(format!(". {}", then.join(". ")))
+        .change(&say, files.iter().cloned().map(Action::SetAside));
+    then.iter().fold(procedure, |procedure, sentence| procedure.say(sentence)).local().into()
 }
 
 /// Whether a BoltDB file that is not empty has damaged pages.

@@ -130,7 +130,7 @@ fn new_log_beside_data(
 ) -> Option<Finding> {
     let data = fs.list(&node.store.with_file_name(DATA)).ok()?;
     let has_data = data.iter().any(|file| file.extension().is_some_and(|end| end == "sst"));
-    let message = "the log has no entry, but p has data. Unless that comes from a bulk load just \
+    let message = "the log has no entry, but p has data.\nUnless that comes from a bulk load just \
                        now, the log was made anew: Zero gives this node its old id back, and it \
                        returns without its entries and its vote";
     let finding = Finding::expecting(Rule::DAMAGED_DATABASE, message, "a log with entries", None);

@@ -29,9 +29,11 @@ pub(super) fn refused_keyring(
         "the keyring is not a JSON list of keys with 16, 24 or 32 bytes in base64, so {} does not start",
         server.name
     );
-    let then = "The server then takes the key from `encrypt` in its configuration. If the cluster has \
-                changed its key since, copy the keyring from another server before the start";
-    Some(refused(first, &found).with_remedy(do_without(&broken, then)))
+    let then = [
+        "The server then takes the key from `encrypt` in its configuration",
+        "If the cluster has changed its key since, copy the keyring from another server before the start",
+    ];
+    Some(refused(first, &found).with_remedy(do_without(&broken, &then)))
 }
 
 fn is_keyring(bytes: &[u8]) -> bool {

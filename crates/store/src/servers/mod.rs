@@ -39,7 +39,7 @@ pub mod state_machine;
 pub mod undo;
 
 #[doc(hidden)]
-pub use advice::Advisor;
+pub use advice::{Advisor, steps_to_rejoin};
 pub(crate) use commands::is_of_known_server;
 #[doc(hidden)]
 pub use commands::{Commands, owner_of_commands, owner_of_requests};

@@ -8,6 +8,7 @@ use crate::servers::beside::read;
 use crate::servers::content::is_leftover;
 use crate::servers::snapshots::{META, Snapshots, read_meta, vault};
 use crate::servers::{Commands, Facts, Log, Owner, Recognised, Site};
+use raftlog_model::change::Action;
 use raftlog_model::remedy::{Obstacle, ProcedureStep, Remedy};
 use raftlog_model::{Finding, Findings, IndexRange, LogId, LogIndex, LogState, Rule, Server, Term};
 use raftlog_vfs::Fs;
@@ -44,6 +45,19 @@ pub trait Questions: Sync {
     /// [`Kept::members`], which are not known.
     fn recovery(&self, kept: &Kept<'_>) -> Option<RecoverySteps> {
         RecoverySteps::by_peers_json(self.facts(), kept)
+    }
+
+    /// What gives the node `to` the `log` of the recovered node `from`.
+    ///
+    /// # Errors
+    /// Why that would be wrong.
+    fn copy_log(
+        &self,
+        _log: &Log,
+        _from: &Recognised,
+        _to: &Recognised,
+    ) -> Result<Vec<Action>, &'static str> {
+        Err("the other nodes of this server get the log from their leader")
     }
 }
 
@@ -416,12 +430,40 @@ pub struct RecoverySteps {
     pub peers_json: Option<PeersJson>,
     /// The step on the node to keep.
     pub start: String,
-    /// The steps between these two, each with one command.
-    pub then: Vec<String>,
+    /// The steps between these two.
+    pub then: Vec<RecoveryStep>,
     /// The step on the others.
     pub join: String,
     /// Whether the server discards what it does not know to be committed.
     pub drops_uncommitted: bool,
+}
+
+/// One step of a recovery: a sentence, and what carries it out.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct RecoveryStep {
+    pub say: String,
+    pub means: Means,
+}
+
+/// What carries out a step of a recovery.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Means {
+    /// A person.
+    Person,
+    /// This command of another program.
+    Command(String),
+    /// `recover --write`, which gives these files these texts.
+    Write(Vec<(PathBuf, String)>),
+    /// `recover --copy-log`, from the first of these directories to the others.
+    CopyLog(Vec<PathBuf>),
+}
+
+impl RecoveryStep {
+    pub fn new(say: impl Into<String>, means: Means) -> RecoveryStep {
+        RecoveryStep { say: say.into(), means }
+    }
 }
 
 /// A `peers.json`.

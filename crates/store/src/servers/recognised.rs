@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use crate::api::{Format, StoreFile, leftover, place_of};
 use crate::formats::driver_of;
-use crate::io::shell::{quoted_path, unused_name};
+use crate::io::shell::unused_name;
 use crate::servers::questions::{Need, Observation, Problem};
 use crate::servers::{Commands, Log, Owner, Site, all, data_dir, has_usual_name};
 use raftlog_model::remedy::{FileChange, Loss, Procedure, Remedy, Word};
@@ -198,7 +198,7 @@ impl Recognised {
         let listed =
             members.iter().find(|it| Some(&it.id) == node.as_ref() && it.address != *address)?;
         let message = format!(
-            "{} gives this node the address {address}, but in its log it has {}. Every node dials the \
+            "{} gives this node the address {address}, but in its log it has {}.\nEvery node dials the \
              address in the log, so this one never serves",
             server.members.id_source, listed.address
         );
@@ -222,13 +222,13 @@ impl Recognised {
     pub fn state_copy(&self, fs: &dyn Fs) -> Option<Finding> {
         let (name, what) = self.server()?.files.state_copy?;
         let file = Some(self.store.join(name)).filter(|file| fs.metadata(file).is_ok())?;
-        let found = format!("{name} is {what}. It may be newer than the repaired log");
+        let found = format!("{name} is {what}.\nIt may be newer than the repaired log");
         let text = "Save it before the server starts and overwrites it, and read what is missing from the copy";
         let command = [
-            Word::shell("mkdir -p "),
-            Word::Aside,
-            Word::Shell(format!(" && cp -p {}* ", quoted_path(&file))),
-            Word::Aside,
+            Word::shell("raftlog backup "),
+            Word::Node(self.path.clone()),
+            Word::shell(" "),
+            Word::Unused(self.path.clone(), ".tar.gz"),
         ];
         let save = Procedure::new("save-copy", Loss::Nothing)
             .ending(format!(". {text}"))

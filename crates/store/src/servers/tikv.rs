@@ -121,17 +121,22 @@ impl Questions for Tikv {
 }
 
 pub(crate) fn new_replica() -> Remedy {
-    let text = "TiKV may fail to start with a region that lacks entries. Its other replicas have them: \
-                let PD create a new replica elsewhere. The next step gives up this store's copy of the \
-                region for good. Once the new replica is there, remove this one with `tikv-ctl tombstone`";
-    Procedure::sentence("new-replica", Loss::OwnCopy, text).released_as(Remedy::NewReplica)
+    let text = [
+        "TiKV may fail to start with a region that lacks entries",
+        "Its other replicas have them: let PD create a new replica elsewhere",
+        "The next step gives up this store's copy of the region for good",
+        "Once the new replica is there, remove this one with `tikv-ctl tombstone`",
+];
+    Procedure::sentences("new-replica", Loss::OwnCopy, text).released_as(Remedy::NewReplica)
 }
 
 pub(crate) fn remove_store() -> Remedy {
-    let text = "Removing a store gives up all its replicas. \
-                Only if the log is lost for good, remove this store from the cluster, one store at a \
-                time: PD then makes new replicas";
-    Procedure::sentence("remove-store", Loss::OwnCopy, text).released_as(Remedy::RemoveStore)
+    let text = [
+        "Removing a store gives up all its replicas",
+        "Only if the log is lost for good, remove this store from the cluster, one store at a time: PD then \
+         makes new replicas",
+];
+    Procedure::sentences("remove-store", Loss::OwnCopy, text).released_as(Remedy::RemoveStore)
 }
 
 fn own_directory(site: Site<'_>) -> Option<Claim> {
@@ -159,8 +164,11 @@ fn panic_mark(fs: &dyn Fs, node: &Recognised, _: Option<Commands<'_>>) -> Option
             "TiKV ends at once while {PANIC_MARK} is there: it wrote the file when it found its \
              database damaged"
         );
-        let text = "Do not remove it. Replace this store, or ask TiKV's makers";
-        let remedy = Remedy::from(Procedure::sentence("remove-store", Loss::OwnCopy, text));
+        let text = [
+        "Do not remove it",
+        "Replace this store, or ask TiKV's makers",
+];
+        let remedy = Remedy::from(Procedure::sentences("remove-store", Loss::OwnCopy, text));
         let finding = Finding::note(Rule::REFUSED_DATA, found).as_severity(Severity::Error);
         finding.at(place_of(&mark)).with_remedy(remedy)
     })
@@ -186,7 +194,7 @@ fn half_copy(fs: &dyn Fs, other: &Path) -> Option<&'static str> {
         && !other.ends_with(name)
         && fs.metadata(&other.with_file_name(name)).is_ok();
     is_copy.then_some(
-        "a half copy from a switch of engines, as MIGRATING-RAFT shows. TiKV can start: it \
+        "a half copy from a switch of engines, as MIGRATING-RAFT shows.\nTiKV can start: it \
              deletes this copy and, if it is still to switch, copies again",
     )
 }

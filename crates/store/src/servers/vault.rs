@@ -239,10 +239,12 @@ fn is_cut_before_first(node: &Checkup<'_>, case: Case<'_>) -> bool {
 pub(super) fn keep_node_id(problem: &Problem<'_>) -> Option<Remedy> {
     let Remedy::WriteNodeId(_, ids) = &problem.general else { return None };
     let own = problem.description.ownership.as_ref()?.node.as_ref()?;
-    let text = "Leave node-id as it is, because the id among the members is the damaged one. \
-                A peers.json with the true id replaces it at the next start";
+    let text = [
+        "Leave node-id as it is, because the id among the members is the damaged one",
+        "A peers.json with the true id replaces it at the next start",
+];
     ids.iter().any(|id| is_damaged_copy(id, own)).then(|| match ids.len() {
-        1 => Procedure::sentence("write-peers", Loss::Nothing, text).into(),
+        1 => Procedure::sentences("write-peers", Loss::Nothing, text).into(),
         _ => Remedy::Rejoin(Rejoin::default()),
     })
 }
@@ -274,7 +276,7 @@ pub(super) fn lost_state(
     } else {
         let what = if fs.metadata(&path).is_ok() { "is empty" } else { "is missing" };
         let message = format!(
-            "{STATE} {what}, although the log has entries. It holds the keys, so the server cannot be \
+            "{STATE} {what}, although the log has entries.\nIt holds the keys, so the server cannot be \
              unsealed (\"not initialized\") and never reads its log"
         );
         Finding::expecting(Rule::STATE_MISMATCH, message, "the server's state", None)

@@ -1,12 +1,9 @@
 //! The remedies that only a comparison finds.
 
-use std::path::Path;
-
 use crate::compare::recover::{Refusal, chunk_refusal};
 use crate::model::remedy::{Loss, Procedure, ProcedureStep, Remedy, Word};
 use crate::model::{Finding, LogIndex, Rule, Severity};
 use crate::node::NodeState;
-use crate::store::quoted_path;
 
 /// The name of the procedure that lets the node with the longest log win the election.
 pub const START_IN_ORDER: &str = "start-in-order";
@@ -17,10 +14,9 @@ pub(super) fn forgotten_skip(index: LogIndex, skipper: &str, forgotten: &str) ->
         format!("{skipper} has a no-op in the place of this command, but {forgotten} still has it");
     let text = "Skip the entry there too, before any node starts";
     let command = [
-        Word::Shell(format!(
-            "raftlog rewind {} --skip {index} --out ",
-            quoted_path(Path::new(forgotten))
-        )),
+        Word::shell("raftlog rewind "),
+        Word::Node(forgotten.into()),
+        Word::Shell(format!(" --skip {index} --out ")),
         Word::Unused(forgotten.into(), ".skipped"),
     ];
     let skip =
@@ -32,13 +28,12 @@ pub(super) fn forgotten_skip(index: LogIndex, skipper: &str, forgotten: &str) ->
 
 /// The warning for nodes whose snapshots are `ahead` of an entry that `skipper` seems to have skipped.
 pub(super) fn doubtful_skip(index: LogIndex, skipper: &str, ahead: &str) -> Finding {
-    let found = format!(
-        "{skipper} has a no-op in the middle of a term, as after a skip. The snapshot of {ahead} reaches beyond it, \
-         and so may hold the command"
-    );
+    let found = format!("{skipper} has a no-op in the middle of a term, as after a skip");
+    let detail = format!("The snapshot of {ahead} reaches beyond it, and so may hold the command");
     let text = "Unless the entry was skipped there too, do that with --base before any node starts, or let these nodes join again";
     let remedy = Procedure::sentence("skip-entry", Loss::OwnCopy, text);
-    let mut finding = Finding::note(Rule::CONFLICTING_ENTRIES, found).at_index(index);
+    let mut finding =
+        Finding::note(Rule::CONFLICTING_ENTRIES, found).with_detail(detail).at_index(index);
     finding.severity = Severity::Warning;
     finding.with_remedy(Remedy::from(remedy))
 }
@@ -55,13 +50,11 @@ pub(super) fn start_in_order(keeper: &str, others: &str) -> Remedy {
 
 /// The same, if `keeper` cannot be elected.
 pub(super) fn recover_from(keeper: &str) -> Remedy {
-    let text = format!(
-        "{keeper} cannot win an election, so recover the cluster from it alone. The other nodes then lose their own logs"
-    );
-    let command = Word::Shell(format!("raftlog recover {}", quoted_path(Path::new(keeper))));
+    let command = [Word::shell("raftlog recover "), Word::Node(keeper.into())];
     Procedure::new("recover", Loss::LaterWrites)
         .step("keep all nodes stopped, and back them up", [])
-        .step(&text, [command])
+        .say(&format!("{keeper} cannot win an election, so recover the cluster from it alone"))
+        .step("The other nodes then lose their own logs", command)
         .into()
 }
 
@@ -90,13 +83,18 @@ pub(super) fn around_chunks(
     let alone = "otherwise make a copy of this node that is the only voter, and needs no peers.json. The other members \
                  are removed, and must stay stopped. The command warns that it undoes nothing, and prints steps for an \
                  undo: neither applies here";
-    let rewind = format!("raftlog rewind {} --before {cut} --out ", quoted_path(Path::new(path)));
+    let rewind = [
+        Word::shell("raftlog rewind "),
+        Word::Node(path.into()),
+        Word::Shell(format!(" --before {cut} --out ")),
+        Word::Unused(path.into(), ".alone"),
+    ];
     let start = "give it the old node's gossip keyring files, or none if that had none, and start it in the old node's \
                  place, with its old id and address. The others then join with empty directories. A new address has to \
                  wait until it has taken a snapshot";
     let steps = Procedure::new("rewind", Loss::LaterWrites)
         .step(later, [])
-        .step(alone, [Word::Shell(rewind), Word::Unused(path.into(), ".alone")])
+        .step(alone, rewind)
         .step(start, []);
     Some((path.to_owned(), refusal, steps.steps))
 }

@@ -9,9 +9,9 @@
 use crate::formats::redb::commit::{first_damage, header_faults};
 use crate::formats::redb::format::{Header, PAGE_BYTES, REGION_PAGES_MAX};
 use crate::formats::redb::page_reader::Pages;
-use crate::io::shell::quoted_path;
 use raftlog_model::bytes::first_nonzero;
-use raftlog_model::remedy::{Loss, Procedure, Remedy, Word};
+use raftlog_model::change::Action;
+use raftlog_model::remedy::{Loss, Procedure, Remedy};
 use raftlog_model::{Code, Fault, FaultKind, Severity};
 
 /// redb grows a file by at most one region. If more is missing, the header is probably wrong.
@@ -54,7 +54,7 @@ pub fn size_fault(header: &Header, pages: &Pages) -> Option<Fault> {
     Some(fault(kind, recorded, found - recorded).as_severity(severity))
 }
 
-/// The command that gives a file of format 2 its length, if `fault` is about that, and nothing else
+/// The remedy that gives a file of format 2 its length, if `fault` is about that, and nothing else
 /// is wrong with the header or the newest commit.
 pub fn remedy(header: &Header, pages: &Pages, fault: &Fault) -> Option<Remedy> {
     let is_about_size = size_fault(header, pages).is_some_and(|own| own.place == fault.place);
@@ -66,11 +66,12 @@ pub fn remedy(header: &Header, pages: &Pages, fault: &Fault) -> Option<Remedy> {
     if first_damage(pages, newest).ok()?.is_some() {
         return None;
     }
-    let command = format!("truncate -s {length} {}", quoted_path(pages.path()));
+    let resize = Action::Truncate { file: pages.path().to_path_buf(), len: length };
     let procedure = Procedure::new("set-length", Loss::Nothing)
         .ending(", so redb 2 panics when it opens the file")
-        .step(&format!("redb 2 panics when it opens the file. {say}"), [Word::Shell(command)]);
-    Some(procedure.after_backup().local().into())
+        .say("redb 2 panics when it opens the file")
+        .change(say, [resize]);
+    Some(procedure.local().into())
 }
 
 /// A length that redb 2 accepts and that drops no data, and what the change does.

@@ -458,7 +458,7 @@ fn fallback_fault(
     let kind = FaultKind::Rule {
         expected: format!("that transaction {}, the newest, is sound", newer.transaction),
         found: format!(
-            "transaction {} is damaged ({}), so transaction {} is used. redb does the same, but \
+            "transaction {} is damaged ({}), so transaction {} is used.\nredb does the same, but \
              silently. The older transaction has {older_entries} readable entries, and the newer \
              one still has {newer_entries}{}",
             newer.transaction,

@@ -81,13 +81,6 @@ pub struct Metas {
 }
 
 impl Metas {
-    /// Where the file has the transaction number of the commit that is read.
-    pub fn transaction_offset(&self) -> u64 {
-        /// A meta ends with that number and its checksum.
-        const IN_META: u64 = META_BYTES as u64 - 16;
-        self.used_slot as u64 * self.used.page_bytes + META_AT + IN_META
-    }
-
     /// The transaction of a sound meta that is newer than the one used, but has no checksum.
     pub fn ignored_transaction(&self) -> Option<u64> {
         let sound = self.slots.iter().filter_map(Slot::meta);
@@ -366,7 +359,7 @@ fn unused_meta_fault(used: &Meta, slot: &Slot) -> Option<Fault> {
         SlotState::Sound(newest) if newest.transaction > transaction => {
             let newest = newest.transaction;
             let found = format!(
-                "the newest meta page (transaction {newest}) has no checksum. bbolt from 1.3.7 on \
+                "the newest meta page (transaction {newest}) has no checksum.\nbbolt from 1.3.7 on \
                  ignores it and uses transaction {transaction}, which raftlog shows; older \
                  libraries use transaction {newest}"
             );

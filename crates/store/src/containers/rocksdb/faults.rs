@@ -134,7 +134,7 @@ pub(super) fn missing_writes_fault(
                 ),
             };
             let message = format!(
-                "number of missing writes before this log: {count}. Another log is gone, or the \
+                "number of missing writes before this log: {count}.\nAnother log is gone, or the \
                  MANIFEST is older than the tables{or}"
             );
             let (expected, found) = (expected.to_string(), Some(first.to_string()));
@@ -153,21 +153,21 @@ pub(super) fn missing_logs_fault(manifest: &Manifest, files: &Files) -> Fault {
     let found = match (named_dir, has_tables) {
         (Some(LogDir::OtherDatabase(dir)), _) => format!(
             "the write-ahead log is missing: the OPTIONS file says that it is in {}, but that is \
-             another database, probably the original of this copy. The newest entries are \
+             another database, probably the original of this copy.\nThe newest entries are \
              missing: the copy lacks the *.log files",
             dir.display()
         ),
         (Some(LogDir::Empty(dir)), _) => format!(
             "the write-ahead log is missing: the OPTIONS file says that it is in {}, but no \
-             log is there. The newest entries are missing",
+             log is there.\nThe newest entries are missing",
             dir.display()
         ),
         (_, true) => {
-            "no write-ahead log (*.log) next to the tables. That is normal for a checkpoint; \
+            "no write-ahead log (*.log) next to the tables.\nThat is normal for a checkpoint; \
              otherwise the newest entries are missing"
                 .to_owned()
         }
-        (_, false) => "no write-ahead log (*.log) and no table: all entries are missing. Its \
+        (_, false) => "no write-ahead log (*.log) and no table: all entries are missing.\nIts \
                        files may be on a disk that is not mounted, or somebody may have deleted them: \
                        they contain the entries, not diagnostic messages"
             .to_owned(),
@@ -187,7 +187,7 @@ pub(super) fn missing_logs_fault(manifest: &Manifest, files: &Files) -> Fault {
 pub(super) fn logs_elsewhere_fault(dir: &Path, log_dir: &Path) -> Fault {
     let found = format!(
         "the newest entries are not in {}: raftlog read the write-ahead logs in {}, which the \
-         OPTIONS file names, and cannot check that they belong to this database. A copy or backup \
+         OPTIONS file names, and cannot check that they belong to this database.\nA copy or backup \
          needs both directories",
         dir.display(),
         log_dir.display()

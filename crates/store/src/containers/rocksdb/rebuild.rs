@@ -77,7 +77,7 @@ pub fn rebuild(
             .to_owned();
         if !guessed.is_empty() {
             found += &format!(
-                ". raftlog guessed the numbers of these column families: {}. If a column family \
+                ".\nraftlog guessed the numbers of these column families: {}. If a column family \
                  was ever dropped, rows may be missing or in the wrong column family",
                 guessed.join(", ")
             );

@@ -143,7 +143,7 @@ pub fn zeroed_sectors(pages: &Pages, leaf: &Leaf) -> Vec<Fault> {
         let offset = pages.value_place(leaf, &element).offset_bytes;
         let zeros = zeroed_sectors_in(leaf.slice(&element.value), offset)?;
         let found = format!(
-            "{} bytes are zero: one or more whole disk sectors. BoltDB has no checksums, so \
+            "{} bytes are zero: one or more whole disk sectors.\nBoltDB has no checksums, so \
              only a comparison with another server's log can show whether this is damage",
             zeros.len()
         );

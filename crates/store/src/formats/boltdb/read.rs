@@ -111,12 +111,12 @@ impl BoltDbStore {
                 None => {
                     format!(
                         "; if the damaged page described the newest commit, then that commit is \
-                         lost. It may have held a vote, or the entries from {next} on"
+                         lost.\nIt may have held a vote, or the entries from {next} on"
                     )
                 }
                 Some(_) => {
                     format!(
-                        "; the newest commit is lost. It may have held a vote, or the entries from \
+                        "; the newest commit is lost.\nIt may have held a vote, or the entries from \
                          {next} on"
                     )
                 }
@@ -147,7 +147,7 @@ impl BoltDbStore {
         mend_metas(&mut mended, path)?;
         let mut store = BoltDbStore::open(mended.fs().as_ref(), path, lock)?;
         store.faults.extend(mended.places().iter().map(|place| {
-            let found = "one byte of a meta page is wrong. Its checksum proves the right value, so \
+            let found = "one byte of a meta page is wrong.\nIts checksum proves the right value, so \
                          the newest entries are used; a server would use the previous commit";
             fault_with_message(Code::OLDER_COMMIT, found).at(place.clone())
         }));

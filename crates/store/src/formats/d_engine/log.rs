@@ -51,7 +51,7 @@ impl Log {
         loop {
             let Some(found) = entries.next_entry()? else {
                 let Some(skipped) = entries.skip_unreadable()? else { break };
-                let message = "this is not an entry as d-engine writes it. If d-engine cannot \
+                let message = "this is not an entry as d-engine writes it.\nIf d-engine cannot \
                                decode it either, it leaves it out and reads on";
                 log.add_fault(
                     fault_with_expected(Code::DAMAGE, message, "an entry", None).at(skipped),
@@ -72,7 +72,7 @@ impl Log {
                     continue;
                 }
                 let found = format!(
-                    "entry {index} comes after later ones, and is no copy of an earlier one. \
+                    "entry {index} comes after later ones, and is no copy of an earlier one.\n\
                      d-engine uses this one"
                 );
                 let expected = "an index above the previous one".to_owned();
@@ -146,7 +146,7 @@ impl Log {
             }
             None => {
                 let found = format!(
-                    "the last write is incomplete. d-engine leaves these {} bytes in the file and \
+                    "the last write is incomplete.\nd-engine leaves these {} bytes in the file and \
                      loses whatever it appends after them",
                     size - end
                 );

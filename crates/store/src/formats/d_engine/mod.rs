@@ -61,7 +61,7 @@ pub(crate) fn old_state_fault(saved: Option<Term>, newest: Term) -> Fault {
     };
     let found = format!(
         "{saved}, but the log is in term {newest}: d-engine saves term and vote only at a clean \
-         stop. raftlog uses term {newest}. It is not known whom the node voted for, so the node \
+         stop.\nraftlog uses term {newest}. It is not known whom the node voted for, so the node \
          may vote twice in that term"
     );
     fault_with_message(Code::LOW_TERM, found).as_severity(Severity::Warning)

@@ -185,7 +185,7 @@ impl DEngineStore {
             |place: &&Place| self.log.torn_entry_offsets.contains(&place.offset_bytes);
         let fault = |place: &Place| {
             let message = format!(
-                "a crash tore entry {index}, and later entries were written into it. Its contents \
+                "a crash tore entry {index}, and later entries were written into it.\nIts contents \
                  are wrong, and those entries are lost"
             );
             let fault =

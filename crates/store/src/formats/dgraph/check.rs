@@ -101,7 +101,7 @@ impl DgraphStore {
         restores.filter(move |info| info.index >= from).map(move |info| {
             let found = format!(
                 "the next start runs this restore again, because it applies the entries from \
-                 {from} on. A restore drops all data first, so its backup must still be there"
+                 {from} on.\nA restore drops all data first, so its backup must still be there"
             );
             fault_with_message(Code::HARMFUL_START, found).at_index(LogIndex(info.index))
         })
@@ -132,7 +132,7 @@ impl DgraphStore {
             return None;
         }
         let message = format!(
-            "Dgraph does not start on this log. Its error is \"state.commit {} is out of range \
+            "Dgraph does not start on this log.\nIts error is \"state.commit {} is out of range \
              [{first}, {last}]\". Entries are lost, for example in a power cut while Dgraph ran \
              without --survive filesystem",
             hard.commit
@@ -156,7 +156,7 @@ impl DgraphStore {
         let undecodable = entries.filter(|info| info.state == EntryState::Undecodable).count();
         fs.metadata(&self.dir.join(KEY_REGISTRY)).ok().filter(|_| undecodable > 0)?;
         let message = format!(
-            "{}, and their file no longer records the key. Dgraph causes this when a new leader \
+            "{}, and their file no longer records the key.\nDgraph causes this when a new leader \
              replaces entries of an older file. These contents are lost",
             encrypted_contents(undecodable as u64)
         );
@@ -173,7 +173,7 @@ impl DgraphStore {
         let restores = restores.map(|info| {
             let found = format!(
                 "entry {} restores a backup: it holds the credentials for the place where the \
-                 backup is stored. These credentials are neither shown nor copied",
+                 backup is stored.\nThese credentials are neither shown nor copied",
                 info.index
             );
             (found, Some(LogIndex(info.index)))

@@ -232,7 +232,7 @@ impl Log {
                 Code::DAMAGE,
                 "the length of its contents",
                 format!(
-                    "the contents of entry {index} are lost: their length is zero. Dgraph skips \
+                    "the contents of entry {index} are lost: their length is zero.\nDgraph skips \
                      the entry and reports nothing, so this replica differs from the others"
                 ),
             ),

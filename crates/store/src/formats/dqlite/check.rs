@@ -93,7 +93,9 @@ impl Diagnosis {
                     unneeded,
                 )
             }
-            Some(false) if !is_whole || has_lost_vote => refill(&dir.path, metadata),
+            Some(false) if !is_whole || has_lost_vote => {
+                refill(&dir.path, dir.files.iter().map(|it| &it.path), metadata)
+            }
             _ if is_whole => Remedy::Repair(RepairEffect::Completes),
             _ if reached > 0 && has_only_snapshots && damage.len() == 1 => {
                 Remedy::Start(LogIndex(reached))
@@ -124,7 +126,7 @@ fn silent_loss(dir: &Directory, layout: &Layout, loaded: &Loaded) -> Option<Faul
     let first = LogIndex(shifted_from.unwrap_or(loaded.last.saturating_add(1)));
     let what = match (shifted_from, IndexRange::new(first, LogIndex(layout.last))) {
         (Some(_), _) => format!(
-            "gives entries of its open segments wrong indexes, from {first} on. That can break the database"
+            "gives entries of its open segments wrong indexes, from {first} on.\nThat can break the database"
         ),
         _ if layout.is_open_ended => format!("has no entries from {first} on"),
         (_, dropped) => format!("has no entries from {first} on: it drops {}", dropped?.words()),
@@ -193,7 +195,7 @@ fn check_metadata(dir: &Directory, found: &mut Found) {
     if dir.metadata.is_none() && dir.bad_metadata.is_empty() && has_log {
         let [first, _] = METADATA_FILES.map(|name| dir.path.join(name));
         let message =
-            "term and vote are missing. The first node of a cluster then writes entry 1 again";
+            "term and vote are missing.\nThe first node of a cluster then writes entry 1 again";
         // The server ignores that entry if a gap follows it.
         let has_gap =
             dir.closed.first().and_then(|it| it.range()).is_some_and(|it| it.first().0 > 2);
@@ -258,7 +260,7 @@ fn check_segments(dir: &Directory, layout: &Layout, found: &mut Found) {
             let last = segment.batches.last().filter(|batch| batch.checksum == Checksum::Wrong);
             let fault = fault_with_message(
                 Code::TORN_WRITE,
-                "the last batch is incomplete. dqlite cuts it off when it starts",
+                "the last batch is incomplete.\ndqlite cuts it off when it starts",
             );
             found.add(
                 fault.at(last.map_or(segment.rest(), |batch| segment.place(&batch.bytes))),
@@ -269,12 +271,12 @@ fn check_segments(dir: &Directory, layout: &Layout, found: &mut Found) {
         }
     }
     if dir.has_forgotten_others() {
-        let message = "cluster.yaml lists other nodes, but the entries in which they joined are missing. \
+        let message = "cluster.yaml lists other nodes, but the entries in which they joined are missing.\n\
                        This node would lead alone";
         found.add(at_file(Code::MISSING_FILES, &dir.path, message), &[]);
     }
     if dir.has_lost_only_log() {
-        let message = "all segments and snapshots are missing, and cluster.yaml lists no other node. If that list \
+        let message = "all segments and snapshots are missing, and cluster.yaml lists no other node.\nIf that list \
                        is out of date, start the others first: their leader fills this node again";
         found.add(at_file(Code::MISSING_FILES, &dir.path, message), &[]);
     }
@@ -307,7 +309,7 @@ fn faults_of(segment: &Segment) -> impl Iterator<Item = Fault> {
         (End::Cut, _) => Some("the file ends inside a batch".to_owned()),
         (End::Garbage(0), _) => Some("the header of a batch is damaged".to_owned()),
         (End::Garbage(behind), _) => Some(format!(
-            "the header of a batch is damaged. {behind} intact entries follow, but their indexes are not known"
+            "the header of a batch is damaged.\n{behind} intact entries follow, but their indexes are not known"
         )),
         (_, Some(named)) if named != entries => {
             Some(format!("it has {entries} entries, but its name says {named}"))
@@ -333,7 +335,7 @@ fn check_aside(dir: &Directory, layout: &Layout, found: &mut Found) {
         };
         let entries = segment.entries() + behind;
         let message = format!(
-            "dqlite has put this segment aside with {entries} entries, and never reads it again. {what}"
+            "dqlite has put this segment aside with {entries} entries, and never reads it again.\n{what}"
         );
         let harm = "it would write others in their place";
         let precaution =

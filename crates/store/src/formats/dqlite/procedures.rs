@@ -1,43 +1,44 @@
 //! The remedies that only dqlite's directory needs.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
+use crate::formats::dqlite::directory::name_of;
+use crate::formats::dqlite::format::METADATA_FILES;
 use crate::formats::dqlite::yaml::INFO;
-use crate::io::shell::quoted_path;
 use raftlog_model::Term;
-use raftlog_model::remedy::{Loss, Procedure, Remedy, Word};
+use raftlog_model::change::{Action, Losses};
+use raftlog_model::remedy::{Loss, Procedure, Remedy};
 
-/// Moves the segments and snapshots away. The leader then fills the node again. `metadata` is term and
-/// vote, if it needs a new metadata file: without one, the first node founds a new cluster.
-pub(crate) fn refill(dir: &Path, metadata: Option<(Term, u64)>) -> Remedy {
-    let released = Remedy::Refill { dir: dir.to_owned(), metadata };
-    let dir = quoted_path(dir);
-    let old = if metadata.is_some() { " -o -name 'metadata[12]'" } else { "" };
-    let names = format!(
-        r"\( -name '[0-9]*-[0-9]*' -o -name 'open-*' -o -name 'snapshot-*' -o -name 'corrupt-*'{old} \)"
-    );
-    let mut command = vec![
-        Word::shell("mkdir -p "),
-        Word::Aside,
-        Word::Shell(format!(" && find {dir}/ -maxdepth 1 {names} -exec mv -t ")),
-        Word::Aside,
-        Word::shell(" {} +"),
-    ];
+/// Moves the segments and snapshots among the `files` of `dir` away. The leader then fills the node
+/// again. `metadata` is term and vote, if it needs a new metadata file: without one, the first node
+/// founds a new cluster.
+pub(crate) fn refill<'f>(
+    dir: &Path,
+    files: impl IntoIterator<Item = &'f PathBuf>,
+    metadata: Option<(Term, u64)>,
+) -> Remedy {
+    let of_log = files.into_iter().filter(|file| name_of(file).is_some());
+    let mut actions: Vec<Action> = of_log.cloned().map(Action::SetAside).collect();
     if let Some((term, vote)) = metadata {
         // The file begins with its version and a counter.
-        let bytes = [1, 1, term.0, vote].into_iter().flat_map(u64::to_le_bytes);
-        let bytes: String = bytes.map(|byte| format!(r"\{byte:o}")).collect();
-        command.push(Word::Shell(format!(
-            " && printf '{bytes}' > {dir}/metadata1 && chown --reference={dir} {dir}/metadata1"
-        )));
+        let bytes = [1, 1, term.0, vote].into_iter().flat_map(u64::to_le_bytes).collect();
+        let [file, other] = METADATA_FILES.map(|name| dir.join(name));
+        actions.extend([Action::Write { file, bytes }, Action::SetAside(other)]);
     }
-    let away = "The next command takes all entries from this node, which keeps term, vote and the YAML files. \
-                If the other nodes have a leader, move the segments and snapshots away";
-    let then = "After moving the segments and snapshots away, start the node: it gets everything again from \
-                the leader. If the others have no leader, leave the files: `raftlog repair` saves what can be proven";
-    let ending = ". If the other nodes have a leader, move the segments and snapshots away";
-    let procedure = Procedure::new("refill", Loss::OwnCopy).ending(format!("{ending}. {then}"));
-    procedure.step(away, command).step(then, []).local().released_as(released)
+    let away = "If the other nodes have a leader, move the segments and snapshots away";
+    let start = "After moving the segments and snapshots away, start the node: it gets everything again from the leader";
+    let otherwise =
+        "If the others have no leader, leave the files: `raftlog repair` saves what can be proven";
+    Procedure::new("refill", Loss::OwnCopy)
+        .ending(format!(". {away}. {start}. {otherwise}"))
+        .say("A refill takes all entries from this node, which keeps term, vote and the YAML files")
+        .change(away, actions)
+        .say(start)
+        .say(otherwise)
+        // A rewritten metadata file has the best term and vote that were found, which may not be the newest.
+        .giving_up(if metadata.is_some() { Losses::ALL } else { Losses::ENTRIES })
+        .local()
+        .released_as(Remedy::Refill { dir: dir.to_owned(), metadata })
 }
 
 /// Writes `info.yaml` or `cluster.yaml` anew.
@@ -46,10 +47,8 @@ pub(crate) fn write_yaml(file: &Path) -> Remedy {
         true => "`ID: NUMBER`, `Address: HOST:PORT` and `Role: 0` of this node",
         false => "`- ID: NUMBER`, `  Address: HOST:PORT` and `  Role: 0` of each member",
     };
-    let text = format!(
-        "Write {} anew, with the lines {what}. `raftlog inspect` shows the members",
-        file.display()
-    );
-    let procedure = Procedure::sentence("write-yaml", Loss::Nothing, &text);
+    let write = format!("Write {} anew, with the lines {what}", file.display());
+    let sentences = [write.as_str(), "`raftlog inspect` shows the members"];
+    let procedure = Procedure::sentences("write-yaml", Loss::Nothing, sentences);
     procedure.local().released_as(Remedy::WriteYaml(file.to_owned()))
 }

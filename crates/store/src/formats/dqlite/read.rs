@@ -62,12 +62,12 @@ impl DqliteStore {
     /// The note that the files of an empty or a killed node cannot prove that none is missing.
     fn open_note(&self) -> Option<Fault> {
         if !self.dir.has_log() && self.dir.metadata.is_some() && !self.dir.has_lost_only_log() {
-            let message = "it has neither entries nor a snapshot. That is right for a spare. Any other node gets \
+            let message = "it has neither entries nor a snapshot.\nThat is right for a spare. Any other node gets \
                            them from a leader, and only another node can show that there is one";
             let fault = fault_with_message(Code::UNCHECKED, message).at(place_of(&self.dir.path));
             return Some(fault.in_group(&GroupId::Unnamed));
         }
-        let message = "the server was killed, and open segments store no index. If one of them, or \
+        let message = "the server was killed, and open segments store no index.\nIf one of them, or \
                        the closed segment before them, was deleted, only another node can show that";
         let fault =
             fault_with_message(Code::UNCHECKED, message).at(place_of(&self.dir.open.first()?.path));

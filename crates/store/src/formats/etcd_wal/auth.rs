@@ -95,13 +95,21 @@ pub(super) fn damage(
         return Ok(of_settings);
     }
     let of_password = passwords.changed().map(|user| {
-        let text = "Start etcd. As a user with the role root, set this password again with `etcdctl user passwd`";
+        let text = [
+            "Start etcd",
+            "As a user with the role root, set this password again with `etcdctl user passwd`",
+        ];
         let remedy = match user == ROOT {
             true => for_damaged_store.clone(),
-            false => Procedure::sentence("set-password", Loss::Nothing, text).into(),
+            false => Procedure::sentences("set-password", Loss::Nothing, text).into(),
         };
         let user = shown(user);
-        finding(format!("the password hash of the user \"{user}\" is damaged, and etcd does not notice that"), remedy)
+        finding(
+            format!(
+                "the password hash of the user \"{user}\" is damaged, and etcd does not notice that"
+            ),
+            remedy,
+        )
     });
     Ok(of_password.or(of_settings))
 }

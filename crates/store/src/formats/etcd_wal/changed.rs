@@ -38,7 +38,7 @@ const MARGIN: u64 = 4;
 /// So many conditional puts after the newest row are held against the store. Each may cost a search in it.
 const SWAPS_MAX: usize = 8;
 
-const UNWRITTEN: &str = "has a name or a value that no write in the log has. If the store comes from another cluster, a rebuilt one lacks its keys";
+const UNWRITTEN: &str = "has a name or a value that no write in the log has.\nIf the store comes from another cluster, a rebuilt one lacks its keys";
 const NOT_KEPT: &str = "has a new value, although its write in the log keeps the old one";
 const OUT_OF_ORDER: &str =
     "does not fit the order of the writes in the log, so it or a later row has changed";
@@ -118,7 +118,7 @@ impl<'c> ValueCheck<'c> {
         let can_rebuild = matches!(for_damaged_store, Remedy::MoveAway(..));
         let remedy = match patches.into_iter().collect::<Option<Vec<_>>>() {
             Some(patches) if !can_rebuild && !is_widespread => {
-                copy_from_log(self.database, &patches).into()
+                copy_from_log(&self.database.path(), patches).into()
             }
             _ => for_damaged_store.clone(),
         };
@@ -268,7 +268,6 @@ impl<'c> ValueCheck<'c> {
     ) -> Result<Option<Original>, StoreError> {
         let index = self.index_of(put);
         let only = IndexRange::single(index);
-        let stored = self.walk(only).next_stored().transpose()?;
         let located = self.walk(only).entries().next().transpose()?;
         let compare = || {
             let (change, entry) = (Change::read(row)?, located?.entry);
@@ -284,12 +283,9 @@ impl<'c> ValueCheck<'c> {
                 (false, true) if key.len() == change.key.len() => (key, change.key),
                 _ => return None,
             };
-            let (_, piece) = self.entries.get(index.0)?;
-            let segment = &self.log.segments.get(piece.position().file)?.source;
-            let request_at = stored?.payload?.start;
             let patch = (right.len() == wrong.len()).then(|| Patch {
-                from: segment.place(request_at + offset_in(request, right), right.len() as u64),
-                to_offset: place.offset_bytes + offset_in(row, wrong),
+                bytes: right.to_vec(),
+                offset: place.offset_bytes + offset_in(row, wrong),
             });
             let bits = right.iter().zip(wrong).map(|(a, b)| u64::from((a ^ b).count_ones()));
             let wrong_bits = if patch.is_some() { bits.sum() } else { u64::MAX };

@@ -410,11 +410,6 @@ impl Database {
         Ok(value.and_then(|value| value.first_chunk().copied().map(u64::from_be_bytes)))
     }
 
-    /// The number of the newest commit, and where the file has it.
-    pub fn transaction_and_offset(&self) -> (u64, u64) {
-        (self.metas.used.transaction, self.metas.transaction_offset())
-    }
-
     /// The revision of the newest row, or 0. `etcdutl snapshot status` shows the same.
     pub fn newest_revision(&self) -> Result<u64, StoreError> {
         Ok(self.newest_row()?.and_then(|(key, _)| revision_of(&key)).unwrap_or_default())

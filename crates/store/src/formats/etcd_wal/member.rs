@@ -211,7 +211,7 @@ pub fn reads_snap_files(fs: &dyn Fs, snap: &Path) -> Result<bool, StoreError> {
 
 /// The note for the log of an etcd server that lies apart from its data directory.
 fn log_alone_note(dir: &Path) -> Finding {
-    let found = "this log needs a key-value store, and no directory snap lies beside it. If etcd runs \
+    let found = "this log needs a key-value store, and no directory snap lies beside it.\nIf etcd runs \
                  with --wal-dir, raftlog takes its data directory and the same flag";
     Finding::note(Rule::UNSEEN_SNAPSHOT, found).at(place_of(dir))
 }
@@ -240,7 +240,7 @@ fn refuses(release: Release, trouble: Trouble) -> bool {
 /// can be: `raftlog repair` leaves a short segment too, and no copy beside it.
 pub fn cut_segment(torn: &Finding) -> Finding {
     let found = format!(
-        "{}. A server reserves the space of a segment, so unless a repair has shortened this file, \
+        "{}.\nA server reserves the space of a segment, so unless a repair has shortened this file, \
          it was probably cut, and may have lost acknowledged entries",
         torn.facts
     );
@@ -387,7 +387,7 @@ impl Member<'_> {
         let (message, severity) = match (too_new, self.database) {
             _ if !self.has_restored_keys() && !self.has_state(self.newest_marker())? => (
                 "this member was restored from a snapshot, and the restored keys were only in its \
-                 key-value store. etcd starts without them, and reports no error"
+                 key-value store.\netcd starts without them, and reports no error"
                     .to_owned(),
                 Severity::Error,
             ),
@@ -397,7 +397,7 @@ impl Member<'_> {
             {
                 (
                     format!(
-                        "etcd reads entry {at} again, which sets the cluster's version to {version}. The cluster was \
+                        "etcd reads entry {at} again, which sets the cluster's version to {version}.\nThe cluster was \
                      downgraded since, so etcd may die with \"invalid downgrade\""
                     ),
                     Severity::Warning,
@@ -405,7 +405,7 @@ impl Member<'_> {
             }
             (Some((at, version)), _) => (
                 format!(
-                    "etcd must apply entry {at} again, which sets the cluster's version to {version}. \
+                    "etcd must apply entry {at} again, which sets the cluster's version to {version}.\n\
                      The cluster was downgraded since, so etcd dies with \"invalid downgrade\""
                 ),
                 Severity::Error,
@@ -418,14 +418,14 @@ impl Member<'_> {
                 match contradicts(database, entries.map(|it| Ok(it?.entry)))? {
                     true => (
                         format!(
-                            "{begin}. The snapshot is of the cluster before that, so etcd skips \
+                            "{begin}.\nThe snapshot is of the cluster before that, so etcd skips \
                              the entries up to {applied} of the new log"
                         ),
                         Severity::Error,
                     ),
                     false => (
                         format!(
-                            "{begin}. If the snapshot is of the cluster before that, etcd skips \
+                            "{begin}.\nIf the snapshot is of the cluster before that, etcd skips \
                              the entries up to {applied} of the new log"
                         ),
                         Severity::Warning,
@@ -573,11 +573,8 @@ impl Member<'_> {
         let loses = if past.is_some() { Loss::LaterWrites } else { Loss::Nothing };
         let replaced = self.log.replaced_up_to().unwrap_or(start.index());
         let first = self.complete_after().max(replaced).max(past.unwrap_or_default());
-        match self.log.segments.first().zip(indexes(first, self.last_index())) {
-            Some((segment, enough)) => {
-                from_backup_and_log(&store, parent_of(&segment.source.path), enough, loses)
-                    .released_as(general)
-            }
+        match self.log.segments.first().and(indexes(first, self.last_index())) {
+            Some(enough) => from_backup_and_log(&store, enough, loses).released_as(general),
             None => general,
         }
     }

@@ -192,7 +192,7 @@ impl EtcdWalStore {
             // etcd uses the segments' file names to find the segment in which the entries after a
             // snapshot begin.
             let found = format!(
-                "the log begins after a snapshot up to {snapshot_index}. etcd then needs a segment \
+                "the log begins after a snapshot up to {snapshot_index}.\netcd then needs a segment \
                  whose name contains this index or a lower one, and there is none"
             );
             faults.push(fault_with_message(Code::REFUSED_DATA, found).as_severity(Severity::Error));
@@ -430,7 +430,7 @@ impl EtcdWalStore {
             return None;
         }
         let found = "the newest segment is full, and etcd begins a new segment whenever one is \
-                     full. So a newer segment, with later entries and perhaps another vote, may \
+                     full.\nSo a newer segment, with later entries and perhaps another vote, may \
                      have been removed";
         let fault =
             fault_with_message(Code::MISSING_FILES, found).at(newest.source.place(size_bytes, 0));

@@ -645,7 +645,7 @@ impl Replayer<'_> {
     /// opens such a log, but never produces one, because it gives a new segment its final file name
     /// only after it has synced the segment's checksum, metadata and newest state.
     fn report_empty(&mut self, segment: &Segment, at: u64) {
-        let found = "the newest segment lacks the records with which every segment begins. etcd \
+        let found = "the newest segment lacks the records with which every segment begins.\netcd \
                      never leaves a segment like this, so its records are lost: entries, perhaps a \
                      vote. etcd would open the log and continue without them";
         let fault = fault_with_message(Code::MISSING_FILES, found).at(segment.source.rest(at));

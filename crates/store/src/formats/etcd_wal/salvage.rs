@@ -238,7 +238,7 @@ impl AfterSnapshot {
         };
         let found = format!(
             "{segments} {are} not copied, because the snapshot up to {} covers all entries in \
-             {them}. Replace the whole directory with the copy: etcd 3.4.8 and newer reads every \
+             {them}.\nReplace the whole directory with the copy: etcd 3.4.8 and newer reads every \
              segment when it starts, and fails with \"crc mismatch\" while a damaged one is there",
             self.start
         );
@@ -426,7 +426,7 @@ impl Reader<'_, '_> {
         let last = sound.as_ref().and_then(EtcdWalStore::bounds).map(IndexRange::last);
         if let Some(last) = last.filter(|last| fault.index.is_some_and(|index| index <= *last)) {
             let found = format!(
-                "{}. That write had replaced older entries up to index {last}, so the result \
+                "{}.\nThat write had replaced older entries up to index {last}, so the result \
                  contains those older entries again",
                 fault.kind
             );

@@ -128,7 +128,7 @@ fn foreign_segment_fault(segment: &Segment, owner: Metadata, own: Metadata) -> F
         false => "another cluster",
     };
     let message = format!(
-        "{} belongs to {origin} and was left out. etcd does not start while it is there",
+        "{} belongs to {origin} and was left out.\netcd does not start while it is there",
         segment.source.path.display()
     );
     let words =

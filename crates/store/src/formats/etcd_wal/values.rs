@@ -84,7 +84,7 @@ impl<'p> Values<'p> {
             }
             if !decodes && self.faults.len() < FAULTS_MAX {
                 let message = format!(
-                    "a value in the bucket {} does not decode. etcd reads every value when it starts",
+                    "a value in the bucket {} does not decode.\netcd reads every value when it starts",
                     bucket.escape_ascii()
                 );
                 let fault = fault_with_expected(Code::DAMAGED_DATABASE, message, expected, None);

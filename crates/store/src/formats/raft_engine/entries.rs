@@ -387,7 +387,7 @@ pub fn unreadable(
         let range = IndexRange::new(LogIndex(first), LogIndex(last));
         let entries = range.map(IndexRange::words).unwrap_or_default();
         let message = format!(
-            "{entries} cannot be read: {}. The server starts on this log, but stops with \"broken \
+            "{entries} cannot be read: {}.\nThe server starts on this log, but stops with \"broken \
              entry\" when it reads this part",
             fault.kind
         );

@@ -84,7 +84,7 @@ fn select_valid(all_files: &[StoreFile]) -> (Vec<(FileName, PathBuf)>, Vec<Fault
         let missing = FileName { queue, number: before.saturating_add(1) }.text();
         let message = format!(
             "{missing} is missing: the server ignores all files with this suffix up to number \
-             {before}. The missing file may be in the server's spill-dir"
+             {before}.\nThe missing file may be in the server's spill-dir"
         );
         let found = Some(FileName { queue, number: *after }.text());
         let fault = fault_with_expected(Code::MISSING_FILES, message, missing, found);

@@ -144,7 +144,7 @@ impl TikvDatabase {
             StoreError::Fault(fault) => *fault,
             StoreError::Unsupported { path, what, .. } => {
                 let found = format!(
-                    "{}: {what}. raftlog could not run all the startup checks of TiKV",
+                    "{}: {what}.\nraftlog could not run all the startup checks of TiKV",
                     path.display()
                 );
                 fault_with_message(Code::UNCHECKED, found).as_severity(Severity::Warning)
@@ -221,7 +221,7 @@ pub fn startup_fault(
     let local = local.unwrap_or(LocalState { hard, last: INITIAL_INDEX_AND_TERM });
     let Some((index, why)) = failed_check(&local, &apply, look_up)? else {
         let found = format!(
-            "TiKV was stopped while it installed the snapshot up to {}. At its next start, that \
+            "TiKV was stopped while it installed the snapshot up to {}.\nAt its next start, that \
              snapshot replaces this log, so raftlog has not compared the log with it",
             local.last
         );

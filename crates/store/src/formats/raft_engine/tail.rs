@@ -43,11 +43,11 @@ pub fn end_fault(file: &LogFile, stop: &Stop, is_newest: bool) -> Result<Fault, 
             ),
             (_, 0) => (
                 "the newest file has only zeros: the power failed just after its creation, or its \
-                 batches are lost. Only the other nodes can show which",
+                 batches are lost.\nOnly the other nodes can show which",
                 Severity::Warning,
             ),
             _ => (
-                "zeros follow the last batch, because the server was not stopped cleanly. Its next \
+                "zeros follow the last batch, because the server was not stopped cleanly.\nIts next \
                  start removes them",
                 Severity::Info,
             ),
@@ -67,7 +67,7 @@ pub fn end_fault(file: &LogFile, stop: &Stop, is_newest: bool) -> Result<Fault, 
     Ok(match next {
         Some(next) => {
             let message = format!(
-                "{kind}, and valid batches follow at byte {next}: damage. The server would cut the \
+                "{kind}, and valid batches follow at byte {next}: damage.\nThe server would cut the \
                  file here when it starts, and lose them"
             );
             fault(Code::DAMAGE, message)
@@ -75,7 +75,7 @@ pub fn end_fault(file: &LogFile, stop: &Stop, is_newest: bool) -> Result<Fault, 
         // The header is synced before any batch, so no crash leaves other bytes in its place.
         None if file.has_foreign_start()? => {
             let message = format!(
-                "{kind}, and no batch can be read. If TiKV encrypts its files, pass the data \
+                "{kind}, and no batch can be read.\nIf TiKV encrypts its files, pass the data \
                  directory with its file.dict. Otherwise this is damage, and the server would empty \
                  the file when it starts"
             );
@@ -83,7 +83,7 @@ pub fn end_fault(file: &LogFile, stop: &Stop, is_newest: bool) -> Result<Fault, 
         }
         None => {
             let message = format!(
-                "{kind}: an incomplete write, or old data in a reused file. The server cuts the \
+                "{kind}: an incomplete write, or old data in a reused file.\nThe server cuts the \
                  file here when it starts"
             );
             fault(Code::TORN_WRITE, message)
@@ -113,7 +113,7 @@ pub fn missing_rewrite_files(files: &[LogFile], written_by_tikv: bool) -> Option
             ("the .rewrite files are missing, with all entries that were moved into them", first)
         }
         (Some(only), None) if written_by_tikv && has_only_header(only) => {
-            let message = "the only .rewrite file is empty. The server had moved older entries \
+            let message = "the only .rewrite file is empty.\nThe server had moved older entries \
                            into it, so entries are lost";
             (message, only)
         }
@@ -128,7 +128,7 @@ pub fn missing_rewrite_files(files: &[LogFile], written_by_tikv: bool) -> Option
 pub fn missing_append_files(files: &[LogFile]) -> Option<Fault> {
     let has_none = files.iter().all(|file| file.name.queue != Queue::Append);
     let file = files.first().filter(|_| has_none)?;
-    let message = "the .raftlog files are missing, with the newest entries and votes. They may be \
+    let message = "the .raftlog files are missing, with the newest entries and votes.\nThey may be \
                    in the server's spill-dir";
     let fault = fault_with_expected(Code::MISSING_FILES, message, "a .raftlog file", None);
     Some(fault.at(file.source.place(0, 0)))
@@ -156,7 +156,7 @@ pub fn lost_moved_entries(
         return None;
     }
     let found = format!(
-        "the server removed all append files before number {first}. It had moved their entries to \
+        "the server removed all append files before number {first}.\nIt had moved their entries to \
          .rewrite files. This .rewrite file is incomplete, so entries are lost, unless the server \
          was interrupted while it was writing the file: compare this node with the others"
     );

@@ -273,7 +273,7 @@ fn keep_complete_entries(
     file.set_size(end).map_err(io_error("write", path))?;
     let count = incomplete.entries.map_or(kept, |(_, count)| count);
     let found = format!(
-        "the last record is torn: {kept} of its {count} entries are kept. If a power cut \
+        "the last record is torn: {kept} of its {count} entries are kept.\nIf a power cut \
          interrupted the server, no acknowledged entry is missing. If this is a copy that was cut \
          off, more entries are missing: take another copy"
     );

@@ -128,7 +128,7 @@ impl Segment {
             }
             (None, false) => {
                 let found = format!(
-                    "the last segment {name} is missing or empty. The log has lost its entries from {first} \
+                    "the last segment {name} is missing or empty.\nThe log has lost its entries from {first} \
                      on, unless the server crashed just before it created the file. raft-wal \
                      would begin an empty segment and report nothing"
                 );
@@ -184,7 +184,7 @@ impl Segment {
                 format!("its file ends with entry {last}")
             });
             let found = format!(
-                "the last segment held entries from {first} on, but {left}. raft-wal would \
+                "the last segment held entries from {first} on, but {left}.\nraft-wal would \
                  continue from there and report nothing"
             );
             (found, Severity::Error)

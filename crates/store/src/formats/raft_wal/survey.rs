@@ -356,7 +356,7 @@ impl Surveyor<'_> {
         let lost = undamaged.first().previous().and_then(|last| indexes(first, last.0));
         let warning = match segment.is_tail() {
             true => {
-                ". When the server starts, raft-wal removes everything from here on and \
+                ".\nWhen the server starts, raft-wal removes everything from here on and \
                  reports nothing"
             }
             false => "",

@@ -159,8 +159,9 @@ pub fn torn_end_fault(
             // The bytes after a lost sector may hold more entries, and their commit.
             None if goes_on => {
                 let expected = "nothing after the last frame".to_owned();
-                let found =
-                    format!("{found}. More was written after it, so later entries may be lost too");
+                let found = format!(
+                    "{found}.\nMore was written after it, so later entries may be lost too"
+                );
                 Fault::new(Code::TORN_WRITE, raftlog_model::FaultKind::Rule { expected, found })
             }
             None => fault_with_message(Code::TORN_WRITE, found),
@@ -185,7 +186,7 @@ fn incomplete_copy_fault(segment: &Segment, next: u64) -> Fault {
     let size_bytes = segment.file.as_ref().map_or(0, |file| file.size_bytes);
     let recorded = segment.recorded_bytes;
     let message = format!(
-        "the file ends at byte {size_bytes}, inside entry {next}. wal-meta.db records {recorded} \
+        "the file ends at byte {size_bytes}, inside entry {next}.\nwal-meta.db records {recorded} \
          bytes, which raft-wal always allocates, so the file may be an incomplete copy. Later \
          entries are missing, and raft-wal would resume at {next} and report nothing. (Early \
          versions of raftlog always wrote files shorter than the recorded size. If this is such a \

@@ -123,7 +123,7 @@ pub fn newer_segments(
             ),
         };
         let found = format!(
-            "{META_FILE} is older than the segment files. Entries {first} to {last} are in \
+            "{META_FILE} is older than the segment files.\nEntries {first} to {last} are in \
              {segments}"
         );
         let place = meta.list_at.clone().unwrap_or_else(|| meta.place());

@@ -224,7 +224,7 @@ impl RocksDbStore {
             false => lost.join(" and "),
         };
         let found = format!(
-            "a SOFAJRaft server, such as Nacos, {behaviour}. Deleting the directory, as is \
+            "a SOFAJRaft server, such as Nacos, {behaviour}.\nDeleting the directory, as is \
              often advised, loses {lost}. If the folder meta-data is deleted with it, the node \
              also forgets its vote and may vote twice"
         );

@@ -32,7 +32,7 @@ pub(super) fn destroyed_original(
         |file: &&OtherFile| logs.iter().all(|log| is_copy_of(fs.as_ref(), dir, log, file));
     let original = others.iter().find(is_original)?;
     let copy = format!(
-        ". raftlog found {}, a copy from an earlier time, and reads it only if you name it. \
+        ".\nraftlog found {}, a copy from an earlier time, and reads it only if you name it. \
          For an only voter that copy counts as a backup",
         first.display()
     );
@@ -40,7 +40,7 @@ pub(super) fn destroyed_original(
     let may_have_pages = original.size_bytes > 0
         && usual_format_at(&original.path) == Format::Redb
         && matches!(damage.remedy(), Some(Remedy::KeepAndRejoin { .. }));
-    let search = may_have_pages.then(|| search_as_redb(dir, &original.path));
+    let search = may_have_pages.then(|| search_as_redb(&original.path));
     Some(damage.with_precaution(Precaution::OldCopy).with_remedy(search))
 }
 

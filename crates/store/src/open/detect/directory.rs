@@ -370,17 +370,22 @@ fn renamed_segments_error(fs: &dyn Fs, path: &Path, segments: &[PathBuf]) -> Ope
         }
         Err(error) => return error.into(),
     };
+    let renames: Vec<(&Path, &str)> = names.iter().map(|(path, name)| (&**path, &**name)).collect();
+    let remedy = match renames.array_windows().any(|[(_, one), (_, other)]| one == other) {
+        true => Remedy::RenameSegments,
+        false => super::procedures::rename_segments(&renames),
+    };
     let (mut lines, mut previous) = (Vec::new(), String::new());
     for (path, name) in names {
         // If two files need the same name, only one may be renamed: renaming the second file would
         // overwrite the first.
         lines.push(match name == previous {
-            true => format!("{}: another copy of {name}; rename only one of them", path.display()),
+            true => format!("{}: another copy of {name}; keep only one of them", path.display()),
             false => format!("{} -> {name}", path.display()),
         });
         previous = name;
     }
-    not_found(path, RENAMED, lines).with_remedy(Remedy::RenameSegments)
+    not_found(path, RENAMED, lines).with_remedy(remedy)
 }
 
 /// The faults for everything in the directory other than `log` itself. `place_faults` report that

@@ -176,7 +176,7 @@ fn deleted_log(fs: &dyn Fs, log: &Path) -> Option<Finding> {
     let (holder, open) = fs.deleted_file(log)?;
     let (pid, name) = (holder.pid?, holder.name.unwrap_or_else(|| "a process".to_owned()));
     let found = format!(
-        "the log was deleted, but {name} (pid {pid}) still has it open. The log is lost when \
+        "the log was deleted, but {name} (pid {pid}) still has it open.\nThe log is lost when \
          this process ends"
     );
     let file = is_named_like_log(log).then(|| (open, log.to_owned()));
@@ -257,11 +257,11 @@ pub(super) fn misplaced_log_fault(
         Some(changes) => stray
             .and("the server looks here for its log and finds none")
             .with_precaution(Precaution::StayStopped { server: "it", harm: FORGETS_VOTE })
-            .and(&format!(". raftlog found {found}"))
+            .and(&format!(".\nraftlog found {found}"))
             .with_remedy(Remedy::Rearrange(Disorder::Moved, changes.clone())),
         None => stray
             .followed_by(missing_log_fault(shared, &place))
-            .and(&format!(". raftlog found {found}, a copy from an earlier time"))
+            .and(&format!(".\nraftlog found {found}, a copy from an earlier time"))
             .with_precaution(Precaution::OldCopy),
     };
     Some((finding, changes))
@@ -315,7 +315,7 @@ pub(super) fn nested_folder_fault(fs: &dyn Fs, path: &Path, log: &Candidate) -> 
         return None;
     }
     let explanation = format!(
-        "it holds only a folder of the same name. If {} is the data directory, the server does not \
+        "it holds only a folder of the same name.\nIf {} is the data directory, the server does not \
          find its log and begins an empty one",
         path.display()
     );
@@ -333,7 +333,7 @@ pub(super) fn empty_raft_db_fault(log: &Candidate, other_files: &[OtherFile]) ->
             && one.path.parent() == log.path.parent()
     };
     let empty = other_files.iter().find(is_empty_log).filter(|_| log.format == Format::RaftWal)?;
-    let explanation = "an empty file. Servers open it instead of the log in wal and start with an \
+    let explanation = "an empty file.\nServers open it instead of the log in wal and start with an \
                        empty log";
     let fault = leftover(&empty.path, 0, explanation).as_severity(Severity::Error);
     Some(fault.with_remedy(Remedy::MoveAway(Obstacle::EmptyLog, vec![empty.path.clone()])))

@@ -74,7 +74,7 @@ pub(super) fn export_number(log: &Candidate) -> Option<u64> {
 
 /// The warning for a command that reads `log`, if an export has retired that.
 pub(super) fn retired_fault(log: &Candidate) -> Option<Finding> {
-    let explanation = "this log is retired. Its program has exported it to another store, which has \
+    let explanation = "this log is retired.\nIts program has exported it to another store, which has \
                        all later entries and votes";
     export_number(log).map(|_| leftover(&log.path, 0, explanation))
 }

@@ -1,19 +1,32 @@
-//! The steps for a log that has no format left, and for an interrupted change.
+//! The steps for a log that raftlog cannot open, and for an interrupted change.
 
 use std::path::Path;
 
 use crate::api::place_of;
-use crate::io::shell::quoted_path;
 use crate::journal::{Recorded, Status};
+use raftlog_model::change::Action;
 use raftlog_model::remedy::{Advice, Loss, Procedure, Remedy, Word};
 use raftlog_model::{Finding, Rule};
 
 /// A repair finds the pages of a redb file without its header only if it is told the format.
-pub(super) fn search_as_redb(dir: &Path, log: &Path) -> Remedy {
-    let repair = format!("raftlog repair {} --from redb --out ", quoted_path(log));
-    let command = [Word::Shell(repair), Word::Unused(dir.into(), ".repaired")];
+pub(super) fn search_as_redb(log: &Path) -> Remedy {
+    let flags = Word::shell(" --from redb --in-place");
+    let command = [Word::shell("raftlog repair "), Word::Node(log.to_owned()), flags];
     let procedure = Procedure::new("repair", Loss::UnprovenEntries);
-    procedure.step("save what can be proven", command).after_backup().local().into()
+    procedure.step("save what can be proven", command).local().into()
+}
+
+/// Gives each segment in `names` the name that it is listed with. No two of these are equal.
+pub(super) fn rename_segments(names: &[(&Path, &str)]) -> Remedy {
+    let rename = |(path, name): &(&Path, &str)| Action::Move {
+        from: path.to_path_buf(),
+        to: path.with_file_name(name),
+    };
+    Procedure::new("rename-segments", Loss::Nothing)
+        .ending(". Rename the files, then try again")
+        .change("rename the files as listed, then try again", names.iter().map(rename))
+        .local()
+        .released_as(Remedy::RenameSegments)
 }
 
 /// The name of the remedy for an interrupted change.

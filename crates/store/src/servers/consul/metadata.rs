@@ -33,7 +33,7 @@ pub(super) fn refused_file(
         &file,
         &format!("{FILE} is not JSON with the time of the last run, so Consul does not start"),
     );
-    Some(finding.with_remedy(do_without(&[file], "Consul writes the file anew")))
+    Some(finding.with_remedy(do_without(&[file], &["Consul writes the file anew"])))
 }
 
 pub(super) fn valid_until(fs: &dyn Fs, node: &Recognised) -> Option<u64> {

@@ -3,8 +3,7 @@
 
 #![expect(clippy::indexing_slicing, reason = "a missing field of a JSON value reads as null")]
 
-use serde_json::Value;
-
+use crate::servers::decoders::msgpack::{elements, field, string};
 use crate::servers::decoders::{CONSUL, Values};
 use crate::servers::undo::{IsIndependent, Skipped};
 
@@ -14,6 +13,8 @@ const APART_FROM_KEYS: [&str; 11] = [
     "ACL", "Autopilot", "Census", "ConfigEntry", "ConnectCA", "FederationState", "Intention",
     "Peering", "PreparedQuery", "SystemMetadata", "UpdateVirtualIP",
 ];
+
+const NIL: &[u8] = &[rmp::Marker::Null.to_u8()];
 
 enum Command {
     /// A request or a transaction on nothing but keys.
@@ -37,7 +38,7 @@ enum Effect {
 struct Operation {
     effect: Effect,
     is_conditional: bool,
-    key: String,
+    key: Vec<u8>,
     is_prefix: bool,
 }
 
@@ -60,7 +61,8 @@ pub(super) fn independent_of(skipped: &Skipped<'_>) -> IsIndependent {
 
 fn command(payload: &[u8]) -> Command {
     let decoded = (CONSUL.command)(payload, Values::Sizes).unwrap_or_default();
-    let body = &decoded["body"];
+    // The first byte is the type of the request.
+    let body = payload.get(1..).unwrap_or_default();
     match decoded["message"].as_str().unwrap_or_default() {
         "KVS" => Operation::of(body, "Op").map_or(Command::Unknown, |it| Command::Keys(vec![it])),
         "Txn" => transaction(body).unwrap_or(Command::Unknown),
@@ -73,9 +75,9 @@ fn command(payload: &[u8]) -> Command {
     }
 }
 
-fn transaction(body: &Value) -> Option<Command> {
-    let all = body["Ops"].as_array()?;
-    let on_keys = all.iter().map(|it| &it["KV"]).filter(|it| !it.is_null());
+fn transaction(body: &[u8]) -> Option<Command> {
+    let all = elements(field(body, "Ops")?)?;
+    let on_keys = all.iter().filter_map(|it| field(it, "KV")).filter(|it| *it != NIL);
     let on_keys = on_keys.map(|it| Operation::of(it, "Verb")).collect::<Option<Vec<_>>>()?;
     Some(if on_keys.len() == all.len() {
         Command::Keys(on_keys)
@@ -85,8 +87,9 @@ fn transaction(body: &Value) -> Option<Command> {
 }
 
 impl Operation {
-    fn of(fields: &Value, verb_field: &str) -> Option<Operation> {
-        let (verb, key) = (fields[verb_field].as_str()?, fields["DirEnt"]["Key"].as_str()?);
+    fn of(fields: &[u8], verb_field: &str) -> Option<Operation> {
+        let verb = std::str::from_utf8(string(field(fields, verb_field)?)?).ok()?;
+        let key = string(field(field(fields, "DirEnt")?, "Key")?)?;
         let effect = match verb {
             "set" | "cas" => Effect::Sets,
             "delete" | "delete-cas" | "delete-tree" => Effect::Deletes,
@@ -95,9 +98,7 @@ impl Operation {
             | "check-not-exists" => Effect::Reads,
             _ => return None,
         };
-        // The decoder shows bytes that are no text as escapes or as a size, which cannot be compared.
-        let is_verbatim = !key.contains("\\x") && !key.ends_with(" bytes>");
-        is_verbatim.then(|| Operation {
+        Some(Operation {
             effect,
             is_conditional: !matches!(verb, "set" | "delete" | "delete-tree"),
             key: key.to_owned(),
@@ -105,7 +106,7 @@ impl Operation {
         })
     }
 
-    fn covers(&self, key: &str) -> bool {
+    fn covers(&self, key: &[u8]) -> bool {
         if self.is_prefix { key.starts_with(&self.key) } else { key == self.key }
     }
 

@@ -29,6 +29,34 @@ pub fn go_struct(bytes: &[u8]) -> Option<Value> {
     decoded.or_else(|| consul_entry(bytes))
 }
 
+/// The encoded value of the field `name` in the map with which `bytes` begin.
+pub fn field<'b>(bytes: &'b [u8], name: &str) -> Option<&'b [u8]> {
+    let mut input = Input { rest: bytes };
+    let Token::Map(count) = input.token()? else { return None };
+    let mut found = None;
+    for _ in 0..count {
+        let (key, value) = (input.encoded_value()?, input.encoded_value()?);
+        // Go takes the last of two fields with one name.
+        found = if string(key) == Some(name.as_bytes()) { Some(value) } else { found };
+    }
+    found
+}
+
+/// The encoded elements of the array with which `bytes` begin.
+pub fn elements(bytes: &[u8]) -> Option<Vec<&[u8]>> {
+    let mut input = Input { rest: bytes };
+    let Token::Array(count) = input.token()? else { return None };
+    (0..count).map(|_| input.encoded_value()).collect()
+}
+
+/// The contents of the text or byte string with which `bytes` begin.
+pub fn string(bytes: &[u8]) -> Option<&[u8]> {
+    match (Input { rest: bytes }).token()? {
+        Token::Text(contents) | Token::Bytes(contents) => Some(contents),
+        _ => None,
+    }
+}
+
 /// Whether `bytes` begin with a complete map, array or byte string. Nothing is built.
 pub fn begins_with_container(bytes: &[u8]) -> bool {
     let (mut input, mut missing) = (Input { rest: bytes }, 1usize);
@@ -127,6 +155,19 @@ impl<'b> Input<'b> {
             Marker::Ext32 => self.count(4).and_then(|len| self.extension(len))?,
             Marker::Reserved => return None,
         })
+    }
+
+    /// The bytes of the next value, with all its elements.
+    fn encoded_value(&mut self) -> Option<&'b [u8]> {
+        let (start, mut missing) = (self.rest, 1usize);
+        while let Some(left) = missing.checked_sub(1) {
+            missing = left.saturating_add(match self.token()? {
+                Token::Array(count) => count,
+                Token::Map(count) => count.saturating_mul(2),
+                _ => 0,
+            });
+        }
+        start.get(..start.len() - self.rest.len())
     }
 
     fn take(&mut self, count: usize) -> Option<&'b [u8]> {

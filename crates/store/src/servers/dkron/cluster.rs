@@ -100,7 +100,7 @@ pub(super) fn objections(peers: &Peers<'_>) -> Vec<Objection> {
             let more = names.split_off(names.len().min(NAMES_SHOWN)).len();
             let more = if more > 0 { format!(" and {more} more") } else { String::new() };
             let found = format!(
-                "{} has jobs that {} has deleted or never had: {}{more}. They run whenever this node leads",
+                "{} has jobs that {} has deleted or never had: {}{more}.\nThey run whenever this node leads",
                 node.path, other.path, names.join(", ")
             );
             let mut finding = Finding::note(Rule::STATES_DIFFER, found);

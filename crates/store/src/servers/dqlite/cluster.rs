@@ -85,7 +85,7 @@ impl Peers<'_> {
         };
         let other = self.nodes.iter().find(knows_more)?;
         let found = format!(
-            "{} has lost the entries in which the others joined, which {} has. It would lead alone, on an \
+            "{} has lost the entries in which the others joined, which {} has.\nIt would lead alone, on an \
              old database",
             peer.path, other.path
         );
@@ -155,23 +155,27 @@ fn stale_peer(path: &str, stale: &str, is_member: bool, index: LogIndex) -> Find
     let (found, text) = match is_member {
         true => (
             format!(
-                "{path} was reconfigured, but {stale} did not get its files and would win the election. The entries \
+                "{path} was reconfigured, but {stale} did not get its files and would win the election.\nThe entries \
                  that only {path} has would be lost, and the old members would be back"
             ),
-            format!(
-                "Start no node yet. The next steps destroy the log and the vote of {stale}. Replace the segments \
-                 and snapshots of {stale} with those of {path}. Then remove its metadata files"
-            ),
+            vec![
+        "Start no node yet".to_owned(),
+        format!("The next steps destroy the log and the vote of {stale}"),
+        format!("Replace the segments and snapshots of {stale} with those of {path}"),
+        "Then remove its metadata files".to_owned(),
+],
         ),
         false => (
             format!(
                 "{path} was reconfigured without {stale}, which still has the old members and can form a second \
                  cluster with them"
             ),
-            format!("Start {path} alone, and let {stale} join only with an empty directory"),
+            vec![
+        format!("Start {path} alone, and let {stale} join only with an empty directory"),
+],
         ),
     };
-    let remedy = Remedy::from(Procedure::sentence("finish-recovery", Loss::OwnCopy, &text));
+    let remedy = Remedy::from(Procedure::sentences("finish-recovery", Loss::OwnCopy, text));
     error(Rule::HARMFUL_START, found, index).with_remedy(remedy)
 }
 

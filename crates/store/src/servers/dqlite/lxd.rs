@@ -27,7 +27,7 @@ pub(super) fn certificate(
     let then =
         "Without the pair, LXD makes a new one, which its clients and its cluster must trust anew";
     let finding = refused(damaged, "this file is empty or damaged, so LXD exits");
-    Some(finding.with_remedy(do_without(&pair, then)))
+    Some(finding.with_remedy(do_without(&pair, &[then])))
 }
 
 pub(super) fn local_database(
@@ -40,6 +40,6 @@ pub(super) fn local_database(
         "Without it, LXD starts with its data, but this machine's addresses must be set again";
     is_damaged_sqlite(fs, &file).then(|| {
         refused(&file, "this database is damaged, so LXD exits")
-            .with_remedy(do_without(std::slice::from_ref(&file), then))
+            .with_remedy(do_without(std::slice::from_ref(&file), &[then]))
     })
 }

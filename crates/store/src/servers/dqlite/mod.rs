@@ -18,6 +18,8 @@ use crate::servers::questions::{
 use crate::servers::releases::LogStore;
 use crate::servers::{Facts, Owner, Questions, Recovers, Site};
 use procedures::new_address;
+use crate::servers::{Log, Recognised};
+use raftlog_model::change::Action;
 use raftlog_model::remedy::{Rejoin, Remedy};
 use raftlog_model::{Finding, LogIndex, Rule};
 
@@ -167,12 +169,17 @@ impl Questions for Dqlite {
         if let Need::Address(moved, members) = problem.need {
             return Some(new_address(&problem.description.store, moved, members));
         }
+        let (store, files) = (&problem.description.store, &problem.description.files);
         matches!(problem.general, Remedy::Rejoin(Rejoin { is_only_voter: Some(false), .. }))
-            .then(|| refill(&problem.description.store, None))
+            .then(|| refill(store, files.iter().map(|it| &it.path), None))
     }
 
     fn check_cluster(&self, nodes: &Peers<'_>) -> Vec<Objection> {
         cluster::objections(nodes)
+    }
+
+    fn copy_log(&self, log: &Log, from: &Recognised, to: &Recognised) -> Result<Vec<Action>, &'static str> {
+        procedures::copy_log(log, from, to)
     }
 
     fn recovery(&self, kept: &Kept<'_>) -> Option<RecoverySteps> {

@@ -1,51 +1,49 @@
 //! How a node on dqlite gets other members.
 
-use std::path::Path;
+use std::collections::BTreeSet;
+use std::ffi::{OsStr, OsString};
+use std::path::{Path, PathBuf};
 
-use crate::io::shell::{quoted, quoted_path};
-use crate::servers::questions::{Kept, RecoverySteps};
+use crate::formats::dqlite::yaml::{CLUSTER, INFO};
+use crate::io::shell::quoted;
+use crate::servers::{Log, Recognised};
+use crate::servers::questions::{Kept, Means, RecoveryStep, RecoverySteps};
+use raftlog_model::change::Action;
 use raftlog_model::remedy::{Loss, Procedure, Remedy, Word};
-use raftlog_model::{Server, Suffrage};
+use raftlog_model::{Server, Suffrage, Term};
 
-/// The files of a node that `.reconfigure` makes outdated, as a test of `find`.
-const RAFT_FILES: &str = r"\( -name '[0-9]*-[0-9]*' -o -name 'open-*' -o -name 'snapshot-*' -o -name 'metadata[12]' -o -name cluster.yaml \)";
 const OTHERS_JOIN: &str = "never start another node on its old files: it could win the election with an older log. \
-    Let it join with an empty directory. To keep it as a member instead, add it to cluster.yaml before \
-    .reconfigure, remove its segments, snapshots and metadata files afterwards, and give it the \
-    segments, snapshots and cluster.yaml of the kept node";
+    Let it join with an empty directory. To keep it as a member instead, run recover with its directory and an \
+    --address for every member";
 
-/// The commands that list `members` in a file, and make them the members of the log in `dir`.
-fn reconfigure(dir: &Path, members: &[Server]) -> [String; 2] {
-    let file = dir.join("cluster.yaml");
-    let order = quoted(format!(".reconfigure {} {}", dir.display(), file.display()).as_ref());
-    let values = |it: &Server| {
-        format!("{} {} {}", it.id, quoted(it.address.as_ref()), role(it, members.len()))
+/// The file in `dir` that lists `members`, with its text.
+fn member_list(dir: &Path, members: &[Server]) -> (PathBuf, String) {
+    let lines = |it: &Server| {
+        format!("- ID: {}\n  Address: {}\n  Role: {}\n", it.id, it.address, role(it, members.len()))
     };
-    let list = format!(
-        "printf -- '- ID: %s\\n  Address: %s\\n  Role: %s\\n' {} > {}",
-        members.iter().map(values).collect::<Vec<_>>().join(" "),
-        quoted(file.as_os_str()),
-    );
-    let address = quoted(members.first().map_or("", |it| &it.address).as_ref());
-    [list, format!("dqlite -s {address} db {order}")]
+    (dir.join(CLUSTER), members.iter().map(lines).collect())
+}
+
+/// The command that makes the members in that file those of the log in `dir`. `own` is the node's member.
+fn reconfigure(dir: &Path, own: &Server) -> String {
+    let order = format!(".reconfigure {} {}", dir.display(), dir.join(CLUSTER).display());
+    format!("dqlite -s {} db {}", quoted(own.address.as_ref()), quoted(order.as_ref()))
 }
 
 /// Brings the new address of a node into its log.
 pub(super) fn new_address(dir: &Path, moved: &Server, members: &[Server]) -> Remedy {
     let back = "Put the old address back, or bring the new one into the log with .reconfigure";
-    let procedure =
-        Procedure::new("reconfigure", Loss::Nothing).ending(format!(". {back}")).local();
-    match members {
-        [_] => procedure.step(back, [Word::Shell(reconfigure(dir, std::slice::from_ref(moved)).join(" && "))]),
-        _ => procedure.step(
-            &format!(
-                "{back}. Stop all nodes; `raftlog recover NODE... --address {}={}` then has the steps",
-                moved.id, moved.address
-            ),
-            [],
-        ),
+    let procedure = Procedure::sentence("reconfigure", Loss::Nothing, back).local();
+    if members.len() > 1 {
+        let Server { id, address, .. } = moved;
+        let recover = format!("Stop all nodes; `raftlog recover NODE... --address {id}={address}` then has the steps");
+        return procedure.say(&recover).into();
     }
-    .into()
+    let (file, text) = member_list(dir, std::slice::from_ref(moved));
+    procedure
+        .change("to use the new address, list it in cluster.yaml", [Action::Write { file, bytes: text.into() }])
+        .step("then bring that list into the log", [Word::Shell(reconfigure(dir, moved))])
+        .into()
 }
 
 /// A voter or a spare. The leader gives out the other roles.
@@ -53,23 +51,32 @@ fn role(member: &Server, count: usize) -> u8 {
     if member.suffrage == Suffrage::Voter || count == 1 { 0 } else { 2 }
 }
 
-/// The command that tells the node in `dir` who it is.
-fn write_info(dir: &Path, Server { id, address, .. }: &Server) -> String {
-    let (address, file) = (quoted(address.as_ref()), quoted_path(&dir.join("info.yaml")));
-    format!("printf 'ID: %s\\nAddress: %s\\nRole: 0\\n' {id} {address} > {file}")
+/// The file that tells the node in `dir` who it is, with its text.
+fn identity(dir: &Path, Server { id, address, .. }: &Server) -> (PathBuf, String) {
+    (dir.join(INFO), format!("ID: {id}\nAddress: {address}\nRole: 0\n"))
 }
 
 /// `None` if the id of the kept node is not known.
 pub(super) fn recovery(kept: &Kept<'_>) -> Option<RecoverySteps> {
     let (dir, (own, others)) = (&kept.description.store, kept.members.split_first()?);
-    let [list, apply] = reconfigure(dir, kept.members);
+    let mut files = vec![identity(dir, own), member_list(dir, kept.members)];
+    files.extend(kept.others.iter().zip(others).map(|(node, member)| identity(&node.store, member)));
     let mut then = vec![
-        format!("write its id and address: {}", write_info(dir, own)),
-        format!("list the members from now on: {list}"),
-        format!("bring that list into its log: {apply}"),
+        RecoveryStep::new("put ids and addresses into info.yaml, and the members into cluster.yaml", Means::Write(files)),
+        RecoveryStep::new("bring the members into its log", Means::Command(reconfigure(dir, own))),
     ];
-    if !others.is_empty() {
-        then.extend(copies(kept, others));
+    // Only one log gets the new entry, and those of the others become copies of it.
+    let copy = "the next command replaces the log, the snapshots and the vote of the other nodes with copies from this one";
+    if !kept.others.is_empty() {
+        let dirs = [dir].into_iter().chain(kept.others.iter().map(|node| &node.store));
+        then.push(RecoveryStep::new(copy, Means::CopyLog(dirs.cloned().collect())));
+    }
+    if kept.others.len() < others.len() {
+        let elsewhere = format!(
+            "on the machine of each other node, run recover on that node with the same addresses and --write, and \
+             none of its other steps. Then bring a COPY of this directory there: {copy}"
+        );
+        then.push(RecoveryStep::new(elsewhere, Means::CopyLog(vec!["COPY".into(), "NODE".into()])));
     }
     let start = format!(
         "stop every node, and run the next commands before you start {}. Stop if one fails",
@@ -79,25 +86,24 @@ pub(super) fn recovery(kept: &Kept<'_>) -> Option<RecoverySteps> {
     Some(RecoverySteps { then, ..RecoverySteps::new(start, join) })
 }
 
-/// Only one log gets the new entry, and those of the `others` become copies of it.
-fn copies(kept: &Kept<'_>, others: &[Server]) -> Vec<String> {
-    let from = quoted_path(&kept.description.store);
-    // `.reconfigure` writes its entry into a segment of its own.
-    let index = kept.last.unwrap_or_default().0.saturating_add(1);
-    let if_reconfigured = format!("test -e {from}/{index:016}-{index:016} &&");
-    let mut steps = vec![
-        "what follows deletes the log, the snapshots and the vote of the other nodes. Give every other node \
-         these segments, snapshots, metadata files and cluster.yaml in the place of its own, and its new \
-         address in info.yaml"
-            .to_owned(),
-    ];
-    for (other, member) in kept.others.iter().zip(others) {
-        let (to, id) = (quoted_path(&other.store), &member.id);
-        steps.extend([
-            format!("delete those of member {id}: {if_reconfigured} find {to}/ -maxdepth 1 {RAFT_FILES} -delete"),
-            format!("copy the new ones: {if_reconfigured} find {from}/ -maxdepth 1 {RAFT_FILES} -exec cp -p -t {to} {{}} +"),
-            format!("write its id and address: {}", write_info(&other.store, member)),
-        ]);
+/// Replaces the segments, snapshots, metadata files and `cluster.yaml` of `to` with those of `from`.
+pub(super) fn copy_log(log: &Log, from: &Recognised, to: &Recognised) -> Result<Vec<Action>, &'static str> {
+    // `.reconfigure` appends an entry of term 1.
+    let forced = log.membership.as_ref().filter(|it| it.since.term == Term(1) && log.last == Some(it.since));
+    let members = &forced.ok_or("the log of the first node does not end with the entry of .reconfigure")?.servers;
+    let is_member = |node: &Recognised| {
+        let own = node.ownership.as_ref().and_then(|it| it.node.as_ref().zip(it.address.as_ref()));
+        members.iter().any(|member| Some((&member.id, &member.address)) == own)
+    };
+    if !is_member(from) || !is_member(to) {
+        return Err("the id and the address in info.yaml are not among the members that .reconfigure has written");
     }
-    steps
+    let names = |node: &Recognised| -> BTreeSet<OsString> {
+        let names = node.files.iter().filter_map(|file| file.path.file_name());
+        names.chain([CLUSTER.as_ref()]).filter(|name| *name != INFO).map(OsStr::to_owned).collect()
+    };
+    let (new, old) = (names(from), names(to));
+    let install = |name| Action::Install { new: from.store.join(name), at: to.store.join(name) };
+    let outdated = old.difference(&new).map(|name| Action::SetAside(to.store.join(name)));
+    Ok(new.iter().map(install).chain(outdated).collect())
 }

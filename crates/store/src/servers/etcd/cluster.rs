@@ -49,7 +49,7 @@ pub(super) fn objections(peers: &Peers<'_>) -> Vec<Objection> {
         let found = match (unread.collect::<Vec<_>>().as_slice(), depth) {
             ([], Depth::Contents) => None,
             ([], Depth::Revisions) => Some(
-                "the key-value stores are at different points of the log. Their revisions fit \
+                "the key-value stores are at different points of the log.\nTheir revisions fit \
                  together, but not all their contents could be compared"
                     .to_owned(),
             ),

@@ -71,6 +71,6 @@ pub(super) fn refused_version(
     let version: u32 = String::from_utf8(read(fs, &file)?).ok()?.trim().parse().ok()?;
     (version > PROTOCOL_MAX).then(|| {
         let found = format!("the file names Raft protocol {version}, but the newest is {PROTOCOL_MAX}, so Nomad does not start");
-        refused(&file, &found).with_remedy(do_without(&[file], "Nomad writes the file anew"))
+        refused(&file, &found).with_remedy(do_without(&[file], &["Nomad writes the file anew"]))
     })
 }

@@ -7,14 +7,14 @@ use data_encoding::BASE64;
 use serde_json::{Value, json};
 
 use crate::api::place_of;
-use crate::io::shell::{quoted, quoted_path};
 use crate::servers::beside::read;
 use crate::servers::node_id::differ_in_one_byte;
 use crate::servers::snapshots::procedures::correct_checksum;
 use crate::servers::snapshots::{META, Meta, STATE, Snapshot, Snapshots, VerifyMethod};
 use crate::servers::snapshots::{members, meta};
 use crate::servers::{Log, is_uuid};
-use raftlog_model::remedy::{Loss, Procedure, Remedy, Word};
+use raftlog_model::change::Action;
+use raftlog_model::remedy::{Loss, Procedure, Remedy};
 use raftlog_model::{Finding, Findings, Rule, Server, Severity, Suffrage};
 use raftlog_vfs::Fs;
 
@@ -244,8 +244,8 @@ fn correct_suffrage(servers: &mut [Server], voters: &[String]) {
 }
 
 pub(super) fn rewrite(file: &Path, text: &str) -> Remedy {
-    let procedure = Procedure::new(CORRECT_META, Loss::Nothing).after_backup().local();
-    procedure.step("overwrite the file with the corrected text", [writing(file, text)]).into()
+    let procedure = Procedure::new(CORRECT_META, Loss::Nothing).local();
+    procedure.change("overwrite the file with the corrected text", [writing(file, text)]).into()
 }
 
 /// The remedy for a `meta.json` that should have the checksum `crc`.
@@ -255,7 +255,6 @@ pub(super) fn with_checksum(fs: &dyn Fs, file: &Path, crc: u64) -> Option<Remedy
     Some(correct_checksum(writing(file, &object.to_string())))
 }
 
-/// The command that puts `text` into `file`.
-pub(super) fn writing(file: &Path, text: &str) -> Word {
-    Word::Shell(format!("printf %s {} > {}", quoted(text.as_ref()), quoted_path(file)))
+fn writing(file: &Path, text: &str) -> Action {
+    Action::Write { file: file.to_owned(), bytes: text.into() }
 }

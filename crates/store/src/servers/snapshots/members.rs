@@ -3,14 +3,12 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::json;
-
 use crate::api::place_of;
 use crate::servers::Log;
 use crate::servers::node_id::differ_in_one_byte;
-use crate::servers::snapshots::correction::writing;
+use crate::servers::snapshots::procedures::write_peers;
 use crate::servers::snapshots::{Snapshot, Snapshots};
-use raftlog_model::remedy::{Loss, Procedure, Rejoin, Remedy};
+use raftlog_model::remedy::{Rejoin, Remedy};
 use raftlog_model::{Finding, Rule, Server, Severity, Suffrage};
 
 /// Whether the server starts from `snapshot`.
@@ -66,12 +64,7 @@ pub(super) fn changed_in_state_file(
         return None;
     }
     let remedy = match right.as_slice() {
-        [only] => {
-            let peers = json!([{"id": only.id, "address": only.address}]).to_string();
-            let command = writing(&all.dir.join("raft/peers.json"), &peers);
-            let procedure = Procedure::new("write-peers", Loss::Nothing).after_backup().local();
-            procedure.step("name the only member for the next start", [command]).into()
-        }
+        [only] => write_peers(&all.dir, &only.id, &only.address),
         _ => Remedy::Rejoin(Rejoin::default()),
     };
     Some(changed(&state.id, right).at(place_of(&all.path_of(state))).with_remedy(remedy))

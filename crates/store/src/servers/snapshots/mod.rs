@@ -52,7 +52,7 @@ pub use meta::{Meta, read as read_meta};
 pub use origin::mixed_up_path;
 pub use peers::{peers_objection, undialable};
 #[doc(hidden)]
-pub use procedures::{TERM_BEGINS_ANEW, ends_mix_up};
+pub use procedures::{NEW_TERM_STEPS, ends_mix_up};
 pub(crate) use procedures::{start_on_damaged_state, start_without_log};
 use raftlog_model::remedy::{Disorder, FileChange, Obstacle, Rejoin, Remedy};
 use raftlog_model::{
@@ -369,7 +369,7 @@ impl Snapshots {
             let id = fault.place.as_ref().and_then(|place| etcd::id_in_name(&place.file));
             if id.is_some_and(|id| !known(id)) {
                 let found = format!(
-                    "{}. The log does not record this snapshot, so etcd sets the file aside and starts",
+                    "{}.\nThe log does not record this snapshot, so etcd sets the file aside and starts",
                     fault.facts
                 );
                 (fault.facts, fault.severity) = (FaultKind::Note { found }, Severity::Warning);
@@ -537,7 +537,7 @@ impl Snapshots {
             None => String::new(),
         };
         let found = format!(
-            "{}. No other snapshot is intact, so the server exits with \"failed to load any \
+            "{}.\nNo other snapshot is intact, so the server exits with \"failed to load any \
              existing snapshots\"{needed}",
             broken.facts
         );
@@ -612,7 +612,7 @@ impl Snapshots {
         let original = path.with_file_name(&meta.id);
         if meta.id != name && id_is_file_name && is_directory(self.fs.as_ref(), &original)? {
             let found = format!(
-                "{}: a copy of snapshot {}. Servers open the original, but count the copy as a \
+                "{}: a copy of snapshot {}.\nServers open the original, but count the copy as a \
                  second snapshot",
                 path.display(),
                 meta.id

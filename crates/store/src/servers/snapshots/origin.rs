@@ -91,11 +91,11 @@ impl Snapshots {
             let has_all = |last: &LogIndex| self.are_foreign_beyond(*last, &logged.servers);
             let last = end_if_whole(log).filter(|last| is_plain && has_all(last));
             let remedy =
-                last.map_or_else(|| keep_one(steps), |last| without_snapshots(&self.dir, last));
+                last.map_or_else(|| keep_one(&[steps]), |last| without_snapshots(&self.dir, last));
             (self.path_of(snapshot), "the snapshot belongs to another cluster", remedy)
         } else {
             let steps = "Find out by the members which of the two belongs here, and replace the other with this node's own";
-            (node.store.clone(), "log and snapshot belong to two clusters", keep_one(steps))
+            (node.store.clone(), "log and snapshot belong to two clusters", keep_one(&[steps]))
         };
         let found = format!(
             "{which}: entry {} names {}, but {} names {} since entry {}, and no member is in both",

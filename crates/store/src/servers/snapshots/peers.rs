@@ -18,12 +18,12 @@ use serde_json::Value;
 
 use crate::api::{StoreError, io_error};
 use crate::io::files::bytes_at;
-use crate::io::shell::quoted_path;
 use crate::servers::releases::PeersFile;
 use crate::servers::snapshots::meta::Fields;
 use crate::servers::snapshots::{JSON_BYTES_MAX, is_absent};
 use crate::servers::{Owner, UNKNOWN_PROGRAM};
-use raftlog_model::remedy::{Loss, Procedure, Remedy, Word};
+use raftlog_model::change::Action;
+use raftlog_model::remedy::{Loss, Procedure, Remedy};
 use raftlog_model::{Finding, Place, Rule, Server, Severity, Suffrage};
 use raftlog_vfs::Fs;
 
@@ -78,7 +78,7 @@ pub(super) fn pending_recovery(
     let (found, severity, servers) = if rules.needs_info && !has_info {
         let found = format!(
             "the next start deletes peers.json without reading it, because {name} reads it only \
-             if peers.info exists. Create peers.info first, with any content"
+             if peers.info exists.\nCreate peers.info first, with any content"
         );
         (found, Severity::Warning, Vec::new())
     } else {
@@ -101,7 +101,7 @@ pub(super) fn pending_recovery(
                     servers.len()
                 );
                 match replaced_bytes_warning(&servers).or_else(|| address_warning(&servers)) {
-                    Some(warning) => (format!("{found}. {warning}"), Severity::Warning, servers),
+                    Some(warning) => (format!("{found}.\n{warning}"), Severity::Warning, servers),
                     None => (found, Severity::Info, servers),
                 }
             }
@@ -119,10 +119,11 @@ pub(super) fn pending_recovery(
 /// The remedy for a `file` with which the server does not start.
 fn rewrite_or_move(file: &Path) -> Remedy {
     let rewrite = r#"To change the members, write [{"id": "...", "address": "..."}] into the file, the same on every node"#;
-    let moving = Word::Shell(format!(" && mv {} ", quoted_path(file)));
-    let command = [Word::shell("mkdir -p "), Word::Aside, moving, Word::Aside, Word::shell("/")];
     let keep = "To keep the members of the log instead, if no other node has started with such a file, move it away";
-    Procedure::sentence("move-away", Loss::Nothing, rewrite).step(keep, command).local().into()
+    Procedure::sentence("move-away", Loss::Nothing, rewrite)
+        .change(keep, [Action::SetAside(file.to_owned())])
+        .local()
+        .into()
 }
 
 /// The warning for a `peers.json` one or two directories above `raft`, where the server never looks.

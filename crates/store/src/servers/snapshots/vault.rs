@@ -11,8 +11,6 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use serde_json::json;
-
 use crate::api::{Level, StoreError, fault_with_message, io_error, place_of};
 use crate::containers::bolt::{
     Leaf, Metas, Pages, Root, Visit, Walk, buckets, read_metas, stops_opening, survey,
@@ -20,11 +18,10 @@ use crate::containers::bolt::{
 use crate::servers::Log;
 use crate::servers::beside::read;
 use crate::servers::node_id::is_damaged_copy;
-use crate::servers::snapshots::correction::writing;
+use crate::servers::snapshots::procedures::write_peers;
 use crate::servers::snapshots::state::CheckResult;
 use crate::servers::snapshots::{Snapshot, Snapshots, VerifyMethod, is_absent, members};
 use raftlog_model::bytes::{Field, fields};
-use raftlog_model::remedy::{Loss, Procedure, Remedy};
 use raftlog_model::{
     Code, Fault, FaultKind, Finding, LogIndex, Place, Server, Severity, Suffrage, Term,
 };
@@ -151,11 +148,7 @@ pub(crate) fn changed_own_id(all: &Snapshots, log: &Log) -> Option<Finding> {
     };
     let own = String::from_utf8(read(all.fs(), &all.dir.join("node-id"))?).ok()?;
     is_damaged_copy(&stored.id, &own).then(|| {
-        let peers = json!([{"id": own, "address": stored.address}]).to_string();
-        let command = writing(&all.dir.join("raft/peers.json"), &peers);
-        let procedure = Procedure::new("write-peers", Loss::Nothing).after_backup().local();
-        let remedy =
-            Remedy::from(procedure.step("name the only member for the next start", [command]));
+        let remedy = write_peers(&all.dir, &own, &stored.address);
         members::changed(STATE, &state.servers)
             .at(place_of(&all.path_of(state)))
             .with_remedy(remedy)

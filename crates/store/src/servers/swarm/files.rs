@@ -11,12 +11,12 @@ use serde_json::Value;
 use crate::api::place_of;
 use crate::containers::etcd_snap;
 use crate::formats::etcd_wal::snap_dir;
-use crate::io::shell::{quoted, quoted_path};
 use crate::servers::beside::{Pem, do_without, is_damaged_boltdb, read, refused};
 use crate::servers::swarm::rejoin;
 use crate::servers::{Commands, Recognised};
+use raftlog_model::change::Action;
 use raftlog_model::bytes::{Field, fields};
-use raftlog_model::remedy::{Loss, Precaution, Procedure, Remedy, Word};
+use raftlog_model::remedy::{Loss, Precaution, Procedure, Remedy};
 use raftlog_model::{Finding, Rule};
 use raftlog_vfs::Fs;
 
@@ -46,7 +46,7 @@ pub(super) fn states(fs: &dyn Fs, node: &Recognised, _: Option<Commands<'_>>) ->
     };
     let remedy = match name {
         DAEMON_STATE => write_state(fs, top),
-        _ => do_without(&[top.join(name)], "Without it, Docker writes it anew"),
+        _ => do_without(&[top.join(name)], &["Without it, Docker writes it anew"]),
     };
     Some(refused(&top.join(name), &format!("{name} {found}")).with_remedy(remedy))
 }
@@ -67,18 +67,16 @@ fn write_state(fs: &dyn Fs, top: &Path) -> Remedy {
     let state = serde_json::json!({ "ListenAddr": address, "AdvertiseAddr": address }).to_string();
     let text =
         format!("Take it from a backup, or write it anew with this manager's address: {state}");
-    let file = quoted_path(&top.join(DAEMON_STATE));
-    let command =
-        own.map(|_| Word::Shell(format!("printf %s {} > {file}", quoted(state.as_ref()))));
-    let procedure = Procedure::new("write-state", Loss::Nothing).ending(format!(". {text}"));
-    procedure.step(&text, Vec::from_iter(command)).local().into()
+    let procedure = Procedure::new("write-state", Loss::Nothing).ending(format!(". {text}")).local();
+    let write = Action::Write { file: top.join(DAEMON_STATE), bytes: state.into() };
+    if own.is_some() { procedure.change(&text, [write]) } else { procedure.say(&text) }.into()
 }
 
 /// The error for the database of the tasks that run on this machine.
 pub(super) fn tasks(fs: &dyn Fs, node: &Recognised, _: Option<Commands<'_>>) -> Option<Finding> {
     let file = Some(top(node)?.join(TASKS)).filter(|file| is_damaged_boltdb(fs, file))?;
     let finding = refused(&file, "the database of this machine's tasks is damaged");
-    Some(finding.with_remedy(do_without(&[file], "Without it, Docker gets its tasks anew")))
+    Some(finding.with_remedy(do_without(&[file], &["Without it, Docker gets its tasks anew"])))
 }
 
 /// The error for a snapshot beyond the log. Unlike etcd, Swarm takes its newest snapshot even if the

@@ -132,7 +132,7 @@ fn missing_log(log: &Path) -> Finding {
 }
 
 pub(crate) fn rejoin() -> Remedy {
-    let text = [
+    let sentences = [
         "If the other managers have a leader, run `docker node demote NODE` on one of them",
         "Then run `docker node rm NODE` there",
         "The next step deletes this node's copy of the swarm with its keys, and stops its tasks",
@@ -140,13 +140,12 @@ pub(crate) fn rejoin() -> Remedy {
         "Then join again with `docker swarm join`",
         "An only manager needs a backup of its directory instead, which loses every change since that backup",
         "On the restored manager, run `docker swarm init --force-new-cluster`",
-    ]
-    .join(". ");
-    Procedure::sentence("rejoin-swarm", Loss::OwnCopyOrLaterWrites, &text)
+    ];
+    Procedure::sentences("rejoin-swarm", Loss::OwnCopyOrLaterWrites, sentences)
         .released_as(Remedy::RejoinSwarm)
 }
 
 fn encryption(_: &dyn Fs, node: &Recognised, _: Option<Commands<'_>>) -> Option<Finding> {
-    let message = "in a log of Docker Swarm, payloads and members are encrypted. raftlog checks their checksums, but cannot show them";
+    let message = "in a log of Docker Swarm, payloads and members are encrypted.\nraftlog checks their checksums, but cannot show them";
     Some(Finding::note(Rule::UNCHECKED, message).at(place_of(&node.store)))
 }

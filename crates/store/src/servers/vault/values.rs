@@ -130,11 +130,13 @@ fn zeros_in_log(log: &Log, writes: &Writes) -> Option<Finding> {
         "the log's copy of {} is damaged: it has a run of zeros, and {STATE} {state}",
         shown(key)
     );
-    let text = "This node is the only voter, so start it as it is, and write the secret again. \
-                Until then, a rewind or a new node may take the damaged copy";
+    let text = [
+        "This node is the only voter, so start it as it is, and write the secret again",
+        "Until then, a rewind or a new node may take the damaged copy",
+];
     let remedy = match log.is_only_voter() {
         Some(true) if write.is_pending => write_again().into(),
-        Some(true) => Procedure::sentence("restore-or-continue", Loss::Nothing, text).into(),
+        Some(true) => Procedure::sentences("restore-or-continue", Loss::Nothing, text).into(),
         is_only_voter => Remedy::Rejoin(Rejoin::new(is_only_voter, &[])),
     };
     Some(Finding::note(Rule::CHANGED_VALUE, found).at_index(write.index).with_remedy(remedy))
@@ -233,17 +235,23 @@ fn remedy(log: &Log, found: &[Difference<'_>], format: Format) -> Remedy {
 }
 
 fn write_again() -> Procedure {
-    let text = "This node is the only voter, so start it as it is, and write the secret again if it cannot be read. \
-                A backup is needed only if the server does not become active. Restoring one destroys every later write";
-    Procedure::sentence("restore-or-continue", Loss::LaterWrites, text).after_backup()
+    let text = [
+        "This node is the only voter, so start it as it is, and write the secret again if it cannot be read",
+        "A backup is needed only if the server does not become active",
+        "Restoring one destroys every later write",
+];
+    Procedure::sentences("restore-or-continue", Loss::LaterWrites, text).after_backup()
 }
 
 /// Only the server can decrypt a value, and so tell which copy is true. Until then, nothing may rebuild
 /// `vault.db` from the log.
 fn start_first() -> Procedure {
-    let text = "This node is the only voter, so start it as it is, and read the secret. \
-                If that works, the log has the changed copy, and a rewind would destroy the sound one. \
-                If it cannot be read, write it again. \
-                If you cannot, or the server does not become active, the explanation of R135 says how to take it from the log";
-    Procedure::sentence("restore-or-continue", Loss::UnprovenEntries, text).after_backup()
+    let text = [
+        "This node is the only voter, so start it as it is, and read the secret",
+        "If that works, the log has the changed copy, and a rewind would destroy the sound one",
+        "If it cannot be read, write it again",
+        "If you cannot, or the server does not become active, the explanation of R135 says how to take it \
+         from the log",
+];
+    Procedure::sentences("restore-or-continue", Loss::UnprovenEntries, text).after_backup()
 }

@@ -77,7 +77,7 @@ pub fn may_be_known_record(data: &[u8]) -> bool {
 fn wrong_type(expected: &str, found: &str) -> FaultKind {
     FaultKind::Broken {
         message: format!(
-            "a record is {found}. Its type may be damaged, because no checksum covers that field"
+            "a record is {found}.\nIts type may be damaged, because no checksum covers that field"
         ),
         expected: expected.to_owned(),
         found: Some(found.to_owned()),

@@ -54,7 +54,7 @@ impl Budget {
         let (place, count) = self.skipped?;
         let found = format!(
             "so many batches are damaged that the search for wrong frame headers reached its \
-             limit. Batches that were not searched, and may have only one wrong byte: {count}. \
+             limit.\nBatches that were not searched, and may have only one wrong byte: {count}. \
              Keep the source"
         );
         Some(fault_with_message(Code::DAMAGE, found).at(place).as_severity(Severity::Warning))

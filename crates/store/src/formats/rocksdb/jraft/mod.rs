@@ -5,7 +5,7 @@ mod snapshot;
 use std::path::{Path, PathBuf};
 
 use crate::api::{StoreFile, fault_with_expected, place_of};
-use crate::formats::rocksdb::procedures::delete_text_logs;
+use crate::formats::rocksdb::procedures::{delete_text_logs, is_text_log};
 use raftlog_model::{Code, Fault, Finding, GroupId, Rule};
 use raftlog_vfs::{FileKind, Fs, parent_of};
 
@@ -54,10 +54,7 @@ pub(super) fn missing_vote_fault(fs: &dyn Fs, dir: &Path, is_expected: bool) -> 
 
 /// RocksDB's text logs among `files`: `LOG`, and the `LOG.old.*` of earlier starts.
 pub(super) fn text_logs(files: &[StoreFile]) -> impl Iterator<Item = &StoreFile> {
-    files.iter().filter(|file| {
-        let name = file.path.file_name().unwrap_or_default().to_string_lossy();
-        name == "LOG" || name.starts_with("LOG.old.")
-    })
+    files.iter().filter(|file| is_text_log(&file.path))
 }
 
 /// The note for text logs that have grown large. Nothing limits them in Nacos.
@@ -65,9 +62,10 @@ pub(super) fn text_log_note(files: &[StoreFile]) -> Option<Finding> {
     let bytes = text_logs(files).map(|file| file.size_bytes).fold(0, u64::saturating_add);
     let largest = text_logs(files).max_by_key(|file| file.size_bytes)?;
     let found = format!(
-        "RocksDB's text log (LOG and LOG.old.*) has {:.1} MiB. It holds no entries, and may go",
+        "RocksDB's text log (LOG and LOG.old.*) has {:.1} MiB.\nIt holds no entries, and may go",
         bytes as f64 / f64::from(1 << 20)
     );
     let note = Finding::note(Rule::WASTED_SPACE, found).at(place_of(&largest.path));
-    (bytes >= TEXT_BYTES_MIN).then(|| note.with_remedy(delete_text_logs(parent_of(&largest.path))))
+    let remedy = delete_text_logs(parent_of(&largest.path), files.iter().map(|it| it.path.clone()));
+    (bytes >= TEXT_BYTES_MIN).then(|| note.with_remedy(remedy))
 }

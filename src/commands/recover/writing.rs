@@ -1,0 +1,123 @@
+//! The changes that `recover` makes to nodes: `--write` and `--copy-log`.
+
+use std::path::PathBuf;
+
+use crate::change::{Change, Changed, Origin};
+use crate::compare::recover::Peers;
+use crate::model::change::{Action, Losses};
+use crate::node::NodeState;
+use crate::store::servers::questions::{Means, RecoveryStep};
+use crate::store::{Level, OpenStore};
+use crate::ui::errors;
+use crate::ui::failure::{Failure, Kind, Result};
+use crate::ui::nodes::{Given, Stored};
+use crate::ui::report::{changed, words};
+use crate::ui::session::{Answer, Session};
+use crate::ui::step::Step;
+use crate::vfs::parent_of;
+
+/// The files that `--write` makes, with their texts.
+pub(super) fn files<'p>(
+    session: &Session,
+    peers: impl Iterator<Item = &'p Peers>,
+    steps: &[RecoveryStep],
+) -> Vec<(PathBuf, String)> {
+    let of_peers = peers.flat_map(|peers| peers.files(session.fs.as_ref()));
+    let of_steps = steps.iter().flat_map(|step| match &step.means {
+        Means::Write(files) => files.clone(),
+        _ => Vec::new(),
+    });
+    of_peers.map(|(path, text)| (path.to_owned(), text.to_owned())).chain(of_steps).collect()
+}
+
+/// Writes the `files`, with one change for each of the `nodes` that has any beside its log.
+pub(super) fn write(session: &Session, nodes: &[Given], files: &[(PathBuf, String)]) -> Result<()> {
+    let mut changes = Vec::new();
+    for (node, opened) in nodes.iter().filter_map(|node| Some((node, on_disk(node)?))) {
+        let store = &opened.description.store;
+        let own =
+            files.iter().filter(|(file, _)| [store, parent_of(store)].contains(&parent_of(file)));
+        let change =
+            Change::of(own.cloned().map(|(file, text)| Action::Write { file, bytes: text.into() }));
+        changes.extend((!change.actions.is_empty()).then_some((node, change)));
+    }
+    execute(session, "--write", &changes).map(drop)
+}
+
+/// Gives the other `nodes` the log of the first.
+pub(super) fn copy_log<R>(
+    session: &Session,
+    nodes: &[Given],
+    allows_loss: bool,
+    answer: &mut Answer<R>,
+) -> Result<()> {
+    let refused = |node: &Given, why: &str| {
+        Failure::new(
+            Kind::Refused,
+            format!("{}: {why}; nothing was changed", words::path(&node.name)),
+        )
+    };
+    let open = |node| {
+        on_disk(node).ok_or_else(|| refused(node, "this is not the directory of a readable node"))
+    };
+    let [first, others @ ..] = nodes else { return Ok(()) };
+    if others.is_empty() {
+        return Err(Failure::new(
+            Kind::Usage,
+            "--copy-log needs the recovered node, and then the other nodes",
+        ));
+    }
+    let source = open(first)?;
+    let state = NodeState::read(source.into(), Level::Quick, None, None, &mut session.watch())
+        .map_err(|error| errors::for_store(error, &session.context(&first.name)))?;
+    let (server, log) = state
+        .server
+        .zip(state.logs.first())
+        .ok_or_else(|| refused(first, "its server is not known"))?;
+    let mut changes = Vec::new();
+    for node in others {
+        let actions = server.ask().copy_log(log, &source.description, &open(node)?.description);
+        let mut change = Change::of(actions.map_err(|why| refused(node, why))?);
+        change.losses = Losses::ALL;
+        changes.push((node, change));
+    }
+    if !allows_loss {
+        let again = session.context(&first.name).rerun_with("--allow-loss");
+        let message = "the other nodes would lose their own entries and votes; nothing was changed";
+        return Err(
+            Failure::new(Kind::Loss, message).hints([Step::both("to accept that loss", again)])
+        );
+    }
+    for (node, done) in others.iter().zip(execute(session, "--copy-log", &changes)?) {
+        let (is_heading, home) = (true, session.node(&node.name)?);
+        answer.text += &session.out.folded(&changed::text(
+            &done,
+            (&node.name, home.home()),
+            is_heading,
+            session.out,
+        ));
+    }
+    answer.next.steps([Step::say("start all nodes")]);
+    Ok(())
+}
+
+/// The open log of a node that is neither a backup nor a summary.
+fn on_disk(node: &Given) -> Option<&OpenStore> {
+    match &node.read {
+        Ok(Stored::Opened(opened)) if node.home.is_none() => Some(opened),
+        _ => None,
+    }
+}
+
+/// Locks all nodes before it changes the first.
+fn execute(session: &Session, flag: &str, changes: &[(&Given, Change)]) -> Result<Vec<Changed>> {
+    let (origin, dry_run) = (Origin::new("recover", flag), false);
+    let locked =
+        changes.iter().map(|(node, _)| session.lock_node(origin.clone(), &node.name, dry_run));
+    let locked: Vec<_> = locked.collect::<Result<_>>()?;
+    let done = locked.into_iter().zip(changes).map(|(mut node, (_, change))| {
+        let done = node.lease.execute(&origin, change, change.losses, &mut session.watch());
+        done.map_err(|error| node.failure(error))
+    });
+    done.collect()
+}
