@@ -86,10 +86,7 @@ fn the_printed_command_removes_an_incomplete_entry() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked("d-engine", "file-torn", dir.path());
     let (code, out, _) = result_of(&raftlog(["verify", text(&path)]));
-    let command = out.lines().find_map(|line| Some(line.split_once("cut off these bytes: ")?.1));
-    let command = command.unwrap_or_else(|| panic!("{code} {out}"));
-    let status = std::process::Command::new("sh").args(["-ec", command]).status();
-    assert!(status.expect("sh").success(), "{command}");
+    assert_eq!((code, crate::support::paste_change(dir.path(), &out)), (3, 0));
     assert_eq!(result_of(&raftlog(["verify", text(&path)])).0, 0);
 }
 
@@ -101,7 +98,7 @@ fn a_compressed_log_is_not_mistaken_for_an_empty_directory() {
     fs::rename(&log, log.with_extension("data.gz")).expect("renamed");
     let (code, out, err) = result_of(&raftlog(["verify", text(&path)]));
     assert!(code == 1 && out.contains("the log is compressed"), "{code} {out}{err}");
-    assert!(out.contains(&format!("gunzip {}.gz", text(&log))), "{out}");
+    assert!(out.contains(" --in-place --remedy rearrange\n"), "{out}");
     fs::remove_file(log.with_extension("data.gz")).expect("removed");
     let (code, out, err) = result_of(&raftlog(["verify", text(&path)]));
     assert!(code == 1 && out.contains("other files, but no log"), "{code} {out}{err}");
@@ -130,11 +127,14 @@ fn truncation_is_advised_for_a_torn_tail_but_not_for_a_damaged_one() {
     for damaged in [flipped, [&whole[..], &[0xaa; 1_000]].concat()] {
         fs::write(&file, damaged).expect("written");
         let (code, out, _) = result_of(&raftlog(["verify", text(&path)]));
-        assert!(code == 1 && out.contains("R115") && !out.contains("truncate"), "{code} {out}");
+        assert!(
+            code == 1 && out.contains("R115") && !out.contains("--remedy cut-tail"),
+            "{code} {out}"
+        );
     }
     fs::write(&file, &whole[..whole.len() - 1]).expect("written");
     let (code, out, _) = result_of(&raftlog(["verify", text(&path)]));
-    assert!(code == 3 && out.contains("raftlog backup") && out.contains("truncate"), "{out}");
+    assert!(code == 3 && out.contains("--remedy cut-tail"), "{out}");
 }
 
 /// After installing a snapshot, a follower has an empty log and has applied exactly the entries

@@ -298,7 +298,7 @@ fn the_suggested_command_for_a_store_without_its_log_has_no_group_option() {
     let output = printed_by(1, &["verify", text(&store)]);
     assert!(output.contains(STATE_MACHINE_DIFFERS) && !output.contains("--group"), "{output}");
     assert!(
-        output.contains(&format!("next: raftlog repair {} --out", store.display())),
+        output.contains(&format!("next: raftlog repair {} --in-place", store.display())),
         "{output}"
     );
 }
@@ -331,7 +331,8 @@ fn a_moved_tikv_log_is_found() {
         let (log, moved) = (store.join("raft-engine"), store.join(name));
         fs::rename(&log, &moved).expect("moved");
         let output = printed_by(1, &["verify", text(&store)]);
-        assert!(output.contains(&format!("mv {} {}\n", text(&moved), text(&log))), "{output}");
+        crate::support::paste_change(dir.path(), &output);
+        assert!(log.is_dir() && !moved.exists(), "{output}");
     }
 }
 

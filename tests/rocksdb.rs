@@ -347,7 +347,7 @@ fn zeros_in_the_voted_for_address_are_reported_as_damage() {
 
 /// logrotate may compress RocksDB's write-ahead logs, because their names end in `.log` too.
 #[test]
-fn verify_suggests_gunzip_for_a_compressed_write_ahead_log() {
+fn verify_suggests_unpacking_a_compressed_write_ahead_log() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = unpack(JRAFT, dir.path());
     let files = fs::read_dir(&path).expect("files").map(|file| file.expect("a file").path());
@@ -357,10 +357,7 @@ fn verify_suggests_gunzip_for_a_compressed_write_ahead_log() {
     fs::rename(&logs[0], &packed).expect("renamed");
     let report = verify_output(&path, 1);
     assert!(
-        report.contains(&format!(
-            "unpack it first:\n                        gunzip {}",
-            text(&packed)
-        )),
+        crate::support::command_after(&report, "unpack it first").ends_with("--remedy rearrange"),
         "{report}"
     );
     // A compressed copy next to the original is harmless.

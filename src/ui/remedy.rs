@@ -388,7 +388,10 @@ fn procedure_steps(
 /// The [`Wording`](crate::model::remedy::Wording) of the command line, for a manifest, a summary or
 /// a note, which keep a finding as one text.
 pub fn wording(kind: &FaultKind, advice: &Advice) -> FaultKind {
-    let ending = words_for(advice).ending;
+    let mut ending = words_for(advice).ending;
+    if !ending.is_empty() && !advice.remedy.actions().is_empty() {
+        ending += ". `raftlog verify` on the data directory prints the command";
+    }
     // A sentence of its own is a detail of the finding.
     let ending =
         ending.strip_prefix(". ").map_or(ending.clone(), |it| [FaultKind::DETAIL, it].concat());

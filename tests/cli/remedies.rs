@@ -6,7 +6,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use crate::support::{archives, raftlog_in, without_label};
+use crate::support::{archives, paste, raftlog_in, without_label};
 
 fn json_in(dir: &Path, arguments: &[&str]) -> Value {
     let (_, out, err) = raftlog_in(dir, &[arguments, &["--json"]].concat());
@@ -22,16 +22,9 @@ fn remedies(report: &Value) -> Vec<&Value> {
 }
 
 fn carry_out(dir: &Path, remedy: &Value) {
-    let tools = Path::new(env!("CARGO_BIN_EXE_raftlog")).parent().unwrap();
-    let path = format!("{}:{}", tools.display(), std::env::var("PATH").unwrap());
     for step in remedy["steps"].as_array().unwrap() {
         let command = step["command"].as_str().expect("a command");
-        let done = crate::support::shell("sh")
-            .args(["-c", command])
-            .env("PATH", &path)
-            .current_dir(dir)
-            .output();
-        assert!(matches!(done.unwrap().status.code(), Some(0 | 3 | 4)), "{command}");
+        assert_eq!(paste(dir, command).status.code(), Some(0), "{command}");
     }
 }
 
@@ -86,15 +79,19 @@ fn all_commands_give_the_same_remedy_for_the_same_trouble() {
 
 #[test]
 fn the_steps_of_a_remedy_can_be_carried_out() {
-    for (trouble, result) in [(MOVED, "a b"), (COMPRESSED, "a b"), (WIPED, "a b.repaired")] {
+    for trouble in [MOVED, COMPRESSED, "xz raft/raft.db || gzip raft/raft.db"] {
         let temp = nodes(trouble);
         carry_out(temp.path(), remedies(&json_in(temp.path(), &["verify", "a b"]))[0]);
-        let entries = &json_in(temp.path(), &["verify", result])["result"]["stores"][0]["entries"];
-        assert!(
-            entries.as_u64() > Some(if trouble == WIPED { 200 } else { 473 }),
-            "{trouble}: {entries}"
-        );
+        let entries = &json_in(temp.path(), &["verify", "a b"])["result"]["stores"][0]["entries"];
+        assert!(entries.as_u64() > Some(473), "{trouble}: {entries}");
     }
+    // The other voters must give this node a new log, so its repaired log is only for reading.
+    let temp = nodes(WIPED);
+    let report = json_in(temp.path(), &["verify", "a b"]);
+    let command = remedies(&report)[0]["steps"][0]["command"].as_str().unwrap();
+    assert_eq!(paste(temp.path(), command).status.code(), Some(12), "{command}");
+    let saved = &json_in(temp.path(), &["repair", "a b", "--out", "new"])["result"]["entries"];
+    assert!(saved.as_u64() > Some(200), "{saved}");
 }
 
 #[test]
@@ -176,8 +173,7 @@ fn at_80_columns_no_command_breaks_a_word() {
             // A progress bar is drawn over itself.
             for line in shown.split(['\r', '\n']).filter(|line| !line.contains('\x1b')) {
                 let is_one_word = line.split_whitespace().any(|word| word.len() > 60);
-                let is_command =
-                    ["raftlog ", "mv "].iter().any(|it| without_label(line).starts_with(it));
+                let is_command = without_label(line).starts_with("raftlog ");
                 let fits = line.chars().count() <= 80;
                 assert!(fits || is_one_word || is_command, "{trouble}: {command}: {line}");
             }

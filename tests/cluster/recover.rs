@@ -222,7 +222,7 @@ fn peers_json_is_synced_before_it_is_renamed_into_place() {
     unpack("dkron-3node", temp.path());
     let arguments = ["recover", "dkron-3node/n2", "--member", "n2", "--write"];
     let Some(calls) = strace::calls(temp.path(), &arguments) else { return };
-    assert!(strace::is_synced_after(&calls, "pwrite", "/peers.json.partial"), "{calls:#?}");
+    assert!(strace::is_synced_after(&calls, "pwrite", "/new/raft/peers.json"), "{calls:#?}");
 }
 
 #[test]

@@ -21,7 +21,8 @@ use crate::support::codes::{
 };
 use crate::support::stores::write_bolt_log;
 use crate::support::{
-    copy_tree, dumps, etcd, findings, pairs, quick_or_ci, raftlog, result_of, run_json, text,
+    copy_tree, dumps, etcd, findings, pairs, paste, paste_change, quick_or_ci, raftlog, result_of,
+    run_json, text,
 };
 
 /// Unpacks a fixture into a temporary directory. Returns the directory, which must live as long as
@@ -105,15 +106,12 @@ fn a_newer_log_next_to_the_active_log_is_an_error() {
         );
         let ends = format!("It ends with entry 76 of term 2, but {} is empty", text(&log));
         assert!(shown.contains(&ends), "{shown}");
-        let (log, old) = (text(&log), text(&old));
-        let command = format!("mv {log} {log}.older && mv {old} {log}");
+        let command =
+            format!("raftlog repair {} --in-place --remedy rearrange --allow-loss", text(path));
         assert!(shown.contains(&command) && !shown.contains("restore a backup"), "{shown}");
     }
-    // After the suggested commands, the empty log is only a leftover.
-    fs::rename(&log, log.with_extension("db.older")).expect("moved away");
-    fs::rename(&old, &log).expect("moved back");
-    let (code, findings, shown) = verify(&dir);
-    assert_eq!((code, findings), (3, pairs(&[(LEFTOVER, "warning")])), "{shown}");
+    assert_eq!(paste_change(temp.path(), &verify(&dir).2), 0);
+    assert!(verify(&dir).2.contains("76 entries") && !old.exists());
 }
 
 #[test]
@@ -156,10 +154,13 @@ fn the_suggested_command_swaps_two_logs_without_overwriting_either() {
     let older = log.with_extension("db.older");
     fs::rename(&log, &older).expect("put aside");
     fs::copy(temp.path().join("fresh.db"), &log).expect("an empty log");
+    let read = |path: &Path| fs::read(path).expect("a log");
+    let before = [read(&log), read(&older)];
     let (code, _, shown) = verify(&dir);
-    let (log, older) = (text(&log), text(&older));
-    let command = format!("mv {log} {older}2 && mv {older} {log}");
-    assert!(code == 1 && shown.contains(&command), "{shown}");
+    assert_eq!((code, paste_change(temp.path(), &shown)), (1, 0), "{shown}");
+    assert!(read(&log) == before[1]);
+    assert_eq!(run_json(&["revert", text(&dir)]).0, 0);
+    assert!([read(&log), read(&older)] == before);
 }
 
 #[test]
@@ -210,19 +211,9 @@ fn a_log_in_a_format_that_its_server_does_not_open_is_an_error() {
         let dir = temp.path().join(fixture);
         let log = dir.join(log);
         let shown = convert_in_place(&dir, &log, format);
-        let (log, away) = (text(&log), format!("{}.old", text(&log)));
-        let commands = format!("mv {log} {away} && raftlog migrate {away} {log} --to boltdb");
-        assert!(shown.contains(&commands), "{shown}");
-        // The suggested commands never overwrite a file, whatever it contains.
-        fs::write(&away, "not a log").expect("written");
-        let commands = format!("mv {log} {away}2 && raftlog migrate {away}2 {log} --to boltdb");
-        assert!(verify(&dir).2.contains(&commands), "{commands}");
-        fs::remove_file(&away).expect("removed");
-        // The suggested commands give the server its log back.
-        fs::rename(log, &away).expect("moved away");
-        let (code, _, err) = result_of(&raftlog(["migrate", &away, log, "--to", "boltdb"]));
-        assert!(matches!(code, 0 | 3), "{err}");
-        assert_eq!(verify(&dir).0, 3, "the other log is a leftover");
+        // The suggested command gives the server its log back.
+        assert_eq!(paste_change(temp.path(), &shown), 0);
+        assert_eq!(verify(&dir).0, 0);
     }
     etcd::unpack(etcd::BASIC, temp.path());
     let dir = temp.path().join(etcd::BASIC);
@@ -244,7 +235,7 @@ fn a_log_that_no_released_dkron_opens_is_noted() {
         let (code, findings, shown) = verify(&dir);
         assert_eq!((code, findings), (0, pairs(&[(LEFTOVER, "info")])), "{shown}");
         assert!(shown.contains("used by no released Dkron: it needs the format boltdb"), "{shown}");
-        let command = format!("mv {log} {away} && raftlog migrate {away} {log} --to boltdb");
+        let command = format!("raftlog migrate {log} --to boltdb --in-place");
         assert!(shown.contains(&command), "{shown}");
         let (_, shown, _) = result_of(&raftlog(["inspect", text(&dir)]));
         assert!(shown.contains("used by    no released server"), "{shown}");
@@ -316,13 +307,14 @@ fn a_missing_log_is_an_error_and_its_directory_is_still_backed_up() {
         fs::rename(&log, &moved).expect("moved");
         let (code, findings, shown) = verify(&dir);
         assert_eq!((code, findings), (1, pairs(&[(LEFTOVER, "error")])), "{shown}");
-        let back = format!("mv {} {}", text(&moved), text(&log));
+        let back = format!("raftlog repair {} --in-place --remedy rearrange", text(&dir));
         assert!(shown.contains(&back), "{back}: {shown}");
         let new = temp.path().join("new");
         let (_, out, _) =
             result_of(&raftlog(["migrate", text(&dir), text(&new), "--to", "fastlog"]));
-        assert!(out.contains(&back), "`migrate` prints it too: {out}");
-        fs::rename(&moved, temp.path().join("elsewhere")).expect("moved");
+        assert!(out.contains("move it back") && out.contains("`raftlog verify`"), "{out}");
+        assert_eq!(paste_change(temp.path(), &shown), 0);
+        fs::rename(&log, temp.path().join("elsewhere")).expect("moved");
         let (code, findings, shown) = verify(&dir);
         assert_eq!((code, findings), (1, pairs(&[(DAMAGED_DATABASE, "error")])), "{shown}");
         // Only a snapshot shows that there is no other voter.
@@ -344,17 +336,19 @@ fn a_deleted_log_is_copied_from_the_process_that_has_it_open() {
     let mut server =
         std::process::Command::new("sleep").arg("60").stdin(opened).spawn().expect("a process");
     fs::remove_file(&log).expect("deleted");
-    let (code, _, shown) = verify(&dir);
-    let pid = server.id();
-    let copy = format!("cp -p /proc/{pid}/fd/0 saved.db");
-    assert!(code == 1 && shown.contains(&format!("kill -STOP {pid} && {copy}")), "{shown}");
-    assert!(!shown.contains("restore a backup"), "{shown}");
-    let mut shell = std::process::Command::new("sh");
-    let copied = shell.args(["-c", &copy]).current_dir(temp.path()).status().expect("sh").success();
-    server.kill().expect("ended");
+    let (code, report, _) =
+        crate::support::raftlog_in(temp.path(), &["verify", "dkron-single", "--json"]);
+    let report: Value = serde_json::from_str(&report).expect("JSON");
+    let steps = report["findings"][0]["remedy"]["steps"].as_array().expect("steps").iter();
+    let mut commands: Vec<&str> = steps.filter_map(|step| step["command"].as_str()).collect();
+    let install = commands.pop().expect("a command");
+    let saved = paste(temp.path(), &commands.join(" && "));
+    let _has_ended_already = server.kill();
     server.wait().expect("ended");
-    assert!(copied && verify(&temp.path().join("saved.db")).0 == 0);
+    assert!(code == 1 && saved.status.success(), "{report}: {saved:?}");
     assert!(verify(&dir).2.contains("the log is missing"));
+    let installed = paste(temp.path(), install);
+    assert!(installed.status.success() && verify(&dir).2.contains("613 entries"), "{installed:?}");
 }
 
 #[test]
@@ -364,8 +358,8 @@ fn snapshots_in_a_renamed_directory_are_found() {
     let old = dir.join("server/raft/snapshots.old");
     fs::rename(&snapshots, &old).expect("renamed");
     let (code, _, shown) = verify(&dir);
-    let back = format!("mv {} {}", text(&old), text(&snapshots));
-    assert!(code == 1 && shown.contains(&back), "{shown}");
+    let back = crate::support::command_after(&shown, "so that the server finds it");
+    assert!(code == 1 && paste(&dir, back).status.success() && snapshots.is_dir(), "{shown}");
 }
 
 #[test]
@@ -377,17 +371,15 @@ fn the_advice_for_a_compressed_log_is_to_unpack_it() {
     fs::write(&packed, gzip.finish().expect("packed")).expect("written");
     fs::remove_file(&log).expect("removed");
     let (code, _, shown) = verify(&dir);
-    assert!(code == 1 && shown.contains(&format!("gunzip {}", text(&packed))), "{shown}");
+    assert!(code == 1 && shown.contains("the log is compressed"), "{shown}");
     assert!(!shown.contains("restore a backup"), "{shown}");
     let (_, _, err) = result_of(&raftlog(["inspect", text(&dir)]));
     assert!(!err.contains("restore a backup"), "{err}");
+    assert_eq!((paste_change(&dir, &shown), run_json(&["revert", text(&dir)]).0), (0, 0));
     // Now give the compressed file the log's own name.
     fs::rename(&packed, &log).expect("renamed");
     let (code, _, shown) = verify(&dir);
-    let command = format!("mv {0} {0}.gz && gunzip {0}.gz", text(&log));
-    assert!(code == 1 && shown.contains(&command), "{shown}");
-    let unpacked = std::process::Command::new("sh").args(["-c", &command]).status();
-    assert!(unpacked.expect("sh").success());
+    assert_eq!((code, paste_change(&dir, &shown)), (1, 0), "{shown}");
     assert_eq!(verify(&dir).0, 0);
 }
 
@@ -400,7 +392,7 @@ fn a_log_without_its_beginning_is_repaired_and_never_called_empty() {
     bytes[..100_000].fill(0xa5);
     fs::write(&log, &bytes).expect("written");
     let (code, _, shown) = verify(&dir);
-    let repair = format!("raftlog repair {} --out", text(&dir));
+    let repair = format!("raftlog repair {} --in-place", text(&dir));
     assert!(code == 1 && shown.contains(&repair), "{shown}");
     let (code, report) = run_json(&["repair", text(&dir), "--out", text(&new)]);
     let entries = report["result"]["entries"].as_u64();
@@ -441,9 +433,8 @@ fn the_printed_commands_fix_a_log_that_is_one_level_too_deep() {
         }
         let (code, _, shown) = verify(&dir);
         let command = crate::support::command_after(&shown, "move it back");
-        let done =
-            std::process::Command::new("sh").args(["-c", command]).status().expect("a shell");
-        assert!(code == 1 && done.success(), "{command}");
+        let done = paste(&dir, command);
+        assert!(code == 1 && matches!(done.status.code(), Some(0 | 3)), "{done:?}");
         let (_, findings, shown) = verify(&dir);
         assert!(findings.iter().all(|(_, severity)| severity != "error"), "{command}: {shown}");
     }
@@ -460,14 +451,9 @@ fn a_folder_that_holds_only_a_folder_of_the_same_name_is_reported() {
         let inner = move_one_level_down(&folder);
         let (code, findings, shown) = verify(&dir);
         assert_eq!((code, findings), (3, pairs(&[(LEFTOVER, "warning")])), "{shown}");
-        let (from, to) = (text(&inner), text(&folder));
-        let command = format!("mv {from} {to}.new && rmdir {to} && mv {to}.new {to}");
-        assert!(shown.contains(&command), "{shown}");
         assert_eq!(verify(&folder).0, 0, "this may be the data directory");
-        // The suggested commands never overwrite a file.
-        fs::write(folder.with_extension("new"), "other data").expect("written");
-        let command = format!("mv {from} {to}.new2 && rmdir {to} && mv {to}.new2 {to}");
-        assert!(verify(&dir).2.contains(&command), "{command}");
+        assert_eq!(paste_change(&dir, &shown), 0);
+        assert!(verify(&dir).0 == 0 && !inner.exists());
     }
 }
 
@@ -478,15 +464,19 @@ fn a_log_in_a_renamed_directory_is_not_found_by_its_server() {
     fs::rename(&raft, &old).expect("renamed");
     let (code, findings, shown) = verify(&dir);
     assert_eq!((code, findings), (1, pairs(&[(LEFTOVER, "error")])), "{shown}");
-    let back = format!("mv {} {}\n", text(&old), text(&raft));
-    assert!(shown.contains(&back), "the snapshots go back too: {shown}");
+    assert_eq!(paste_change(&dir, &shown), 0);
+    assert!(raft.join("snapshots").is_dir() && !old.exists(), "the snapshots go back too");
+    assert_eq!(run_json(&["revert", text(&dir)]).0, 0);
     // The log in the renamed directory is sound.
     assert_eq!(verify(&old).0, 0);
     // The log may be on a disk that is not mounted. Then raftlog must not advise moving another log
     // there.
     std::os::unix::fs::symlink("/not/mounted", &raft).expect("linked");
     let (code, _, shown) = verify(&dir);
-    assert!(code == 1 && shown.contains("not mounted") && !shown.contains("mv "), "{shown}");
+    assert!(
+        code == 1 && shown.contains("not mounted") && !shown.contains("--remedy rearrange"),
+        "{shown}"
+    );
     // Now an empty file is at the log's path. Moving the log away would have left no file there, so
     // raftlog concludes that the log in `raft.old` is not the moved log, but a copy from an earlier
     // time.
@@ -494,7 +484,7 @@ fn a_log_in_a_renamed_directory_is_not_found_by_its_server() {
     copy_tree(&old, &raft);
     fs::write(raft.join("raft.db"), "").expect("emptied");
     let (code, _, shown) = verify(&dir);
-    assert!(code == 1 && !shown.contains("mv "), "{shown}");
+    assert!(code == 1 && !shown.contains("--remedy rearrange"), "{shown}");
     assert!(shown.contains("do not start a node of a cluster with it"), "{shown}");
 }
 
@@ -749,7 +739,7 @@ fn a_log_format_that_its_server_does_not_support_is_an_error() {
     let (code, findings, shown) = verify(&dir);
     assert_eq!((code, findings), (1, pairs(&[(LEFTOVER, "error")])));
     let (from, away, to) = (text(&wal), format!("{}.old", text(&wal)), text(&log));
-    let commands = format!("mv {from} {away} && raftlog migrate {away} {to} --to boltdb");
+    let commands = format!("raftlog migrate {from} {to} --to boltdb --in-place");
     assert!(shown.contains(&commands), "{shown}");
     let (code, report) = run_json(&["compare", text(&dir)]);
     let may_lead = &report["result"]["groups"][0]["may_lead"];
@@ -761,7 +751,9 @@ fn a_log_format_that_its_server_does_not_support_is_an_error() {
         fs::remove_file(&log).expect("removed");
     };
     migrate_back(text(&dir), from);
-    // The suggested commands move the log away before they convert it.
+    assert_eq!((paste_change(temp.path(), &shown), verify(&dir).0), (0, 0));
+    assert_eq!(run_json(&["revert", text(&dir)]).0, 0);
+    // The log can also be converted after it was moved away.
     fs::rename(&wal, &away).expect("moved away");
     migrate_back(&away, &away);
     fs::rename(&away, &wal).expect("moved back");

@@ -159,9 +159,8 @@ fn the_printed_command_puts_renamed_snapshots_back() {
         format!("gzip snapshots/{id}/state.bin"),
     ] {
         let run = |command: &str| {
-            let mut shell = std::process::Command::new("sh");
-            let ran = shell.args(["-ec", command]).current_dir(dir.join("server/raft")).status();
-            assert!(ran.expect("a shell").success(), "{command}");
+            let ran = crate::support::paste(&dir.join("server/raft"), command);
+            assert!(ran.status.success(), "{command}: {ran:?}");
         };
         run(&hide);
         let (code, report) = run_json(&["verify", text(&dir)]);

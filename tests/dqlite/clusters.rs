@@ -188,7 +188,12 @@ fn recover_prints_the_owners_procedure_for_the_node_that_is_left() {
     let (_, report) = ask(&cluster, &["recover", "n2"]);
     let steps = report["result"]["steps"].to_string();
     assert!(steps.contains("'.reconfigure n2 n2/cluster.yaml'"), "{report}");
-    assert!(steps.contains("10445064951715389763 127.0.0.1:25042"), "{report}");
+    assert!(steps.contains(": raftlog recover n2 --json --write"), "{report}");
+    assert_eq!(ask(&cluster, &["recover", "n2", "--write"]).0, 0);
+    let own = "ID: 10445064951715389763\nAddress: 127.0.0.1:25042\nRole: 0\n";
+    let [info, members] =
+        ["n2/info.yaml", "n2/cluster.yaml"].map(|it| fs::read_to_string(cluster.join(it)).unwrap());
+    assert_eq!((&*info, members.replace("\n  ", "\n")), (own, format!("- {own}")));
 }
 
 #[test]
@@ -246,5 +251,8 @@ fn a_damaged_follower_is_filled_again_and_keeps_its_vote() {
     assert_eq!(remedy["name"], "refill", "{report}");
     super::damage::carry_out(remedy, &cluster);
     let left = crate::support::names_in(&cluster.join("n1"));
-    assert_eq!(left, ["cluster.yaml", "dqlite-lock", "info.yaml", "metadata1", "metadata2"]);
+    assert_eq!(
+        left,
+        [".raftlog", "cluster.yaml", "dqlite-lock", "info.yaml", "metadata1", "metadata2"]
+    );
 }

@@ -5,7 +5,6 @@ use std::fs::{self, OpenOptions};
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use serde_json::{Value, json};
 
@@ -62,9 +61,10 @@ pub fn carry_out(remedy: &Value, dir: &Path) {
     for command in
         remedy["steps"].as_array().expect("steps").iter().filter_map(|it| it["command"].as_str())
     {
-        if !command.starts_with("raftlog ") {
-            let status = Command::new("sh").args(["-c", command]).current_dir(dir).status();
-            assert!(status.expect("a shell").success(), "{command}");
+        // A repair that writes a new log is tested on its own.
+        if command.contains(" --remedy ") || !command.starts_with("raftlog ") {
+            let done = crate::support::paste(dir, command);
+            assert!(matches!(done.status.code(), Some(0 | 3)), "{command}: {done:?}");
         }
     }
 }

@@ -167,7 +167,7 @@ fn renamed_segments_are_reported_with_their_proper_names() {
     let (code, _, err) = result_of(&raftlog(["inspect", text(&copies)]));
     let arrows = err.matches(&format!("-> {name}.wal")).count();
     assert_eq!((code, arrows), (10, 1), "{err}");
-    assert!(err.contains("rename only one of them"), "{err}");
+    assert!(err.contains("keep only one of them"), "{err}");
     // Only one of the segments is renamed.
     let wal = copy_member("zeros-behind", dir.path().join("some"));
     let name = "0000000000000001-000000000000005d.wal";

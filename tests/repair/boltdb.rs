@@ -272,8 +272,7 @@ fn verify_and_migrate_name_the_repair_command() {
     let leaf = (2..bytes.len() / PAGE).find(|page| bytes[page * PAGE + 8] == LEAF).expect("a leaf");
     bytes[leaf * PAGE..][..PAGE].fill(0);
     std::fs::write(&path, bytes).expect("broken");
-    let out = dir.path().join("bolt2-voter.db.repaired");
-    let command = format!("raftlog repair {} --out {}", text(&path), text(&out));
+    let command = format!("raftlog repair {} --in-place", text(&path));
     let target = dir.path().join("target");
     for arguments in
         [&["verify", text(&path)][..], &["migrate", text(&path), text(&target), "--to", "fastlog"]]

@@ -379,7 +379,7 @@ fn an_etcd_member_that_lost_the_end_of_its_log_is_restored_from_its_key_value_st
         report.contains("loses the entries after 354") && report.contains(&restore),
         "{report}"
     );
-    let swap = format!("mv {0}/member {0}.damaged && mv {0}.restored/member", text(&root));
+    let swap = format!("raftlog apply {0}.restored {0} --expect ", text(&root));
     assert!(report.contains(&swap) && !report.contains("peer "), "{report}");
     let (code, report, err) = result_of(&raftlog(["verify", text(&root)]));
     assert!(code == 1 && err.contains("raftlog repair"), "{report}{err}");
@@ -446,7 +446,7 @@ fn a_sound_log_in_the_wrong_place_is_moved_and_not_repaired() {
     let (code, out, err) = result_of(&raftlog(["repair", text(&dir), "--out", text(&new)]));
     assert_eq!(code, 1, "{out}{err}");
     assert!(out.contains("the log needs no repair: follow the error's advice"), "{out}");
-    assert!(out.contains(&format!("mv {} {}", text(&moved), text(&log))), "{out}");
+    assert!(out.contains(" --in-place --remedy rearrange\n"), "{out}");
     assert!(!err.contains(text(&new)), "no command may name the new log: {err}");
 }
 

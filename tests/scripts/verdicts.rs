@@ -92,10 +92,9 @@ fn the_steps_for_several_snapshots_can_be_pasted() {
          printf '\\377' | dd of=$file bs=1 seek=5000 conv=notrunc; done",
     );
     let printed = shell.run(1, "raftlog verify n 2>&1 >/dev/null");
-    assert_eq!(printed.matches("raftlog backup").count(), 1, "{printed}");
-    let writes: Vec<&str> = printed.lines().filter(|line| line.contains("dd of=")).collect();
-    assert_eq!(writes.len(), 2, "{printed}");
-    shell.run(0, &(writes.join(" && ") + " && raftlog verify n"));
+    let [correct] = crate::support::raftlog_commands(&printed)[..1] else { panic!("{printed}") };
+    assert_eq!(printed.matches(correct).count(), 1, "{printed}");
+    shell.run(0, &format!("{correct} && raftlog verify n"));
 }
 
 #[test]

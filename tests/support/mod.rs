@@ -409,7 +409,7 @@ pub fn peak_kib(child: &mut std::process::Child) -> u64 {
 /// A printed line without its indentation, and without the label of a step.
 pub fn without_label(line: &str) -> &str {
     let line = line.trim_start();
-    let labels = ["next: ", "hint: ", "note: ", "owner: ", "next      "];
+    let labels = ["next: ", "hint: ", "note: ", "owner: ", "undo: ", "next      "];
     labels.iter().find_map(|label| line.strip_prefix(label)).unwrap_or(line)
 }
 
@@ -424,4 +424,20 @@ pub fn command_after<'p>(printed: &'p str, words: &str) -> &'p str {
     let rest = printed.split_once(&format!("{words}:\n")).map(|(_, rest)| rest);
     let line = rest.and_then(|rest| rest.lines().next());
     line.unwrap_or_else(|| panic!("no command after {words:?}: {printed}")).trim_start()
+}
+
+/// Runs a printed command in `dir`, as an operator does who pastes it into a shell.
+pub fn paste(dir: &Path, command: &str) -> Output {
+    let script = format!("raftlog() {{ '{}' \"$@\"; }}; {command}", env!("CARGO_BIN_EXE_raftlog"));
+    Command::new("sh").args(["-c", &script]).current_dir(dir).output().expect("a shell")
+}
+
+/// Pastes the first printed command that changes a node in place. Returns its exit code.
+#[track_caller]
+pub fn paste_change(dir: &Path, printed: &str) -> i32 {
+    let command = raftlog_commands(printed).into_iter().find(|it| it.contains(" --in-place"));
+    let command = command.unwrap_or_else(|| panic!("no command changes the node: {printed}"));
+    let (code, out, err) = result_of(&paste(dir, command));
+    assert!(code < 10, "{command}: {out}{err}");
+    code
 }

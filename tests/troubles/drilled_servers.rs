@@ -38,7 +38,8 @@ fn the_only_voter_of_a_vault_starts_on_its_state() {
     fs::copy(case.dir.join("n1/vault.db"), case.dir.join("saved.db")).unwrap();
     case.says("verify saved.db", 0, &["vault-state", "291 applied entries"]);
     fs::write(case.dir.join("n1/raft/raft.db"), vec![0; 1 << 20]).unwrap();
-    case.says("verify n1", 1, &["Move the log away", "start this one as it is"]);
+    case.says("verify n1", 1, &["move the log away", "only entries after 291 are lost"]);
+    case.says("repair n1 --in-place --remedy start", 12, &["--allow-loss entries,vote"]);
 }
 
 #[test]
@@ -168,17 +169,22 @@ fn sofajrafts_vote_and_snapshot_are_read_wherever_they_lie() {
 #[test]
 fn rocksdbs_text_log_may_go() {
     let case = Case::of("nacos-text-log");
-    case.says("inspect nacos", 0, &["free 28.6 MiB", "R129", "rm -f"]);
+    let printed = case.says("inspect nacos", 0, &["free 28.6 MiB", "R129"]);
     case.says("compact nacos --in-place", 15, &["text log"]);
+    let commands = crate::support::raftlog_commands(&printed).into_iter();
+    for command in commands.filter(|it| it.contains("--in-place") || it.contains("discard")) {
+        assert!(case.shell(command).status.success(), "{command}");
+    }
+    assert_eq!(case.shell("find nacos -name 'LOG*' -size +1M").stdout, b"");
 }
 
 #[test]
-fn what_a_remedy_saves_lies_outside_the_node() {
+fn what_a_remedy_sets_aside_does_not_disturb_the_node() {
     let mut case = Case::of("jraft-stray-snapshot-name");
     case.says("verify .", 1, &[]);
     let command = case.start(".")["remedy"]["steps"][0]["command"].take();
-    let aside = format!("mkdir -p {}.aside", case.dir.canonicalize().unwrap().display());
-    assert!(command.as_str().unwrap().starts_with(&aside), "{command}");
+    assert!(case.shell(command.as_str().unwrap()).status.success(), "{command}");
+    case.says("verify .", 0, &[]);
     case = Case::of("jraft-vote-directory");
     case.says("backup log log.tar.gz", 3, &["the log needs raft_meta"]);
     case.says("backup log db01:20261226.tgz", 12, &["another machine"]);
@@ -193,5 +199,7 @@ fn sofajraft_must_open_its_snapshots() {
         return skipped_tests::skip("only root can give files away");
     }
     let report = case.json("verify nacos").to_string();
-    assert!(report.contains(&format!("chown 4711:4711 {file}")), "{report}");
+    assert!(report.contains("raftlog repair nacos --in-place --remedy chown"), "{report}");
+    assert!(case.shell("raftlog repair nacos --in-place --remedy chown").status.success());
+    assert_eq!(case.shell(&format!("stat -c %u:%g {file}")).stdout, b"4711:4711\n");
 }

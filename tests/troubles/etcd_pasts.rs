@@ -81,8 +81,10 @@ fn a_store_of_another_owner_gets_a_chown() {
     for (path, _) in OsFs.walk(&case.dir, 100).unwrap().iter().filter(|it| !it.0.ends_with("db")) {
         chown(path, Some(4711), Some(4711)).unwrap();
     }
-    case.says("verify .", 3, &["R132", "chown 4711:4711 ./member/snap/db"]);
+    case.says("verify .", 3, &["R132", "raftlog repair . --in-place --remedy chown"]);
     assert_eq!(case.verdict("."), "unknown unknown chown nothing");
+    case.says("repair . --in-place --remedy chown", 0, &[]);
+    assert_eq!(case.verdict("."), "yes yes");
     // The alarm does not hide it, nor does it hide the alarm.
     let alarm = Case::of("etcd-11b-alarm-nospace-3.6");
     chown(alarm.dir.join("member/wal"), Some(4711), None).unwrap();
@@ -149,10 +151,9 @@ fn a_new_member_hands_out_no_revision_twice() {
 fn any_number_of_snapshots_can_be_moved_away() {
     let case = Case::of("etcd-13-many-snaps-3.6");
     assert_eq!(case.verdict("."), "no no move-away nothing");
-    assert_eq!(
-        case.start(".")["remedy"]["steps"][0]["command"].to_string().matches(".snap").count(),
-        9
-    );
+    let done = case.json("repair . --in-place --remedy move-away");
+    assert_eq!(done["change"]["paths"].to_string().matches(".snap").count(), 9, "{done}");
+    assert_eq!(case.verdict("."), "yes yes");
 }
 
 #[test]

@@ -137,7 +137,11 @@ fn a_whole_log_keeps_the_writes_that_a_restored_store_lacks() {
     assert_eq!(problem_codes(&case.json("verify restored-twice")), ["R130"]);
     assert_eq!(case.start("restored-twice")["remedy"]["name"], "restore-file");
     // This log lacks the restored keys.
-    assert!(case.shell("cp restored-store.aside/db alarm/member/snap/").status.success());
+    assert!(
+        case.shell("cp restored-store/.raftlog/1/old/member/snap/db alarm/member/snap/")
+            .status
+            .success()
+    );
     assert_eq!(case.verdict("alarm"), "no unknown use-restored-log later-writes");
 }
 
@@ -159,7 +163,7 @@ fn a_restored_store_needs_the_restored_log() {
     assert_eq!(problem_codes(&case.json(&format!("verify {node}"))), ["R130"]);
     assert_eq!(case.verdict(node), "no unknown use-restored-log later-writes");
     follow_remedy(&case, node);
-    assert!(case.shell("ls data.aside/*.wal").status.success());
+    assert!(case.shell("ls wal/.raftlog/1/old/*.wal").status.success());
 }
 
 #[test]
@@ -236,7 +240,7 @@ fn the_log_of_an_earlier_restore_gets_no_yes() {
         steps.as_array().unwrap().iter().rev().find_map(|it| it["command"].as_str()).unwrap(),
     );
     assert_eq!(case.verdict(node), "yes yes");
-    case.shell("cp again.aside/*.wal again/member/wal/");
+    case.shell("cp old-wal/.raftlog/1/old/*.wal again/member/wal/");
     assert_eq!(case.start("again")["answer"], "unknown");
 }
 
@@ -526,7 +530,7 @@ fn a_store_that_lacks_a_write_of_the_log_is_not_ahead_of_it() {
     });
     assert_eq!(problem_codes(&case.json("verify puts")), ["R119"]);
     assert_eq!(case.verdict("puts"), "no unknown move-away nothing");
-    case.says("repair puts --out new", 1, &["R119", "mv puts/member/snap/db"]);
+    case.says("repair puts --out new", 1, &["R119", "repair puts --in-place --remedy move-away"]);
     follow_remedy(&case, "puts");
 }
 

@@ -140,6 +140,6 @@ fn the_other_nodes_of_dqlite_keep_their_logs_if_reconfigure_fails() {
     let (before, steps) = (logs(), report["result"]["steps"].as_array().unwrap());
     let commands = steps.iter().filter_map(|it| it.as_str()?.split_once(": "));
     let run = |(_, command): (&str, &str)| case.shell(&format!("dqlite() {{ false; }}; {command}"));
-    assert_eq!(commands.map(run).filter(|it| !it.status.success()).count(), 5);
+    assert_eq!(commands.map(run).filter(|it| !it.status.success()).count(), 2);
     assert_eq!(logs(), before);
 }

@@ -58,11 +58,7 @@ fn a_meta_json_that_does_not_decode_is_corrected_or_its_state_is_kept() {
         assert_eq!(remedy["name"], "correct-meta", "{to}");
         let step =
             remedy["steps"].as_array().unwrap().iter().filter_map(|it| it["command"].as_str());
-        assert!(
-            case.shell(&step.filter(|it| it.starts_with("printf")).collect::<String>())
-                .status
-                .success()
-        );
+        assert!(case.shell(&step.collect::<String>()).status.success());
         assert_eq!(read().parse::<Value>().unwrap(), good.parse::<Value>().unwrap(), "{to}");
     }
     fs::write(case.dir.join(META), &good[..80]).unwrap();
@@ -84,8 +80,7 @@ fn one_wrong_byte_in_the_state_of_a_snapshot_is_corrected() {
         assert_eq!(found, json!(["no", "correct-state", "nothing"]), "{at}: {start}");
         let steps = remedy["steps"].as_array().unwrap().iter();
         let commands: Vec<_> = steps.filter_map(|it| it["command"].as_str()).collect();
-        let [backup, correct] = commands[..] else { panic!("{remedy}") };
-        assert!(backup.starts_with("raftlog backup"), "{backup}");
+        let [correct] = commands[..] else { panic!("{remedy}") };
         if at == 0 {
             case.says("repair . --out ../repaired.db", 1, &[correct]);
         }
@@ -119,7 +114,7 @@ fn one_wrong_character_in_the_checksum_of_a_snapshot_is_corrected() {
             json!([remedy["name"], remedy["loses"]]),
             json!(["correct-checksum", "nothing"])
         );
-        assert!(case.shell(remedy["steps"][1]["command"].as_str().unwrap()).status.success());
+        assert!(case.shell(remedy["steps"][0]["command"].as_str().unwrap()).status.success());
         assert_eq!(read(), good);
     }
 }

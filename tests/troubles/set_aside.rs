@@ -1,7 +1,6 @@
 //! A copy that was set aside never passes for the log, and no step destroys it.
 
 use std::fs;
-use std::process::Command;
 
 use super::Case;
 use super::guesses::with_node;
@@ -27,9 +26,10 @@ fn wipe_page(case: &Case, log: &str, page: usize) {
 }
 
 fn run_move(case: &Case, printed: &str) {
-    let command = printed[printed.find("mkdir ").unwrap()..].lines().next().unwrap();
-    let status = Command::new("sh").args(["-c", command]).current_dir(&case.dir).status();
-    assert!(status.unwrap().success(), "{command}");
+    let command =
+        crate::support::raftlog_commands(printed).into_iter().find(|it| it.contains("--in-place"));
+    let command = command.or_else(|| printed[printed.find("mkdir ")?..].lines().next()).unwrap();
+    assert!(case.shell(command).status.success(), "{command}");
 }
 
 #[test]
@@ -58,7 +58,7 @@ fn an_emptied_log_is_damage_although_its_old_file_is_sound() {
 fn no_neighbour_hides_a_redb_file_without_its_head() {
     let case = compacted();
     wipe_page(&case, REDB, 0);
-    let repair = format!("repair {REDB} --from redb --out app.repaired");
+    let repair = format!("repair {REDB} --from redb --in-place");
     case.says("verify app", 1, &[&repair]);
     let app = case.dir.join("app");
     fs::create_dir(app.join("backup")).unwrap();

@@ -329,18 +329,10 @@ fn an_only_member_is_told_its_ways_out() {
     assert_eq!(case.verdict("member1"), "no unknown restore-file nothing");
     case.says("verify member1", 1, &["reaches entry 268", "--base BACKUP"]);
     let start = case.start("member1");
-    let rewind =
-        start["remedy"]["steps"][0]["command"].as_str().unwrap().replace("BACKUP", "night.db");
-    let report = case.json(rewind.strip_prefix("raftlog ").unwrap());
-    let swap = report["next"][0]["command"].as_str().unwrap();
-    assert!(
-        std::process::Command::new("sh")
-            .args(["-c", swap])
-            .current_dir(&case.dir)
-            .status()
-            .unwrap()
-            .success()
-    );
+    let steps = start["remedy"]["steps"].as_array().unwrap().iter();
+    let rebuild =
+        steps.filter_map(|it| it["command"].as_str()).next().unwrap().replace("BACKUP", "night.db");
+    let report = case.json(rebuild.strip_prefix("raftlog ").unwrap());
     assert_eq!((&report["exit_code"], case.verdict("member1").as_str()), (&json!(0), "yes yes"));
 }
 

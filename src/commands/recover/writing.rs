@@ -6,6 +6,7 @@ use crate::change::{Change, Changed, Origin};
 use crate::compare::recover::Peers;
 use crate::model::change::{Action, Losses};
 use crate::node::NodeState;
+use crate::store::servers::copy_reconfigured_log;
 use crate::store::servers::questions::{Means, RecoveryStep};
 use crate::store::{Level, OpenStore};
 use crate::ui::errors;
@@ -70,13 +71,10 @@ pub(super) fn copy_log<R>(
     let source = open(first)?;
     let state = NodeState::read(source.into(), Level::Quick, None, None, &mut session.watch())
         .map_err(|error| errors::for_store(error, &session.context(&first.name)))?;
-    let (server, log) = state
-        .server
-        .zip(state.logs.first())
-        .ok_or_else(|| refused(first, "its server is not known"))?;
+    let log = state.logs.first().ok_or_else(|| refused(first, "it has no log"))?;
     let mut changes = Vec::new();
     for node in others {
-        let actions = server.ask().copy_log(log, &source.description, &open(node)?.description);
+        let actions = copy_reconfigured_log(log, &source.description, &open(node)?.description);
         let mut change = Change::of(actions.map_err(|why| refused(node, why))?);
         change.losses = Losses::ALL;
         changes.push((node, change));

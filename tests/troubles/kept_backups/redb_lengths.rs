@@ -53,7 +53,7 @@ fn a_file_of_format_2_gets_its_length_back() {
         case.says(
             &format!("verify {name}"),
             1,
-            &["redb 2 panics when it opens the file", "truncate -s"],
+            &["redb 2 panics when it opens the file", "--remedy set-length"],
         );
         assert!(is_mended(&case, name, &report), "{report}");
     }

@@ -414,8 +414,8 @@ impl Survivor<'_> {
         let steps: Vec<RecoveryStep> = steps.chain(last.map(by_person)).collect();
         let in_words = |RecoveryStep { say, means, .. }: &RecoveryStep| match means {
             Means::Command(command) => format!("{say}: {command}"),
-            Means::Write(_) => format!("{say}: raftlog recover --write"),
-            Means::CopyLog(_) => format!("{say}: raftlog recover --copy-log"),
+            Means::Write(_) => format!("{say}: --write does that"),
+            Means::CopyLog(_) => format!("{say}: --copy-log does that"),
             _ => say.clone(),
         };
         let recovery = Recovery {

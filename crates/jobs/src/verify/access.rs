@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use crate::model::change::Action;
-use crate::model::remedy::{Loss, Procedure, Remedy};
+use crate::model::remedy::{Advice, Loss, Procedure};
 use crate::model::{Finding, Rule};
 use crate::store::{Input, Recognised, place_of};
 use crate::vfs::{FileKind, Fs, Metadata, Owner, parent_of};
@@ -58,7 +58,11 @@ pub(super) fn finding(
         Procedure::new(CHOWN, Loss::Nothing).change(&say, closed.iter().map(hand_over)).local();
     let finding = Finding::expecting(Rule::NO_ACCESS, message, format!("owner {user}"), Some(seen))
         .with_detail("Unless the server runs as root, it fails with \"permission denied\"");
-    Some(finding.at(place_of(first)).with_remedy(Remedy::from(chown)))
+    let mut finding = finding.at(place_of(first));
+    // Without a log, the path of `node` is only the place of one.
+    let subject = node.data_dir.as_ref().filter(|_| source.is_none()).unwrap_or(&node.path);
+    finding.advice = Some(Advice::specific(chown.into(), subject.as_path().into()));
+    Some(finding)
 }
 
 /// No file shows the groups of a user, so what the group may do counts as granted.

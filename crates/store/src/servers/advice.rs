@@ -1,7 +1,7 @@
 //! Chooses the remedy of a finding. Every job asks here, so the same situation has the same remedy
 //! in all of them.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use crate::api::Format;
 use crate::formats::raft_wal::losses::{LostTail, first_in_files};
@@ -288,37 +288,6 @@ impl<'a> Advisor<'a> {
             None
         }
     }
-}
-
-/// How a node gets a new log, one sentence for each step. `is_only_voter` is `None` if unknown.
-/// `other_logs` are the other logs in its data directory.
-#[doc(hidden)]
-pub fn steps_to_rejoin(is_only_voter: Option<bool>, other_logs: &[PathBuf]) -> [String; 2] {
-    if let Some(other) = other_logs.first() {
-        return [
-            format!(
-                "The data directory has another log, {}, which its server may use",
-                other.display()
-            ),
-            "Keep both logs until you know which of them the server uses".to_owned(),
-        ];
-    }
-    let sentences = match is_only_voter {
-        Some(true) => [
-            "This node is the only voter, so no other node has its data",
-            "Do not empty its directory: restore a backup",
-        ],
-        Some(false) => [
-            "When the other voters have a leader, move the data directory away and let the node join again",
-            "Until then, leave it in place",
-        ],
-        None => [
-            "If this is the only voter, restore a backup",
-            "If there are other voters, wait until they have a leader, then move the data directory away and let \
-             the node join again",
-        ],
-    };
-    sentences.map(str::to_owned)
 }
 
 /// Moves the `log` of an only voter away, whose state file reaches the entry `last`.

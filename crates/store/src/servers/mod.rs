@@ -21,6 +21,7 @@ mod identity;
 mod logs;
 mod node_id;
 mod owner;
+mod procedures;
 #[doc(hidden)]
 pub mod questions;
 mod recognised;
@@ -39,7 +40,7 @@ pub mod state_machine;
 pub mod undo;
 
 #[doc(hidden)]
-pub use advice::{Advisor, steps_to_rejoin};
+pub use advice::Advisor;
 pub(crate) use commands::is_of_known_server;
 #[doc(hidden)]
 pub use commands::{Commands, owner_of_commands, owner_of_requests};
@@ -68,6 +69,8 @@ pub(crate) use unknown::IN_RAFT_FOLDER;
 pub use unknown::UNKNOWN_PROGRAM;
 #[doc(hidden)]
 pub use {dkron::jobs, questions::Questions, undo::Undo};
+#[doc(hidden)]
+pub use {dqlite::procedures::copy_reconfigured_log, procedures::steps_to_rejoin};
 
 #[doc(hidden)]
 pub use crate::compat::servers::*;

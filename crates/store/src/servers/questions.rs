@@ -8,7 +8,6 @@ use crate::servers::beside::read;
 use crate::servers::content::is_leftover;
 use crate::servers::snapshots::{META, Snapshots, read_meta, vault};
 use crate::servers::{Commands, Facts, Log, Owner, Recognised, Site};
-use raftlog_model::change::Action;
 use raftlog_model::remedy::{Obstacle, ProcedureStep, Remedy};
 use raftlog_model::{Finding, Findings, IndexRange, LogId, LogIndex, LogState, Rule, Server, Term};
 use raftlog_vfs::Fs;
@@ -45,19 +44,6 @@ pub trait Questions: Sync {
     /// [`Kept::members`], which are not known.
     fn recovery(&self, kept: &Kept<'_>) -> Option<RecoverySteps> {
         RecoverySteps::by_peers_json(self.facts(), kept)
-    }
-
-    /// What gives the node `to` the `log` of the recovered node `from`.
-    ///
-    /// # Errors
-    /// Why that would be wrong.
-    fn copy_log(
-        &self,
-        _log: &Log,
-        _from: &Recognised,
-        _to: &Recognised,
-    ) -> Result<Vec<Action>, &'static str> {
-        Err("the other nodes of this server get the log from their leader")
     }
 }
 

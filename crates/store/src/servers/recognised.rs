@@ -5,9 +5,10 @@ use std::path::{Path, PathBuf};
 use crate::api::{Format, StoreFile, leftover, place_of};
 use crate::formats::driver_of;
 use crate::io::shell::unused_name;
+use crate::servers::procedures::save_copy;
 use crate::servers::questions::{Need, Observation, Problem};
 use crate::servers::{Commands, Log, Owner, Site, all, data_dir, has_usual_name};
-use raftlog_model::remedy::{FileChange, Loss, Procedure, Remedy, Word};
+use raftlog_model::remedy::{FileChange, Remedy};
 use raftlog_model::{Finding, Rule, Server, Severity};
 use raftlog_vfs::{Fs, parent_of};
 
@@ -223,20 +224,10 @@ impl Recognised {
         let (name, what) = self.server()?.files.state_copy?;
         let file = Some(self.store.join(name)).filter(|file| fs.metadata(file).is_ok())?;
         let found = format!("{name} is {what}.\nIt may be newer than the repaired log");
-        let text = "Save it before the server starts and overwrites it, and read what is missing from the copy";
-        let command = [
-            Word::shell("raftlog backup "),
-            Word::Node(self.path.clone()),
-            Word::shell(" "),
-            Word::Unused(self.path.clone(), ".tar.gz"),
-        ];
-        let save = Procedure::new("save-copy", Loss::Nothing)
-            .ending(format!(". {text}"))
-            .step(text, command);
         Some(
             Finding::note(Rule::STRAY_FILES, found)
                 .at(place_of(&file))
-                .with_remedy(Remedy::from(save.local())),
+                .with_remedy(save_copy(&self.path)),
         )
     }
 

@@ -2,7 +2,7 @@
 
 mod cluster;
 mod lxd;
-mod procedures;
+pub(super) mod procedures;
 
 use std::path::Path;
 
@@ -18,8 +18,6 @@ use crate::servers::questions::{
 use crate::servers::releases::LogStore;
 use crate::servers::{Facts, Owner, Questions, Recovers, Site};
 use procedures::new_address;
-use crate::servers::{Log, Recognised};
-use raftlog_model::change::Action;
 use raftlog_model::remedy::{Rejoin, Remedy};
 use raftlog_model::{Finding, LogIndex, Rule};
 
@@ -176,10 +174,6 @@ impl Questions for Dqlite {
 
     fn check_cluster(&self, nodes: &Peers<'_>) -> Vec<Objection> {
         cluster::objections(nodes)
-    }
-
-    fn copy_log(&self, log: &Log, from: &Recognised, to: &Recognised) -> Result<Vec<Action>, &'static str> {
-        procedures::copy_log(log, from, to)
     }
 
     fn recovery(&self, kept: &Kept<'_>) -> Option<RecoverySteps> {

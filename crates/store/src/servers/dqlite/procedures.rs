@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 
+use crate::api::Format;
 use crate::formats::dqlite::yaml::{CLUSTER, INFO};
 use crate::io::shell::quoted;
 use crate::servers::{Log, Recognised};
@@ -86,8 +87,16 @@ pub(super) fn recovery(kept: &Kept<'_>) -> Option<RecoverySteps> {
     Some(RecoverySteps { then, ..RecoverySteps::new(start, join) })
 }
 
-/// Replaces the segments, snapshots, metadata files and `cluster.yaml` of `to` with those of `from`.
-pub(super) fn copy_log(log: &Log, from: &Recognised, to: &Recognised) -> Result<Vec<Action>, &'static str> {
+/// Replaces the segments, snapshots, metadata files and `cluster.yaml` of `to` with those of `from`,
+/// whose log is `log`.
+///
+/// # Errors
+/// Why that would be wrong.
+#[doc(hidden)]
+pub fn copy_reconfigured_log(log: &Log, from: &Recognised, to: &Recognised) -> Result<Vec<Action>, &'static str> {
+    if [from.format, to.format] != [Format::Dqlite; 2] {
+        return Err("only dqlite needs this: other servers get the log from their leader");
+    }
     // `.reconfigure` appends an entry of term 1.
     let forced = log.membership.as_ref().filter(|it| it.since.term == Term(1) && log.last == Some(it.since));
     let members = &forced.ok_or("the log of the first node does not end with the entry of .reconfigure")?.servers;
