@@ -222,7 +222,11 @@ fn peers_json_is_synced_before_it_is_renamed_into_place() {
     unpack("dkron-3node", temp.path());
     let arguments = ["recover", "dkron-3node/n2", "--member", "n2", "--write"];
     let Some(calls) = strace::calls(temp.path(), &arguments) else { return };
-    assert!(strace::is_synced_after(&calls, "pwrite", "/new/raft/peers.json"), "{calls:#?}");
+    let last = |name: &str| {
+        calls.iter().rposition(|it| it.contains(name) && it.contains("/new/raft/peers.json"))
+    };
+    let order = ["pwrite", "sync(", "rename"].map(last);
+    assert!(order[0].is_some() && order.is_sorted(), "{calls:#?}");
 }
 
 #[test]

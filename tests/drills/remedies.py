@@ -57,7 +57,7 @@ class Operator:
         if name in GOING_ON and scene.is_alone and any(it["first"] <= scene.backup_end for it in remedy["lost"]):
             return self.restore()
         if name == "write-node-id" and not scene.is_alone:
-            self.write_node_id(remedy["steps"][0]["say"])
+            self.write_node_id(remedy["steps"].pop(0))
         if name == "write-yaml":
             self.write_yaml()
         if name == "write-state" and not remedy["steps"][0]["command"]:
@@ -101,11 +101,11 @@ class Operator:
             for learner in cluster.learners:
                 cluster.rejoin(learner)
 
-    def write_node_id(self, sentence: str) -> None:
+    def write_node_id(self, step: dict) -> None:
         """Takes the one of the listed ids that no other node has."""
         others = [next(self.cluster.data(node).rglob("node-id")) for node in self.cluster.others(1)]
-        [own] = set(sentence.rsplit(": ", 1)[1].split(", ")) - {it.read_text() for it in others}
-        (self.cluster.data(1) / others[0].relative_to(self.cluster.data(2))).write_text(own)
+        [own] = set(step["say"].rsplit(": ", 1)[1].split(", ")) - {it.read_text() for it in others}
+        self.shell(step["command"].replace("--member ID", f"--member {own}"))
 
     def write_yaml(self) -> None:
         """The operator knows the address of the node."""
@@ -163,7 +163,7 @@ class Operator:
             self.lost.append((result["last_index"] + 1, math.inf))
         if self.scene.shape.server == "dqlite":
             for step in result["steps"]:
-                if command := re.search(r": ((printf|dqlite) .*)", step):
+                if command := re.search(r": ((raftlog|dqlite) .*)", step):
                     self.shell(command[1])
         if result["peers"]:
             self.ask(*command, "--write")

@@ -43,7 +43,7 @@ def move(shape: Shape, root: Path, port: int, seed: int, what: str) -> str:
         flags = [f"--address={ids[node]}={cluster.address(node, 1)}" for node in moved]
         report = run(stage, "recover", *map(cluster.path, cluster.nodes), *flags, *["--write"] * (shape.server != "dqlite"))
         for step in report["result"]["steps"]:
-            if command := re.search(r": ((printf|dqlite|test) .*)", step):
+            if command := re.search(r": ((raftlog|dqlite) .*)", step):
                 subprocess.run(command[1], shell=True, cwd=stage, capture_output=True, check=True)
         for _ in range(2):
             bring_up(cluster, cluster.nodes, "the moved cluster")
