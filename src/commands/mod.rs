@@ -226,7 +226,7 @@ fn dispatch(session: &Session, command: Command) -> Result<Exit> {
         Command::Summary(given) => {
             summary::run(&plain(&given.store, &[&given.path])?.with_live(given.live), given)
         }
-        Command::Restore(given) => restore::run(&with_output(given.output, given.messages), given),
+        Command::Restore(given) => restore::run(&session.with_flags(&given.store), given),
         Command::Diff(given) => {
             let session = with_archive(&given.store, &[&given.a, &given.b])?;
             diff::run(&session.with_live(given.live), given)

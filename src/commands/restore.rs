@@ -1,10 +1,12 @@
-//! `restore`: verifies an archive, and writes its files into a new directory.
+//! `restore`: verifies an archive, and writes its files into a new directory or into its node.
+
+mod in_place;
 
 use std::collections::BTreeSet;
 use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
 
-use clap::Args;
+use clap::{ArgGroup, Args};
 
 use crate::backup::{self, Manifest, Part, RestoreOptions, RestoreResult};
 use crate::commands::backup::{failure_of, logs_in, verify_command};
@@ -28,17 +30,21 @@ pub(super) const NO_LATEST: &str = "latest is no keyword here: name the archive,
                                     directory to get the command for the newest";
 
 #[derive(Debug, Args)]
+#[command(group = ArgGroup::new("of_node").args(["allow_loss", "wal_dir"]).multiple(true).requires("in_place"))]
 pub struct Restore {
     /// Archive to read; - for standard input
     pub archive: PathBuf,
-    /// Directory to create
+    /// Directory to create; with --in-place, the data directory of the stopped node
     pub dest: PathBuf,
+    /// Replace the node's files with those of the backup; `raftlog revert` takes it back
+    #[arg(long)]
+    pub in_place: bool,
+    #[command(flatten)]
+    pub loss: LossArgs,
     #[command(flatten)]
     pub target_args: TargetArgs,
     #[command(flatten)]
-    pub output: OutputArgs,
-    #[command(flatten)]
-    pub messages: MessageArgs,
+    pub store: StoreArgs,
 }
 
 pub fn run(session: &Session, arguments: &Restore) -> Result<Exit> {
@@ -60,6 +66,9 @@ fn restore_archive(
         return Err(failure.command(command));
     }
     refuse_standard_output(session.context(dest))?;
+    if arguments.in_place {
+        return in_place::restore(session, arguments, answer);
+    }
     refuse_false_promise_of_log(session.fs.as_ref(), dest)?;
     let restore = |archive, replace_partial| {
         let options = RestoreOptions { dry_run, replace_partial };
@@ -89,6 +98,9 @@ fn restore_archive(
             };
             let swapped = context.replacing(&[(path, &[dest]), (dest, &[&new])]);
             failure.hints = vec![Step::both("the archive comes first", swapped)];
+        } else if failure.kind == Kind::Refused && has_archive && is_node(session, dest) {
+            let say = "to replace the files of this node, stop its server and run";
+            failure.hints.insert(0, Step::both(say, context.rerun_with("--in-place")));
         } else {
             let command =
                 |archive: &Path| context.replacing(&[(path, &[archive]), (dest, &[dest])]);
@@ -117,8 +129,9 @@ fn restore_archive(
                    directory instead";
         answer.next.steps([Step::say(say)]);
     }
-    if let Some(name) = repeated_name(&restored.manifest, dest) {
-        note_nesting(dest, name, answer);
+    let nested = repeated_name(&restored.manifest, dest);
+    if let Some(name) = nested {
+        note_nesting(arguments, name, answer);
     } else if let Some(part) = Part::of(&restored.manifest) {
         note_part(session, arguments, &part, answer);
     }
@@ -130,9 +143,26 @@ fn restore_archive(
         }
         false => answer.next.extend(inspect_commands(session, dest)),
     }
+    if !dry_run && !verdict.is_damaged() && verdict.lack().is_none() && nested.is_none() {
+        let say =
+            "to put this backup in place of the files of its node, NODE, stop that server and run";
+        answer.next.steps([Step::both(say, command_in_place(path, "NODE"))]);
+    }
     answer.result = Some(restored.result);
     answer.findings = restored.findings;
     Ok(())
+}
+
+/// Whether `dir` has a log, or what is left of a node.
+fn is_node(session: &Session, dir: &Path) -> bool {
+    let node = session.node(dir).ok().filter(|_| session.fs.list(dir).is_ok());
+    node.is_some_and(|it| it.description().is_some() || !it.changes().is_empty())
+}
+
+/// `node` is quoted already.
+fn command_in_place(archive: &Path, node: &str) -> String {
+    let archive = if is_piped(archive) { "BACKUP".to_owned() } else { quoted_path(archive) };
+    format!("raftlog restore {archive} {node} --in-place")
 }
 
 /// The last name of `dest`, if the archive has a file or folder of that name at its top.
@@ -149,7 +179,8 @@ fn repeated_name<'d>(manifest: &Manifest, dest: &'d Path) -> Option<&'d Path> {
 }
 
 /// Says that the target was probably meant to be the `name` in the archive, and not to hold it.
-fn note_nesting(dest: &Path, name: &Path, answer: &mut Answer<RestoreResult>) {
+fn note_nesting(arguments: &Restore, name: &Path, answer: &mut Answer<RestoreResult>) {
+    let dest = &arguments.dest;
     let (inner, parent) = (words::path(&dest.join(name)), words::path(parent_of(dest)));
     let (dest, name) = (words::path(dest), words::path(name));
     answer.text.push_str(&format!(
@@ -158,9 +189,9 @@ fn note_nesting(dest: &Path, name: &Path, answer: &mut Answer<RestoreResult>) {
     ));
     let say = format!(
         "for such a server, the contents of the archive belong in the parent directory, \
-         `{parent}`: restore the archive under another name, and move them there"
+         `{parent}`. To put them there, give its data directory as NODE"
     );
-    answer.next.steps([Step::say(say)]);
+    answer.next.steps([Step::both(say, command_in_place(&arguments.archive, "NODE"))]);
 }
 
 /// Says that the target is only one folder of a data directory, and how it gets into one.
@@ -181,8 +212,7 @@ fn note_part(
     }
     if !part.is_enough || is_piped(archive) {
         let say = format!(
-            "{name} belongs at `{folder}` in the data directory of its node, beside that node's \
-             other files"
+            "{server} can use the folder `{folder}` only beside the other files of its node"
         );
         return answer.next.steps([Step::say(say)]);
     }

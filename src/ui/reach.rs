@@ -66,7 +66,7 @@ impl Session {
     }
 
     /// A session in which the pipe at `path` is a file, because an archive is read twice.
-    fn with_copy_of_pipe(&self, path: &Path) -> Result<Session> {
+    pub fn with_copy_of_pipe(&self, path: &Path) -> Result<Session> {
         let (mut pipe, scratch) = (self.open_pipe(path)?, self.scratch_dir());
         let no_copy = |error| {
             errors::for_scratch(format!("cannot copy the pipe: {error}"), &self.context(path))

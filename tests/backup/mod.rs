@@ -2,5 +2,6 @@
 
 mod commands;
 mod foreign_archives;
+mod in_place;
 mod library;
 mod malformed_archives;

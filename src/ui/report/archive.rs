@@ -105,6 +105,24 @@ pub fn restore_text(archive: &str, restored: &Restored, paint: Paint) -> String 
     text + OLD_COPY + &findings::text(&restored.findings, paint)
 }
 
+/// The first lines of the report of `restore --in-place`.
+pub(crate) fn in_place_text(archive: &str, restored: &Restored, paint: Paint) -> String {
+    let (result, manifest) = (&restored.result, &restored.manifest);
+    let status = if restored.dry { paint.strong("plan") } else { paint.good("done") };
+    let made = format!(
+        "{}, made {}",
+        words::escaped(&manifest.source),
+        words::escaped(&manifest.created_at)
+    );
+    format!(
+        "{status}  {} -> {}   {}\n{}",
+        words::escaped_except_backslashes(archive),
+        words::escaped_except_backslashes(&result.target),
+        files_text(result.files, result.bytes),
+        super::table::detail("backup of", &made)
+    )
+}
+
 /// Formats a file count and size: `2 files, 512 B`.
 fn files_text(files: u64, bytes: u64) -> String {
     format!("{}, {}", words::count(files, "file", "files"), words::size(bytes))

@@ -33,6 +33,8 @@ mod extract;
 mod file_list;
 mod foreign;
 #[doc(hidden)]
+pub mod in_place;
+#[doc(hidden)]
 pub mod manifest;
 mod mounted;
 mod names;

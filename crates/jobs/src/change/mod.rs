@@ -46,6 +46,9 @@ pub struct Change {
     pub conditions: Vec<String>,
     /// A directory on another disk for the old log, if the node's disk has no room for two logs.
     pub keep_in: Option<PathBuf>,
+    /// The owner and mode of the new files, if the node has no file that shows them.
+    #[doc(hidden)]
+    pub ownership: Option<crate::store::target::Ownership>,
 }
 
 impl Change {

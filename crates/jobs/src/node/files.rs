@@ -50,7 +50,7 @@ pub(crate) fn unrelated(fs: &dyn Fs, root: &Path) -> Vec<PathBuf> {
 }
 
 /// RocksDB calls its write-ahead logs `*.log` too.
-fn is_text_log(fs: &dyn Fs, path: &Path) -> bool {
+pub(crate) fn is_text_log(fs: &dyn Fs, path: &Path) -> bool {
     let mut head = [0; 256];
     let mut is_text = || {
         let read = fs.open(path, OpenMode::Read).ok()?.read_at(0, &mut head).ok()?;

@@ -1,0 +1,183 @@
+//! Lists the actions after which a node has the files of its backup, and no other Raft state.
+
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+
+use crate::archive::BLOCK_BYTES;
+use crate::backup::in_place::Unpacked;
+use crate::backup::in_place::place::Place;
+use crate::backup::state::belongs_to_server;
+use crate::event::{Meter, Observer, Phase};
+use crate::model::change::Action;
+use crate::model::{self, Finding, Findings, IoError, Rule};
+use crate::node::files::is_text_log;
+use crate::store::StoreError;
+use crate::store::target::{CHANGES_FOLDER, LOST_AND_FOUND, Ownership};
+use crate::vfs::{FileKind, Fs, OpenMode, read_exact_at};
+
+#[derive(Default)]
+pub(super) struct Actions {
+    pub list: Vec<Action>,
+    /// Whether Raft state of the node is replaced or set aside.
+    pub replaces_state: bool,
+    /// Set if the node has no file that shows which user its server is.
+    pub ownership: Option<Ownership>,
+    pub findings: Findings,
+}
+
+struct Walk<'w> {
+    fs: &'w dyn Fs,
+    backup: &'w dyn Fs,
+    place: &'w Place,
+    observer: &'w mut dyn Observer,
+    meter: Meter,
+    compared_bytes: u64,
+    actions: Actions,
+}
+
+impl Actions {
+    pub fn of(
+        fs: &dyn Fs,
+        place: &Place,
+        unpacked: &Unpacked<'_>,
+        observer: &mut dyn Observer,
+    ) -> Result<Actions, StoreError> {
+        let meter = Meter::start(Phase::Comparing, None, None, observer)
+            .map_err(|_| StoreError::Stopped)?;
+        let (backup, actions) = (unpacked.fs.as_ref(), Actions::default());
+        let mut walk = Walk { fs, backup, place, observer, meter, compared_bytes: 0, actions };
+        walk.restore(unpacked.path, &place.root, false)?;
+        // The backup of a log or of a folder must not be mixed with later state from outside it.
+        let mut outside: BTreeSet<PathBuf> = place.state.iter().cloned().collect();
+        for dir in &place.state_dirs {
+            outside.extend(names_in(fs, dir)?.into_iter().map(|name| dir.join(name)));
+        }
+        outside.retain(|path| {
+            let is_apart = !path.starts_with(&place.root) && !place.root.starts_with(path);
+            is_apart && place.is_state(path) && fs.symlink_metadata(path).is_ok()
+        });
+        outside.into_iter().for_each(|path| walk.set_aside(path));
+        walk.use_recorded_owner()?;
+        walk.meter.finish(walk.observer).map_err(|_| StoreError::Stopped)?;
+        Ok(walk.actions)
+    }
+}
+
+impl Walk<'_> {
+    /// Gives `at` the contents of `new`. Below Raft state, nothing else remains.
+    fn restore(&mut self, new: &Path, at: &Path, is_in_state: bool) -> Result<(), StoreError> {
+        let (fs, place) = (self.fs, self.place);
+        let is_state = is_in_state || place.is_state(at);
+        // A task of Nomad can create links, which must not lead a write of root out of the node.
+        let is_link = fs.symlink_metadata(at).is_ok_and(|it| it.kind == FileKind::Link);
+        if is_link && !is_state && !place.log.starts_with(at) && !belongs_to_server(at, &place.log)
+        {
+            let found =
+                "this is now a symbolic link, so the backup's file or directory is not restored";
+            let link = model::Place { file: at.into(), offset_bytes: 0, len_bytes: 0 };
+            self.actions.findings.push(Finding::note(Rule::STRAY_FILES, found).at(link));
+            return Ok(());
+        }
+        let kind =
+            self.backup.metadata(new).map_err(|error| IoError::new("access", new, error))?.kind;
+        let old = fs.metadata(at).ok();
+        if kind == FileKind::Dir && old.as_ref().is_some_and(|it| it.kind == FileKind::Dir) {
+            let wanted = names_in(self.backup, new)?;
+            for name in &wanted {
+                self.restore(&new.join(name), &at.join(name), is_state)?;
+            }
+            for other in names_in(fs, at)?.difference(&wanted).map(|name| at.join(name)) {
+                // Some servers keep their socket and their text log among the files of their Raft log.
+                let is_socket = fs.metadata(&other).is_ok_and(|it| it.kind == FileKind::Other);
+                if place.is_state(&other) || (is_state && !is_socket && !is_text_log(fs, &other)) {
+                    self.set_aside(other);
+                }
+            }
+        } else if kind != FileKind::File
+            || old.as_ref().is_none_or(|it| it.kind != kind)
+            || !self.is_same(new, at)?
+        {
+            self.actions.replaces_state |= is_state && old.is_some();
+            self.actions.list.push(Action::Install { new: new.to_owned(), at: at.to_owned() });
+        }
+        Ok(())
+    }
+
+    fn set_aside(&mut self, path: PathBuf) {
+        self.actions.replaces_state |= !self.fs.list(&path).is_ok_and(|names| names.is_empty())
+            && !path.ends_with(crate::store::target::INSIDE);
+        self.actions.list.push(Action::SetAside(path));
+    }
+
+    fn is_same(&mut self, new: &Path, at: &Path) -> Result<bool, StoreError> {
+        let unread = |error| IoError::new("read", new, error);
+        let wanted = self.backup.open(new, OpenMode::Read).map_err(unread)?;
+        let size_bytes = wanted.size().map_err(unread)?;
+        // A file of the node that cannot be read is replaced.
+        let found = self.fs.open(at, OpenMode::Read).ok();
+        let Some(found) = found.filter(|it| it.size().ok() == Some(size_bytes)) else {
+            return Ok(false);
+        };
+        let (mut one, mut other) = (Vec::new(), Vec::new());
+        for offset in (0..size_bytes).step_by(BLOCK_BYTES) {
+            let len = usize::try_from(size_bytes - offset).unwrap_or(BLOCK_BYTES).min(BLOCK_BYTES);
+            one.resize(len, 0);
+            other.resize(len, 0);
+            read_exact_at(wanted.as_ref(), offset, &mut one).map_err(unread)?;
+            if read_exact_at(found.as_ref(), offset, &mut other).is_err() || one != other {
+                return Ok(false);
+            }
+            self.compared_bytes += len as u64;
+            self.meter
+                .reached(self.compared_bytes, self.observer)
+                .map_err(|_| StoreError::Stopped)?;
+        }
+        Ok(true)
+    }
+
+    /// A new volume belongs to root. Its files then get the owner that the archive records, as do the
+    /// directories that the server could not write in.
+    fn use_recorded_owner(&mut self) -> Result<(), StoreError> {
+        let Place { top, log, unpacked_log, .. } = self.place;
+        let owner = self
+            .backup
+            .metadata(unpacked_log)
+            .map_err(|error| IoError::new("access", unpacked_log, error))?
+            .owner;
+        let on_way = log.ancestors().take_while(|path| path.starts_with(top));
+        let existing: Vec<_> =
+            on_way.filter_map(|path| Some((path, self.fs.metadata(path).ok()?))).collect();
+        let is_new = !self.actions.replaces_state && !self.actions.list.is_empty();
+        if !is_new
+            || owner.uid == 0
+            || existing.first().is_none_or(|(_, found)| found.owner.uid != 0)
+        {
+            return Ok(());
+        }
+        self.actions.ownership = Some(Ownership::of(self.backup, unpacked_log)?);
+        let closed = existing
+            .into_iter()
+            .filter(|(_, found)| found.owner.uid == 0 && found.mode & 0o022 == 0);
+        let hand_over = |(path, _): (&Path, _)| Action::SetOwner {
+            path: path.to_owned(),
+            uid: owner.uid,
+            gid: owner.gid,
+        };
+        self.actions.list.extend(closed.map(hand_over));
+        Ok(())
+    }
+}
+
+/// The names in `dir`, without those of raftlog and of the file system. Empty if `dir` is missing.
+fn names_in(fs: &dyn Fs, dir: &Path) -> Result<BTreeSet<OsString>, IoError> {
+    let paths = match fs.list(dir) {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Vec::new(),
+        listed => listed.map_err(|error| IoError::new("list", dir, error))?,
+    };
+    let names = paths.iter().filter_map(|path| path.file_name());
+    Ok(names
+        .filter(|name| *name != CHANGES_FOLDER && *name != LOST_AND_FOUND)
+        .map(Into::into)
+        .collect())
+}

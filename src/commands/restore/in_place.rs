@@ -1,0 +1,197 @@
+//! `restore --in-place`: replaces the files of a stopped node with those of its backup.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use super::Restore;
+use crate::backup::in_place::{Error, Forgone, Replacement, Unpacked};
+use crate::backup::{self, RestoreOptions, RestoreResult, Restored};
+use crate::change::{Changed, Effect};
+use crate::commands::backup::failure_of;
+use crate::store::servers::{all, usual_place_of_log};
+use crate::store::target::Ownership;
+use crate::store::unused_name;
+use crate::ui::errors;
+use crate::ui::failure::{Failure, Kind, Result};
+use crate::ui::pipe::is_piped;
+use crate::ui::quote::quoted_path;
+use crate::ui::remedy::beside;
+use crate::ui::report::table::detail;
+use crate::ui::report::{archive, findings, words};
+use crate::ui::session::{Answer, Session, exit_for_severity};
+use crate::ui::step::Step;
+use crate::vfs::overlay::Overlay;
+use crate::vfs::{Fs, parent_of};
+
+pub(super) fn restore(
+    session: &Session,
+    arguments: &Restore,
+    answer: &mut Answer<RestoreResult>,
+) -> Result<()> {
+    let (node, dry_run) = (&arguments.dest, arguments.target_args.dry_run);
+    if session.fs.symlink_metadata(node).is_err() {
+        let message = format!("{}: --in-place needs a directory that exists", words::path(node));
+        let create = Step::both("to create it from the backup", plain_restore(arguments, node));
+        return Err(Failure::new(Kind::NotFound, message).hints([create]));
+    }
+    // The log of --wal-dir is shown inside a folder of the node, which a wiped directory lacks.
+    let Some(folder) = missing_folder(session, node) else {
+        return replace(&session.clone().for_nodes(&[node])?, session, arguments, answer);
+    };
+    let with_folder = match dry_run {
+        true => session.with_fs(Arc::new(Overlay::new(Arc::clone(&session.fs)))),
+        false => session.clone(),
+    };
+    let fs = Arc::clone(&with_folder.fs);
+    fs.create_dir(&folder).map_err(session.io_failure("create", &folder))?;
+    let ownership = Ownership::of(fs.as_ref(), node).and_then(|it| it.apply(fs.as_ref(), &folder));
+    let done = ownership
+        .and_then(|()| {
+            Ok(fs
+                .sync_dir(node)
+                .map_err(|error| crate::model::IoError::new("sync", node, error))?)
+        })
+        .map_err(|error| errors::for_store(error, &session.context(node)))
+        .and_then(|()| replace(&with_folder.for_nodes(&[node])?, session, arguments, answer));
+    if done.is_err() {
+        let _fails_unless_empty = fs.remove_dir(&folder);
+    }
+    done
+}
+
+/// The folder in which `node` usually has the log that `--wal-dir` names, if that folder is missing.
+fn missing_folder(session: &Session, node: &Path) -> Option<PathBuf> {
+    let is_missing = !session.flags.wal_dir.is_empty()
+        && usual_place_of_log(session.fs.as_ref(), node).is_none();
+    let server = all().find(|it| is_missing && it.files.state_elsewhere.is_some())?;
+    Some(node.join(parent_of(Path::new(server.files.raft_state.first()?))))
+}
+
+/// `session` shows the node with its log, and `plain` the files as they are.
+fn replace(
+    session: &Session,
+    plain: &Session,
+    arguments: &Restore,
+    answer: &mut Answer<RestoreResult>,
+) -> Result<()> {
+    let (node, dry_run) = (&arguments.dest, arguments.target_args.dry_run);
+    let Some(mut in_place) = session.in_place("restore", node, dry_run, answer)? else {
+        return Ok(());
+    };
+    let (mut restored, fs, path) = match dry_run {
+        true => mount(plain, &arguments.archive)?,
+        false => unpack(session, &arguments.archive, &in_place.scratch()?)?,
+    };
+    let unpacked = Unpacked { fs: &fs, path: &path, manifest: &restored.manifest };
+    let planned = unpacked.replace(
+        (&session.fs, in_place.lease.node(), node),
+        (&session.clock, &session.open_options()),
+        &mut session.watch(),
+    );
+    let Replacement { change, forgone, findings, .. } =
+        planned.map_err(|error| failure(session, arguments, error))?;
+    restored.result.target = node.display().to_string();
+    restored.findings.merge(findings);
+    let allowed = arguments.loss.allowed();
+    in_place.lease.check(&change, allowed).map_err(|error| {
+        let mut failure = in_place.failure(error);
+        if failure.kind == Kind::Loss {
+            let lost = lost_words(&forgone).join(", and ");
+            failure.message =
+                format!("{}: the restore loses {lost}; nothing was changed", words::path(node));
+            let keeps_more = Step::both(
+                "a repair may keep more; to see how",
+                session.context(node).on_path("verify"),
+            );
+            failure.hints.splice(..0, forgone.is_node_damaged.then_some(keeps_more));
+        }
+        failure
+    })?;
+    answer.exit = exit_for_severity(restored.findings.worst(), false);
+    if change.actions.is_empty() {
+        let mut changed = Changed::planned(&change);
+        changed.effect = Effect::AlreadyDone;
+        in_place.report(changed, None, answer);
+    } else {
+        let mut text =
+            archive::in_place_text(&arguments.archive.to_string_lossy(), &restored, session.out);
+        text.extend(lost_words(&forgone).iter().map(|lost| detail("gives up", lost)));
+        answer.text = text;
+        in_place.carry_out(&change, allowed, answer).inspect_err(|_| answer.text.clear())?;
+    }
+    answer.text += &findings::text(&restored.findings, session.out);
+    (answer.result, answer.findings) = (Some(restored.result), restored.findings);
+    Ok(())
+}
+
+/// The result of checking an archive, and where its files can be read.
+type Files = (Restored, Arc<dyn Fs>, PathBuf);
+
+/// Verifies `archive`, and writes its files into the new directory `scratch`.
+fn unpack(session: &Session, archive: &Path, scratch: &Path) -> Result<Files> {
+    let source = match is_piped(archive) {
+        true => backup::Source::Stream(session.open_pipe(archive)?),
+        false => backup::Source::File(archive.to_owned()),
+    };
+    let options = RestoreOptions { dry_run: false, replace_partial: false };
+    let restored = backup::restore(&session.fs, source, scratch, options, &mut session.watch());
+    let restored = restored.map_err(|error| failure_of(session, error, archive, scratch))?;
+    let only_file =
+        session.fs.list(scratch).ok().filter(|_| restored.manifest.directories.is_empty());
+    let path = only_file.and_then(|mut files| files.pop()).unwrap_or(scratch.to_owned());
+    Ok((restored, Arc::clone(&session.fs), path))
+}
+
+/// As [`unpack`], but writes only a temporary file outside the node.
+fn mount(session: &Session, archive: &Path) -> Result<Files> {
+    let session =
+        if is_piped(archive) { session.with_copy_of_pipe(archive)? } else { session.clone() };
+    let (fs, scratch) = (&session.fs, session.scratch_dir());
+    let target =
+        unused_name(fs.as_ref(), &scratch.join(format!("raftlog-{}", std::process::id())), "");
+    let failed = |error| failure_of(&session, error, archive, &target);
+    let (source, options) = (
+        backup::Source::File(archive.to_owned()),
+        RestoreOptions { dry_run: true, replace_partial: false },
+    );
+    let restored =
+        backup::restore(fs, source, &target, options, &mut session.watch()).map_err(failed)?;
+    let mounted = backup::mount(fs, archive, &scratch, &mut session.watch()).map_err(failed)?;
+    Ok((restored, mounted.fs, mounted.path))
+}
+
+/// What the node loses, as the objects of a sentence.
+fn lost_words(forgone: &Forgone) -> Vec<String> {
+    const GROUPS_SHOWN: usize = 5;
+    let entries = forgone.entries.iter().take(GROUPS_SHOWN).map(|(group, range)| match group {
+        Some(name) => format!("{} of group {}", range.words(), words::escaped(name)),
+        None => range.words(),
+    });
+    let more = forgone.entries.len().saturating_sub(GROUPS_SHOWN) as u64;
+    let more = (more > 0)
+        .then(|| format!("entries of {}", words::count(more, "more group", "more groups")));
+    let term = forgone.term.map(|term| format!("the vote of term {term}"));
+    let unread = "any entries and votes after the backup that damage to the node hides";
+    entries.chain(more).chain(term).chain(forgone.is_uncertain.then(|| unread.to_owned())).collect()
+}
+
+fn plain_restore(arguments: &Restore, dir: &Path) -> String {
+    format!("raftlog restore {} {}", quoted_path(&arguments.archive), quoted_path(dir))
+}
+
+fn failure(session: &Session, arguments: &Restore, error: Error) -> Box<Failure> {
+    let message = format!("{}: {error}; nothing was changed", words::path(&arguments.dest));
+    let first = match error {
+        Error::Store(error) => return errors::for_store(error, &session.context(&arguments.dest)),
+        Error::Incomplete(_) => "restore a backup of the whole data directory",
+        Error::Foreign(_) => "restore a backup of this node",
+        Error::Misfit(_) => "name the directory that was backed up",
+        _ => "restore an earlier backup",
+    };
+    let new = unused_name(session.fs.as_ref(), &beside(&arguments.dest), ".restored");
+    let elsewhere = Step::both(
+        "to unpack this one into a new directory instead",
+        plain_restore(arguments, &new),
+    );
+    Failure::new(Kind::Refused, message).hint(first).hints([elsewhere])
+}
