@@ -172,7 +172,8 @@ fn a_log_in_another_format_does_not_remain() {
     let site = Site::of("consul");
     site.run(
         0,
-        "raftlog migrate old/raft/raft.db data/raft/wal --to raft-wal; rm data/raft/raft.db",
+        "cp old/raft/raft.db data/raft/; raftlog migrate data/raft/raft.db data/raft/wal --to raft-wal
+         rm data/raft/raft.db",
     );
     site.restore("old.tar.zst data");
     site.assert_same("old", "data");

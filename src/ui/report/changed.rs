@@ -29,8 +29,10 @@ pub fn text(
         true => format!("{verdict}  {}: {what}\n", words::path(node)),
         false => String::new(),
     };
-    let below_home =
-        |path: &String| words::path(Path::new(path).strip_prefix(home).unwrap_or(path.as_ref()));
+    let below_home = |path: &String| match Path::new(path).strip_prefix(home) {
+        Ok(below) if below.as_os_str().is_empty() => words::path(node),
+        below => words::path(below.unwrap_or(path.as_ref())),
+    };
     let mut paths: Vec<String> = changed.paths.iter().take(PATHS_SHOWN).map(below_home).collect();
     paths.extend(
         (changed.paths.len() > PATHS_SHOWN)
