@@ -14,35 +14,35 @@
 #
 # docs/migrate.md says what to do if a step fails.
 set -eu
-[ $# -eq 0 ] || { sed -n '2,/^set -eu$/s/^# \{0,1\}//p' "$0" >&2; exit 2; }
+usage() { sed -n '2,/^set -eu$/s/^# \{0,1\}//p' "$0"; }
+case $* in '') ;; -h | --help) usage; exit 0 ;; *) usage >&2; exit 2 ;; esac
 : "${DATA:?is the data directory: set it}" "${LOG:?is the path of the redb log: set it}"
 : "${BACKUPS:?is the directory for backups: set it}"
-NEW_LOG=${NEW_LOG:-$LOG.fastlog}
-STOP=${STOP:-true}      # for example: STOP="systemctl stop scheduler"
-START=${START:-true}
+NEW_LOG=${NEW_LOG:-$LOG.fastlog} STOP=${STOP:-true} START=${START:-true}
+archive=$BACKUPS/node.tar.gz
+refuse() { echo "Nothing was changed. $2" >&2; exit "$1"; }
 lenient() { "$@" || { code=$?; [ "$code" -eq 3 ] || return "$code"; }; }   # 3: done, with warnings
 on_redb() { raftlog "$@" ${LAYOUT:+--redb-layout "$LAYOUT"} ${CODEC:+--redb-codec "$CODEC"}; }
-convert() { lenient on_redb migrate "$LOG" "$NEW_LOG" --to fastlog ${STATE:+--other-tables-to "$STATE"} "$@"; }
+convert() { lenient on_redb migrate "$LOG" "$NEW_LOG" --to fastlog --in-place ${STATE:+--other-tables-to "$STATE"} "$@"; }
+flags="For the flags --other-tables-to, --redb-layout and --redb-codec, set STATE, LAYOUT and CODEC."
+
+[ -d "$DATA" ] || refuse 10 "DATA is $DATA, which is not a directory."
+[ -e "$LOG" ] || refuse 10 "LOG is $LOG, which does not exist."
+if [ ! -d "$BACKUPS" ] || [ ! -w "$BACKUPS" ]; then refuse 2 "BACKUPS is $BACKUPS, which is not a writable directory."; fi
+for new in "$archive" ${STATE:+"$STATE"}; do [ ! -e "$new" ] || refuse 12 "$new exists already."; done
+for line in "$STOP" "$START"; do command -v "${line%% *}" > /dev/null || refuse 2 "There is no such command: $line"; done
+# While the program runs (exit 11), raftlog can check only the settings.
+code=0; plan=$(convert --dry-run 2>&1) || code=$?
+case $code in 0 | 11) ;; *) printf '%s\n' "$plan" >&2; refuse "$code" "$flags" ;; esac
 
 $STOP
-convert --dry-run || {
-    code=$?
-    echo "Nothing was changed. For the flags --other-tables-to, --redb-layout and --redb-codec, set STATE, LAYOUT and CODEC." >&2
-    exit "$code"
-}
-lenient on_redb backup "$DATA" "$BACKUPS/node.tar.gz"
-lenient raftlog verify "$BACKUPS/node.tar.gz"
-
-lenient on_redb inspect --state "$LOG"
+convert --dry-run --quiet || refuse $? "$flags"
+lenient on_redb backup --quiet "$DATA" "$archive"
+lenient raftlog verify "$archive"
+echo "backed up to $archive"
 on_redb verify --strict --alone "$LOG"
-convert                                         # compares the copy before it gives it its name
-raftlog verify --strict --alone "$NEW_LOG"      # --alone ignores $LOG, which is still beside it
-
-last=$(raftlog inspect --json "$NEW_LOG" | sed -n 's/.*"last_index": *\([0-9]*\).*/\1/p' | head -n 1)
-echo "converted through index $last"
-# Do not use `mv`: if $BACKUPS is on another disk, `mv` deletes the log before the copy is synced.
-cp -p "$LOG" "$BACKUPS/node.redb"
-sync -f "$BACKUPS/node.redb"
-rm "$LOG"
-raftlog runbook redb-to-fastlog --placeholder "$LOG" "$NEW_LOG"
+convert
+raftlog verify --strict --alone "$NEW_LOG"
+echo "converted through index $(raftlog inspect --json "$NEW_LOG" | sed -n 's/.*"last_index": *\([0-9]*\).*/\1/p' | head -n 1)"
+raftlog discard "$LOG" --to "$BACKUPS"
 $START

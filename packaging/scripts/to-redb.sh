@@ -18,53 +18,40 @@
 #
 # docs/migrate.md says what to do if a step fails.
 set -eu
-[ $# -eq 0 ] || { sed -n '2,/^set -eu$/s/^# \{0,1\}//p' "$0" >&2; exit 2; }
+usage() { sed -n '2,/^set -eu$/s/^# \{0,1\}//p' "$0"; }
+case $* in '') ;; -h | --help) usage; exit 0 ;; *) usage >&2; exit 2 ;; esac
 : "${DATA:?is the data directory: set it}" "${LOG:?is the path of the redb log: set it}"
 : "${BACKUPS:?is the directory for backups: set it}"
-moved=$(head -c 4096 "$LOG" 2> /dev/null | LC_ALL=C sed -n '/has moved to FastLog$/{n;p;q;}')
-case $moved in '') moved=$LOG.fastlog ;; /*) ;; *) moved=$(dirname "$LOG")/$moved ;; esac
-NEW_LOG=${NEW_LOG:-$moved}
-STOP=${STOP:-true}
-START=${START:-true}
+moved=$(raftlog runbook redb-to-fastlog --moved-to "$LOG")
+NEW_LOG=${NEW_LOG:-${moved:-$LOG.fastlog}} STOP=${STOP:-true} START=${START:-true}
 [ -z "${STATE:-}" ] || REDB_FORMAT=     # a joined file has the format of $STATE
+refuse() { echo "Nothing was changed. $2" >&2; exit "$1"; }
 lenient() { "$@" || { code=$?; [ "$code" -eq 3 ] || return "$code"; }; }   # 3: done, with warnings
 convert() {
     for key in ${KEYS:-}; do set -- "$@" --redb-key "$key"; done
-    lenient raftlog migrate "$NEW_LOG" "$LOG" --to redb ${STATE:+--other-tables-from "$STATE"} \
+    lenient raftlog migrate "$NEW_LOG" "$LOG" --to redb --in-place ${STATE:+--other-tables-from "$STATE"} \
         ${SCHEMA:+--to-redb-schema "$SCHEMA"} ${REDB_FORMAT:+--redb-format "$REDB_FORMAT"} \
         ${LAYOUT:+--redb-layout "$LAYOUT"} "$@"
 }
+flags="For the flags --other-tables-from, --to-redb-schema and --redb-key, set STATE, SCHEMA and KEYS."
+
+[ -d "$DATA" ] || refuse 10 "DATA is $DATA, which is not a directory."
+[ -d "$NEW_LOG" ] || [ ! -e "$NEW_LOG.importing" ] || refuse 10 "An import was interrupted: start the new program once."
+for old in "$NEW_LOG" ${STATE:+"$STATE"}; do [ -e "$old" ] || refuse 10 "$old does not exist."; done
+if [ ! -d "$BACKUPS" ] || [ ! -w "$BACKUPS" ]; then refuse 2 "BACKUPS is $BACKUPS, which is not a writable directory."; fi
+for line in "$STOP" "$START"; do command -v "${line%% *}" > /dev/null || refuse 2 "There is no such command: $line"; done
+# While the program runs (exit 11), raftlog can check only the settings.
+code=0; plan=$(convert --dry-run 2>&1) || code=$?
+case $code in 0 | 11) ;; *) printf '%s\n' "$plan" >&2; refuse "$code" "$flags" ;; esac
 
 $STOP
-code=0
-plan=$(convert --dry-run) || code=$?
-printf '%s\n' "$plan"
-[ "$code" -eq 0 ] || {
-    echo "Nothing was changed. For the flags --other-tables-from, --to-redb-schema and --redb-key, set STATE, SCHEMA and KEYS." >&2
-    [ ! -e "$NEW_LOG.importing" ] || echo "An import was interrupted: start the new program once." >&2
-    exit "$code"
-}
+convert --dry-run --quiet || refuse $? "$flags"
 # An earlier way back may have used the same directory.
 [ ! -e "$BACKUPS/node-before-the-way-back.tar.gz" ] || BACKUPS=$(mktemp -d "$BACKUPS/again.XXXXXX")
 case $(realpath "$NEW_LOG") in "$(realpath "$DATA")"/*) ;; *) DATA=$NEW_LOG ;; esac   # a disk of its own
-lenient raftlog backup "$DATA" "$BACKUPS/node-before-the-way-back.tar.gz"
+lenient raftlog backup --quiet "$DATA" "$BACKUPS/node-before-the-way-back.tar.gz"
+echo "backed up to $BACKUPS/node-before-the-way-back.tar.gz"
 convert
-case $plan in
-*"schema raw:"*) ;;     # raftlog cannot decode this log, but `convert` has compared its bytes
-*"schema layout:"*)
-    [ -n "${LAYOUT:-}" ] || raftlog inspect "$NEW_LOG" --layout > "$BACKUPS/node.layout"
-    raftlog verify --strict --alone "$LOG" --redb-layout "${LAYOUT:-$BACKUPS/node.layout}" ;;
-*) raftlog verify --strict --alone "$LOG" ;;
-esac
-
-# move_away PATH NAME: moves PATH, if it exists, to $BACKUPS/NAME.
-move_away() {
-    [ -e "$1" ] || return 0
-    cp -a "$1" "$BACKUPS/$2"
-    sync -f "$BACKUPS/$2"
-    rm -r "$1"
-}
-move_away "$NEW_LOG" node.fastlog
-move_away "${STATE:-}" node.state.redb
-for old in "$LOG".imported*; do move_away "$old" "node.${old##*/}"; done
+raftlog discard "$NEW_LOG" --to "$BACKUPS"
+raftlog discard --quiet "$LOG" --to "$BACKUPS"      # the file that an import has kept
 $START

@@ -6,22 +6,29 @@ use std::path::PathBuf;
 
 use clap::{ArgGroup, Args};
 
-use crate::commands::migrate::{Migrate, copy};
-use crate::compact::{self, Error, InPlace, Saving, Unfit};
+use crate::change::Installation;
+use crate::commands::migrate::installing::{forget_copy, steps_to_replace};
+use crate::commands::migrate::{Destination, Migrate, copy};
+use crate::compact::{self, Saving, Unfit};
 use crate::migrate::Migration;
-use crate::model::IoError;
+use crate::model::Severity;
+use crate::model::change::Losses;
 use crate::node::NodeState;
 use crate::store::servers::original_of;
-use crate::store::{Format, Level, OpenStore, Recognised};
+use crate::store::{Format, Level, OpenStore, Recognised, with_suffix};
+use crate::ui::changing::InPlace;
+use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::*;
+use crate::ui::opening::source_at;
 use crate::ui::quote::{new_path, quoted_path};
-use crate::ui::replacement::steps_to_replace;
-use crate::ui::report::{Exit, migration, words};
+use crate::ui::report::{Exit, Sources, migration, words};
 use crate::ui::session::{Answer, Session};
 use crate::ui::step::Step;
-use crate::ui::{errors, kept_copies};
 use crate::vfs::Fs;
+
+/// `--in-place` keeps the old file under its name with this suffix.
+const OLD_SUFFIX: &str = ".old";
 
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("where").args(["out", "in_place"]).required(true))]
@@ -35,7 +42,7 @@ pub struct Compact {
     /// Replace the file, and keep the old one next to it
     ///
     /// In one atomic step, the old file gets the suffix .old and the new file takes its name.
-    /// Keep the old file until the server is healthy, but outside the data directory.
+    /// Keep the old file until the server is healthy; then `raftlog discard` removes it.
     #[arg(long)]
     pub in_place: bool,
     #[command(flatten)]
@@ -52,6 +59,13 @@ pub fn run(session: &Session, arguments: &Compact) -> Result<Exit> {
 
 fn compact(session: &Session, arguments: &Compact, answer: &mut Answer<Migration>) -> Result<()> {
     let path = arguments.source.as_path();
+    answer.sources = Sources::One(source_at(path));
+    let dry_run = arguments.target_args.dry_run;
+    let node = arguments.in_place.then(|| session.in_place("compact", path, dry_run, answer));
+    if matches!(node, Some(Ok(None))) {
+        return Ok(());
+    }
+    // If the node cannot be locked, the error of its log says best why.
     let opened = session.open_source(path, &session.open_options(), &mut answer.sources)?;
     // The steps after `--out` move a renamed folder back.
     let Recognised { store, move_back, .. } = &opened.description;
@@ -61,28 +75,25 @@ fn compact(session: &Session, arguments: &Compact, answer: &mut Answer<Migration
     refuse_unfit(&opened)?;
     let size_bytes: u64 = opened.store.files().iter().map(|file| file.size_bytes).sum();
     let migrate = as_migrate(arguments, opened.store.format());
-    match &arguments.out {
-        Some(out) => copy(session, &migrate, &opened, (path, out), answer)?,
-        None => replace_in_place(session, &migrate, &opened, answer)?,
+    if let Some(node) = node.transpose()?.flatten() {
+        return replace_in_place(session, (node, &opened, size_bytes), &migrate, answer);
     }
-    let copied = answer.result.as_ref().and_then(|result| result.copied.as_ref());
-    if let Some(bytes) = copied.map(|copied| copied.bytes) {
-        let (before, now) = (words::size(size_bytes), words::size(bytes));
-        let is_smaller = bytes < size_bytes;
-        let effect = if is_smaller { "" } else { ": nothing is gained" };
-        answer.text.push_str(&format!("size  {before} before, {now} now{effect}\n"));
-        // A script that moves the old file away must find it after every run.
-        if arguments.in_place && !is_smaller {
-            answer.text.push_str(
-                "note  the log was replaced all the same; `raftlog verify` suggests `compact` when \
-                 it is worth it\n",
-            );
-        }
-        if let Some(out) = arguments.out.as_ref().filter(|_| is_smaller) {
-            answer.next.steps(steps_to_replace(session.fs.as_ref(), &opened, out));
-        }
+    let Some(out) = &arguments.out else { return Ok(()) };
+    copy(session, &migrate, &opened, (path, Destination::of(out)), answer)?;
+    if report_size(size_bytes, answer) == Some(true) {
+        answer.next.steps(steps_to_replace(session, &opened, out)?);
     }
     Ok(())
+}
+
+/// Adds the size of the log and of its copy to the text, and returns whether the copy is smaller.
+/// `None` after a dry run.
+fn report_size(size_bytes: u64, answer: &mut Answer<Migration>) -> Option<bool> {
+    let bytes = answer.result.as_ref()?.copied.as_ref()?.bytes;
+    let (before, now) = (words::size(size_bytes), words::size(bytes));
+    let effect = if bytes < size_bytes { "" } else { ": nothing is gained" };
+    answer.text.push_str(&format!("size  {before} before, {now} now{effect}\n"));
+    Some(bytes < size_bytes)
 }
 
 /// The equivalent `migrate` arguments. `compact` is a migration to the same format.
@@ -92,6 +103,7 @@ fn as_migrate(arguments: &Compact, format: Format) -> Migrate {
         other_tables_from: None,
         source: Some(arguments.source.clone()),
         target: arguments.out.clone(),
+        in_place: arguments.in_place,
         group_of: Vec::new(),
         from: None,
         to: format,
@@ -145,92 +157,64 @@ fn refuse_unfit(opened: &OpenStore) -> Result<()> {
 
 fn replace_in_place(
     session: &Session,
+    (mut node, opened, size_bytes): (InPlace<'_>, &OpenStore, u64),
     migrate: &Migrate,
-    opened: &OpenStore,
     answer: &mut Answer<Migration>,
 ) -> Result<()> {
-    let (fs, source) = (session.fs.as_ref(), &opened.description.path);
-    let in_place = InPlace::new(fs, &opened.description.store);
-    let in_place = in_place.map_err(|error| match &error {
-        Error::OldFileExists(old) => name_taken(session, opened, old, error.to_string()),
-        _ => not_replaced(session, error, source, &opened.description.store),
-    })?;
-    let InPlace { store, old, .. } = &in_place;
-    if let Err(mut failure) = copy(session, migrate, opened, (source, old), answer) {
-        // The name of such a copy suggests the old log.
-        if in_place.has_stray_copy(fs) {
-            let note = format!("; the log is unchanged, and {} is the new copy", words::path(old));
-            failure.message.push_str(&note);
-            failure = failure
-                .hint("the next command deletes only that copy")
-                .command(format!("rm {}", quoted_path(old)));
-        }
-        return Err(failure);
+    let Recognised { path, store, .. } = &opened.description;
+    let store = compact::resolve_link(session.fs.as_ref(), store)
+        .map_err(session.io_failure("resolve", store))?;
+    let old = with_suffix(&store, OLD_SUFFIX);
+    if session.fs.symlink_metadata(&old).is_ok() {
+        return Err(name_taken(session, opened, &old));
     }
-    if migrate.target_args.dry_run {
-        if let Some(planned) = &mut answer.result {
-            planned.plan.target = store.to_string_lossy().into_owned();
-            planned.plan.notes.push(format!("the old file is kept as {}", old.display()));
-            answer.text = migration::plan_text(&planned.plan, &answer.findings, session.out);
-        }
-        return Ok(());
+    let log = node.scratch()?;
+    copy(
+        session,
+        migrate,
+        opened,
+        (path, Destination { place: &store, ..Destination::of(&log) }),
+        answer,
+    )?;
+    if let Some(planned) = answer.result.as_mut().filter(|_| migrate.target_args.dry_run) {
+        planned.plan.notes.push(format!("the old file is kept as {}", old.display()));
+        answer.text = migration::plan_text(&planned.plan, &answer.findings, session.out);
     }
-    if let Err(error) = in_place.swap(fs) {
-        // The answer already reports a successful copy. Print only the failure.
-        *answer = Answer::new(std::mem::take(&mut answer.sources));
-        return Err(not_replaced(session, error, source, old));
+    // A script that moves the old file away must find it after every run.
+    if report_size(size_bytes, answer) == Some(false) {
+        answer.text.push_str(
+            "note  the log was replaced all the same; `raftlog verify` suggests `compact` when it is \
+             worth it\n",
+        );
     }
-    if let Some(done) = &mut answer.result {
-        done.plan.target = store.to_string_lossy().into_owned();
-        answer.text =
-            migration::done_text(done, &answer.findings, session.elapsed_ms(), session.out);
-    }
-    answer.chown = session.chown_hint(old, store);
-    let kept = words::path(old);
-    answer.text.push_str(&format!("kept  {kept}, the old file\n"));
-    answer.next.0 = vec![Step::run(format!("raftlog verify {} --alone", quoted_path(store)))];
-    let node = opened.description.data_dir.as_deref().unwrap_or(source);
-    answer.next.steps(kept_copies::steps_to_move(node, &[old.as_path()]));
+    let mut installation = Installation::of(&log);
+    installation.at = Some(opened.description.store.clone());
+    let mut change = node.change_for(&installation)?;
+    change.old_suffix = Some(OLD_SUFFIX);
+    // Scripts expect the exit code of the copy, whatever else `verify` finds in the node afterwards.
+    let exit = answer.exit;
+    node.carry_out(&change, Losses::NONE, answer).inspect_err(|_| forget_copy(answer))?;
+    answer.exit = exit;
+    answer.chown = session.chown_hint(&old, &store);
     Ok(())
 }
 
 /// The refusal to overwrite the `old` log of an earlier run, which may be the only sound one.
-fn name_taken(session: &Session, opened: &OpenStore, old: &Path, message: String) -> Box<Failure> {
-    let (failure, path) = (Failure::new(Kind::Refused, message), &opened.description.path);
-    let context = session.context(path);
+fn name_taken(session: &Session, opened: &OpenStore, old: &Path) -> Box<Failure> {
+    let message = format!("{}: an old file already exists", old.display());
+    let (failure, context) =
+        (Failure::new(Kind::Refused, message), session.context(&opened.description.path));
     match NodeState::read(opened.into(), Level::Full, None, None, &mut session.watch()) {
-        Ok(node) if kept_copies::unneeded(&node.findings()).is_some() => {
-            failure.hints(kept_copies::steps_to_move(path, &[old])).command(context.command_line())
+        Ok(node) if node.findings().worst() <= Some(Severity::Info) => {
+            let to = new_path(Path::new("old-logs"), "");
+            let say = "the old file is your rollback, so keep it until the server is healthy. To move it away";
+            let discard = format!("{} --to {to}", context.on_path("discard"));
+            failure.hints([Step::both(say, discard)]).command(context.command_line())
         }
         Ok(_) => failure
             .hint("keep that file: the node is not sound, and may need it")
             .command(context.on_path("verify")),
         Err(error) => errors::for_store(error, &context),
-    }
-}
-
-/// `source` is the path that the operator gave, and `old` the old log if the swap has happened.
-fn not_replaced(session: &Session, error: Error, source: &Path, old: &Path) -> Box<Failure> {
-    let for_io = |error: &IoError| errors::for_io(error, &session.context(source));
-    let after_swap = |error: &IoError| {
-        let mut failure = for_io(error);
-        let note = format!("; the log was replaced, and the old one is {}", words::path(old));
-        failure.message.push_str(&note);
-        failure
-    };
-    match &error {
-        Error::Unresolved(error) => for_io(error),
-        Error::NotSwapped(error) => {
-            let mut failure = for_io(error);
-            failure.hints.clear();
-            let mut context = session.context(source);
-            context.arguments.retain(|word| word != "--in-place");
-            failure.command(context.rerun_with("--out NEW"))
-        }
-        Error::NotUndone(error) => after_swap(error),
-        Error::NotSynced(error) => after_swap(error)
-            .hint("a power cut may undo the swap, so check the disk before you start the server"),
-        _ => Failure::new(Kind::Locked, error.to_string()).hint("stop the server first"),
     }
 }
 

@@ -4,14 +4,18 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use crate::change::Discarded;
+use crate::change::{Discarded, Node};
+use crate::store::Recognised;
+use crate::store::open::{kept_beside, kept_log};
 use crate::ui::changing::failure;
 use crate::ui::failure::Result;
 use crate::ui::flags::StoreArgs;
 use crate::ui::opening::source_at;
+use crate::ui::quote::new_path;
 use crate::ui::report::table::detail;
 use crate::ui::report::{Exit, Paint, Sources, words};
 use crate::ui::session::Session;
+use crate::ui::step::Step;
 
 #[derive(Debug, Args)]
 pub struct Discard {
@@ -31,21 +35,55 @@ pub fn run(session: &Session, arguments: &Discard) -> Result<Exit> {
     let Discard { node: path, to, dry_run, .. } = arguments;
     session.run("discard", |answer| {
         answer.sources = Sources::One(source_at(path));
-        let discarded = session.node(path)?.discard(to.as_deref(), *dry_run, &mut session.watch());
+        let node = session.node(path)?;
+        let (beside, unproven) = old_logs_beside(session, &node, to.is_some());
+        let discarded = node.discard_with(&beside, to.as_deref(), *dry_run, &mut session.watch());
         let discarded = discarded.map_err(|error| failure(error, &session.context(path)))?;
         answer.text = text(arguments, &discarded, session.out);
         answer.is_plan = *dry_run;
         answer.next.extend(dry_run.then(|| session.context(path).without_dry_run()));
+        if let Some(log) = unproven.iter().find(|it| session.fs.metadata(it).is_ok() && !dry_run) {
+            let say = format!(
+                "raftlog cannot check that the node no longer needs {}, so it only moves that log",
+                words::path(log)
+            );
+            let command = format!(
+                "{} --to {}",
+                session.context(path).on_path("discard"),
+                new_path("old-logs".as_ref(), "")
+            );
+            answer.next.steps([Step::both(say, command)]);
+        }
         answer.result = Some(discarded);
         Ok(())
     })
 }
 
+/// The old logs beside the node's log that are discarded, and those that stay. A log is deleted only if
+/// the log in use is known to continue it.
+fn old_logs_beside(session: &Session, node: &Node, is_moved: bool) -> (Vec<PathBuf>, Vec<PathBuf>) {
+    let is_found = |it: &&Recognised| !it.files.is_empty() && it.server_place.is_none();
+    let Some(log) = node.description().filter(is_found) else { return Default::default() };
+    let named = kept_beside(&session.fs, log);
+    if is_moved || named.is_empty() {
+        return (named, Vec::new());
+    }
+    let opened = session.open(&log.path, &session.open_options());
+    let findings = opened.map(|it| it.description.findings).unwrap_or_default();
+    let is_proven = |path: &PathBuf| {
+        findings.iter().filter_map(kept_log).any(|it| it.file_name() == path.file_name())
+    };
+    named.into_iter().partition(is_proven)
+}
+
 fn text(arguments: &Discard, discarded: &Discarded, paint: Paint) -> String {
     let changes = words::count(discarded.changes.len() as u64, "change", "changes");
-    let files = format!("the old files of {changes}, {}", words::size(discarded.bytes));
+    let of = if discarded.changes.is_empty() { String::new() } else { format!(" of {changes}") };
+    let files = format!("the old files{of}, {}", words::size(discarded.bytes));
     let what = match (arguments.dry_run, &arguments.to) {
-        _ if discarded.changes.is_empty() => "no old files are kept".to_owned(),
+        _ if discarded.changes.is_empty() && discarded.bytes == 0 => {
+            "no old files are kept".to_owned()
+        }
         (true, _) => format!("{files}, are kept"),
         (false, Some(_)) => format!("moved {files}"),
         (false, None) => format!("deleted {files}"),

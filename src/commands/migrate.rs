@@ -1,6 +1,7 @@
 //! `migrate`: copies a log into another format, and suggests what to do with the copy.
 
 mod grouped;
+pub(super) mod installing;
 mod other_tables;
 mod table_names;
 mod unfit;
@@ -14,26 +15,22 @@ use clap::Args;
 use clap::builder::PossibleValuesParser;
 
 use crate::migrate::Request;
-use crate::migrate::{Error, Migration, Outcome, RealTargets};
+use crate::migrate::{Error, Migration, Outcome, Plan, RealTargets};
 use crate::model::{Durability, GroupId, TimeForm};
 use crate::store::codec::ValueCodec;
 use crate::store::embedded::{KeyRole, NamedKey};
 use crate::store::redb::described::LogLayout;
 use crate::store::redb::{Names, name_pattern_of, schemas};
-use crate::store::{
-    Format, OpenOptions, OpenStore, Recognised, RedbFormat, RedbSchema, SinkOptions,
-};
+use crate::store::{Format, OpenOptions, OpenStore, RedbFormat, RedbSchema, SinkOptions};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::*;
 use crate::ui::opening::source_of;
-use crate::ui::quote::{quoted_path, redb_flags};
+use crate::ui::quote::{new_path, quoted_path, redb_flags};
 use crate::ui::remedy;
-use crate::ui::replacement::{steps_to_replace, steps_to_set_aside};
 use crate::ui::report::{Exit, findings, migration};
 use crate::ui::session::{Answer, Session};
 use crate::ui::step::Step;
-use crate::vfs::parent_of;
 
 #[derive(Debug, Args)]
 pub struct Migrate {
@@ -41,8 +38,15 @@ pub struct Migrate {
     #[arg(value_name = "SRC", required_unless_present = "group_of")]
     pub source: Option<PathBuf>,
     /// Store to write; it must not exist yet
-    #[arg(value_name = "DST", required_unless_present = "group_of")]
+    #[arg(value_name = "DST", required_unless_present_any = ["group_of", "in_place"])]
     pub target: Option<PathBuf>,
+    /// Replace the log of the stopped node SRC with the copy; DST is optional
+    ///
+    /// The new log goes where the server looks for it, or to DST. The old log is kept until `raftlog
+    /// discard`, and so is the file of --other-tables-from. A redb log that moves to FastLog leaves a
+    /// placeholder.
+    #[arg(long, conflicts_with_all = ["group_of", "group", "unnamed"])]
+    pub in_place: bool,
     /// Copy each store PATH into DST as the group NAME
     #[arg(long, value_name = "NAME=PATH", num_args = 1.., hide_short_help = true)]
     #[arg(conflicts_with_all = ["from", "group", "unnamed"])]
@@ -121,54 +125,68 @@ fn named_key(text: &str) -> std::result::Result<NamedKey, String> {
 pub fn run(session: &Session, arguments: &Migrate) -> Result<Exit> {
     session.run("migrate", |answer| {
         check_flags(session, arguments)?;
+        if let Some(node) = arguments.source.as_ref().filter(|_| arguments.in_place) {
+            return installing::in_place(session, arguments, node, answer);
+        }
         let (true, Some(source), Some(target)) =
             (arguments.group_of.is_empty(), &arguments.source, &arguments.target)
         else {
             return grouped::migrate(session, arguments, answer);
         };
-        let options = session.reading_options(arguments.reading);
-        let options = OpenOptions { format: arguments.from, ..options };
-        let opened = session.open_source(source, &options, &mut answer.sources)?;
-        session.refuse_set_aside(&opened)?;
-        let opened = session.with_newest_commit(opened)?;
-        copy(session, arguments, &opened, (source, target), answer)?;
-        if !arguments.target_args.dry_run
-            && request(session, arguments).is_replacement(&opened.description, &answer.findings)
-        {
-            answer.next.steps(steps_to_replace(session.fs.as_ref(), &opened, target));
-        } else if !arguments.target_args.dry_run {
-            answer.next.steps(steps_to_switch(session, arguments, &opened.description, target));
-        }
+        let opened = open(session, arguments, source, answer)?;
+        let other_tables = arguments.other_tables_to.as_deref();
+        let destination = Destination { other_tables, ..Destination::of(target) };
+        copy(session, arguments, &opened, (source, destination), answer)?;
+        let own = &opened.description;
+        answer.next.steps(
+            match request(session, arguments).is_replacement(own, &answer.findings) {
+                _ if arguments.target_args.dry_run => Vec::new(),
+                true => installing::steps_to_replace(session, &opened, target)?,
+                false => installing::steps_to_switch(session, own, (target, arguments.to))?,
+            },
+        );
         Ok(())
     })
 }
 
-/// The steps that switch a server to `target`. Empty unless `target` is a second log in the
-/// server's data directory. The server opens only one of the two logs, and often the old one.
-fn steps_to_switch(
+fn open(
     session: &Session,
     arguments: &Migrate,
-    description: &Recognised,
-    target: &Path,
-) -> Vec<Step> {
-    let Recognised { ownership: Some(layout), store, format, .. } = description else {
-        return Vec::new();
-    };
-    let server = layout.server;
-    let folder = |log: &Path| session.fs.canonicalize(parent_of(log)).ok();
-    let can_open_both = [(store.as_path(), *format), (target, arguments.to)]
-        .into_iter()
-        .all(|(log, format)| layout.used_by(log, format).is_some());
-    let is_second_log = can_open_both && arguments.to != *format && folder(store) == folder(target);
-    let Some(new) = server.store(arguments.to).filter(|_| is_second_log) else {
-        return Vec::new();
-    };
-    let name = server.name;
-    let mut steps =
-        vec![Step::say(format!("to let {name} use the new log, move the old one aside"))];
-    steps.extend(steps_to_set_aside(store, target));
-    steps.push(Step::say(format!("the configuration of {name} then needs {}", new.configure)));
-    steps
+    source: &Path,
+    answer: &mut Answer<Migration>,
+) -> Result<OpenStore> {
+    let options = session.reading_options(arguments.reading);
+    let options = OpenOptions { format: arguments.from, ..options };
+    let opened = session.open_source(source, &options, &mut answer.sources)?;
+    session.refuse_set_aside(&opened)?;
+    session.with_newest_commit(opened)
+}
+
+/// Where a copy goes.
+#[derive(Clone, Copy)]
+pub struct Destination<'p> {
+    /// Where the log is written.
+    pub log: &'p Path,
+    /// Where the file of `--other-tables-to` is written.
+    pub other_tables: Option<&'p Path>,
+    /// Where the log will be when the command ends.
+    pub place: &'p Path,
+}
+
+impl Destination<'_> {
+    /// For a log that stays where it is written.
+    pub fn of(log: &Path) -> Destination<'_> {
+        Destination { log, other_tables: None, place: log }
+    }
+
+    /// Puts the final paths into a `plan` that names the paths at which the files are written.
+    fn name_in(self, plan: &mut Plan, arguments: &Migrate) {
+        plan.target = self.place.to_string_lossy().into_owned();
+        if let Some((written, file)) = self.other_tables.zip(arguments.other_tables_to.as_ref()) {
+            let (written, file) = (written.to_string_lossy(), file.to_string_lossy());
+            plan.notes.iter_mut().for_each(|note| *note = note.replace(&*written, &file));
+        }
+    }
 }
 
 fn request(session: &Session, arguments: &Migrate) -> Request {
@@ -216,12 +234,12 @@ pub fn copy(
     session: &Session,
     arguments: &Migrate,
     opened: &OpenStore,
-    (path, target_path): (&Path, &Path),
+    (path, destination): (&Path, Destination<'_>),
     answer: &mut Answer<Migration>,
 ) -> Result<()> {
     session.print_evidence(&source_of(&opened.description));
-    let request = request(session, arguments);
-    refuse_unreadable_format(&request, opened, target_path)?;
+    let (request, target_path) = (request(session, arguments), destination.log);
+    refuse_unreadable_format(&request, opened, arguments.target.as_deref())?;
     let target = session.log_target(target_path, arguments.to, arguments.target_args.yes)?;
     let options = request.options_for(opened.into()).map_err(|error| {
         let context = session.context(path).of(&opened.description);
@@ -230,7 +248,7 @@ pub fn copy(
         failure
     })?;
     let targets = RealTargets { fs: &session.fs, clock: &session.clock };
-    let file = other_tables::chosen(session, arguments)?;
+    let file = other_tables::chosen(session, arguments, destination.other_tables)?;
     let migrated = request.run_on(opened.into(), target, file, &targets, &mut session.watch());
     let mut outcome = migrated.map_err(|error| {
         let context = match other_tables::path_of_error(&error, arguments) {
@@ -240,6 +258,7 @@ pub fn copy(
         let is_unfit = matches!(error, Error::Unfit { .. });
         let (mut failure, outcome) = errors::for_migrate(error, &context);
         if let Some(mut outcome) = outcome {
+            destination.name_in(&mut outcome.migration.plan, arguments);
             table_names::add_lost(&mut outcome.migration.plan, session.fs.as_ref(), opened);
             if failure.kind == Kind::Loss {
                 let plan = &outcome.migration.plan;
@@ -258,18 +277,20 @@ pub fn copy(
     let plan = &mut outcome.migration.plan;
     table_names::add_lost(plan, session.fs.as_ref(), opened);
     table_names::add_written(plan, session.fs.as_ref(), (arguments.to, &options.sink), target_path);
+    destination.name_in(plan, arguments);
     report(session, arguments, outcome, None, answer);
     if arguments.target_args.dry_run {
-        answer.next.push(session.context(path).without_dry_run());
+        answer.next.extend((!arguments.in_place).then(|| session.context(path).without_dry_run()));
     } else {
         answer.next.extend(reading_command(
             session,
             arguments,
-            (opened.store.format(), target_path),
+            (opened.store.format(), destination.place),
             (&options.sink, &groups),
         ));
+        let paths = (opened.description.store.as_path(), target_path);
         answer.chown =
-            other_tables::chown_hint(session, arguments, (&opened.description.store, target_path));
+            other_tables::chown_hint(session, arguments, paths).filter(|_| !arguments.in_place);
     }
     // If the source is damaged, `repair` may recover entries that the copy lacks.
     answer.next.extend(remedy::repair_command(&answer.findings));
@@ -277,16 +298,19 @@ pub fn copy(
 }
 
 /// Refuses a format that the server of this data directory would not open.
-fn refuse_unreadable_format(request: &Request, opened: &OpenStore, target: &Path) -> Result<()> {
+fn refuse_unreadable_format(
+    request: &Request,
+    opened: &OpenStore,
+    target: Option<&Path>,
+) -> Result<()> {
     let Some(message) = request.lacking_backend(&opened.description) else {
         return Ok(());
     };
-    let (log, target) = (quoted_path(&opened.description.store), quoted_path(target));
-    let to = request.to;
-    Err(Failure::new(Kind::Refused, message).hint("leave the log as it is").hint(format!(
-        "to convert it for another program: cp -r {log} copy, then raftlog migrate copy {target} \
-         --to {to}"
-    )))
+    let log = quoted_path(&opened.description.store);
+    let target = target.map_or_else(|| new_path(Path::new("converted"), ""), quoted_path);
+    let command = format!("raftlog migrate {log} {target} --to {} --alone", request.to);
+    let failure = Failure::new(Kind::Refused, message).hint("leave the log as it is");
+    Err(failure.hints([Step::both("to convert it for another program", command)]))
 }
 
 /// The command that reads a new target, if that needs flags. `groups` lists the groups in the target.

@@ -1,5 +1,10 @@
 //! `runbook`: prints a cluster procedure as a script or a playbook. The printed scripts call this
-//! command again, with `--in-use` and `--strays` to check a node's logs, and with `--placeholder`.
+//! command again with `--part`, for the work on a node's files. The scripts of earlier releases call it
+//! with `--in-use`, `--strays` and `--placeholder`.
+
+mod changes;
+mod checks;
+mod parts;
 
 use std::path::Path;
 use std::path::PathBuf;
@@ -12,11 +17,12 @@ use crate::runbook::{self, Render, RollingError, first_duplicate_name as first_d
 use crate::store::OpenOptions;
 use crate::store::redb::placeholder;
 use crate::store::servers::{names, services};
-use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{MessageArgs, StoreArgs, *};
 use crate::ui::report::Exit;
+use crate::ui::report::output::tell;
 use crate::ui::session::Session;
+use crate::ui::{errors, layout_file};
 
 #[derive(Debug, Args)]
 pub struct Runbook {
@@ -38,11 +44,11 @@ pub struct Runbook {
     /// For the printed scripts: list files in a node's log location that do not belong to the node
     #[arg(long, hide = true, num_args = 3, value_names = ["LOG", "NEW_LOG", "OLD_LOG"])]
     pub strays: Vec<PathBuf>,
-    /// For --strays: the name of the log to keep
-    #[arg(long, hide = true, value_name = "NAME", requires = "strays")]
+    /// For --part and --strays: the name of the log to keep
+    #[arg(long, hide = true, value_name = "NAME")]
     pub keep: Option<String>,
-    /// For --strays: how long to wait for a log that is in use
-    #[arg(long, hide = true, value_name = "TIME", requires = "strays", value_parser = duration)]
+    /// For --part and --strays: how long to wait for a log that is in use
+    #[arg(long, hide = true, value_name = "TIME", value_parser = duration)]
     pub patience: Option<Duration>,
     /// For the printed scripts: exit with 11 if a server has this log open
     #[arg(long, hide = true, value_name = "LOG")]
@@ -50,9 +56,31 @@ pub struct Runbook {
     /// Only write a placeholder at LOG, so that the old program does not start
     #[arg(long, num_args = 2, value_names = ["LOG", "NEW_LOG"])]
     pub placeholder: Vec<PathBuf>,
+    /// For the printed scripts: print the notes, and check that --backups has room for these nodes
+    #[arg(long, hide = true, num_args = 1.., value_name = "DATA", requires = "backups")]
+    pub plan_for: Vec<PathBuf>,
+    /// For the packaged scripts: if LOG is a placeholder, print the path of its FastLog
+    #[arg(long, hide = true, value_name = "LOG")]
+    pub moved_to: Option<PathBuf>,
+    #[command(flatten)]
+    pub settings: parts::Settings,
 }
 
 pub fn run(session: &Session, arguments: &Runbook) -> Result<Exit> {
+    let Runbook { settings, plan_for, .. } = arguments;
+    if let Some(part) = settings.part {
+        let session = for_script(session, arguments)?;
+        return parts::run(&session, (arguments.name, part), settings, arguments.keep.as_deref());
+    }
+    if let Some(backups) = settings.backups.as_ref().filter(|_| !plan_for.is_empty()) {
+        arguments.name.notes().iter().for_each(|note| tell(&format!("note: {note}\n")));
+        return Ok(checks::check_room(session, backups, plan_for));
+    }
+    if let Some(log) = &arguments.moved_to {
+        let moved = placeholder::read(session.fs.as_ref(), log).ok().flatten();
+        return session
+            .print_text(&moved.map(|it| format!("{}\n", it.display())).unwrap_or_default());
+    }
     if let Some(log) = &arguments.in_use {
         return Ok(match strays::process_using_log(session.fs.as_ref(), log) {
             Ok(None) => Exit::Ok,
@@ -102,11 +130,7 @@ pub fn run(session: &Session, arguments: &Runbook) -> Result<Exit> {
 /// Prints the strays: logs and snapshots that are in a node's directory but do not belong to the
 /// node. The calling script expects one path per line.
 fn list_strays(session: &Session, arguments: &Runbook, places: Places<'_>) -> Result<Exit> {
-    let session = session.with_flags(&StoreArgs {
-        lock_timeout: arguments.patience.unwrap_or_default(),
-        messages: MessageArgs { quiet: true, ..MessageArgs::default() },
-        ..StoreArgs::default()
-    });
+    let session = for_script(session, arguments)?;
     let mut open = |path: &Path| session.open(path, &OpenOptions::default());
     let keep = arguments.keep.as_deref();
     let found = strays::find(session.fs.as_ref(), arguments.name, places, keep, &mut open);
@@ -115,15 +139,35 @@ fn list_strays(session: &Session, arguments: &Runbook, places: Places<'_>) -> Re
             let lines: String = paths.iter().map(|path| format!("{}\n", path.display())).collect();
             session.print_text(&lines)
         }
-        Ok(Verdict::Undecided { what, sides, names }) => {
-            let mut failure = Failure::new(Kind::Refused, what);
-            failure.seen = sides;
-            let keep: Vec<String> = names.iter().map(|name| format!("KEEP={name}")).collect();
-            Err(failure.hint(format!(
-                "say which log to keep: {}. Data that is only in the other log will be lost",
-                keep.join(" or ")
-            )))
-        }
+        Ok(Verdict::Undecided { what, sides, names }) => Err(undecided(what, sides, &names)),
         Err(error) => Err(errors::for_store(error, &session.context(places.log))),
     }
+}
+
+/// The session for the calls of a script.
+fn for_script(session: &Session, arguments: &Runbook) -> Result<Session> {
+    let Runbook { settings, patience, .. } = arguments;
+    // The other parts expect a stopped server, or only look at the files.
+    let waits = matches!(settings.part, None | Some(parts::Part::Tidy));
+    let mut flags = StoreArgs {
+        lock_timeout: patience.filter(|_| waits).unwrap_or_default(),
+        messages: MessageArgs { quiet: true, ..MessageArgs::default() },
+        ..StoreArgs::default()
+    };
+    if let Some(file) = &settings.layout {
+        let wrong = |why| Failure::new(Kind::Usage, format!("LAYOUT is {file}: {why}"));
+        flags.redb.redb_layout = Some(layout_file::read(file).map_err(wrong)?);
+    }
+    Ok(session.with_flags(&flags))
+}
+
+/// The refusal to choose between the logs with these `names`.
+fn undecided(what: String, sides: Vec<String>, names: &[String]) -> Box<Failure> {
+    let mut failure = Failure::new(Kind::Refused, what);
+    failure.seen = sides;
+    let keep: Vec<String> = names.iter().map(|name| format!("KEEP={name}")).collect();
+    failure.hint(format!(
+        "say which log to keep: {}. Data that is only in the other log will be lost",
+        keep.join(" or ")
+    ))
 }

@@ -37,6 +37,9 @@ pub struct InPlace<'s> {
     dry_run: bool,
 }
 
+/// The path of a node, and what is done with the node when it is found.
+type Prepared<'p> = (&'p Path, &'p dyn Fn(Node) -> Node);
+
 impl Session {
     pub fn node(&self, path: &Path) -> Result<Node> {
         Node::at(&self.fs, path, &self.open_options())
@@ -45,8 +48,18 @@ impl Session {
 
     /// Locks the node at `path`, and waits for that for up to `--lock-timeout`.
     pub fn lock_node(&self, origin: Origin, path: &Path, dry_run: bool) -> Result<InPlace<'_>> {
+        self.lock_prepared(origin, (path, &|node| node), dry_run)
+    }
+
+    fn lock_prepared(
+        &self,
+        origin: Origin,
+        (path, prepare): Prepared<'_>,
+        dry_run: bool,
+    ) -> Result<InPlace<'_>> {
         let lease = self.retry_while_locked(Error::is_locked, |wait| {
-            let lease = Lease::take(Node::at(&self.fs, path, &self.open_options())?, &self.clock);
+            let node = prepare(Node::at(&self.fs, path, &self.open_options())?);
+            let lease = Lease::take(node, &self.clock);
             if lease.as_ref().is_err_and(Error::is_locked) {
                 self.clock.sleep(wait);
             }
@@ -65,8 +78,19 @@ impl Session {
         dry_run: bool,
         answer: &mut Answer<R>,
     ) -> Result<Option<InPlace<'_>>> {
-        let origin = Origin::new(command, request_of(self.context(path)));
-        self.lock_node(origin, path, dry_run)?.unless_interrupted(answer)
+        self.in_place_with(command, (path, &|node| node), dry_run, answer)
+    }
+
+    /// As [`Session::in_place`], for a node that is adjusted before it is locked.
+    pub fn in_place_with<R>(
+        &self,
+        command: &str,
+        node: Prepared<'_>,
+        dry_run: bool,
+        answer: &mut Answer<R>,
+    ) -> Result<Option<InPlace<'_>>> {
+        let origin = Origin::new(command, request_of(self.context(node.0)));
+        self.lock_prepared(origin, node, dry_run)?.unless_interrupted(answer)
     }
 
     /// The step that installs a result in the node at `path`. The caller still holds the node's lock.

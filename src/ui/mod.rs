@@ -8,7 +8,6 @@ pub(crate) mod failure;
 pub(crate) mod finding_parts;
 pub(crate) mod flags;
 pub(crate) mod interruption;
-pub(crate) mod kept_copies;
 pub(crate) mod layout_file;
 pub(crate) mod location;
 pub(crate) mod nodes;

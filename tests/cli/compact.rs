@@ -5,7 +5,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::support::redb_builder::{openraft_json, write_redb_format_2};
-use crate::support::{archives, fixtures, raftlog, result_of, run_json, strace, text};
+use crate::support::{
+    archives, fixtures, raftlog, raftlog_commands, result_of, run_as_printed, run_json, strace,
+    succeed, text,
+};
 
 /// Unpacks OpenBao's data directory, whose log uses 16 MiB for 64 entries. Returns the enclosing
 /// temporary directory, the data directory and the log.
@@ -24,6 +27,15 @@ fn damage_meta_page(log: &Path) {
     fs::write(log, bytes).expect("written");
 }
 
+/// Runs the `raftlog apply` line that a command has printed, and returns its exit code.
+fn apply(printed: &str) -> i32 {
+    let line = raftlog_commands(printed).into_iter().find(|it| it.starts_with("raftlog apply "));
+    run_as_printed(line.unwrap_or_else(|| panic!("{printed}"))).0
+}
+
+/// For a shell script: runs the `raftlog apply` line on standard input.
+const APPLY: &str = "sed -n 's/^.*raftlog apply /\"$RAFTLOG\" apply /p' | sh";
+
 fn size(path: &Path) -> u64 {
     fs::metadata(path).expect("a file").len()
 }
@@ -35,12 +47,12 @@ fn a_small_copy_is_written_to_the_given_path() {
     let (code, out, err) = result_of(&raftlog(["compact", text(&dir), "--out", text(&new)]));
     assert_eq!(code, 0, "{out}{err}");
     assert!(out.contains("size  16.0 MiB before, 108.0 KiB now\n"), "{out}");
-    assert!(
-        err.contains(&format!("mv {} ", text(&new))),
-        "the hint shows how to install the copy: {err}"
-    );
     assert!(fs::read(&log).expect("log") == before, "the source is only read");
     assert_eq!(result_of(&raftlog(["diff", text(&log), text(&new)])).0, 0);
+    assert_eq!(apply(&err), 0);
+    assert!(fs::read(&log).expect("log") == fs::read(&new).expect("copy"));
+    succeed(&["revert", text(&dir)]);
+    assert!(fs::read(&log).expect("log") == before);
 }
 
 #[test]
@@ -63,31 +75,32 @@ fn in_place_replaces_the_log_and_keeps_the_old_file() {
     let (code, _, err) = result_of(&raftlog(["compact", text(&dir), "--in-place"]));
     assert_eq!(code, 12, "the kept file is not replaced: {err}");
     assert!(fs::read(&old).expect("kept") == before);
+    // The kept file is no warning, and `discard` makes room for the next run.
+    let archive = dir.with_extension("tar.gz");
+    succeed(&["verify", "--strict", text(&dir)]);
+    succeed(&["backup", text(&dir), text(&archive)]);
+    succeed(&["verify", text(&archive)]);
+    succeed(&["discard", text(&dir)]);
+    succeed(&["compact", text(&dir), "--in-place"]);
 }
 
 #[test]
-fn a_failed_sync_before_the_swap_names_the_leftover_copy() {
-    let (_temp, dir, log) = openbao();
-    let (before, old) = (fs::read(&log).expect("log"), dir.join("raft/raft.db.old"));
-    // The copy is first renamed to `raft.db.old`, and then swapped with the log. The second sync of
-    // the directory comes between these two steps, so `raft.db.old` is still the small copy.
-    let arguments = ["compact", text(&dir), "--in-place"];
-    let Some(output) = strace::with_failing_sync(&dir.join("raft"), 2, &arguments) else { return };
-    let (code, _, err) = result_of(&output);
-    assert!(code == 14 && fs::read(&log).expect("log") == before && size(&old) < 200_000, "{err}");
-    assert!(err.contains("the log is unchanged") && err.contains(&format!("rm {}", text(&old))));
-}
-
-#[test]
-fn a_failed_sync_after_the_swap_says_that_the_log_was_replaced() {
-    let (_temp, dir, log) = openbao();
-    let (before, old) = (fs::read(&log).expect("log"), dir.join("raft/raft.db.old"));
-    // The directory is synced before and after the copy is renamed, and again after the swap.
-    let arguments = ["compact", text(&dir), "--in-place"];
-    let Some(output) = strace::with_failing_sync(&dir.join("raft"), 3, &arguments) else { return };
-    let (code, _, err) = result_of(&output);
-    assert!(code == 14 && size(&log) < 200_000 && fs::read(&old).expect("kept") == before, "{err}");
-    assert!(err.contains("the log was replaced") && err.contains(text(&old)), "{err}");
+fn after_a_failed_sync_the_node_has_its_old_log_and_no_copy() {
+    for nth in 1.. {
+        let (_temp, dir, log) = openbao();
+        let (before, old) = (fs::read(&log).expect("log"), dir.join("raft/raft.db.old"));
+        let arguments = ["compact", text(&dir), "--in-place"];
+        let Some(output) = strace::with_failing_sync(&dir.join("raft"), nth, &arguments) else {
+            return;
+        };
+        let (code, out, err) = result_of(&output);
+        if code == 0 {
+            return assert!(nth > 1, "the directory is synced");
+        }
+        assert!(code == 14 && out.is_empty(), "{nth}: {out}{err}");
+        assert!(fs::read(&log).expect("log") == before && !old.exists(), "{nth}: {err}");
+        succeed(&arguments);
+    }
 }
 
 /// A server waiting to lock the old file would write to that file even after the rename.
@@ -112,13 +125,25 @@ fn compact_stops_if_a_server_has_opened_the_file() {
 }
 
 #[test]
-fn the_old_file_is_moved_to_an_unused_name() {
+fn installing_a_copy_overwrites_no_earlier_old_file() {
+    let (temp, dir, _) = openbao();
+    let (new, old) = (temp.path().join("new.db"), dir.join("raft/raft.db.old"));
+    fs::write(&old, "kept").expect("written");
+    let (code, _, err) = result_of(&raftlog(["compact", text(&dir), "--out", text(&new)]));
+    assert_eq!((code, apply(&err)), (0, 0), "{err}");
+    assert_eq!(fs::read(&old).expect("kept"), b"kept");
+}
+
+#[test]
+fn a_copy_is_not_installed_after_the_log_has_changed() {
     let (temp, dir, log) = openbao();
     let new = temp.path().join("new.db");
-    fs::write(dir.join("raft/raft.db.old"), "kept").expect("written");
-    let (code, _, err) = result_of(&raftlog(["compact", text(&dir), "--out", text(&new)]));
-    assert_eq!(code, 0, "{err}");
-    assert!(err.contains(&format!("mv {0} {0}.old2 && mv ", text(&log))), "{err}");
+    let (_, _, err) = result_of(&raftlog(["compact", text(&dir), "--out", text(&new)]));
+    let mut bytes = fs::read(&log).expect("log");
+    *bytes.last_mut().expect("a byte") ^= 1;
+    fs::write(&log, &bytes).expect("written");
+    assert_eq!(apply(&err), 12);
+    assert!(fs::read(&log).expect("log") == bytes);
 }
 
 /// The old log is in a directory that the server ignores. The printed commands must put the new log
@@ -137,17 +162,15 @@ fn a_misplaced_log_is_replaced_at_the_path_the_server_expects() {
         }
         let new = temp.path().join(command);
         let (_, out, err) = result_of(&raftlog([command, text(&dir), "--out", text(&new)]));
-        let lines = err.lines().map(|line| line.trim_start_matches("next:").trim());
-        let script: Vec<&str> = lines.filter(|line| line.contains("mv ")).collect();
-        let script = script.join("\n");
-        let done = std::process::Command::new("sh").args(["-ec", &script]).status();
-        assert!(done.expect("a shell").success() && !new.exists(), "{script}: {out}{err}");
+        let codes: Vec<i32> =
+            raftlog_commands(&err).iter().map(|it| run_as_printed(it).0).collect();
+        assert!(matches!(codes[..], [.., 0 | 3]), "{codes:?}: {out}{err}");
         let (code, out, err) = result_of(&raftlog(["verify", text(&dir)]));
-        assert!(matches!(code, 0 | 3) && log.exists(), "{script}: {out}{err}");
+        assert!(matches!(code, 0 | 3) && log.exists(), "{command}: {out}{err}");
     }
 }
 
-/// `--out` is already the path where the server expects its log, so no `mv` is needed.
+/// `--out` is already the path where the server expects its log, so nothing needs to be installed.
 #[test]
 fn a_log_repaired_to_the_expected_path_is_not_moved() {
     let (_temp, dir, log) = openbao();
@@ -174,76 +197,52 @@ fn run_with_tmpfs(dir: &Path, size: &str, script: &str) -> Option<(i32, String, 
     done.filter(|(code, _, err)| *code != 99 && !err.contains("unshare"))
 }
 
-/// If the log is a symlink, the printed commands replace the link's target. If the new log is on a
-/// different disk, the commands have to overwrite the target, so they must first make a backup of
-/// the target.
+/// If the log is a symlink, the link stays, and its target is replaced. The old log is kept on the disk
+/// of that target.
 #[test]
-fn a_symlinked_log_is_backed_up_before_it_is_overwritten() {
+fn a_symlinked_log_is_replaced_behind_its_link() {
     let (temp, dir, log) = openbao();
     let [real, before, disk] = ["real.db", "before.db", "disk"].map(|name| temp.path().join(name));
     fs::copy(&log, &before).expect("copied");
     fs::rename(&log, &real).expect("moved");
     std::os::unix::fs::symlink(&real, &log).expect("linked");
     fs::create_dir(&disk).expect("created");
-    let script = format!(
-        "\"$RAFTLOG\" compact {} --out \"$1/x.db\" 2> \"$1/stderr\" &&
-         sed -n 's/^ *test /test /p' \"$1/stderr\" | sh && cmp {} \"$1/real.db.old\"",
-        text(&dir),
-        text(&before)
-    );
+    let (dir, before, link) = (text(&dir), text(&before), text(&log));
+    // The new log is on another disk.
+    let script = format!("\"$RAFTLOG\" compact {dir} --out \"$1/x.db\" 2>&1 | {APPLY}");
     let Some((code, out, err)) = run_with_tmpfs(&disk, "64m", &script) else {
         return skipped_tests::skip("nothing can be mounted here");
     };
-    assert!(code == 0 && size(&real) < 200_000, "{out}{err}");
-    // The real log and the new log are on the same disk, and the link is on another disk.
+    assert!(code == 0 && size(&real) < 200_000 && log.is_symlink(), "{out}{err}");
+    succeed(&["revert", dir]);
+    assert!(fs::read(&real).expect("log") == fs::read(before).expect("copy"));
+    // The real log is on another disk than the link.
     let script = format!(
-        "cp {} \"$1/real.db\" && ln -sf \"$1/real.db\" {} &&
-         \"$RAFTLOG\" compact {} --out \"$1/x.db\"",
-        text(&before),
-        text(&log),
-        text(&dir)
+        "cp {before} \"$1/real.db\" && ln -sf \"$1/real.db\" {link} &&
+         \"$RAFTLOG\" compact {dir} --in-place && cmp {before} \"$1/real.db.old\" &&
+         test -L {link} && test $(wc -c < \"$1/real.db\") -lt 200000"
     );
     let (code, out, err) = run_with_tmpfs(&disk, "64m", &script).expect("mounted");
-    let replaced =
-        format!("mv {0}/real.db {0}/real.db.old && mv {0}/x.db {0}/real.db", text(&disk));
-    assert!(code == 0 && err.contains(&replaced), "{out}{err}");
+    assert_eq!(code, 0, "{out}{err}");
 }
 
 #[test]
-fn the_printed_commands_move_a_log_safely_between_disks() {
-    let (temp, dir, log) = openbao();
+fn a_full_disk_is_not_suggested_for_the_copy() {
+    let (temp, dir, _) = openbao();
     let disk = temp.path().join("disk");
     fs::create_dir(&disk).expect("created");
-    // The new log is on another disk. The old log may only be overwritten after a copy of it is
-    // synced.
-    let script = format!("\"$RAFTLOG\" compact {} --out \"$1/x.db\"", text(&dir));
-    let Some((code, out, err)) = run_with_tmpfs(&disk, "64m", &script) else {
-        return skipped_tests::skip("nothing can be mounted here");
-    };
-    let (log, disk) = (text(&log), text(&disk));
-    let next = format!(
-        "cp -p {log} {disk}/raft.db.old && sync {disk}/raft.db.old && \
-         cp {disk}/x.db {log} && sync {log}"
-    );
-    assert!(code == 0 && err.contains(&next), "{out}{err}");
-    // The commands for a repaired log must be equally safe.
-    let damaged = temp.path().join("damaged.db");
-    fs::copy(log, &damaged).expect("copied");
-    damage_meta_page(&damaged);
-    let script = format!("\"$RAFTLOG\" repair {} --out \"$1/x.db\"", text(&damaged));
-    let (code, out, err) = run_with_tmpfs(Path::new(disk), "64m", &script).expect("mounted");
-    assert!(code == 3 && err.contains("&& cp -p ") && !err.contains("mv "), "{out}{err}");
-    // If the log's disk is full, the new log must be written to another disk.
     for command in ["inspect", "verify"] {
         let raft = text(&dir).to_owned() + "/raft";
         let script =
             format!("cp -r --sparse=never {raft} \"$1/log\" && \"$RAFTLOG\" {command} \"$1/log\"");
-        let (_, out, err) = run_with_tmpfs(Path::new(disk), "17m", &script).expect("mounted");
+        let Some((_, out, err)) = run_with_tmpfs(&disk, "17m", &script) else {
+            return skipped_tests::skip("nothing can be mounted here");
+        };
         assert!(err.contains("--out /ANOTHER_DISK/"), "{out}{err}");
     }
 }
 
-/// A mount point cannot be renamed, so the printed commands replace its contents.
+/// A mount point cannot be renamed, so the printed command replaces its contents.
 #[test]
 fn the_printed_commands_replace_a_log_that_is_a_mount_point() {
     let (temp, dir, log) = openbao();
@@ -251,8 +250,7 @@ fn the_printed_commands_replace_a_log_that_is_a_mount_point() {
     fs::create_dir(&disk).expect("created");
     let script = format!(
         "cp {0} \"$1/real.db\" && mount --bind \"$1/real.db\" {0} &&
-         \"$RAFTLOG\" compact {1} --out \"$1/x.db\" 2> \"$1/stderr\" &&
-         grep -o 'cp -p .*' \"$1/stderr\" | sh && cmp {0} \"$1/x.db\"",
+         \"$RAFTLOG\" compact {1} --out \"$1/x.db\" 2>&1 | {APPLY} && cmp {0} \"$1/x.db\"",
         text(&log),
         text(&dir)
     );
@@ -264,15 +262,14 @@ fn the_printed_commands_replace_a_log_that_is_a_mount_point() {
     std::os::unix::fs::symlink(&disk, &link).expect("linked");
     let script = format!(
         "tar xzf {} -C \"$1\" --strip-components=1 --no-same-owner &&
-         \"$RAFTLOG\" repair {link} --out {new} 2> {new}.stderr &&
-         grep -o 'cp -a .*' {new}.stderr | sh && diff -r {new} \"$1\" &&
-         \"$RAFTLOG\" verify {link}",
+         \"$RAFTLOG\" repair {link} --out {new} 2>&1 | {APPLY} &&
+         diff -r -x .raftlog {new} \"$1\" && \"$RAFTLOG\" verify {link} && \"$RAFTLOG\" revert {link}",
         text(&fixtures().join("repair/zeros-behind-older-segment.tar.gz")),
         link = text(&link),
         new = text(&new)
     );
     let (code, out, err) = run_with_tmpfs(&disk, "64m", &script).expect("mounted");
-    assert!(code == 0 && temp.path().join("disk.damaged").is_dir(), "{out}{err}");
+    assert_eq!(code, 0, "{out}{err}");
 }
 
 /// A redb file in format 2 is always at least 3.5 MiB, so the copy cannot be smaller.
@@ -283,7 +280,7 @@ fn a_copy_that_is_not_smaller_does_not_replace_the_log() {
     write_redb_format_2(&log, &[("my_log", openraft_json(40))], &[]);
     let (code, out, err) = result_of(&raftlog(["compact", text(&log), "--out", text(&new)]));
     assert!(matches!(code, 0 | 3) && out.contains("nothing is gained"), "{code}: {out}{err}");
-    assert!(!err.contains("mv "), "{err}");
+    assert_eq!(raftlog_commands(&err), [""; 0]);
 }
 
 /// A copy would lack the application's other tables, or would be a format 3 file that redb 2 cannot
@@ -322,5 +319,10 @@ fn compact_refuses_formats_that_do_not_need_it() {
 fn swapping_the_old_and_new_files_is_synced() {
     let (_temp, dir, _) = openbao();
     let Some(calls) = strace::calls(&dir, &["compact", ".", "--in-place"]) else { return };
-    assert!(strace::is_synced_after(&calls, "RENAME_EXCHANGE", "/raft"), "{calls:#?}");
+    let is_swap = |call: &String| call.contains("rename") && call.contains("/raft/raft.db\"");
+    let later = &calls[calls.iter().rposition(is_swap).expect("a rename")..];
+    assert!(
+        later.iter().any(|call| call.contains("sync(") && call.contains("/raft>")),
+        "{calls:#?}"
+    );
 }

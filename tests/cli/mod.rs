@@ -8,6 +8,7 @@ mod conventions;
 mod generated;
 mod json;
 mod migrate;
+mod migrate_in_place;
 mod remedies;
 mod signals;
 mod simulate;

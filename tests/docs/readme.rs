@@ -66,12 +66,12 @@ fn the_conversion_and_rollback_scripts_run_verbatim() {
     let (code, out, err) = result_of(&run_script(convert, &data, &backups));
     assert_eq!(code, 0, "{out}\n{err}");
     assert!(out.contains("converted through index 613"), "{out}");
-    assert_eq!(fs::read(backups.join("node.redb")).expect("old log"), original);
+    let old = backups.join("data.before-1/raft/raft.db");
+    assert_eq!(fs::read(&old).expect("old log"), original);
     assert!(redb::Database::open(data.join("raft/raft.db")).is_err(), "the old program stops");
 
     let (code, out, err) = result_of(&run_script(rollback, &data, &backups));
     assert_eq!(code, 0, "{out}\n{err}");
-    let old = backups.join("node.redb");
     let new = data.join("raft/raft.db");
     let (code, out, err) = result_of(&support::raftlog([Path::new("diff"), &old, &new]));
     assert_eq!(code, 0, "{out}\n{err}");
@@ -79,8 +79,10 @@ fn the_conversion_and_rollback_scripts_run_verbatim() {
 
 #[test]
 fn the_way_back_finishes_for_node_ids_that_raftlog_cannot_decode() {
-    let rollback = format!("KEYS='purged=last_purged vote=vote'\n{}", page(TO_REDB));
-    for name in ["u128", "std-string"] {
+    // The script of release 0.3.0 finds out that the log is of this kind from the text of the plan.
+    let scripts = [page(TO_REDB), crate::runbook::released_script("to-redb")];
+    for (script, name) in scripts.iter().flat_map(|it| [(it, "u128"), (it, "std-string")]) {
+        let rollback = format!("KEYS='purged=last_purged vote=vote'\n{script}");
         let temp = tempfile::tempdir().expect("temporary directory");
         let packed = fs::File::open(support::fixtures().join("released/6641360-adapters.tar.gz"));
         let mut archive = tar::Archive::new(flate2::read::GzDecoder::new(packed.expect("fixture")));
@@ -118,10 +120,14 @@ fn the_conversion_script_keeps_the_old_log_if_its_copy_cannot_be_synced() {
     fs::create_dir_all(&backups).expect("backups");
     let log = data.join("raft/raft.db");
     fs::copy(support::fixtures().join("dkron/raft.redb"), &log).expect("log");
-    let script = format!("sync() {{ return 1; }}\n{convert}");
+    let strace = "strace -f -o /dev/null -e inject=fsync,fdatasync:error=EIO";
+    if run_script(&format!("{strace} true"), &data, &backups).status.code() != Some(0) {
+        return skipped_tests::skip("strace cannot be used");
+    }
+    let script = convert.replace("raftlog discard", &format!("{strace} raftlog discard"));
     let (code, out, err) = result_of(&run_script(&script, &data, &backups));
-    assert!(code == 1 && out.contains("converted through index 613"), "{code} {out}\n{err}");
-    assert!(log.exists(), "{out}\n{err}");
+    assert!(code == 14 && out.contains("converted through index 613"), "{code} {out}\n{err}");
+    assert!(data.join(".raftlog/1/old/raft/raft.db").exists(), "{out}\n{err}");
 }
 
 #[test]

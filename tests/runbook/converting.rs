@@ -18,8 +18,8 @@ fn three_nodes_are_converted_and_a_second_run_changes_nothing() {
     cluster.assert_logs("raft-fastlog", 474);
     assert_eq!(cluster.compare().0, 0);
     for (node, log) in NODES.iter().zip(&cluster.logs) {
-        assert_eq!(cluster.log_dir_names(node), ["raft.db", "raft.db.boltdb", "snapshots"]);
-        let old = cluster.data(node).join("raft/raft.db.boltdb");
+        assert_eq!(cluster.log_dir_names(node), ["raft.db", "snapshots"]);
+        let old = cluster.kept(node);
         assert!(fs::read(&old).expect("old log") == *log, "{node}");
         succeed(&["diff", text(&old), text(&cluster.log(node))]);
     }
@@ -36,7 +36,8 @@ fn three_nodes_are_converted_and_a_second_run_changes_nothing() {
     assert!(err.contains("n3: already switched"), "{err}");
     assert!(cluster.files() == before, "a second run changes nothing");
     cluster.succeed("dkron-fastlog", &["clean"]);
-    assert_eq!(cluster.log_dir_names("n2"), ["raft.db", "snapshots"]);
+    assert_eq!(support::names_in(&cluster.data("n2")), ["raft", "up"]);
+    assert!(cluster.logs.iter().all(|log| cluster.backups().contains(log)), "nothing is deleted");
     cluster.assert_logs("raft-fastlog", 474);
 }
 
@@ -58,22 +59,21 @@ fn an_old_log_is_synced_on_another_disk_before_it_is_removed() {
         _ => return skipped_tests::skip("there is no other disk at /dev/shm"),
     };
     cluster.succeed("dkron-fastlog", &["convert", "switch"]);
-    // This `sync` succeeds only if its file is a complete copy of a log that still exists.
-    let sync = format!(
-        "#!/bin/sh\nfor copy; do :; done\nnode=${{copy##*/}}\nnode=${{node%%.*}}\n\
-         cmp \"$copy\" \"{0}/$node/raft/raft.db.boltdb\" && echo \"$node\" >> \"{0}/synced\"\n",
-        temp.display()
-    );
-    fs::write(temp.join("shims/sync"), sync).expect("shim");
     // `BACKUPS` is a link to the other disk.
     let backups = temp.join("other-disk");
     std::os::unix::fs::symlink(disk.path(), &backups).expect("link");
     let variables = [("BACKUPS", backups.to_str().expect("UTF-8"))];
+    // If the first sync fails, the old log must stay.
+    if let Some(_injection) = cluster.inject("clean", "fsync,fdatasync:error=EIO") {
+        let (code, _, err) = cluster.run("dkron-fastlog", &["clean"], &variables);
+        assert_eq!(code, 14, "{err}");
+        assert!(fs::read(cluster.kept("n1")).expect("old log") == cluster.logs[0]);
+    }
     let (code, _, err) = cluster.run("dkron-fastlog", &["clean"], &variables);
     assert_eq!(code, 0, "{err}");
-    assert_eq!(fs::read_to_string(temp.join("synced")).unwrap_or_default(), "n1\nn2\nn3\n");
-    assert_eq!(fs::read_dir(disk.path()).expect("backups").count(), 3);
-    assert_eq!(cluster.log_dir_names("n2"), ["raft.db", "snapshots"]);
+    let moved = support::etcd::contents(disk.path()).into_iter().map(|(_, bytes)| bytes);
+    assert!(moved.eq(cluster.logs.iter().cloned()));
+    assert_eq!(support::names_in(&cluster.data("n2")), ["raft"]);
 }
 
 #[test]
@@ -140,11 +140,11 @@ fn resurrected_entries_that_would_stop_a_server_are_dropped_when_converting_back
         expect_exit(1, &["verify", text(&cluster.data(node))]);
     }
     let (_, err) = cluster.succeed("dkron-boltdb", &[]);
-    assert!(err.contains("note: n2: a copy of ") && err.contains(&format!("({GHOST})")), "{err}");
+    assert!(err.contains("n2: note: a copy of ") && err.contains(&format!("({GHOST})")), "{err}");
     cluster.assert_logs("boltdb", 470);
     assert_eq!(cluster.compare().0, 0);
     // A rollback restores the old logs unchanged, including their deleted entries.
-    let ghosts = NODES.map(|node| cluster.data(node).join("raft/raft.db.fastlog"));
+    let ghosts = NODES.map(|node| cluster.kept(node));
     let ghosts = ghosts.map(|old| fs::read(old).expect("old log"));
     cluster.succeed("dkron-boltdb", &["rollback"]);
     for (node, old) in NODES.iter().zip(&ghosts) {
@@ -154,15 +154,10 @@ fn resurrected_entries_that_would_stop_a_server_are_dropped_when_converting_back
     let cluster = Cluster::dkron();
     cluster.succeed("dkron-fastlog", &[]);
     cluster.replace_fastlog_tails(470, 474);
-    let real = cluster.temp.path().join("shims/raftlog");
-    let shim = fs::read_to_string(&real).expect("shim");
-    let corrupt = "ended=$?\nfor last; do :; done\n\
-                 [ \"$1\" != backup ] || printf x | dd of=\"$last\" bs=1 seek=600 conv=notrunc\n\
-                 exit $ended\n";
-    fs::write(&real, format!("{shim}{corrupt}")).expect("shim");
-    let (code, _, err) = cluster.run("dkron-boltdb", &[], &[]);
-    assert_eq!(code, 1, "{err}");
-    assert!(err.contains("FAILED in step backup (exit 1): n1: checking the backup"), "{err}");
+    if let Some(_injection) = cluster.inject("backup", "write,pwrite64:retval=512:when=2") {
+        let (code, _, err) = cluster.run("dkron-boltdb", &[], &[]);
+        assert!(code != 0 && err.contains("FAILED in step backup"), "{code}: {err}");
+    }
 }
 
 #[test]

@@ -39,7 +39,8 @@ fn assert_recovers_from_failures(
         if code != 0 {
             failures += 1;
             assert_eq!(code, 14, "command {at}\n{out}\n{err}");
-            assert!(err.contains("FAILED in step ") && err.contains("to resume: "), "{at}: {err}");
+            let says_how = err.contains("FAILED in step ") && err.contains("to resume: ");
+            assert!(says_how || err.ends_with("nothing was stopped or changed\n"), "{at}: {err}");
         }
         rerun.succeed(name, &[]);
         rerun.assert_logs(format, last);
@@ -57,8 +58,8 @@ fn a_script_recovers_if_a_command_fails() {
     if support::skip_if_quick() {
         return;
     }
-    // Command 35 converts the log of n1, and command 66 moves the new log of n2 into place.
-    assert_recovers_from_failures(Cluster::dkron, "dkron-fastlog", "raft-fastlog", 35, 31);
+    // Command 21 converts the log of n1, and command 28 switches n2.
+    assert_recovers_from_failures(Cluster::dkron, "dkron-fastlog", "raft-fastlog", 21, 7);
 }
 
 #[test]
@@ -66,8 +67,8 @@ fn a_conversion_from_a_file_to_a_directory_recovers_from_failures() {
     if support::skip_if_quick() {
         return;
     }
-    // Command 35 converts the log of n1, and command 66 moves the new log of n2 into place.
-    assert_recovers_from_failures(Cluster::redb, "redb-to-fastlog", "fastlog", 35, 31);
+    // Command 21 converts the log of n1, and command 28 switches n2.
+    assert_recovers_from_failures(Cluster::redb, "redb-to-fastlog", "fastlog", 21, 7);
 }
 
 #[test]
@@ -76,8 +77,45 @@ fn a_conversion_to_raft_wal_recovers_from_failures() {
         return;
     }
     for (create, server) in ON_RAFT_WAL.into_iter().skip(ci_or_deep(2, 0)) {
-        // Command 31 converts the log of n1, and command 65 moves the new log of n3 into place.
-        assert_recovers_from_failures(create, &format!("{server}-wal"), "raft-wal", 31, 34);
+        // Command 21 converts the log of n1, and command 29 switches n3.
+        assert_recovers_from_failures(create, &format!("{server}-wal"), "raft-wal", 21, 8);
+    }
+}
+
+/// Kills raftlog at each rename of the switch and of the rollback.
+#[test]
+fn a_script_recovers_if_raftlog_is_killed_during_a_change() {
+    if support::skip_if_quick() {
+        return;
+    }
+    let procedures: [(Create, &str, &str); 3] = [
+        (Cluster::dkron, "consul-wal", "raft-wal"),
+        (Cluster::redb, "redb-to-fastlog", "fastlog"),
+        (Cluster::dkron, "dkron-fastlog", "raft-fastlog"),
+    ];
+    let parts = [("switch", &["convert"][..]), ("back", &["convert", "switch"])];
+    for (create, name, format) in procedures.into_iter().take(ci_or_deep(1, 3)) {
+        for (part, earlier) in parts {
+            for at in (1..).step_by(ci_or_deep(3, 1)) {
+                let cluster = create();
+                cluster.succeed(name, earlier);
+                let fault = format!("rename,renameat,renameat2:signal=KILL:when={at}");
+                let Some(injection) = cluster.inject(part, &fault) else { return };
+                let (code, _, err) = cluster.run(name, &[part], &[]);
+                drop(injection);
+                if code == 0 {
+                    assert!(at > 1, "{err}");
+                    break;
+                }
+                assert!(err.contains("to resume: "), "{name} {part} {at}: {err}");
+                if at % 2 == 0 {
+                    cluster.succeed(name, &[]);
+                    cluster.assert_logs(format, 474);
+                }
+                cluster.succeed(name, &["rollback"]);
+                cluster.assert_as_before(&format!("{name}: rename {at} of {part}"));
+            }
+        }
     }
 }
 
@@ -87,7 +125,7 @@ fn a_failed_rollback_can_be_repeated() {
         return;
     }
     // A failure of any of these commands aborts the rollback.
-    for at in [1, 6, 8, 9, 11, 13, 16, 20].into_iter().step_by(ci_or_deep(3, 1)) {
+    for at in [1, 5, 7, 10, 9, 12, 11, 15].into_iter().step_by(ci_or_deep(3, 1)) {
         let cluster = Cluster::dkron();
         cluster.succeed("dkron-fastlog", &["freeze", "convert", "switch"]);
         let failing = Failing { at, after: at % 2 == 0 };

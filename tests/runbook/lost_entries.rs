@@ -37,6 +37,7 @@ fn switch_refuses_an_empty_log_even_if_the_old_one_has_no_commands() {
     ] {
         let cluster = Cluster::new(vec![fs::read(log).expect("log"); 3]);
         cluster.succeed(name, &["convert"]);
+        cluster.succeed_as_released(name, &["convert"]);
         let dir = cluster.data("n2").join(cluster.log_dir);
         fs::rename(dir.join("raft.db"), dir.join(kept)).expect("renamed");
         migrate(&empty, dir.join(new), format, &[]);
@@ -104,7 +105,7 @@ fn a_rollback_does_not_replace_a_log_with_a_shorter_one() {
         let (code, _, err) = run(&[]);
         assert_eq!(code, 12, "{err}");
         assert!(err.contains("or it lost entries"), "{err}");
-        assert!(fs::read(cluster.log("n2").with_extension("db.boltdb")).expect("kept") == old);
+        assert!(fs::read(cluster.kept("n2")).expect("kept") == old);
         let (code, _, err) = run(&[("KEEP", "raft.db.boltdb")]);
         assert_eq!(code, 0, "{err}");
         cluster.assert_as_before("KEEP names the old log");
@@ -141,7 +142,7 @@ fn an_empty_log_created_by_a_misconfigured_server_is_noticed_and_never_used() {
         assert_eq!(code, 12, "{server}: {err}");
         cluster.succeed(&name, &[]);
         cluster.assert_logs("raft-wal", last);
-        assert_eq!(cluster.log_dir_names("n2"), ["raft.db.boltdb", "snapshots", "wal"], "{server}");
+        assert_eq!(cluster.log_dir_names("n2"), ["snapshots", "wal"], "{server}");
         for node in NODES {
             fs::copy(&empty, cluster.log(node)).expect("a new log");
         }

@@ -5,14 +5,17 @@
 #![allow(clippy::print_stderr)]
 
 mod ansible;
+mod arguments;
 mod converting;
 mod failures;
 mod health;
 mod lost_entries;
 mod raft_wal;
+mod released;
 mod scripts;
 mod state_machines;
 
+use std::cell::Cell;
 use std::fs;
 use std::io::Write;
 use std::os::unix::fs::PermissionsExt;
@@ -37,6 +40,8 @@ struct Cluster {
     log_dir: &'static str,
     /// The bytes of the original logs.
     logs: Vec<Vec<u8>>,
+    /// Whether the scripts are those that release 0.3.0 printed.
+    uses_released: Cell<bool>,
 }
 
 /// Creates a cluster for a test.
@@ -49,6 +54,18 @@ struct Failing {
     at: usize,
     /// Whether the command does its work before it fails.
     after: bool,
+}
+
+/// See [`Cluster::inject`].
+struct Injection {
+    shim: PathBuf,
+    plain: String,
+}
+
+impl Drop for Injection {
+    fn drop(&mut self) {
+        fs::write(&self.shim, &self.plain).expect("shim");
+    }
 }
 
 impl Cluster {
@@ -90,7 +107,7 @@ impl Cluster {
             );
             shim(name, &text);
         }
-        Cluster { temp, log_dir, logs }
+        Cluster { temp, log_dir, logs, uses_released: Cell::new(false) }
     }
 
     fn dkron() -> Cluster {
@@ -165,6 +182,7 @@ impl Cluster {
         let (code, script, err) =
             result_of(&raftlog(["runbook", name, "--render", "sh", "--nodes", &nodes.join(",")]));
         assert_eq!(code, 0, "{err}");
+        let script = if self.uses_released.get() { released_script(name) } else { script };
         let file = self.temp.path().join(format!("{name}.sh"));
         fs::write(&file, script).expect("script");
         let count = self.temp.path().join("count");
@@ -187,6 +205,7 @@ impl Cluster {
             .env("START", "touch \"$DATA/up\"")
             .env("HEALTH", "test -e \"$DATA/up\"")
             .env("PATIENCE", "1")
+            .envs((1..).zip(NODES).map(|(at, node)| (format!("DATA_{at}"), self.data(node))))
             .envs(variables.iter().copied())
             .output();
         result_of(&output.expect("sh runs"))
@@ -199,6 +218,48 @@ impl Cluster {
         let has_warning = steps == ["plan"] && code == 3;
         assert!(code == 0 || has_warning, "{name} {steps:?}: {code}\n{out}\n{err}");
         (out, err)
+    }
+
+    /// Runs steps of the script of release 0.3.0, which must succeed.
+    fn succeed_as_released(&self, name: &str, steps: &[&str]) {
+        let before = self.uses_released.replace(true);
+        self.succeed(name, steps);
+        self.uses_released.set(before);
+    }
+
+    /// The `raft.db` that the last switch of a node has kept.
+    fn kept(&self, node: &str) -> PathBuf {
+        let changes = self.data(node).join(".raftlog");
+        let in_change =
+            |name: &String| changes.join(name).join("old").join(self.log_dir).join("raft.db");
+        support::names_in(&changes)
+            .iter()
+            .map(in_change)
+            .rfind(|it| it.exists())
+            .expect("a kept log")
+    }
+
+    /// Makes strace inject a `fault` whenever the script runs this `part` of a step on n1, until the result
+    /// is dropped. `None` if strace cannot be used.
+    fn inject(&self, part: &str, fault: &str) -> Option<Injection> {
+        let probe = std::process::Command::new("strace").args(["-o", "/dev/null", "true"]).output();
+        if !probe.is_ok_and(|it| it.status.success()) {
+            skipped_tests::skip("strace cannot be used");
+            return None;
+        }
+        let shim = self.temp.path().join("shims/raftlog");
+        let (plain, program) =
+            (fs::read_to_string(&shim).expect("shim"), env!("CARGO_BIN_EXE_raftlog"));
+        let strace = format!("exec strace -f -o /dev/null -e inject={fault} '{program}' \"$@\"");
+        let first =
+            format!("#!/bin/sh\ncase $* in *'--part {part} --name=n1 '*) {strace} ;; esac\n");
+        fs::write(&shim, first + &plain).expect("shim");
+        Some(Injection { shim, plain })
+    }
+
+    /// The contents of all files in `BACKUPS`.
+    fn backups(&self) -> Vec<Vec<u8>> {
+        contents(&self.temp.path().join("backups")).into_iter().map(|(_, bytes)| bytes).collect()
     }
 
     /// The number of commands in the previous run.
@@ -237,6 +298,7 @@ impl Cluster {
         for (node, log) in NODES.iter().zip(&self.logs) {
             assert!(fs::read(self.log(node)).expect("log") == *log, "{what}: {node}");
             assert_eq!(self.log_dir_names(node), ["raft.db", "snapshots"], "{what}: {node}");
+            assert!(!self.data(node).join(".raftlog").exists(), "{what}: {node}");
             assert!(self.data(node).join("up").exists(), "{what}: {node} runs");
         }
     }
@@ -299,6 +361,14 @@ impl Cluster {
     fn files(&self) -> Vec<(PathBuf, Vec<u8>)> {
         NODES.iter().flat_map(|node| contents(&self.data(node))).collect()
     }
+}
+
+/// The text of a script of release 0.3.0.
+pub fn released_script(name: &str) -> String {
+    let temp = tempfile::tempdir().expect("directory");
+    let archive = support::fixtures().join("released/scripts-0.3.0.tar.gz");
+    support::archives::unpack_file(&archive, temp.path());
+    fs::read_to_string(temp.path().join(format!("scripts-0.3.0/{name}.sh"))).expect("a script")
 }
 
 /// Writes a snapshot that ends at entry 23 into the snapshot directory `dir`.

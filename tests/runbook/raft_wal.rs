@@ -28,12 +28,8 @@ fn logs_are_converted_to_raft_wal_and_rolled_back() {
         let compared = cluster.compare();
         assert_eq!(compared.0, code, "{server}: {compared:?}");
         for (node, log) in NODES.iter().zip(&cluster.logs) {
-            assert_eq!(
-                cluster.log_dir_names(node),
-                ["raft.db.boltdb", "snapshots", "wal"],
-                "{server}"
-            );
-            let old = cluster.data(node).join(cluster.log_dir).join("raft.db.boltdb");
+            assert_eq!(cluster.log_dir_names(node), ["snapshots", "wal"], "{server}");
+            let old = cluster.kept(node);
             assert!(fs::read(&old).expect("old log") == *log, "{server}: {node}");
         }
         let tree = cluster.files();
@@ -77,11 +73,7 @@ fn logs_are_converted_from_raft_wal_with_append_times_that_the_server_can_read()
             let (_, out, _) = result_of(&raftlog(["verify", text(&cluster.data(node))]));
             assert!(!out.contains(support::codes::SERVER_REFUSES), "{server}: {out}");
         }
-        assert_eq!(
-            cluster.log_dir_names("n1"),
-            ["raft.db", "snapshots", "wal.raft-wal"],
-            "{server}"
-        );
+        assert_eq!(cluster.log_dir_names("n1"), ["raft.db", "snapshots"], "{server}");
         let old = cluster.temp.path().join("old.db");
         fs::write(&old, &cluster.logs[0]).expect("old log");
         succeed(&["diff", text(&old), text(&cluster.log("n1"))]);
@@ -146,13 +138,15 @@ fn switch_resumes_if_it_was_interrupted_between_its_two_renames() {
     if support::skip_if_quick() {
         return;
     }
-    // Performs the first rename of `switch` on n2's old log, then runs the remaining steps.
+    // Leaves n2 as the script of release 0.3.0 did after its first rename, then runs the remaining steps.
     let interrupt = |cluster: &Cluster, name: &str, [log, kept]: [&str; 2]| {
         cluster.succeed(name, &["convert"]);
+        cluster.succeed_as_released(name, &["convert"]);
         let dir = cluster.data("n2").join(cluster.log_dir);
         fs::rename(dir.join(log), dir.join(kept)).expect("renamed");
         cluster.succeed(name, &["switch", "start", "health"]);
-        assert!(dir.join(kept).exists(), "{name}: the old log is kept");
+        let old = cluster.data("n2").join(".raftlog/1/old").join(cluster.log_dir).join(log);
+        assert!(old.exists(), "{name}: the old log is kept");
     };
     let cluster = Cluster::redb();
     interrupt(&cluster, "redb-to-fastlog", ["raft.db", "raft.db.redb"]);
@@ -179,6 +173,7 @@ fn switch_asks_which_log_to_keep_if_a_server_was_started_between_its_two_renames
     ] {
         let cluster = Cluster::dkron();
         cluster.succeed("consul-wal", &["convert"]);
+        cluster.succeed_as_released("consul-wal", &["convert"]);
         let dir = cluster.data("n2").join(cluster.log_dir);
         fs::rename(dir.join("raft.db"), dir.join("raft.db.boltdb")).expect("renamed");
         // The server does not find its log and creates an empty one in `wal`.
@@ -220,7 +215,7 @@ fn switch_asks_which_log_to_keep_if_a_server_was_started_between_its_two_renames
     }
 }
 
-/// `switch` renames the old log and then the new one. A server started in between may exit before
+/// The `switch` of release 0.3.0 renames the old log and then the new one. A server started in between may exit before
 /// it writes to the log that it created.
 #[test]
 fn an_empty_file_or_directory_created_between_the_two_renames_is_moved_away() {
@@ -237,6 +232,7 @@ fn an_empty_file_or_directory_created_between_the_two_renames_is_moved_away() {
     ] {
         let cluster = create();
         cluster.succeed(name, &["convert"]);
+        cluster.succeed_as_released(name, &["convert"]);
         let dir = cluster.data("n2").join(cluster.log_dir);
         fs::rename(dir.join("raft.db"), dir.join(kept)).expect("renamed");
         match format {
@@ -284,7 +280,7 @@ fn plan_says_that_openbao_cannot_open_its_raft_wal() {
     }
     let (code, _, err) = cluster.run("vault-wal", &["plan"], &[]);
     assert_eq!(code, 15, "{err}");
-    assert!(err.contains("do not start the server until you convert its log: mv "), "{err}");
+    assert!(err.contains("do not start the server until you convert its log"), "{err}");
     assert!(err.contains("Do not start it: ") && err.contains("is opened by nobody"), "{err}");
     assert!(!err.contains("It would open") && !err.contains("leave the log as it is"), "{err}");
     let (_, shown, _) = result_of(&raftlog(["verify", text(&cluster.data(NODES[0]))]));

@@ -27,6 +27,9 @@ fn scripts_are_plain_sh_and_the_markdown_page_has_the_same_code() {
             let arguments = [&["runbook", name][..], nodes].concat();
             let (code, script, err) = result_of(&raftlog(&arguments));
             assert_eq!((code, err.as_str()), (0, ""));
+            assert!(script.lines().count() < 200, "{name}: {} lines", script.lines().count());
+            let mut words = script.split(|letter: char| !letter.is_alphanumeric() && letter != '_');
+            assert!(!words.any(|word| ["mv", "cp", "rm", "ln"].contains(&word)), "{script}");
             let file = temp.path().join("script.sh");
             fs::write(&file, &script).expect("script");
             let parsed = Command::new("sh").arg("-n").arg(&file).output().expect("sh runs");

@@ -11,7 +11,7 @@ use raftlog::model::{Entry, EntryExtra, EntryKind, GroupId, LogId, LogIndex, Ter
 use raftlog::store::redb::{placeholder, schemas};
 use redb2::{ReadableTable, TableDefinition, TableHandle};
 
-use super::{Cluster, Failing, NODES};
+use super::{Cluster, Failing, NODES, released_script};
 use crate::support::archives::unpack;
 use crate::support::{self, ci_or_deep, migrate, names_in, result_of, succeed, text};
 
@@ -96,7 +96,10 @@ impl Nodes {
     /// Runs the installed script to FastLog (1) or back (2) on the first node.
     #[track_caller]
     fn run_page(&self, code: i32, number: usize, variables: Variables<'_>) -> String {
-        let script = page([TO_FASTLOG, TO_REDB][number - 1]);
+        let script = match self.cluster.uses_released.get() {
+            true => released_script(["to-fastlog", "to-redb"][number - 1]),
+            false => page([TO_FASTLOG, TO_REDB][number - 1]),
+        };
         let (data, backups) = (self.cluster.data("n1"), self.cluster.temp.path().join("backups"));
         fs::create_dir_all(&backups).expect("directory");
         let raftlog = format!("raftlog() {{ '{}' \"$@\"; }}", env!("CARGO_BIN_EXE_raftlog"));
@@ -194,8 +197,8 @@ fn a_missing_setting_stops_the_runbook_before_it_changes_anything() {
     assert!(nodes.run(12, &["switch"], &[LOG, NEW_LOG]).contains("set STATE"));
     nodes.run(0, &["switch", "start"], all);
     let before = nodes.cluster.files();
-    assert!(nodes.run(12, &["rollback"], &[LOG, NEW_LOG]).contains("Set STATE"));
-    assert!(nodes.run(10, &["rollback"], &[LOG, STATE]).contains("Set NEW_LOG"));
+    assert!(nodes.run(12, &["rollback"], &[LOG, NEW_LOG]).contains("set STATE"));
+    assert!(nodes.run(10, &["rollback"], &[LOG, STATE]).contains("set NEW_LOG=raft.fastlog"));
     assert!(nodes.cluster.files() == before, "the servers still run");
     nodes.run(0, &["clean"], all);
     succeed(&["verify", "--strict", text(&nodes.cluster.data("n1"))]);
@@ -223,8 +226,8 @@ fn the_runbook_rolls_back_nodes_that_it_did_not_switch() {
     }
 }
 
-/// Makes a command of `step` fail, and then goes back or on. At the `deep` level every command for
-/// the first node fails, before and after it does its work; otherwise a few do.
+/// Makes a command of `step` fail, and then goes back or on. At the `deep` level every command
+/// fails, before and after it does its work; otherwise a few do.
 fn fail_in(step: &str, earlier: &[&str], variables: Variables<'_>) {
     let prepared = || {
         let nodes = Nodes::new(variables);
@@ -234,10 +237,8 @@ fn fail_in(step: &str, earlier: &[&str], variables: Variables<'_>) {
     let whole = prepared();
     whole.run(0, &[step], variables);
     let commands = whole.cluster.commands_run();
-    // `back` first stops and checks all nodes.
-    let end = if step == "back" { commands * 2 / 3 } else { commands / 3 };
-    for (at, after) in (1..=end).flat_map(|at| [(at, false), (at, true)]).step_by(ci_or_deep(13, 1))
-    {
+    let failures = (1..=commands).rev().flat_map(|at| [(at, true), (at, false)]);
+    for (at, after) in failures.step_by(ci_or_deep(5, 1)) {
         let nodes = prepared();
         let (code, _, err) =
             nodes.cluster.run_failing(NAME, &[step], Failing { at, after }, variables);
@@ -292,6 +293,65 @@ fn the_scripts_of_the_page_run_through_and_back() {
         }
         nodes.run_page(0, 2, variables);
         nodes.assert_back(1);
+    }
+}
+
+/// Installed copies of the scripts and of the runbook keep working, and the new ones take over from them.
+#[test]
+fn the_scripts_of_release_0_3_0_run_through_and_back() {
+    if support::skip_if_quick() {
+        return;
+    }
+    for (is_released_forth, is_released_back) in [(true, true), (true, false), (false, true)] {
+        for variables in [&[LOG, NEW_LOG, STATE][..], &[LOG]].into_iter().take(ci_or_deep(1, 2)) {
+            for is_runbook in [false, true] {
+                let nodes = Nodes::new(variables);
+                nodes.cluster.uses_released.set(is_released_forth);
+                let (_, default) = match is_runbook {
+                    true => (nodes.run(0, &[], variables), LOG.1),
+                    false => (nodes.run_page(0, 1, variables), "log.redb.fastlog"),
+                };
+                let data = nodes.cluster.data("n1");
+                succeed(&["verify", "--strict", text(&data)]);
+                write_to(&data.join(new_log_in(variables, default)));
+                nodes.cluster.uses_released.set(is_released_back);
+                match is_runbook {
+                    true => nodes.run(0, &["rollback"], variables),
+                    false => nodes.run_page(0, 2, variables),
+                };
+                if is_runbook && !is_released_forth {
+                    succeed(&["discard", text(&data)]);
+                }
+                nodes.assert_back(1);
+            }
+        }
+    }
+}
+
+#[test]
+fn the_scripts_of_the_page_check_their_settings_before_they_stop_the_program() {
+    let nodes = Nodes::new(&[LOG]);
+    // The program is running.
+    let log =
+        fs::File::options().write(true).open(nodes.cluster.data("n1").join(LOG.1)).expect("log");
+    rustix::fs::flock(&log, rustix::fs::FlockOperation::LockExclusive).expect("locked");
+    let run = |code, number, setting| {
+        nodes.run_page(code, number, &[LOG, ("STOP", "/bin/false"), setting])
+    };
+    run(1, 1, LOG);
+    run(10, 1, ("LOG", "wrong"));
+    run(2, 1, ("BACKUPS", "missing"));
+    run(2, 1, ("LAYOUT", "missing"));
+    run(2, 1, ("START", "missing"));
+    run(12, 1, ("STATE", LOG.1));
+    run(10, 2, ("NEW_LOG", "wrong"));
+    for script in [TO_FASTLOG, TO_REDB] {
+        for flag in ["-h", "--help"] {
+            let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(script);
+            let (code, out, _) =
+                result_of(&Command::new("sh").arg(path).arg(flag).output().expect("sh runs"));
+            assert!(code == 0 && out.contains("BACKUPS"), "{script} {flag}: {out}");
+        }
     }
 }
 

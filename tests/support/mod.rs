@@ -120,6 +120,13 @@ pub fn shell(name: &str) -> Command {
     Command::new(found.expect("the shell"))
 }
 
+/// Runs a raftlog command as it was printed, in a shell. Returns the exit code, stdout and stderr.
+pub fn run_as_printed(line: &str) -> (i32, String, String) {
+    let script = format!("raftlog() {{ \"$0\" \"$@\"; }}\n{line}");
+    let output = shell("sh").args(["-c", &script, env!("CARGO_BIN_EXE_raftlog")]).output();
+    result_of(&output.expect("sh runs"))
+}
+
 /// The directory of the fixtures in the source tree.
 pub fn fixtures() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures")

@@ -2,6 +2,7 @@
 //! here is re-exported where its names were.
 
 pub(crate) mod backup;
+pub(crate) mod compact;
 pub(crate) mod compare_nodes;
 pub(crate) mod decode;
 pub(crate) mod inspect;
@@ -27,20 +28,6 @@ fn lend<T>(opened: &Opened, job: impl FnOnce(Input<'_>) -> T) -> T {
 pub(crate) mod archive {
     #[doc(hidden)]
     pub use crate::archive::fits_sparse_header as takes_holes;
-}
-
-pub(crate) mod compact {
-    use crate::compact::{Saving, Unfit, check_fit, saving_of};
-    use crate::store::Opened;
-    use crate::vfs::Fs;
-
-    pub fn check(opened: &Opened) -> Result<(), Unfit> {
-        super::lend(opened, check_fit)
-    }
-
-    pub fn saving(fs: &dyn Fs, opened: &Opened) -> Option<Saving> {
-        super::lend(opened, |source| saving_of(fs, source))
-    }
 }
 
 pub(crate) mod runbook {

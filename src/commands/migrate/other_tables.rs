@@ -13,12 +13,13 @@ use crate::ui::step::Step;
 
 const USUAL_NAME: &str = "state.redb";
 
-/// The file for the other tables, if the operator named one.
+/// The file for the other tables, if the operator named one. `target` is where a new one is written.
 pub(super) fn chosen<'a>(
     session: &Session,
     arguments: &'a Migrate,
+    target: Option<&Path>,
 ) -> Result<Option<OtherTables<'a>>> {
-    if let Some(path) = &arguments.other_tables_to {
+    if let Some(path) = target {
         return Ok(Some(OtherTables::To(session.target(path, arguments.target_args.yes)?)));
     }
     let timeout = session.open_options().lock_timeout;

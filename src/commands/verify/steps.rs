@@ -2,14 +2,17 @@
 
 use std::path::Path;
 
-use crate::model::Rule;
-use crate::model::remedy::{Advice, Remedy};
+use crate::change::kept_bytes;
+use crate::model::remedy::{Advice, Obstacle, Remedy};
+use crate::model::{Finding, Rule, Severity};
+use crate::store::journal;
+use crate::store::open::kept_log;
 use crate::store::snapshots::ends_mix_up;
 use crate::ui::failure::Context;
 use crate::ui::quote::{group_flag, new_path, quoted_path};
 use crate::ui::report::StoreVerdict;
 use crate::ui::step::{Step, append_remedy};
-use crate::ui::{finding_parts, kept_copies, remedy};
+use crate::ui::{finding_parts, remedy};
 use crate::verify::{Answer, Report};
 
 /// The steps of the remedy that gets the server started.
@@ -53,8 +56,8 @@ fn steps_to_unpack(context: &Context, verdict: &StoreVerdict) -> Option<Vec<Step
 
 /// The steps for findings that keep no server from starting.
 fn tidying(context: &Context, report: &Report) -> Vec<Step> {
-    if let Some(copies) = kept_copies::unneeded(&report.findings) {
-        return kept_copies::steps_to_move(&context.path, &copies);
+    if let Some(steps) = steps_for_old_files(context, report) {
+        return steps;
     }
     let starts = report.start.as_ref().is_some_and(|start| start.answer == Answer::Yes);
     let mut errors = report.findings.iter().filter(|it| it.is_error());
@@ -68,6 +71,27 @@ fn tidying(context: &Context, report: &Report) -> Vec<Step> {
         ),
         Step::say("verify again after it has replaced the broken snapshot with newer ones"),
     ]
+}
+
+/// How to remove the old files of a node. `None` if anything else is wrong, so that it may need them.
+fn steps_for_old_files(context: &Context, report: &Report) -> Option<Vec<Step>> {
+    let is_copy = |it: &Finding| {
+        !it.is_error() && matches!(it.remedy(), Some(Remedy::MoveAway(Obstacle::Unneeded, _)))
+    };
+    let mut problems = report.findings.iter().filter(|it| it.severity > Severity::Info);
+    if report.problem.is_some() || !problems.clone().all(is_copy) {
+        return None;
+    }
+    if let Some(advice) = problems.find_map(|it| it.advice.as_ref()) {
+        return Some(finding_parts::remedy_in_full(advice));
+    }
+    let fs = context.fs.as_ref();
+    let changes = journal::concerning(fs, &context.path).unwrap_or_default();
+    let has_old =
+        kept_bytes(fs, &changes) > 0 || report.findings.iter().any(|it| kept_log(it).is_some());
+    let say = "old files are kept for a rollback; when the server is healthy, remove them with";
+    let discard = crate::ui::location::command("discard", &context.path, "");
+    Some(Vec::from_iter(has_old.then(|| Step::both(say, discard))))
 }
 
 /// For a store without a server: the first error that a procedure on its own files mends.

@@ -36,7 +36,10 @@ fn old_files(change: &Recorded) -> Vec<PathBuf> {
 
 /// The size of the old files that `changes` keep.
 pub fn kept_bytes(fs: &dyn Fs, changes: &[Recorded]) -> u64 {
-    let tops: Vec<PathBuf> = changes.iter().flat_map(old_files).collect();
+    size_of(fs, &changes.iter().flat_map(old_files).collect::<Vec<_>>())
+}
+
+fn size_of(fs: &dyn Fs, tops: &[PathBuf]) -> u64 {
     let files = files_below(fs, tops.iter().map(PathBuf::as_path)).unwrap_or_default();
     files
         .iter()
@@ -44,13 +47,43 @@ pub fn kept_bytes(fs: &dyn Fs, changes: &[Recorded]) -> u64 {
         .fold(0, u64::saturating_add)
 }
 
+/// Where `change` keeps what was at `path`, if it does.
+pub fn kept_at(fs: &dyn Fs, change: &Recorded, path: &Path) -> Option<PathBuf> {
+    let real = resolved(fs, path);
+    let place = |dir: &Path| {
+        let below = real.strip_prefix(dir.parent()?.parent()?).ok()?;
+        Some(dir.join(OLD).iter().chain(below).collect::<PathBuf>())
+    };
+    change.journal.work_dirs.iter().filter_map(|dir| place(dir)).find(|it| fs.metadata(it).is_ok())
+}
+
 impl Node {
+    /// The node without its other finished changes, so that [`Node::discard`] leaves those alone.
+    pub fn with_only(mut self, is_chosen: impl Fn(&Recorded) -> bool) -> Node {
+        self.changes.retain(|change| is_chosen(change) || !change.status.is_finished());
+        self
+    }
+
     /// Deletes the old files of all its changes, or moves them into `to`. Its server may be running.
     ///
     /// # Errors
     /// `OtherUnfinished` if an interrupted change can still be finished or reverted; see [`Error`].
     pub fn discard(
         &self,
+        to: Option<&Path>,
+        dry_run: bool,
+        observer: &mut dyn Observer,
+    ) -> Result<Discarded, Error> {
+        self.discard_with(&[], to, dry_run, observer)
+    }
+
+    /// Like [`Node::discard`], and also for the old logs at `beside`, which no journal records.
+    ///
+    /// # Errors
+    /// As for [`Node::discard`].
+    pub fn discard_with(
+        &self,
+        beside: &[PathBuf],
         to: Option<&Path>,
         dry_run: bool,
         observer: &mut dyn Observer,
@@ -73,7 +106,10 @@ impl Node {
             return Err(Error::Unfit(to.to_owned(), "this is among the files that are discarded"));
         }
         self.changes.iter().try_for_each(|change| check_trust(fs, change))?;
-        let kept: Vec<PathBuf> = self.changes.iter().flat_map(old_files).collect();
+        let mut kept: Vec<PathBuf> = self.changes.iter().flat_map(old_files).collect();
+        let mut beside: Vec<PathBuf> = beside.iter().map(|path| resolved(fs, path)).collect();
+        beside.retain(|path| !kept.contains(path));
+        kept.extend(beside.iter().cloned());
         if let Some((path, holder)) =
             fs.writer_of_any(&files_below(fs, kept.iter().map(PathBuf::as_path))?)
         {
@@ -82,19 +118,23 @@ impl Node {
         let live = self.changes.iter().filter(|change| change.status != Status::Reverted);
         let mut discarded = Discarded {
             changes: live.clone().map(|change| change.number).collect(),
-            bytes: kept_bytes(fs, &self.changes),
+            bytes: size_of(fs, &kept),
             moved_to: Vec::new(),
         };
         if dry_run {
             return Ok(discarded);
         }
         if let Some(to) = to {
-            for change in live {
-                discarded.moved_to.extend(
-                    copy_out(fs, change, to, observer)?
-                        .map(|dir| dir.to_string_lossy().into_owned()),
-                );
+            let of_change = |it: &Recorded| (old_files(it), format!(".before-{}", it.number));
+            let named = to.join(self.home.file_name().unwrap_or("node".as_ref()));
+            for (tops, suffix) in live.map(of_change).chain([(beside.clone(), ".old".to_owned())]) {
+                let dir = copy_out(fs, &tops, unused_name(fs, &named, &suffix), observer)?;
+                discarded.moved_to.extend(dir.map(|dir| dir.to_string_lossy().into_owned()));
             }
+        }
+        for path in &beside {
+            remove_tree(fs, path)?;
+            fs.sync_dir(parent_of(path)).map_err(failed("sync", parent_of(path)))?;
         }
         self.changes.iter().try_for_each(|change| remove(fs, change))?;
         self.remove_leftovers()?;
@@ -130,23 +170,20 @@ impl Node {
     }
 }
 
-/// Copies the old files of `change` into a new directory in `to`, durably. `None` if it has none.
+/// Copies the old files at `tops` into the new directory `dir`, durably. `None` if there are none.
 fn copy_out(
     fs: &dyn Fs,
-    change: &Recorded,
-    to: &Path,
+    tops: &[PathBuf],
+    dir: PathBuf,
     observer: &mut dyn Observer,
 ) -> Result<Option<PathBuf>, Error> {
-    let tops = old_files(change);
     if files_below(fs, tops.iter().map(PathBuf::as_path))?.is_empty() {
         return Ok(None);
     }
-    let node = change.home.file_name().unwrap_or("node".as_ref());
-    let dir = unused_name(fs, &to.join(node), &format!(".before-{}", change.number));
     let (partial, mut unsynced) = (with_suffix(&dir, ".partial"), Unsynced::default());
     remove_tree(fs, &partial)?;
     let mut copy = || {
-        for top in &tops {
+        for top in tops {
             let base = if top.ends_with(OLD) { top } else { parent_of(top) };
             for (from, _) in tree(fs, top)?.into_iter().filter(|(_, kind)| *kind == FileKind::File)
             {

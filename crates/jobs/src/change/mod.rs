@@ -24,7 +24,7 @@ use serde::Serialize;
 use crate::model::change::{Action, Losses};
 use crate::store::journal::{Recorded, Status};
 
-pub use discard::{Discarded, kept_bytes};
+pub use discard::{Discarded, kept_at, kept_bytes};
 pub use error::Error;
 pub use installation::{Fingerprint, Installation};
 pub use lease::Lease;

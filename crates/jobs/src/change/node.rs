@@ -92,6 +92,19 @@ impl Node {
         Ok(Node { fs: Arc::clone(fs), home, logs, parts, changes, description })
     }
 
+    /// For a change that removes the log. If that is a directory, it cannot hold the folder of changes,
+    /// so the folder goes beside it where that is possible.
+    pub fn housed_beside_log(mut self) -> Node {
+        let (fs, above) = (self.fs.as_ref(), parent_of(&self.home).to_owned());
+        let is_log = self.logs.iter().any(|log| resolved(fs, &log.path) == self.home);
+        let can_go =
+            !fs.is_mount_point(&self.home).unwrap_or(true) && fs.check_writable(&above).is_ok();
+        if is_log && can_go && self.changes.is_empty() {
+            self.home = above;
+        }
+        self
+    }
+
     /// The directory that has the folder of changes.
     pub fn home(&self) -> &Path {
         &self.home

@@ -4,7 +4,8 @@
 //! that it always matches the explanations.
 //!
 //! In a template, the lines after `<!-- redb -->` are only for the procedure that starts from redb,
-//! and those after `<!-- others -->` only for the other procedures. `<!-- all -->` ends both. In the
+//! those after `<!-- others -->` only for the other procedures, and those after `<!-- release -->` only
+//! if the new log needs a certain release of the server. `<!-- all -->` ends all three. In the
 //! same way, `<!-- window -->` and `<!-- rolling -->` select by `Pace`, up to `<!-- both -->`.
 
 mod procedure;
@@ -14,6 +15,8 @@ use std::collections::HashSet;
 use std::str::FromStr;
 
 pub use procedure::Name;
+#[doc(hidden)]
+pub use procedure::ServerLog;
 
 #[doc(hidden)]
 pub use crate::compat::runbook::*;
@@ -209,6 +212,7 @@ fn lines_for(name: Name, pace: Pace, template: &str) -> String {
         match line.trim_end() {
             "<!-- redb -->" => is_meant = name == Name::RedbToFastlog,
             "<!-- others -->" => is_meant = name != Name::RedbToFastlog,
+            "<!-- release -->" => is_meant = !name.procedure().oldest_release().is_empty(),
             "<!-- all -->" => is_meant = true,
             "<!-- window -->" => fits_pace = pace == Pace::Window,
             "<!-- rolling -->" => fits_pace = pace == Pace::Rolling,
@@ -242,7 +246,7 @@ fn placeholders(name: Name, nodes: &[Node], command: &str) -> Vec<(&'static str,
         };
         match program.address {
             "" => data,
-            address => format!("{data}\nADDRESS_{number}=${{ADDRESS_{number}:-{address}}}"),
+            address => format!("{data} ADDRESS_{number}=${{ADDRESS_{number}:-{address}}}"),
         }
     };
     let call = |(at, node): (usize, &Node)| {
@@ -251,16 +255,18 @@ fn placeholders(name: Name, nodes: &[Node], command: &str) -> Vec<(&'static str,
             "" => String::new(),
             _ => format!(" \"$ADDRESS_{number}\""),
         };
-        format!("    \"$1\" {} \"$DATA_{number}\"{address}", quoted(&node.name))
+        format!("    \"$@\" {} \"$DATA_{number}\"{address}", quoted(&node.name))
     };
-    let paths: Vec<String> =
-        (1..=nodes.len()).map(|at| format!("\"$(path_of \"$DATA_{at}\")\"")).collect();
+    let for_each_directory =
+        |word: fn(usize) -> String| (1..=nodes.len()).map(word).collect::<Vec<_>>().join(" ");
+    let paths = for_each_directory(|at| format!("\"$DATA_{at}$(files where - \"$DATA_{at}\")\""));
     let joined = |lines: Vec<String>| lines.join("\n");
     placeholders.push(("data", joined(nodes.iter().enumerate().map(settings).collect())));
     placeholders.push(("each", joined(nodes.iter().enumerate().map(call).collect())));
     placeholders.extend(program.rolling.iter().flat_map(|rolling| rolling.placeholders()));
     placeholders.push(("count", nodes.len().to_string()));
-    placeholders.push(("paths", paths.join(" ")));
+    placeholders.push(("paths", paths));
+    placeholders.push(("directories", for_each_directory(|at| format!("\"$DATA_{at}\""))));
     placeholders.push(("command", command.to_owned()));
     placeholders.push(("name", name.as_str().to_owned()));
     placeholders.push(("file", format!("{}.sh", name.as_str())));

@@ -60,6 +60,18 @@ impl Name {
         }
     }
 
+    /// The old log and the new log.
+    #[doc(hidden)]
+    pub fn logs(self) -> [&'static ServerLog; 2] {
+        [&self.procedure().from, &self.procedure().to]
+    }
+
+    /// What an operator must know before the maintenance window, one line each.
+    #[doc(hidden)]
+    pub fn notes(self) -> Vec<String> {
+        self.procedure().notes()
+    }
+
     pub(super) fn procedure(self) -> &'static Procedure {
         match self {
             Name::DkronFastlog => &DKRON_FASTLOG,
@@ -76,21 +88,23 @@ impl Name {
 }
 
 /// One log format of a program, with its path and the configuration that selects it.
-pub(super) struct ServerLog {
-    pub(super) format: Format,
+#[non_exhaustive]
+pub struct ServerLog {
+    /// The format.
+    pub format: Format,
     /// Suffix that is added to the file name while the servers use another log.
-    pub(super) ending: &'static str,
+    pub ending: &'static str,
     /// Where a server looks for this log in its data directory.
-    path: &'static str,
+    pub path: &'static str,
     /// The setting that makes a server open this log. The script puts this text in single quotes,
     /// so it must not contain any.
-    required_setting: &'static str,
+    pub required_setting: &'static str,
     /// The value of `--allow-loss` when another log is converted to this one; empty if nothing is
     /// lost.
-    allowed_losses: &'static str,
+    pub allowed_losses: &'static str,
     /// The value of `migrate --time-form` (`old` or `new`) when converting to this log. If empty,
     /// append times keep their encoding.
-    time_form: &'static str,
+    pub time_form: &'static str,
 }
 
 impl ServerLog {
@@ -127,8 +141,7 @@ pub(super) struct Procedure {
     pub(super) to: ServerLog,
     title: &'static str,
     purpose: &'static str,
-    /// What to prepare besides the configuration, one line each. The script puts the lines in
-    /// single quotes, so they must not contain any.
+    /// What to prepare besides the configuration, one line each.
     preparations: &'static str,
     /// What the conversion loses. The template puts it at the end of a sentence.
     losses: &'static str,
@@ -144,60 +157,56 @@ pub(super) struct Procedure {
 impl Procedure {
     /// The placeholders of the template and their values.
     pub(super) fn placeholders(&self) -> Vec<(&'static str, String)> {
-        let flag = |name: &str, value: &str| match value {
-            "" => String::new(),
-            value => format!("{name} {value} "),
-        };
         let Procedure { from, to, .. } = self;
         let new_log = match from.path == to.path {
             true => "\"$LOG\"".to_owned(),
             false => format!("'{}'", to.path),
         };
-        let notes = self.notes();
-        let commands: Vec<String> =
-            notes.iter().map(|note| format!("    say 'note: {note}'")).collect();
+        let old_name = from.path.rsplit('/').next().unwrap_or(from.path);
         let mut placeholders = self.program.placeholders();
         placeholders.extend([
             ("oldest", self.oldest_release()),
             ("title", self.title.to_owned()),
             ("purpose", self.purpose.to_owned()),
-            ("risks", self.risks().iter().flat_map(|risk| ["\n# ", *risk]).collect()),
-            ("before", notes.join("\n")),
-            ("notes", commands.join("\n")),
+            ("risks", self.risks().iter().flat_map(|risk| ["\n# ", risk]).collect()),
+            ("before", self.notes().join("\n")),
             ("needs", to.required_setting.to_owned()),
             ("needs_old", from.required_setting.to_owned()),
             ("from", from.format.to_string()),
             ("to", to.format.to_string()),
-            ("new", to.ending.to_owned()),
-            ("old", from.ending.to_owned()),
             ("log", from.path.to_owned()),
-            ("allow", to.allowed_losses.to_owned()),
-            ("allow_back", from.allowed_losses.to_owned()),
             ("losses", self.losses.to_owned()),
             ("back_losses", self.rollback_losses.to_owned()),
             ("configure", self.configure.to_owned()),
             ("unconfigure", self.how_to_restart_on_old_log.to_owned()),
-            ("allow_flag", flag("--allow-loss", to.allowed_losses)),
-            ("times", to.time_form.to_owned()),
-            ("times_back", from.time_form.to_owned()),
-            ("times_flag", flag("--time-form", to.time_form)),
             ("new_log", new_log),
-            ("new_name", format!("{}.{}", to.path, to.ending)),
-            ("old_name", format!("{}.{}", from.path, from.ending)),
+            ("old_name", format!("{}.{}", old_name, from.ending)),
         ]);
         placeholders
     }
 
     /// What speaks against the new log, and what to do about it.
-    fn risks(&self) -> Vec<&'static str> {
-        match self.to.format {
-            Format::RaftFastlog => [RISKS, PRECAUTIONS].concat(),
+    fn risks(&self) -> Vec<String> {
+        let server = self.program.server();
+        let truncated = server.and_then(|server| server.refusal(Trouble::TruncatedWal));
+        match (self.to.format, server.zip(truncated)) {
+            (Format::RaftFastlog, _) => {
+                RISKS.iter().chain(PRECAUTIONS).map(ToString::to_string).collect()
+            }
+            (Format::RaftWal, Some((server, refusal))) => vec![format!(
+                "{} {} after a new leader replaced the last entries of a {}. raftlog runbook \
+                 {}-boltdb converts such a log back to BoltDB.",
+                server.in_words(refusal.releases),
+                refusal.effect,
+                self.to.format,
+                self.program.service
+            )],
             _ => Vec::new(),
         }
     }
 
     /// The first release that opens the new log; empty if all do.
-    fn oldest_release(&self) -> String {
+    pub(super) fn oldest_release(&self) -> String {
         let store = self.program.server().and_then(|server| server.store(self.to.format));
         match store.map(|store| store.releases) {
             Some(Releases::From(Release(major, minor, patch))) => {
@@ -221,19 +230,7 @@ impl Procedure {
                 self.to.format, store.configure
             ));
         }
-        let truncated = server.and_then(|server| server.refusal(Trouble::TruncatedWal));
-        if let (Some(server), Some(refusal), Format::RaftWal) = (server, truncated, self.to.format)
-        {
-            notes.push(format!(
-                "{} {} after a new leader replaced the last entries of a {}. raftlog runbook \
-                 {}-boltdb converts such a log back to BoltDB.",
-                server.in_words(refusal.releases),
-                refusal.effect,
-                self.to.format,
-                self.program.service
-            ));
-        }
-        notes.extend(self.risks().into_iter().map(str::to_owned));
+        notes.extend(self.risks());
         notes.extend(self.preparations.lines().map(str::to_owned));
         // The script prints the notes as plain text, without Markdown backticks.
         notes.into_iter().map(|note| note.replace('`', "")).collect()

@@ -21,6 +21,7 @@ use crate::model::{
 use crate::runbook::Name;
 use crate::store::open::{Cause, Found};
 use crate::store::redb::placeholder;
+use crate::store::target::CHANGES_FOLDER;
 use crate::store::{Entries, OpenError, OpenStore, Snapshot, StoreError};
 use crate::vfs::{FileKind, Fs, Holder, LockState, Writers};
 
@@ -250,7 +251,12 @@ pub fn find(
     // Compare the current log with the old log that the switch has kept, to see whether entries
     // were lost. If the old log cannot be read, skip the comparison, because the current log may
     // still be the node's own.
-    if let Ok(Some(kept)) = open_log(places.kept) {
+    if let Ok(Some(mut kept)) = open_log(places.kept) {
+        // In the folder of changes it still has the name of the log, which `keep` must tell apart.
+        if places.kept.iter().any(|name| name == CHANGES_FOLDER) {
+            let log = places.log.file_name().unwrap_or_default().to_string_lossy();
+            kept.name = format!("{log}.{}", procedure.logs()[0].ending);
+        }
         let mut lost = 0;
         for group in &kept.groups {
             // If the current log starts after the old log ends, the old entries were compacted, not

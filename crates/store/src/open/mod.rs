@@ -4,6 +4,7 @@
 pub mod detect;
 mod error;
 mod formats;
+mod kept_logs;
 #[doc(hidden)]
 pub mod live;
 mod newer_log;
@@ -18,6 +19,7 @@ use crate::api::{Format, Level, OpeningWatch, Store, StoreError, leftover, unwat
 use crate::formats::boltdb::BoltDbStore;
 use crate::formats::driver::Opening;
 use crate::formats::{driver_of, format_of_remains};
+use crate::open::kept_logs::note_kept_logs;
 use crate::open::newer_log::report_newer_logs;
 use crate::salvage::Salvage;
 use crate::servers::snapshots::Snapshots;
@@ -29,6 +31,8 @@ use raftlog_vfs::{Clock, FileKind, Fs, parent_of};
 pub use crate::api::OpenOptions;
 pub use detect::{Found, recognise};
 pub use error::{Cause, OpenError};
+#[doc(hidden)]
+pub use kept_logs::{kept_beside, kept_log};
 
 #[doc(hidden)]
 pub use {
@@ -236,6 +240,9 @@ impl Opener<'_> {
             }
         }
         let mut opened = OpenStore { store, description, snapshots };
+        if !options.alone {
+            note_kept_logs(fs, clock, (&mut opened, options), watch)?;
+        }
         if !options.alone && !options.live {
             report_newer_logs(fs, clock, &mut opened, watch)?;
         }

@@ -93,9 +93,8 @@ pub static DKRON: Program = Program {
     job_list=$(curl -fsS -m 5 "$3/v1/jobs" 2> /dev/null) || return 1
     case $job_list in *'"name":'*) return 0 ;; esac
     advice="a server that lists no jobs does not count as healthy, because it may have lost them.
-If the cluster should have jobs, do not create any until the server's output has shown you why they
-are missing. If the cluster has no jobs, set HEALTH to a command that only asks for the leader:
-HEALTH='curl -fsS -m 5 \"http://\$NODE:8080/v1/leader\"'"
+If the cluster should have jobs, do not create any until the server's output has shown you why they are missing.
+If the cluster has no jobs, set HEALTH to a command that only asks for the leader: HEALTH='curl -fsS -m 5 \"http://\$NODE:8080/v1/leader\"'"
     return 1"#,
     release: ":",
     rolling: None,
@@ -168,7 +167,7 @@ pub static ANY_REDB_PROGRAM: Program = Program {
     service: "scheduler",
     address: "",
     sign_of_health: "it has its log open",
-    health: r#"    is_open "$(log_of "$2")""#,
+    health: r#"    has_state 11 "$@""#,
     release: ":",
     rolling: None,
 };

@@ -1,0 +1,479 @@
+//! The parts of a runbook's steps that back up, convert, switch and roll back one node.
+
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+
+use jiff::Timestamp;
+
+use crate::change::{self, Change, Fingerprint, Installation, Lease, Origin};
+use crate::commands::runbook::parts::{COMMAND, Member, Outcome, SWITCH, Stop, command_line};
+use crate::commands::runbook::undecided;
+use crate::compare;
+use crate::model::Selection;
+use crate::model::change::{Action, Losses};
+use crate::node::NodeState;
+use crate::runbook::ServerLog;
+use crate::runbook::strays::{self, Places, Verdict};
+use crate::store::journal::{Recorded, resolved};
+use crate::store::target::{placeholder, remove_tree};
+use crate::store::{Format, Level, unused_name, with_suffix};
+use crate::ui::errors;
+use crate::ui::failure::{Kind, Result};
+use crate::ui::report::Exit;
+use crate::vfs::{Clock, OpenMode, parent_of};
+
+/// The names in the directory of a converted log.
+const CONVERTED_LOG: &str = "log";
+const FINGERPRINT: &str = "fingerprint";
+
+impl Member<'_> {
+    /// Shows what the conversion of a stopped node would do.
+    pub(super) fn plan(&self) -> Outcome {
+        if self.is_partly_changed() {
+            self.say("the freeze step will finish its interrupted change");
+            return Ok(());
+        }
+        let strays: Vec<String> =
+            self.strays()?.iter().map(|it| it.display().to_string()).collect();
+        if !strays.is_empty() {
+            self.say(&format!("the freeze step will move away: {}", strays.join(", ")));
+        } else if self.needs_kept_log() {
+            self.say(&format!("the freeze step will put {} back", self.kept().display()));
+        } else if !self.is_switched()? {
+            self.require_old_log()?;
+            let mut line = self.conversion(&self.log, &self.new_log, self.to);
+            line.extend(command_line!["--in-place", "--dry-run"]);
+            line.extend(self.state.iter().flat_map(|it| command_line!["--other-tables-to", it]));
+            self.migrate("planning", line)?;
+        }
+        Ok(())
+    }
+
+    /// Leaves a stopped node with exactly one log.
+    pub(super) fn tidy(&self) -> Outcome {
+        if self.is_partly_changed() {
+            self.lease()?.finish(false, &mut self.session.watch()).map_err(self.refusal())?;
+            self.say("finished an interrupted change");
+        }
+        let strays = self.strays()?;
+        if !strays.is_empty() {
+            self.change(Change::of(strays.into_iter().map(Action::SetAside)))?;
+        }
+        if self.needs_kept_log() {
+            let (kept, at) = (self.kept(), self.log.clone());
+            self.say(&format!("putting {} back", kept.display()));
+            self.change(Change::of([match self.last_switch() {
+                Some(_) => Action::Install { new: kept, at },
+                None => Action::Move { from: kept, to: at },
+            }]))?;
+        }
+        self.place_state()?;
+        if !self.has_log_at(self.current_log()) {
+            let text = format!("there is no log at {}", self.current_log().display());
+            return Err(self.failure(Kind::NotFound, &text).into());
+        }
+        Ok(())
+    }
+
+    /// The logs and snapshots that do not belong to the node. Stops with exit code 4 if the operator
+    /// must choose a log.
+    fn strays(&self) -> Outcome<Vec<PathBuf>> {
+        let (session, kept) = (self.session, self.kept());
+        let places = Places { log: &self.log, new_log: &self.new_log, kept: &kept };
+        let mut open = |path: &Path| session.open(path, &session.open_options());
+        match strays::find(self.fs(), self.procedure, places, self.keep, &mut open) {
+            Ok(Verdict::Strays(mut paths)) => {
+                paths.retain(|it| ![&self.log, &self.new_log].contains(&it) || self.has_log_at(it));
+                Ok(paths)
+            }
+            Ok(Verdict::Undecided { what, sides, names }) => {
+                session.print_failure(&undecided(what, sides, &names));
+                Err(Stop::Reported(Exit::Partial))
+            }
+            Err(error) => Err(errors::for_store(error, &session.context(&self.log)).into()),
+        }
+    }
+
+    /// Makes a change that is no switch, and moves what it replaces to `BACKUPS`.
+    fn change(&self, change: Change) -> Result<()> {
+        let origin = Origin::new(COMMAND, "tidy");
+        let changed =
+            self.lease()?.execute(&origin, &change, Losses::NONE, &mut self.session.watch());
+        let number = changed.map_err(self.refusal())?.number;
+        self.move_to_backups(|change| Some(change.number) == number, &[])
+    }
+
+    /// Moves the old files of the chosen changes, and those of `beside` that exist, to `BACKUPS`.
+    fn move_to_backups(
+        &self,
+        is_chosen: impl Fn(&Recorded) -> bool,
+        beside: &[PathBuf],
+    ) -> Result<()> {
+        let (to, mut watch) = (self.backup_name("old")?, self.session.watch());
+        let recorded = [&self.log, &self.new_log].into_iter().map(|log| Some(log.as_path()));
+        for log in [None].into_iter().chain(recorded) {
+            if log.is_some_and(|log| !self.changes_to(log).iter().any(&is_chosen)) {
+                continue;
+            }
+            let node = self.node(log).map_err(self.refusal())?.with_only(&is_chosen);
+            let beside = if log.is_none() { beside } else { &[] };
+            let discarded = node.discard_with(beside, Some(&to), false, &mut watch);
+            for dir in discarded.map_err(self.refusal())?.moved_to {
+                self.say(&format!("moved the files that it no longer needs to {dir}"));
+            }
+        }
+        Ok(())
+    }
+
+    /// A free path in `BACKUPS` with the node's name, the time and `ending`. Creates `BACKUPS`.
+    fn backup_name(&self, ending: &str) -> Result<PathBuf> {
+        self.create_dirs(self.backups)?;
+        let now = i64::try_from(self.session.clock.wall().as_secs()).unwrap_or_default();
+        let time = Timestamp::from_second(now).unwrap_or_default().strftime("%Y%m%d-%H%M%S");
+        let stem = self.backups.join(format!("{}.{time}", self.name));
+        Ok(unused_name(self.fs(), &stem, &format!(".{ending}")))
+    }
+
+    fn create_dirs(&self, dir: &Path) -> Result<()> {
+        if self.exists(dir) {
+            return Ok(());
+        }
+        self.create_dirs(parent_of(dir))?;
+        let created = self.fs().create_dir(dir).and_then(|()| self.fs().sync_dir(parent_of(dir)));
+        created.map_err(self.session.io_failure("create", dir))
+    }
+
+    fn write(&self, file: &Path, text: &str) -> Result<()> {
+        let _may_not_exist = self.fs().remove(file);
+        self.session.write_file(self.session.target(file, true)?, text)
+    }
+
+    /// Gives the state machine its name, if an earlier script was interrupted before it did so.
+    fn place_state(&self) -> Result<()> {
+        let Some((from, to)) = self.pending_state().zip(self.state.clone()) else { return Ok(()) };
+        if self.exists(&to) {
+            let text = format!("a server was started too early and has created {}", to.display());
+            let hint =
+                format!("the state machine is in {}: move the other file away", from.display());
+            return Err(self.failure(Kind::Refused, &text).hint(hint));
+        }
+        self.change(Change::of([Action::Move { from, to }]))
+    }
+
+    pub(super) fn back_up(&self) -> Outcome {
+        let archive = self.backup_name("tar.gz")?;
+        self.must("backing up", command_line!["backup", self.data, archive])?;
+        let mut exit = self.exit_of(command_line!["verify", archive])?;
+        if exit == Exit::Findings && self.is_cured_by_copy(&self.log) {
+            let target = self.backup_name("restored")?;
+            exit = self.exit_of(command_line!["restore", "--dry-run", archive, target])?;
+        }
+        self.accept("checking the backup", exit)?;
+        self.say(&format!("backed up to {}", archive.display()));
+        Ok(())
+    }
+
+    /// Whether the only errors of `log` are deleted entries that raft-fastlog would bring back (R104).
+    fn is_cured_by_copy(&self, log: &Path) -> bool {
+        let Ok(opened) = self.session.open(log, &self.session.open_options()) else { return false };
+        let node =
+            NodeState::read((&opened).into(), Level::Full, None, None, &mut self.session.watch());
+        let Ok(findings) = node.map(|node| node.findings()) else { return false };
+        let mut errors = findings.iter().filter(|it| it.is_error()).peekable();
+        errors.peek().is_some()
+            && errors.all(|it| opened.store.format().is_cured_by_copy(it.code.into()))
+    }
+
+    fn verify(&self) -> Outcome {
+        let log = self.current_log().display();
+        match self.exit_of(command_line!["verify", self.node_path()])? {
+            Exit::Findings if self.is_cured_by_copy(self.current_log()) => {
+                self.say(&format!("note: a copy of {log} leaves out what is wrong with it (R104)"));
+                Ok(())
+            }
+            exit => self.accept(&format!("checking {log}"), exit),
+        }
+    }
+
+    fn is_switched(&self) -> Result<bool> {
+        let is_switched = self.has_format(&self.new_log, self.to.format)?;
+        if is_switched {
+            self.say("already switched");
+        }
+        Ok(is_switched)
+    }
+
+    fn require_old_log(&self) -> Result<()> {
+        if self.has_format(&self.log, self.from.format)? {
+            return self.check_free_state();
+        }
+        let text = format!("no log of format {} at {}", self.from.format, self.log.display());
+        Err(self.failure(Kind::NotFound, &text))
+    }
+
+    /// The `migrate` command that converts `source` into the log `to`.
+    fn conversion(&self, source: &Path, target: &Path, to: &ServerLog) -> Vec<OsString> {
+        let mut line =
+            command_line!["migrate", source, target, "--yes", "--to", to.format.as_str()];
+        for (flag, value) in [("--allow-loss", to.allowed_losses), ("--time-form", to.time_form)] {
+            line.extend(command_line![flag, value].into_iter().filter(|_| !value.is_empty()));
+        }
+        line
+    }
+
+    /// The flags that describe the redb file of a rollback.
+    pub(super) fn redb_target(&self) -> Vec<OsString> {
+        let schema = self.settings.schema.iter().map(|it| format!("--to-redb-schema={it}"));
+        // A joined file has the format of the state machine's file.
+        let format = self.settings.file_format.iter().filter(|_| self.state.is_none());
+        let mut flags: Vec<OsString> =
+            schema.chain(format.map(|it| format!("--redb-format={it}"))).map(Into::into).collect();
+        flags.extend(self.state.iter().flat_map(|it| command_line!["--other-tables-from", it]));
+        flags
+    }
+
+    fn migrate(&self, task: &str, line: Vec<OsString>) -> Outcome {
+        let exit = self.exit_of(line)?;
+        if exit == Exit::Refused && self.from.format == Format::Redb && self.state.is_none() {
+            self.say(
+                "its log was not changed. If the state machine shares a redb file with the log \
+                 (other-tables), set STATE to the name of its own file",
+            );
+        }
+        self.accept(task, exit)
+    }
+
+    /// The directory in which the converted log waits for the switch.
+    fn converted(&self) -> PathBuf {
+        self.backups.join(format!("{}.{}", self.name, self.to.ending))
+    }
+
+    /// Only copies are in that directory, which `convert` can make again.
+    fn remove_converted(&self) -> Result<()> {
+        let dir = self.converted();
+        let is_ours = [CONVERTED_LOG, FINGERPRINT].iter().any(|name| self.exists(&dir.join(name)));
+        let removed = match is_ours {
+            true => remove_tree(self.fs(), &dir),
+            false => Ok(drop(self.fs().remove_dir(&dir))),
+        };
+        removed.map_err(|error| errors::for_store(error, &self.session.context(&dir)))
+    }
+
+    /// The converted log and state machine, and their places in the node.
+    fn installation(&self) -> Installation {
+        let dir = self.converted();
+        let mut installation = Installation::of(dir.join(CONVERTED_LOG));
+        installation.at = Some(self.new_log.clone());
+        let copy_of = |state: &PathBuf| dir.join(state.file_name().unwrap_or_default());
+        installation.also.extend(self.state.iter().map(|state| (copy_of(state), state.clone())));
+        installation
+    }
+
+    fn change_of(&self, installation: &Installation, lease: &Lease<'_>) -> Result<Change> {
+        installation.change(lease.node(), &self.session.open_options()).map_err(self.refusal())
+    }
+
+    pub(super) fn convert(&self) -> Outcome {
+        if self.is_switched()? {
+            return Ok(());
+        }
+        self.require_old_log()?;
+        // No server may write between the conversion and its fingerprint.
+        let lease = self.lease()?;
+        self.verify()?;
+        self.remove_converted()?;
+        self.create_dirs(&self.converted())?;
+        let installation = self.installation();
+        let mut line = self.conversion(&self.log, &installation.result, self.to);
+        let copies = installation.also.iter();
+        line.extend(copies.flat_map(|(copy, _)| command_line!["--other-tables-to", copy]));
+        self.migrate(&format!("converting {}", self.log.display()), line)?;
+        let change = self.change_of(&installation, &lease)?;
+        let fingerprint =
+            Fingerprint::of(lease.node(), Some(&change), Losses::NONE, &mut self.session.watch());
+        let fingerprint = fingerprint.map_err(self.refusal())?;
+        self.write(&self.converted().join(FINGERPRINT), &fingerprint.to_string())?;
+        self.say(&format!("converted to {}", installation.result.display()));
+        Ok(())
+    }
+
+    fn fingerprint(&self) -> Option<Fingerprint> {
+        let file = self.fs().open(&self.converted().join(FINGERPRINT), OpenMode::Read).ok()?;
+        let mut bytes = vec![0; file.size().ok()?.min(1024) as usize];
+        crate::vfs::read_exact_at(file.as_ref(), 0, &mut bytes).ok()?;
+        str::from_utf8(&bytes).ok()?.parse().ok()
+    }
+
+    pub(super) fn switch(&self) -> Outcome {
+        if self.is_switched()? {
+            self.leave_placeholder()?;
+            return Ok(self.remove_converted()?);
+        }
+        self.require_old_log()?;
+        let Some(fingerprint) = self.fingerprint() else {
+            let text = format!("there is no converted log in {}", self.converted().display());
+            return Err(self.failure(Kind::NotFound, &text).hint("run the convert step").into());
+        };
+        let shares_file = || {
+            let opened = self.session.open(&self.log, &self.alone());
+            opened.is_ok_and(|it| !it.store.other_contents().is_empty())
+        };
+        if self.from.format == Format::Redb && self.state.is_none() && shares_file() {
+            let text = format!("{} also holds the state machine: set STATE", self.log.display());
+            return Err(self.failure(Kind::Refused, &text).into());
+        }
+        // What an earlier script has left must not pass for the log that this switch keeps.
+        self.move_to_backups(|_| false, &self.leftovers())?;
+        let (mut lease, installation) = (self.lease()?, self.installation());
+        let (change, mut watch) = (self.change_of(&installation, &lease)?, self.session.watch());
+        match lease.expect(fingerprint, &installation.result, &change, &mut watch) {
+            Err(change::Error::NodeDiffers | change::Error::ResultDiffers(_)) => {
+                let text = format!(
+                    "{}, its copy or a setting changed since it was converted",
+                    self.log.display()
+                );
+                return Err(self
+                    .failure(Kind::Damaged, &text)
+                    .hint("run the convert step again")
+                    .into());
+            }
+            checked => checked.map_err(self.refusal())?,
+        }
+        let origin = Origin::new(COMMAND, SWITCH);
+        lease.execute(&origin, &change, Losses::NONE, &mut watch).map_err(self.refusal())?;
+        drop(watch);
+        self.remove_converted()?;
+        self.must(
+            "checking the new log after the switch",
+            command_line!["verify", self.node_path()],
+        )?;
+        self.say(&format!("switched to {}", self.to.format));
+        Ok(())
+    }
+
+    /// Writes the placeholder, if an earlier script was interrupted before it did so.
+    fn leave_placeholder(&self) -> Result<()> {
+        if self.from.format != Format::Redb
+            || self.exists(&self.log)
+            || !self.exists(&self.kept_beside())
+        {
+            return Ok(());
+        }
+        let [dir, fastlog] =
+            [parent_of(&self.log), &self.new_log].map(|it| resolved(self.fs(), it));
+        let bytes = placeholder::bytes_in(&dir, &fastlog);
+        self.change(Change::of([Action::Write { file: self.log.clone(), bytes }]))
+    }
+
+    /// The old logs and copies that earlier scripts and imports keep beside the log.
+    fn leftovers(&self) -> Vec<PathBuf> {
+        let mut paths =
+            vec![self.kept_beside(), self.converted_beside(), with_suffix(&self.log, ".back")];
+        paths.extend(self.named_after_log(".imported"));
+        let is_stale = |_: &&PathBuf| self.pending_state().is_none();
+        paths.extend(self.state.iter().filter(is_stale).map(|state| with_suffix(state, ".new")));
+        let own: Vec<&PathBuf> =
+            [&self.log, &self.new_log].into_iter().chain(&self.state).collect();
+        paths.retain(|path| {
+            self.exists(path) && !own.iter().any(|own| self.is_same_path(own, path))
+        });
+        paths
+    }
+
+    /// Records the last index of the log, which a healthy server must have applied.
+    pub(super) fn before_start(&self) -> Outcome {
+        self.place_state()?;
+        let log = self.current_log();
+        let failed = |error| errors::for_store(error, &self.session.context(log));
+        let last = match self.session.open(log, &self.alone()) {
+            Ok(opened) => {
+                let group = opened.store.groups().unwrap_or_default().into_iter().next();
+                let state = opened.store.state(&group.unwrap_or_default());
+                state.ok().and_then(|it| it.bounds).map_or(0, |it| it.last().0)
+            }
+            Err(error) => return Err(failed(error).into()),
+        };
+        self.create_dirs(self.backups)?;
+        Ok(self.write(&self.backups.join(format!("{}.last", self.name)), &format!("{last}\n"))?)
+    }
+
+    pub(super) fn roll_back(&self) -> Outcome {
+        let is_switched = !self.has_format(&self.log, self.from.format)?;
+        if is_switched && !self.has_format(&self.new_log, self.to.format)? {
+            let (from, to, log) = (self.from.format, self.to.format, self.new_log.display());
+            return Err(self
+                .failure(Kind::NotFound, &format!("no log of format {from} or {to} at {log}"))
+                .into());
+        }
+        if is_switched && !self.revert()? && !self.restore_kept()? {
+            self.say("the new log has new writes; converting it back");
+            let mut line = self.conversion(&self.new_log, &self.log, self.from);
+            line.extend(command_line!["--in-place"].into_iter().chain(self.redb_target()));
+            self.migrate(&format!("converting {}", self.new_log.display()), line)?;
+        }
+        self.remove_converted()?;
+        let is_ours = |change: &Recorded| [COMMAND, "migrate"].contains(&&*change.journal.command);
+        self.move_to_backups(is_ours, &self.leftovers())?;
+        if is_switched {
+            self.verify()?;
+        }
+        self.say(&format!("{} is in {}", self.log.display(), self.from.format));
+        Ok(())
+    }
+
+    /// Takes the switch back, unless the server has written since.
+    fn revert(&self) -> Result<bool> {
+        let Some((switch, _)) = self.last_switch() else { return Ok(false) };
+        match self.lease_for(|it| *it == switch)?.revert(
+            Some(switch.number),
+            false,
+            &mut self.session.watch(),
+        ) {
+            Err(change::Error::HasRun { .. } | change::Error::KeptMissing(_)) => Ok(false),
+            reverted => reverted.map(|_| true).map_err(self.refusal()),
+        }
+    }
+
+    /// Installs the kept log, if the new log has the same entries, term and vote.
+    fn restore_kept(&self) -> Result<bool> {
+        let (mut lease, kept) = (self.lease()?, self.kept());
+        // `diff` does not compare state machines.
+        if self.state.is_some() || self.is_same_log(&kept) != Some(true) {
+            return Ok(false);
+        }
+        let mut installation = Installation::of(kept);
+        installation.at = Some(self.log.clone());
+        // The journal must show that the log was replaced again.
+        let (change, origin) =
+            (self.change_of(&installation, &lease)?, Origin::new("migrate", COMMAND));
+        lease
+            .execute(&origin, &change, Losses::NONE, &mut self.session.watch())
+            .map_err(self.refusal())?;
+        Ok(true)
+    }
+
+    /// Compares the log at `old` with the new log. `None` if one of them cannot be read.
+    fn is_same_log(&self, old: &Path) -> Option<bool> {
+        let [old, new] = [old, &self.new_log].map(|log| self.session.open(log, &self.alone()).ok());
+        let (old, new) = (old?.store, new?.store);
+        let bounds = new.state(new.groups().ok()?.first()?).ok()?.bounds;
+        // If a restored snapshot has left a gap in the old log, the new one begins after the gap.
+        let index = match bounds.filter(|_| self.from.format != Format::Redb) {
+            Some(bounds) => Selection::Between(Some(bounds.first().0), None),
+            None => Selection::ALL,
+        };
+        let options = compare::Options { group: None, index, ignore: Vec::new() };
+        let outcome =
+            compare::diff(old.as_ref(), new.as_ref(), &options, &mut self.session.watch());
+        Some(outcome.ok()?.difference.identical)
+    }
+
+    pub(super) fn clean(&self) -> Outcome {
+        if !self.has_log_at(self.current_log()) {
+            let text =
+                format!("there is no log at {}; nothing is moved", self.current_log().display());
+            return Err(self.failure(Kind::NotFound, &text).into());
+        }
+        Ok(self.move_to_backups(|_| true, &self.leftovers())?)
+    }
+}

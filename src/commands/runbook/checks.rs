@@ -1,0 +1,237 @@
+//! The checks that a runbook makes before it stops any server. They take no lock.
+
+use std::ffi::OsStr;
+use std::path::{Path, PathBuf};
+
+use crate::commands::runbook::parts::{Member, command_line};
+use crate::store::journal::resolved;
+use crate::store::redb::other_tables::{Whereabouts, whereabouts};
+use crate::store::redb::placeholder;
+use crate::store::{Format, OpenOptions};
+use crate::ui::failure::{Kind, Result};
+use crate::ui::quote::quoted_path;
+use crate::ui::report::output::tell;
+use crate::ui::report::{Exit, words};
+use crate::ui::session::Session;
+use crate::vfs::{FileKind, Fs, parent_of};
+
+const FORWARD_STEPS: [&str; 5] = ["plan", "convert", "switch", "roll", "turn"];
+const BACKWARD_STEPS: [&str; 4] = ["rollback", "plan-back", "back", "turn-back"];
+/// The steps that write nothing to `BACKUPS`.
+const READING_STEPS: [&str; 6] = ["compare", "health", "where", "rank", "rank-back", "ready"];
+const FILES_MAX: usize = 1_000_000;
+
+impl Member<'_> {
+    /// Fails if the steps of this run would fail for a reason that the settings already show.
+    pub(super) fn check(&self) -> Result<()> {
+        let steps = || self.settings.steps.iter().map(String::as_str);
+        self.check_keep()?;
+        self.parse(
+            [command_line!["migrate", "old", "new", "--to=redb"], self.redb_target()].concat(),
+        )?;
+        if steps().any(|step| !READING_STEPS.contains(&step)) {
+            self.check_backups()?;
+        }
+        if self.is_partly_changed() {
+            return Ok(());
+        }
+        self.check_log()?;
+        // Later steps find the node as the first of these has left it.
+        match steps().find(|step| FORWARD_STEPS.contains(step) || BACKWARD_STEPS.contains(&step)) {
+            Some(step) if FORWARD_STEPS.contains(&step) => self.check_free_state(),
+            Some(_) => self.check_state_for_rollback(),
+            None => Ok(()),
+        }
+    }
+
+    fn check_keep(&self) -> Result<()> {
+        let paths = [&self.log, &self.new_log, &self.kept_beside()].map(PathBuf::clone);
+        let mut names: Vec<&OsStr> = paths.iter().filter_map(|path| path.file_name()).collect();
+        names.dedup();
+        let Some(keep) = self.keep.filter(|keep| !names.contains(&OsStr::new(keep))) else {
+            return Ok(());
+        };
+        let names: Vec<_> = names.iter().map(|name| name.to_string_lossy()).collect();
+        Err(self.failure(
+            Kind::Usage,
+            &format!("KEEP is {keep}, but must be one of {}", names.join(", ")),
+        ))
+    }
+
+    fn check_backups(&self) -> Result<()> {
+        let (fs, shown) = (self.fs(), self.backups.display());
+        let existing = nearest_existing(fs, self.backups);
+        let reason = if fs.list(existing).is_err() || fs.check_writable(existing).is_err() {
+            format!("cannot write to {shown}")
+        } else if resolved(fs, self.backups).starts_with(resolved(fs, self.data)) {
+            format!("{shown} is inside the data directory")
+        } else {
+            return Ok(());
+        };
+        Err(self.failure(Kind::Usage, &format!("{reason}: set BACKUPS")))
+    }
+
+    /// Checks that the node has a log of one of the two formats, and that both paths are its own.
+    fn check_log(&self) -> Result<()> {
+        let (log, new_log) = (self.log.display(), self.new_log.display());
+        let moved = placeholder::read(self.fs(), &self.log).ok().flatten();
+        let is_elsewhere = |moved: &PathBuf| !self.is_same_path(moved, &self.new_log);
+        if let Some(moved) = moved.filter(is_elsewhere) {
+            let text =
+                format!("its log has moved to the FastLog {}, not to {new_log}", moved.display());
+            return Err(self.failure(Kind::NotFound, &text).hint(self.setting("NEW_LOG", &moved)));
+        }
+        if self.needs_kept_log() {
+            return Ok(());
+        }
+        let formats = [self.from.format, self.to.format];
+        // The steps report a log that is too damaged to be recognised.
+        let is_ours = |path: &Path| {
+            self.has_log_at(path)
+                && self.recognised(path).map_or(true, |it| formats.contains(&it.format))
+        };
+        let is_file = |path: &Path| self.fs().list(path).is_err();
+        let is_log = |path: &Path| {
+            is_file(path) || self.recognised(path).map_or(true, |it| it.store == path)
+        };
+        if ![&self.log, &self.new_log].into_iter().any(|path| is_ours(path) && is_log(path)) {
+            let text = format!("no log of format {} at {log}", self.from.format);
+            return Err(self.failure(Kind::NotFound, &text).hint(self.offer()));
+        }
+        // The path that has no log yet is where the next one goes.
+        if let Some(own) = self.placeholder_elsewhere() {
+            let text =
+                format!("the redb log of {new_log} belongs at {}, not at {log}", own.display());
+            return Err(self.failure(Kind::NotFound, &text).hint(self.setting("LOG", &own)));
+        }
+        let places = [
+            ("LOG", &self.log, self.from, &self.new_log),
+            ("NEW_LOG", &self.new_log, self.to, &self.log),
+        ];
+        for (variable, path, usual, other) in
+            places.into_iter().filter(|_| self.from.path != self.to.path)
+        {
+            let expected =
+                other.with_file_name(Path::new(usual.path).file_name().unwrap_or_default());
+            if !self.has_log_at(path) && !self.is_same_path(path, &expected) {
+                let text = format!(
+                    "the server does not look for a {} log at {}",
+                    usual.format,
+                    path.display()
+                );
+                return Err(self
+                    .failure(Kind::Usage, &text)
+                    .hint(self.setting(variable, &expected)));
+            }
+        }
+        Ok(())
+    }
+
+    /// The placeholder for `NEW_LOG`, if `LOG` is missing or is `NEW_LOG` itself.
+    fn placeholder_elsewhere(&self) -> Option<PathBuf> {
+        let is_free = self.log == self.new_log || !self.exists(&self.log);
+        let dirs = [parent_of(&self.new_log), self.data].into_iter().filter(|_| is_free);
+        let is_file =
+            |path: &PathBuf| self.fs().metadata(path).is_ok_and(|it| it.kind == FileKind::File);
+        dirs.flat_map(|dir| self.fs().list(dir).unwrap_or_default()).filter(is_file).find(|path| {
+            let moved = placeholder::read(self.fs(), path).ok().flatten();
+            moved.is_some_and(|moved| self.is_same_path(&moved, &self.new_log))
+        })
+    }
+
+    /// What to set, judging by the log that raftlog finds in the data directory.
+    fn offer(&self) -> String {
+        if !self.exists(self.data) {
+            return format!("{} does not exist: set the data directory", self.data.display());
+        }
+        match self.recognised(self.data) {
+            Ok(found) if found.store == self.data => {
+                "this is the log itself: set the data directory to the directory above it"
+                    .to_owned()
+            }
+            Ok(found) if found.format == self.from.format => self.setting("LOG", &found.store),
+            Ok(found) if found.format == self.to.format => {
+                let is_one_path = self.log == self.new_log;
+                self.setting(if is_one_path { "LOG" } else { "NEW_LOG" }, &found.store)
+            }
+            Ok(found) => format!(
+                "{} is a {} log, which this procedure does not convert",
+                found.store.display(),
+                found.format
+            ),
+            Err(_) => "set LOG to the path of the log in the data directory".to_owned(),
+        }
+    }
+
+    fn setting(&self, variable: &str, path: &Path) -> String {
+        format!("set {variable}={}", quoted_path(path.strip_prefix(self.data).unwrap_or(path)))
+    }
+
+    /// Fails if the node is yet to be switched, and the file for its state machine exists.
+    pub(super) fn check_free_state(&self) -> Result<()> {
+        let is_switched = self.fs().list(&self.new_log).is_ok();
+        let Some(state) = self.state.as_ref().filter(|it| self.exists(it) && !is_switched) else {
+            return Ok(());
+        };
+        let text = format!("{} exists, but STATE names a new file", state.display());
+        let hint = "if the state machine has a file of its own already, do not set STATE";
+        Err(self.failure(Kind::Refused, &text).hint(hint))
+    }
+
+    /// Fails if the way back to redb needs a state machine that `STATE` does not name.
+    fn check_state_for_rollback(&self) -> Result<()> {
+        if self.to.format != Format::FastLog || self.fs().list(&self.new_log).is_err() {
+            return Ok(());
+        }
+        match &self.state {
+            Some(state) if !self.exists(state) && self.pending_state().is_none() => Err(self
+                .failure(
+                    Kind::NotFound,
+                    &format!("STATE is {}, which does not exist", state.display()),
+                )),
+            None if self.was_split() => Err(self
+                .failure(Kind::Refused, "its redb file also held the state machine")
+                .hint("set STATE to the file that holds the state machine now")),
+            _ => Ok(()),
+        }
+    }
+
+    fn was_split(&self) -> bool {
+        let had_tables = |old: &PathBuf| {
+            self.session
+                .open(old, &self.alone())
+                .is_ok_and(|it| !it.store.other_contents().is_empty())
+        };
+        let says_so = || {
+            let live = OpenOptions { live: true, ..self.alone() };
+            let store = self.session.open(&self.new_log, &live).ok()?.store;
+            whereabouts(&store.state(store.groups().ok()?.first()?).ok()?)
+        };
+        says_so() == Some(Whereabouts::SplitOff)
+            || [self.kept()].iter().chain(&self.named_after_log(".imported")).any(had_tables)
+    }
+}
+
+fn nearest_existing<'p>(fs: &dyn Fs, path: &'p Path) -> &'p Path {
+    path.ancestors().find(|it| fs.metadata(it).is_ok()).unwrap_or(Path::new("."))
+}
+
+/// Warns, with exit code 3, if `backups` may be too small for the archives and the converted logs of
+/// these data directories.
+pub(super) fn check_room(session: &Session, backups: &Path, directories: &[PathBuf]) -> Exit {
+    let fs = session.fs.as_ref();
+    let files = directories.iter().flat_map(|dir| fs.walk(dir, FILES_MAX).unwrap_or_default());
+    let sizes = files.filter(|(_, it)| it.kind == FileKind::File).map(|(_, it)| it.size_bytes);
+    let needed = sizes.fold(0, u64::saturating_add).saturating_mul(2);
+    match fs.free_bytes(nearest_existing(fs, backups)) {
+        Ok(Some(free)) if free < needed => {
+            let (dir, free, needed) =
+                (words::path(backups), words::size(free), words::size(needed));
+            tell(&format!(
+                "WARNING: {dir} has {free} free, and the backups and converted logs may need {needed}\n"
+            ));
+            Exit::Warnings
+        }
+        _ => Exit::Ok,
+    }
+}

@@ -1,0 +1,471 @@
+//! The parts of a runbook's steps that read or change the files of one node. The script calls them as
+//! `raftlog runbook NAME --part PART`, and itself only stops, starts and asks the servers.
+//!
+//! Installed scripts depend on the names of these parts and flags, and on their exit codes.
+
+use std::ffi::{OsStr, OsString};
+use std::path::{Path, PathBuf};
+
+use clap::{Args, Parser, ValueEnum};
+
+use crate::change::{self, Lease, Node};
+use crate::commands::{Arguments, dispatch};
+use crate::runbook::strays::process_using_log;
+use crate::runbook::{Name, ServerLog};
+use crate::store::journal::{self, Recorded, Status, resolved};
+use crate::store::open::recognise;
+use crate::store::redb::placeholder;
+use crate::store::target::{CHANGES_FOLDER, LOST_AND_FOUND};
+use crate::store::{Format, Found, OpenOptions, Recognised, with_suffix};
+use crate::ui::failure::{Failure, Kind, Result};
+use crate::ui::quote::quoted_path;
+use crate::ui::report::output::tell;
+use crate::ui::report::{Color, Exit, words};
+use crate::ui::session::Session;
+use crate::ui::{changing, errors};
+use crate::vfs::{Clock, Fs, parent_of};
+
+/// The `command` in the journals of the changes that a runbook makes.
+pub(super) const COMMAND: &str = "runbook";
+/// The `request` in the journal of a switch.
+pub(super) const SWITCH: &str = "switch";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Part {
+    Check,
+    State,
+    Describe,
+    Where,
+    Plan,
+    Tidy,
+    Backup,
+    Convert,
+    Switch,
+    BeforeStart,
+    Back,
+    Clean,
+}
+
+/// The script's variables, for one node.
+#[derive(Debug, Args)]
+pub struct Settings {
+    /// For the printed scripts: run this part of a step on one node
+    #[arg(long, hide = true, requires_all = ["node_name", "data", "log", "new_log", "backups"])]
+    pub part: Option<Part>,
+    /// For --part: the name of the node
+    #[arg(long = "name", hide = true, requires = "part")]
+    pub node_name: Option<String>,
+    /// For --part: DATA
+    #[arg(long, hide = true, requires = "part")]
+    pub data: Option<PathBuf>,
+    /// For --part: LOG
+    #[arg(long, hide = true, requires = "part")]
+    pub log: Option<PathBuf>,
+    /// For --part: NEW_LOG
+    #[arg(long, hide = true, requires = "part")]
+    pub new_log: Option<PathBuf>,
+    /// For --part: STATE
+    #[arg(long, hide = true, requires = "part")]
+    pub state: Option<PathBuf>,
+    /// For --part: SCHEMA
+    #[arg(long, hide = true, requires = "part")]
+    pub schema: Option<String>,
+    /// For --part: REDB_FORMAT
+    #[arg(long, hide = true, requires = "part")]
+    pub file_format: Option<String>,
+    /// For --part: LAYOUT
+    #[arg(long, hide = true, requires = "part")]
+    pub layout: Option<String>,
+    /// For --part: all steps of this run
+    #[arg(long, hide = true, requires = "part", value_delimiter = ' ')]
+    pub steps: Vec<String>,
+    /// For --part and --plan-for: BACKUPS
+    #[arg(long, hide = true)]
+    pub backups: Option<PathBuf>,
+}
+
+/// One node in a procedure.
+pub(super) struct Member<'a> {
+    pub session: &'a Session,
+    pub procedure: Name,
+    pub from: &'static ServerLog,
+    pub to: &'static ServerLog,
+    pub settings: &'a Settings,
+    pub keep: Option<&'a str>,
+    pub name: &'a str,
+    pub data: &'a Path,
+    pub backups: &'a Path,
+    pub log: PathBuf,
+    pub new_log: PathBuf,
+    /// The file of the state machine, if that is split off.
+    pub state: Option<PathBuf>,
+}
+
+/// The arguments of a raftlog command, from words and paths.
+macro_rules! line {
+    ($($word:expr),* $(,)?) => { vec![$(std::ffi::OsString::from(&$word)),*] };
+}
+pub(super) use line as command_line;
+
+pub(super) fn run(
+    session: &Session,
+    (procedure, part): (Name, Part),
+    settings: &Settings,
+    keep: Option<&str>,
+) -> Result<Exit> {
+    let Settings {
+        node_name: Some(name),
+        data: Some(data),
+        backups: Some(backups),
+        log: Some(log),
+        new_log: Some(new_log),
+        ..
+    } = settings
+    else {
+        return Err(Failure::new(Kind::Usage, "--part needs the settings of a node"));
+    };
+    let [from, to] = procedure.logs();
+    // As in the shell's "$DATA/$LOG", a path that begins with a slash is still in the data directory.
+    let inside = |path: &PathBuf| data.join(path.strip_prefix("/").unwrap_or(path));
+    let (log, new_log, state) = (inside(log), inside(new_log), settings.state.as_ref().map(inside));
+    let member = Member {
+        session,
+        procedure,
+        from,
+        to,
+        settings,
+        keep,
+        name,
+        data,
+        backups,
+        log,
+        new_log,
+        state,
+    };
+    let done = match part {
+        Part::State => return member.state_as_exit(),
+        Part::Check => member.check().map_err(Stop::from),
+        Part::Describe => {
+            tell(&format!("  {name} {}\n", member.description()));
+            Ok(())
+        }
+        Part::Where => return member.print_place(),
+        Part::Plan => member.plan(),
+        Part::Tidy => member.tidy(),
+        Part::Backup => member.back_up(),
+        Part::Convert => member.convert(),
+        Part::Switch => member.switch(),
+        Part::BeforeStart => member.before_start(),
+        Part::Back => member.roll_back(),
+        Part::Clean => member.clean(),
+    };
+    match done {
+        Ok(()) => Ok(Exit::Ok),
+        Err(Stop::Failed(failure)) => Err(failure),
+        Err(Stop::Reported(exit)) => Ok(exit),
+    }
+}
+
+/// Why a part has ended early.
+pub(super) enum Stop {
+    Failed(Box<Failure>),
+    /// The reason is already printed.
+    Reported(Exit),
+}
+
+impl From<Box<Failure>> for Stop {
+    fn from(failure: Box<Failure>) -> Stop {
+        Stop::Failed(failure)
+    }
+}
+
+pub(super) type Outcome<T = ()> = Result<T, Stop>;
+
+impl<'a> Member<'a> {
+    pub fn fs(&self) -> &'a dyn Fs {
+        self.session.fs.as_ref()
+    }
+
+    pub fn exists(&self, path: &Path) -> bool {
+        self.fs().metadata(path).is_ok()
+    }
+
+    pub fn say(&self, text: &str) {
+        tell(&format!("{}: {}\n", self.name, words::escaped_except_backslashes(text)));
+    }
+
+    pub fn failure(&self, kind: Kind, text: &str) -> Box<Failure> {
+        Failure::new(kind, format!("{}: {text}", self.name))
+    }
+
+    pub fn is_placeholder(&self, path: &Path) -> bool {
+        placeholder::read(self.fs(), path).is_ok_and(|moved| moved.is_some())
+    }
+
+    /// Whether a server would take what is at `path` for its log, even if that is empty.
+    pub fn has_log_at(&self, path: &Path) -> bool {
+        // A mount point or the target of a link stays behind when its log is set aside.
+        let is_vacated = |names: Vec<PathBuf>| {
+            let stays = self.fs().is_mount_point(path).unwrap_or_default()
+                || self.fs().symlink_metadata(path).ok() != self.fs().metadata(path).ok();
+            stays
+                && names
+                    .iter()
+                    .all(|it| it.ends_with(CHANGES_FOLDER) || it.ends_with(LOST_AND_FOUND))
+        };
+        self.exists(path)
+            && !self.is_placeholder(path)
+            && !self.fs().list(path).is_ok_and(is_vacated)
+    }
+
+    /// The log that a server would open.
+    pub fn current_log(&self) -> &Path {
+        if self.has_log_at(&self.new_log) { &self.new_log } else { &self.log }
+    }
+
+    /// The path under which raftlog finds the node. A program on redb may keep its FastLog anywhere.
+    pub fn node_path(&self) -> &Path {
+        let is_named = self.from.format == Format::Redb && self.log != self.new_log;
+        if is_named { self.current_log() } else { self.data }
+    }
+
+    fn has_two_logs(&self) -> bool {
+        self.log != self.new_log && self.has_log_at(&self.log) && self.has_log_at(&self.new_log)
+    }
+
+    /// The log that a server has open. This takes no lock.
+    fn log_in_use(&self) -> Result<Option<&Path>> {
+        for log in [&self.log, &self.new_log] {
+            let user = process_using_log(self.fs(), log);
+            if user.map_err(self.session.io_failure("examine", log))?.is_some() {
+                return Ok(Some(log));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Recognises the log at `path` by its first bytes. Its server may be running.
+    pub fn recognised(&self, path: &Path) -> Result<Recognised> {
+        match recognise(&self.session.fs, path, &self.session.open_options()) {
+            Ok(Found::Store(found)) => Ok(*found),
+            Ok(_) => Err(self.failure(Kind::NotFound, &format!("{} is no log", path.display()))),
+            Err(error) => Err(errors::for_store(error, &self.session.context(path))),
+        }
+    }
+
+    /// Whether the log at `path` has this `format`. Fails if its server is running.
+    pub fn has_format(&self, path: &Path, format: Format) -> Result<bool> {
+        if !self.has_log_at(path) {
+            return Ok(false);
+        }
+        let _stopped = self.lease()?;
+        Ok(self.recognised(path)?.format == format)
+    }
+
+    pub fn changes_to(&self, log: &Path) -> Vec<Recorded> {
+        journal::concerning(self.fs(), log).unwrap_or_default()
+    }
+
+    /// The changes that raftlog has made to either log, oldest first. A FastLog on another disk has
+    /// journals of its own.
+    fn changes(&self) -> Vec<Recorded> {
+        let mut changes = self.changes_to(&self.log);
+        let more = self.changes_to(&self.new_log).into_iter().filter(|it| !changes.contains(it));
+        changes.extend(more.collect::<Vec<_>>());
+        changes
+    }
+
+    pub fn is_partly_changed(&self) -> bool {
+        self.changes().iter().any(|change| !change.status.is_finished())
+    }
+
+    /// The change that switched the node and the old log that it keeps, unless the log
+    /// was replaced again since.
+    pub fn last_switch(&self) -> Option<(Recorded, PathBuf)> {
+        let mut changes = self.changes();
+        changes.retain(|it| it.status == Status::Applied);
+        let is_switch =
+            |it: &Recorded| (&*it.journal.command, &*it.journal.request) == (COMMAND, SWITCH);
+        let replaces_log = |it: &Recorded| is_switch(it) || it.journal.command != COMMAND;
+        let last = changes.into_iter().rfind(replaces_log).filter(is_switch)?;
+        let kept = change::kept_at(self.fs(), &last, &self.log)?;
+        self.recognised(&kept).is_ok_and(|it| it.format == self.from.format).then_some((last, kept))
+    }
+
+    /// Where the scripts of earlier releases kept the old log.
+    pub fn kept_beside(&self) -> PathBuf {
+        with_suffix(&self.log, &format!(".{}", self.from.ending))
+    }
+
+    /// Where those scripts wrote the converted log.
+    pub fn converted_beside(&self) -> PathBuf {
+        with_suffix(&self.new_log, &format!(".{}", self.to.ending))
+    }
+
+    /// The old log that the switch has kept. It may not exist.
+    pub fn kept(&self) -> PathBuf {
+        self.last_switch().map_or_else(|| self.kept_beside(), |(_, kept)| kept)
+    }
+
+    /// Whether the node has no log, and the kept log is to get its name back: because the operator has
+    /// chosen it, or because an earlier script was interrupted between two renames.
+    pub fn needs_kept_log(&self) -> bool {
+        let is_chosen = self.keep.map(OsStr::new) == self.kept_beside().file_name();
+        let is_between_renames =
+            self.exists(&self.converted_beside()) && self.last_switch().is_none();
+        !self.has_log_at(self.current_log())
+            && self.exists(&self.kept())
+            && (is_chosen || is_between_renames)
+    }
+
+    /// The node of the log at `path`, or else of the log that a server would open.
+    pub fn node(&self, path: Option<&Path>) -> Result<Node, change::Error> {
+        let current = Some(self.current_log()).filter(|log| self.has_log_at(log));
+        let path = path.or(current).unwrap_or(self.data);
+        Ok(Node::at(&self.session.fs, path, &self.session.open_options())?.housed_beside_log())
+    }
+
+    /// Locks the node, and waits for its server to stop.
+    pub fn lease(&self) -> Result<Lease<'a>> {
+        self.lease_for(|change| !change.status.is_finished())
+    }
+
+    /// As [`Member::lease`], for a change that was made earlier.
+    pub fn lease_for(&self, is_wanted: impl Fn(&Recorded) -> bool) -> Result<Lease<'a>> {
+        let has_it = |log: &&PathBuf| self.changes_to(log).iter().any(&is_wanted);
+        let path = [&self.new_log, &self.log].into_iter().find(has_it);
+        let take = |wait| {
+            let lease = Lease::take(self.node(path.map(PathBuf::as_path))?, &self.session.clock);
+            if lease.as_ref().is_err_and(change::Error::is_locked) {
+                self.session.clock.sleep(wait);
+            }
+            lease
+        };
+        self.session.retry_while_locked(change::Error::is_locked, take).map_err(self.refusal())
+    }
+
+    pub fn refusal(&self) -> impl Fn(change::Error) -> Box<Failure> {
+        |error| changing::failure(error, &self.session.context(self.current_log()))
+    }
+
+    /// Parses a raftlog command, and adds the script's layout file to it.
+    pub fn parse(&self, mut line: Vec<OsString>) -> Result<(Arguments, Vec<OsString>)> {
+        let takes_layout = line.first().is_some_and(|command| command != "restore");
+        if let Some(layout) = self.settings.layout.as_ref().filter(|_| takes_layout) {
+            line.push(format!("--redb-layout={layout}").into());
+        }
+        let parsed = Arguments::try_parse_from(line!["raftlog"].iter().chain(&line));
+        let parsed = parsed.map_err(|error| {
+            let text = error.to_string();
+            let reason = text.lines().next().unwrap_or_default().trim_start_matches("error: ");
+            self.failure(Kind::Usage, &format!("a setting is wrong: {reason}"))
+        })?;
+        Ok((parsed, line))
+    }
+
+    /// Runs a raftlog command in this process.
+    pub fn exit_of(&self, mut line: Vec<OsString>) -> Result<Exit> {
+        line.push("--quiet".into());
+        let (parsed, line) = self.parse(line)?;
+        let mut session = Session::new(line, Color::Auto);
+        session.interruption = self.session.interruption.clone();
+        let ended = dispatch(&session, parsed.command);
+        Ok(ended.unwrap_or_else(|failure| session.print_failure(&failure)))
+    }
+
+    /// Ends the part unless `exit`, the result of the `task`, is success or a warning.
+    pub fn accept(&self, task: &str, exit: Exit) -> Outcome {
+        match exit {
+            Exit::Ok => {}
+            Exit::Warnings => self.say(&format!("note: {task}: warnings (exit 3), see above")),
+            failed => {
+                self.say(&format!("{task} failed"));
+                return Err(Stop::Reported(failed));
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs a raftlog command that must succeed.
+    pub fn must(&self, task: &str, line: Vec<OsString>) -> Outcome {
+        self.accept(task, self.exit_of(line)?)
+    }
+
+    /// 12 if the node has two logs, 11 if its server is running, and otherwise 0.
+    fn state_as_exit(&self) -> Result<Exit> {
+        Ok(match self.log_in_use()? {
+            _ if self.has_two_logs() && !self.is_partly_changed() => Exit::Refused,
+            Some(_) => Exit::Locked,
+            None => Exit::Ok,
+        })
+    }
+
+    /// Prints what must be appended to the data directory to get [`Member::node_path`].
+    fn print_place(&self) -> Result<Exit> {
+        let below = self.node_path().strip_prefix(self.data).ok();
+        let below = below.filter(|it| !it.as_os_str().is_empty());
+        self.session.print_text(&below.map(|it| format!("/{}\n", it.display())).unwrap_or_default())
+    }
+
+    /// Whether the server is running, and which log it would open.
+    fn description(&self) -> String {
+        if let Ok(Some(log)) = self.log_in_use() {
+            return format!("is running on {}", words::path(log));
+        }
+        let (log, shown) = (self.current_log(), words::path(self.current_log()));
+        let obstacle = if self.is_partly_changed() {
+            "its files are only partly switched".to_owned()
+        } else if self.has_two_logs() {
+            format!("it has both {} and {shown}", words::path(&self.log))
+        } else if !self.has_log_at(log) {
+            format!("{shown} is missing, and the server may create an empty log")
+        } else if let Some(pending) = self.pending_state() {
+            format!("its state machine is still in {}", words::path(&pending))
+        } else {
+            let Ok(opened) = self.session.open(log, &self.session.open_options()) else {
+                let inspect = format!("raftlog inspect {}", quoted_path(log));
+                return format!(
+                    "is not running. Before you start it, see what it would open:\n{inspect}"
+                );
+            };
+            let found = &opened.description;
+            let server = found.ownership.as_ref().map(|it| it.server);
+            match server.and_then(|server| server.missing_backend(found.format)) {
+                Some(reason) => format!("{shown} is opened by nobody: {reason}"),
+                None => {
+                    let needed = if found.format == self.from.format { self.from } else { self.to };
+                    let needs = needed.required_setting;
+                    return format!("is not running. It would open {shown}, which needs: {needs}");
+                }
+            }
+        };
+        format!("is not running. Do not start it: {obstacle}")
+    }
+
+    /// The state machine, if an earlier script has switched the log but not yet renamed this file.
+    pub fn pending_state(&self) -> Option<PathBuf> {
+        let pending = with_suffix(self.state.as_ref()?, ".new");
+        (self.exists(&pending) && self.fs().list(&self.new_log).is_ok()).then_some(pending)
+    }
+
+    /// Whether both paths lead to the same place.
+    pub fn is_same_path(&self, one: &Path, other: &Path) -> bool {
+        resolved(self.fs(), one) == resolved(self.fs(), other)
+    }
+
+    /// The files beside the log whose names are those of `log` and then `suffix`, and perhaps more.
+    pub fn named_after_log(&self, suffix: &str) -> Vec<PathBuf> {
+        let start = with_suffix(Path::new(self.log.file_name().unwrap_or_default()), suffix);
+        let start = start.as_os_str().as_encoded_bytes();
+        let mut paths = self.fs().list(parent_of(&self.log)).unwrap_or_default();
+        paths.retain(|it| {
+            it.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(start))
+        });
+        paths
+    }
+
+    /// The options with which a log is opened on its own.
+    pub fn alone(&self) -> OpenOptions {
+        OpenOptions { alone: true, ..self.session.open_options() }
+    }
+}
