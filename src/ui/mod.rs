@@ -18,7 +18,6 @@ pub(crate) mod quote;
 pub(crate) mod range;
 pub(crate) mod reach;
 pub(crate) mod remedy;
-pub(crate) mod replacement;
 pub mod report;
 pub(crate) mod rescue;
 pub(crate) mod session;
