@@ -282,7 +282,7 @@ fn verify_and_migrate_name_the_repair_command() {
         assert!(err.lines().any(|line| line.ends_with(&command)), "{err}");
     }
     // For a torn write in raft-fastlog, `migrate` is enough, because it drops that write.
-    let torn = dir.path().join("torn");
+    let (torn, out) = (dir.path().join("torn"), dir.path().join("repaired"));
     let log = support::raft_fastlog::named("voter.db");
     let intact = std::fs::read(support::raft_fastlog::unpacked(log, dir.path())).expect("fixture");
     std::fs::write(&torn, &intact[..intact.len() - 3]).expect("torn");
