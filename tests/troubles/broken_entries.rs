@@ -207,3 +207,25 @@ fn the_copy_of_a_backup_gets_the_recorded_owner() {
         assert!(report.to_string().contains("chown -R 65534:65534"), "{report}");
     }
 }
+
+#[test]
+fn a_repair_in_place_takes_the_entry_from_its_base_and_loses_nothing() {
+    let damage: [(&[u8], usize); 4] =
+        [(b"\xa4b003", 0), (b"DirEnt", 0), (b"\xa4Data", 5), (b"\xa5Index", 6)];
+    for (text, offset) in damage {
+        let node = Node::of("consul");
+        node.flip("b003", text, offset);
+        let report = node.case.json("repair data --in-place --base old.tar.zst");
+        let change = &report["change"];
+        assert_eq!(json!([change["effect"], change["loses"]]), json!(["applied", []]), "{report}");
+        node.case.says("diff intact data", 0, &[]);
+    }
+}
+
+#[test]
+fn dkron_gets_the_job_back_that_it_would_skip() {
+    let case = Case::of("dkron-damage");
+    assert!(case.json("verify job-undecodable")["next"].to_string().contains("--base BACKUP"));
+    case.says("repair job-undecodable --in-place --base healthy", 0, &[]);
+    assert_eq!(case.verdict("job-undecodable"), case.verdict("healthy"));
+}

@@ -89,6 +89,8 @@ fn a_zeroed_last_sector_of_etcd_may_have_held_acknowledged_writes() {
         json!([true, true, false])
     );
     assert!(result["last_index"].as_u64() < intact["last_index"].as_u64());
+    let next = case.json("repair data --out repaired")["next"].to_string();
+    assert!(next.contains("--allow-loss entries,vote"), "{next}");
 }
 
 #[test]
@@ -103,4 +105,24 @@ fn a_log_of_etcd_that_ends_on_a_sector_boundary_is_not_called_whole() {
     assert!(case.shell("cp -R data/member/wal alone").status.success());
     let (result, is_whole) = repair(&case, "alone", 0);
     assert_eq!(json!([result["ends_on_sector_boundary"], is_whole]), json!([true, false]));
+}
+
+#[test]
+fn a_log_that_a_zeroed_sector_may_have_changed_is_installed_only_with_consent() {
+    let node = Node::of("consul");
+    let change_newest_meta_page = || {
+        node.case.edit(node.log, |bytes| {
+            let transaction =
+                |page: usize| u64::from_le_bytes(bytes[page + 64..][..8].try_into().unwrap());
+            let newest = if transaction(0) > transaction(4_096) { 0 } else { 4_096 };
+            bytes[newest + 41] ^= 4;
+        });
+    };
+    change_newest_meta_page();
+    assert!(repair(&node.case, "data", 3).1);
+    node.case.says("repair data --in-place --dry-run", 0, &[]);
+    zero_value(&node, 0);
+    node.case.says("repair data --in-place", 12, &["--allow-loss entries"]);
+    let report = node.case.json("repair data --in-place --allow-loss entries");
+    assert_eq!(report["change"]["loses"], json!(["entries"]), "{report}");
 }

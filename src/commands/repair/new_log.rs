@@ -23,6 +23,10 @@ use crate::ui::session::{Answer, Session};
 use crate::ui::step::Step;
 use crate::verify;
 
+const TORN_END: &str = "Unless a crash or a power cut interrupted the last write, the log may have lost \
+                        acknowledged entries or a vote: if the cluster has other voters, let this node \
+                        rejoin instead";
+
 /// A new log, and what is to become of it.
 pub(super) struct NewLog {
     /// The source, which stays locked.
@@ -160,8 +164,10 @@ fn verdict_on(
     let unusable =
         snapshots.iter().flat_map(|all| repair.set_aside.iter().map(|name| all.dir().join(name)));
     installation.set_aside = unusable.collect();
-    let warnings = loss_of_swap(repair, advice.as_ref())
+    let mut warnings = loss_of_swap(repair, advice.as_ref())
         .unwrap_or_else(|| Vec::from_iter(loss_of_older_state(description, repair)));
+    let is_in_doubt = repaired.account.torn_end && !repair.misses_entries();
+    warnings.extend(is_in_doubt.then(|| Step::say(TORN_END)));
     let after_leader = advice
         .as_ref()
         .filter(|it| it.remedy == Remedy::StartAfterLeader { has_other_voters: true });
@@ -169,7 +175,11 @@ fn verdict_on(
         after_leader.into_iter().flat_map(remedy_in_full).filter_map(|step| step.say).collect();
     let is_recommended = request.should_be_replaced(repair) || after_leader.is_some();
     let gives_up = advice.as_ref().is_some_and(|it| it.remedy == Remedy::RestoreOrContinue);
-    let what = if repair.misses_entries() { "the missing entries" } else { "the vote" };
+    let what = match (repair.misses_entries(), repair.unchecked) {
+        (true, _) => "the missing entries",
+        (false, 0) => "the vote",
+        (false, _) => "the data that the zeros have replaced",
+    };
     let choice = (gives_up || !is_recommended)
         .then(|| format!("to continue without {what}, stop the server and run"));
     let replacement = Replacement { installation, warnings, choice, conditions };

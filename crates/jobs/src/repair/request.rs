@@ -249,11 +249,15 @@ impl<'d> Request<'d> {
     }
 
     /// Whether the operator may have to do without the missing entries, because no other voter has them.
+    /// Or with a zeroed sector, because the source has that too, besides damage that the repair fixes.
     pub fn is_last_resort(&self, repair: &Repair) -> bool {
         let description = self.description;
-        repair.voters == Some(1)
+        let lacks_entries = repair.voters == Some(1) && repair.wholeness() == Wholeness::Holes;
+        let has_zeroed_sector = description.format == Format::BoltDb
+            && repair.wholeness() == Wholeness::Unproven
+            && !repair.is_source_sound;
+        (lacks_entries || has_zeroed_sector)
             && repair.entries > 0
-            && repair.wholeness() == Wholeness::Holes
             && description.data_dir.is_some()
             && description.server_place.is_none()
     }

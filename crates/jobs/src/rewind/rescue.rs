@@ -110,6 +110,10 @@ impl Rescue {
         let is_beyond_remedy = |index: LogIndex| kept.is_none_or(|kept| index > kept);
         let has_more = !own.parts.is_empty() && is_beyond_remedy(last);
         let doubted = doubted_entry(advice);
+        // Where log and state file differ, either may have the changed copy.
+        if doubted.is_some() && own.server()?.files.state_file.is_some() {
+            return None;
+        }
         let has_more = has_more || doubted.is_some();
         let is_broken = own.may_need_rebuild() || doubted.is_some();
         if own.server()?.operation.undo.is_none() || !is_broken || !has_more {
