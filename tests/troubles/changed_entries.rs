@@ -211,7 +211,7 @@ fn a_log_from_before_the_snapshot_has_lost_what_followed() {
     fs::rename(&old, old.with_file_name("3-200-1798375089136")).unwrap();
     assert_eq!(case.verdict("."), "no yes repair unproven-entries");
     let steps = case.json("repair . --out ../repaired.db")["next"].to_string();
-    let order = ["acknowledged writes", "mv "].map(|it| steps.find(it).expect(&steps));
+    let order = ["acknowledged writes", "raftlog apply "].map(|it| steps.find(it).expect(&steps));
     assert!(order.is_sorted(), "{steps}");
 }
 

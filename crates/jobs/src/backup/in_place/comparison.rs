@@ -199,9 +199,7 @@ impl Reading {
 fn candidates(error: OpenError, path: &Path) -> Result<Vec<PathBuf>, Error> {
     let logs: Vec<PathBuf> = error.candidates().iter().filter(|it| *it != path).cloned().collect();
     if logs.iter().any(|log| logs.first().is_some_and(|first| parent_of(first) != parent_of(log))) {
-        return Err(Error::Misfit(
-            "raftlog restores one node in place, and found several".to_owned(),
-        ));
+        return Err(Error::Misfit("it holds the logs of several nodes".to_owned()));
     }
     match error.other() {
         Some(StoreError::Stopped | StoreError::Locked { .. }) => Err(Error::Store(error.into())),
