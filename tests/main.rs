@@ -3,6 +3,7 @@
 
 #![allow(clippy::disallowed_methods)]
 
+mod apply;
 mod backup;
 mod boltdb;
 mod cli;

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::change::files::{Unsynced, duplicate, exists, failed, files_below, moved, tree};
-use crate::change::lease::{check_trust, other_unfinished};
+use crate::change::resume::{check_trust, other_unfinished};
 use crate::change::work_dirs::{OLD, remove_work_dir, suffix_of};
 use crate::change::{Error, Node, switch};
 use crate::event::Observer;
@@ -182,6 +182,10 @@ fn copy_out(
     }
     let (partial, mut unsynced) = (with_suffix(&dir, ".partial"), Unsynced::default());
     remove_tree(fs, &partial)?;
+    // A run that was killed may have created these directories without syncing their names.
+    let real = resolved(fs, parent_of(&dir));
+    let own = real.ancestors().take_while(|dir| !fs.is_mount_point(dir).unwrap_or_default());
+    own.filter(|dir| fs.list(parent_of(dir)).is_ok()).for_each(|dir| unsynced.add(dir));
     let mut copy = || {
         for top in tops {
             let base = if top.ends_with(OLD) { top } else { parent_of(top) };
@@ -212,6 +216,10 @@ fn remove(fs: &dyn Fs, change: &Recorded) -> Result<(), Error> {
                 .map_err(failed("remove", &path))?;
         }
         remove_tree(fs, &path)?;
+        // Only the journal knows that a file beside the log is an old one.
+        if !path.ends_with(OLD) {
+            fs.sync_dir(parent_of(&path)).map_err(failed("remove", &path))?;
+        }
     }
     change.journal.work_dirs.iter().try_for_each(|dir| remove_work_dir(fs, dir))?;
     let file = change.file();

@@ -116,7 +116,11 @@ pub(super) struct Unsynced(BTreeSet<PathBuf>);
 impl Unsynced {
     /// Notes that the name `path` was created or removed.
     pub fn add(&mut self, path: &Path) {
-        self.0.insert(parent_of(path).to_owned());
+        self.add_dir(parent_of(path));
+    }
+
+    pub fn add_dir(&mut self, dir: &Path) {
+        self.0.insert(dir.to_owned());
     }
 
     pub fn rename(&mut self, fs: &dyn Fs, from: &Path, to: &Path) -> Result<(), Error> {

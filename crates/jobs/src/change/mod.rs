@@ -2,16 +2,19 @@
 //!
 //! [`Lease::take`] locks a [`Node`]. [`Lease::execute`] then expands a [`Change`] into single paths
 //! (`plan`), prepares their new contents beside them (`stage`), writes a journal, and renames the
-//! files (`switch`). The journal alone is enough to finish the renames or to take them back.
+//! files (`switch`). The journal alone is enough to finish the renames or to take them back
+//! (`resume`).
 
 mod discard;
 mod error;
+mod execute;
 mod files;
 mod installation;
 mod inventory;
 mod lease;
 mod node;
 mod plan;
+mod resume;
 mod stage;
 mod switch;
 mod work_dirs;

@@ -5,7 +5,7 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use crate::archive::{BLOCK_BYTES, FileReader, decompressing};
-use crate::change::files::{copy_contents, exists, failed, kind_of, moved, tree};
+use crate::change::files::{copy_contents, exists, failed, files_below, kind_of, moved, tree};
 use crate::change::inventory::{Inventory, Progress, digest_of_file};
 use crate::change::node::Spot;
 use crate::change::plan::{Content, Gate, Item, Plan};
@@ -15,7 +15,7 @@ use crate::change::{Change, Error, Node};
 use crate::store::journal::{Journal, JournalPath, Swap, resolved};
 use crate::store::target::Ownership;
 use crate::store::with_suffix;
-use crate::vfs::{FileKind, Fs, OpenMode, VfsFile, parent_of};
+use crate::vfs::{FileKind, Fs, OpenMode, parent_of};
 
 pub(super) struct Stage<'s, 'o> {
     pub node: &'s Node,
@@ -34,8 +34,8 @@ impl Stage<'_, '_> {
         for item in &plan.items {
             let swap = self.item(item)?;
             let is_behind_gate = |gate: &Gate| gate.spot.real.starts_with(parent_of(&swap.path));
-            if !plan.gates.iter().any(is_behind_gate) {
-                self.create_parents(&swap.path)?;
+            if item.new.is_some() && !plan.gates.iter().any(is_behind_gate) {
+                self.create_parents(&item.spot)?;
             }
             journal.switch.push(swap);
         }
@@ -92,16 +92,26 @@ impl Stage<'_, '_> {
                 self.after.add_moved(self.known, source, &spot.real);
             }
             _ => {
-                self.write(content, &spot.real, &staged)?
-                    .sync()
-                    .map_err(failed("sync", &staged))?;
-                self.work.unsynced.add(&staged);
+                self.write(content, &spot.real, &staged)?;
                 let digest = digest_of_file(self.node.fs.as_ref(), &staged, self.progress)?;
                 self.after.0.insert(spot.real.clone(), digest);
             }
         }
-        self.ownership_for(&spot.real)?.apply(self.fs(), &staged)?;
+        self.complete(&staged, &spot.real)?;
         Ok(staged)
+    }
+
+    /// Gives everything at or below `staged` the owner for the path `real`, and syncs its files.
+    fn complete(&mut self, staged: &Path, real: &Path) -> Result<(), Error> {
+        let fs = self.node.fs.as_ref();
+        for (path, kind) in tree(fs, staged)? {
+            if kind == FileKind::File {
+                let synced = fs.open(&path, OpenMode::Read).and_then(|file| file.sync());
+                synced.map_err(failed("sync", &path))?;
+            }
+            self.work.unsynced.add(&path);
+        }
+        Ok(self.ownership_for(real)?.apply(fs, staged)?)
     }
 
     fn copy_tree(&mut self, source: &Path, staged: &Path) -> Result<(), Error> {
@@ -111,12 +121,11 @@ impl Stage<'_, '_> {
             match kind {
                 FileKind::Dir => fs.create_dir(&to).map_err(failed("create", &to))?,
                 FileKind::File => {
-                    let copy = copy_contents(fs, (&from, &to), self.progress)?;
+                    copy_contents(fs, (&from, &to), self.progress)?;
                     // The disk writes the copy while it is compared.
                     if self.known.0.get(&from) != Some(&digest_of_file(fs, &to, self.progress)?) {
                         return Err(Error::Mismatch(from));
                     }
-                    copy.sync().map_err(failed("sync", &to))?;
                 }
                 FileKind::Link | FileKind::Other => {
                     return Err(Error::Unfit(
@@ -125,18 +134,12 @@ impl Stage<'_, '_> {
                     ));
                 }
             }
-            self.work.unsynced.add(&to);
         }
         Ok(())
     }
 
     /// Writes a file that is not a plain copy.
-    fn write(
-        &mut self,
-        content: &Content,
-        old: &Path,
-        staged: &Path,
-    ) -> Result<Box<dyn VfsFile>, Error> {
+    fn write(&mut self, content: &Content, old: &Path, staged: &Path) -> Result<(), Error> {
         let (fs, unwritten) = (self.node.fs.as_ref(), failed("write", staged));
         if let Content::Edited { patches, len } = content {
             let copy = copy_contents(fs, (old, staged), self.progress)?;
@@ -157,7 +160,7 @@ impl Stage<'_, '_> {
                 .try_for_each(|(offset, bytes)| copy.write_at(*offset, bytes))
                 .map_err(&unwritten)?;
             len.iter().try_for_each(|len| copy.set_size(*len)).map_err(&unwritten)?;
-            return Ok(copy);
+            return Ok(());
         }
         let file = fs.open(staged, OpenMode::CreateNew).map_err(failed("create", staged))?;
         match content {
@@ -176,7 +179,7 @@ impl Stage<'_, '_> {
             Content::Bytes(bytes) => file.write_at(0, bytes).map_err(&unwritten)?,
             _ => {}
         }
-        Ok(file)
+        Ok(())
     }
 
     /// The owner and mode of the file that is replaced, or else of the log, or of the nearest directory.
@@ -191,12 +194,19 @@ impl Stage<'_, '_> {
     }
 
     /// Empty directories mean nothing to a server, so they need no place in the journal.
-    fn create_parents(&mut self, real: &Path) -> Result<(), Error> {
+    fn create_parents(&mut self, Spot { real, anchor }: &Spot) -> Result<(), Error> {
         let (fs, ownership) = (self.node.fs.as_ref(), self.ownership_for(real)?);
-        if let Some(top) = self.work.unsynced.create_dirs(fs, parent_of(real))? {
-            ownership.apply(fs, &top)?;
+        let mut top = self.work.unsynced.create_dirs(fs, parent_of(real))?;
+        // A run that was killed may have created them, but neither synced them nor set their owner.
+        let owner = |dir: &Path| fs.metadata(dir).ok().map(|found| found.owner);
+        for dir in real.ancestors().skip(1).take_while(|dir| dir != anchor) {
+            if !files_below(fs, [dir])?.is_empty() {
+                break;
+            }
+            self.work.unsynced.add(dir);
+            top = (owner(dir) != owner(parent_of(dir))).then(|| dir.to_owned()).or(top);
         }
-        Ok(())
+        Ok(top.iter().try_for_each(|top| ownership.apply(fs, top))?)
     }
 
     /// Adds the two swaps that put a barrier at `gate` and remove it. They take the place of the swap for
@@ -226,11 +236,11 @@ impl Stage<'_, '_> {
         let is_made = |dir: &Path| journal.close.iter().any(|swap| dir.starts_with(&*swap.path));
         let is_missing = |dir: &&Path| !is_made(dir) && fs.symlink_metadata(dir).is_err();
         let first = real.ancestors().skip(1).take_while(is_missing).last().unwrap_or(real);
-        let folder = self.work.at(&gate.spot.anchor)?.join(BARRIERS);
-        let (waiting, used) =
-            (folder.join(number.to_string()), folder.join(format!("{number}.used")));
+        let anchor = &gate.spot.anchor;
+        let waiting = self.work.place(BARRIERS, anchor, &anchor.join(number.to_string()))?;
+        let used = with_suffix(&waiting, ".used");
         self.write_barrier(gate, &moved(real, first, &waiting))?;
-        self.ownership_for(real)?.apply(fs, &waiting)?;
+        self.complete(&waiting, real)?;
         journal.close.push(swap(first, kind_at(waiting)?, old));
 
         // A directory that is to go takes its barrier along, so that the server never finds it empty.
@@ -257,9 +267,7 @@ impl Stage<'_, '_> {
         }
         self.work.unsynced.create_dirs(fs, parent_of(path))?;
         let file = fs.open(path, OpenMode::CreateNew).map_err(failed("create", path))?;
-        file.write_at(0, &marker()).and_then(|()| file.sync()).map_err(failed("write", path))?;
-        self.work.unsynced.add(path);
-        Ok(())
+        file.write_at(0, &marker()).map_err(failed("write", path))
     }
 }
 

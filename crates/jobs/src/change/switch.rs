@@ -4,16 +4,19 @@
 //! first looks at what exists, and can be repeated after a crash at any point.
 
 use std::io::ErrorKind;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use crate::change::Error;
-use crate::change::files::{Unsynced, duplicate, exists, failed, kind_of};
+use crate::change::files::{Unsynced, duplicate, exists, failed, files_below, kind_of};
 use crate::change::inventory::{FileDigest, Progress, digest_of_file};
 use crate::event::{Observer, Unobserved};
 use crate::store::journal::{Handover, Journal, Swap};
 use crate::store::target::{placeholder, remove_tree};
 use crate::store::{unused_name, with_suffix};
-use crate::vfs::{FileKind, Fs, OpenMode, Owner, parent_of};
+use crate::vfs::{FileKind, Fs, OpenMode, Owner, have_same_bytes, parent_of};
+
+/// Ends the name of a copy until it is complete.
+const PARTIAL_SUFFIX: &str = ".raftlog.partial";
 
 /// Which files the node is to have in the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,10 +28,14 @@ pub(super) enum Direction {
 /// The contents of a file that no program takes for a log. redb would overwrite a file that lacks its
 /// magic number, so this begins as the placeholder of a redb log does.
 pub(super) fn marker() -> Vec<u8> {
-    placeholder::refused_file(
+    // FastLog would take an anchor without a second page for a log whose creation was interrupted.
+    const MARKER_BYTES: usize = 8192;
+    let mut bytes = placeholder::refused_file(
         "raftlog is changing this node, or was interrupted.\n\
          Do not delete this file: run `raftlog verify` on the data directory.\n",
-    )
+    );
+    bytes.resize(MARKER_BYTES, b'\n');
+    bytes
 }
 
 /// The swaps in the order of `direction`. Those of one batch do not depend on each other.
@@ -90,28 +97,67 @@ fn is_marker(fs: &dyn Fs, file: &Path) -> Result<bool, Error> {
         && digest_of_file(fs, file, &mut Progress::copying(0, observer)?)? == marker)
 }
 
-/// Whether the node already has the files of `direction`, so that [`run`] would replace none of them.
-pub(super) fn is_complete(
+/// The swaps that remove the barriers on the way to `direction`.
+fn openings(journal: &Journal, direction: Direction) -> Vec<Swap> {
+    match direction {
+        Direction::New => journal.open.clone(),
+        Direction::Old => journal.close.iter().rev().map(Swap::reversed).collect(),
+    }
+}
+
+/// Whether [`run`] would remove nothing but barriers from the node. Every swap counts: a file that only
+/// waits outside is absent from its waiting place both before and after the change.
+pub(super) fn only_barriers_remain(
     fs: &dyn Fs,
     journal: &Journal,
     direction: Direction,
 ) -> Result<bool, Error> {
-    let Some(last) = batches(journal, direction).into_iter().rfind(|batch| !batch.is_empty())
-    else {
-        return Ok(true);
-    };
-    for Swap { path, incoming, outgoing, .. } in &last {
-        let identity = |path: &Path| fs.symlink_metadata(path).ok().map(|found| found.identity);
-        let is_done = match (incoming, outgoing) {
-            (Some(incoming), _) => !exists(fs, incoming)? || identity(incoming) == identity(path),
-            (None, Some(outgoing)) => exists(fs, outgoing)?,
-            (None, None) => true,
-        };
-        if !is_done {
+    let openings = openings(journal, direction);
+    for swap in batches(journal, direction).concat() {
+        let is_harmless =
+            is_done(fs, &swap)? || openings.contains(&swap) && has_no_data(fs, &swap.path)?;
+        if !is_harmless {
             return Ok(false);
         }
     }
     Ok(true)
+}
+
+fn is_done(fs: &dyn Fs, Swap { path, incoming, outgoing, .. }: &Swap) -> Result<bool, Error> {
+    let identity = |path: &Path| fs.symlink_metadata(path).ok().map(|found| found.identity);
+    Ok(match (incoming, outgoing) {
+        (Some(incoming), _) => !exists(fs, incoming)? || identity(incoming) == identity(path),
+        (None, Some(outgoing)) => exists(fs, outgoing)?,
+        (None, None) => true,
+    })
+}
+
+/// Whether all files at or below `top` are markers or empty.
+fn has_no_data(fs: &dyn Fs, top: &Path) -> Result<bool, Error> {
+    for file in files_below(fs, [top])? {
+        let is_empty = fs.metadata(&file).map_err(failed("access", &file))?.size_bytes == 0;
+        if !is_empty && !is_marker(fs, &file)? {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+/// The files of `direction` whose place a barrier has: where each waits, and its path in the node.
+pub(super) fn displaced_by_barriers(
+    fs: &dyn Fs,
+    journal: &Journal,
+    direction: Direction,
+) -> Result<Vec<(PathBuf, PathBuf)>, Error> {
+    let mut displaced = Vec::new();
+    for Swap { path, incoming, .. } in openings(journal, direction) {
+        if let Some(incoming) = incoming
+            && is_barrier(fs, &path)?
+        {
+            displaced.push((incoming.0, path.0));
+        }
+    }
+    Ok(displaced)
 }
 
 /// Gives the node the files of `direction`, durably. `observer` cannot stop this.
@@ -139,12 +185,15 @@ pub(super) fn run(
 /// synced, so that no later one can overtake them.
 pub(super) fn settle(fs: &dyn Fs, journal: &Journal) -> Result<(), Error> {
     let mut unsynced = Unsynced::default();
+    // The journal itself was renamed out of one of these directories.
+    journal.work_dirs.iter().for_each(|dir| unsynced.add_dir(dir));
     for swap in journal.swaps() {
         finish_exchange(fs, swap, &mut unsynced)?;
         finish_exchange(fs, &swap.reversed(), &mut unsynced)?;
         let Swap { path, incoming, outgoing, .. } = swap;
         for name in [path].into_iter().chain(incoming).chain(outgoing) {
             if kind_of(fs, parent_of(name))? == Some(FileKind::Dir) {
+                remove_tree(fs, &with_suffix(name, PARTIAL_SUFFIX))?;
                 unsynced.add(name);
             }
         }
@@ -184,6 +233,11 @@ pub(super) fn is_between_renames(fs: &dyn Fs, journal: &Journal) -> Result<bool,
     Ok(false)
 }
 
+fn is_copy(fs: &dyn Fs, (from, to): (&Path, &Path)) -> bool {
+    let open = |path| fs.open(path, OpenMode::Read);
+    open(from).and_then(|from| have_same_bytes(&*from, &*open(to)?)).unwrap_or(false)
+}
+
 fn hand_over(
     fs: &dyn Fs,
     Handover { path, before, after }: &Handover,
@@ -196,6 +250,7 @@ fn hand_over(
     if (found.owner, found.mode) != (owner, access.mode) {
         fs.hand_over(path, owner, access.mode).map_err(failed("change the owner of", path))?;
     }
+    // A real file system may lose a change of owner, though the simulated one does not.
     let synced = match found.kind {
         FileKind::Dir => fs.sync_dir(path),
         _ => fs.open(path, OpenMode::Read).and_then(|file| file.sync()),
@@ -273,7 +328,10 @@ impl Switch<'_> {
         }
         match fs.move_to(incoming, path) {
             Err(error) if error.kind() == ErrorKind::CrossesDevices && new == FileKind::File => {
-                self.copy_over(incoming, path)?;
+                // An interrupted run may have made the copy, and the disk may have no room for two.
+                if !is_copy(fs, (incoming, path)) {
+                    self.copy_over(incoming, path)?;
+                }
                 fs.sync_dir(parent_of(path)).map_err(failed("sync", parent_of(path)))?;
             }
             renamed => {
@@ -291,7 +349,7 @@ impl Switch<'_> {
 
     /// Makes `to` a copy of the file `from` in one step.
     fn copy_over(&mut self, from: &Path, to: &Path) -> Result<(), Error> {
-        let partial = with_suffix(to, ".raftlog.partial");
+        let partial = with_suffix(to, PARTIAL_SUFFIX);
         remove_tree(self.fs, &partial)?;
         let copied = duplicate(self.fs, (from, &partial), self.observer)
             .and_then(|()| self.fs.rename(&partial, to).map_err(failed("rename", &partial)));

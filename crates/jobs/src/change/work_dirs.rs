@@ -10,7 +10,7 @@ use crate::change::files::{Unsynced, exists, failed, files_below};
 use crate::change::{Error, Node};
 use crate::store::journal::parse_name;
 use crate::store::target::{CHANGES_FOLDER, remove_tree};
-use crate::vfs::{Fs, parent_of};
+use crate::vfs::{Fs, Owner, parent_of};
 
 /// The folder for the files that leave the node.
 pub(super) const OLD: &str = "old";
@@ -121,12 +121,28 @@ pub(super) fn remove_work_dir(fs: &dyn Fs, dir: &Path) -> Result<(), Error> {
     Ok(())
 }
 
+/// Removes what is left of the results that jobs have written into the work directory `dir`.
+pub(super) fn remove_results(fs: &dyn Fs, dir: &Path) -> Result<(), Error> {
+    let is_result = |path: &PathBuf| {
+        path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(RESULT.as_bytes()))
+    };
+    let paths = fs.list(dir).map_err(failed("list", dir))?;
+    Ok(paths.iter().filter(|path| is_result(path)).try_for_each(|path| remove_tree(fs, path))?)
+}
+
 /// Gives `path` to the owner of the directory `anchor`, who may later verify, back up or revert the
 /// node without root. Only root can do that, and nobody else needs to.
-pub(super) fn share_with_owner_of(fs: &dyn Fs, anchor: &Path, path: &Path) {
+fn share_with_owner_of(fs: &dyn Fs, anchor: &Path, path: &Path) {
+    if let Ok(found) = fs.metadata(anchor) {
+        share(fs, anchor, path, found.owner);
+    }
+}
+
+/// Gives `path` to `owner`, and lets those read it who may read the directory `anchor`.
+pub(super) fn share(fs: &dyn Fs, anchor: &Path, path: &Path, owner: Owner) {
     if let (Ok(anchor), Ok(found)) = (fs.metadata(anchor), fs.metadata(path)) {
         // The names and journals are no secret from those who may read the node. Each file keeps its mode.
         let readable = anchor.mode & if found.mode & 0o100 == 0 { 0o044 } else { 0o055 };
-        let _needs_root = fs.hand_over(path, anchor.owner, found.mode | readable);
+        let _needs_root = fs.hand_over(path, owner, found.mode | readable);
     }
 }

@@ -510,3 +510,83 @@ fn a_direct_write_is_durable_and_needs_whole_pages() {
     };
     check_images(prepare, history, &[(&Profile::ALL, &["a=A4090,B6,A904"])]);
 }
+
+fn start_with_two_directories(calls: &Calls) {
+    calls.create_dir("/d");
+    calls.create_durable("/a", 'A', 1);
+}
+
+fn move_into_directory(calls: &Calls) {
+    calls.0.move_to(Path::new("/a"), Path::new("/d/b")).expect("moved");
+}
+
+const MAY_KEEP_OR_LOSE: &[Profile] =
+    &[Profile::StrictPosix, Profile::Ext4Ordered, Profile::Xfs, Profile::NoReorder];
+
+#[test]
+fn a_rename_between_directories_leaves_exactly_one_name() {
+    let (before, after) = ("a=A1 d/", "d/ d/b=A1");
+    let lists: &[(_, &[_])] =
+        &[(MAY_KEEP_OR_LOSE, &[before, after]), (KILL, &[after]), (DROP, &[before])];
+    check_images(start_with_two_directories, move_into_directory, lists);
+}
+
+#[test]
+fn a_rename_between_directories_needs_a_sync_of_both() {
+    let (before, after) = ("a=A1 d/", "d/ d/b=A1");
+    let lists: &[(_, &[_])] =
+        &[(STRICT, &[before, after]), (DROP, &[before]), (&Profile::ALL, &[after])];
+    let syncs_source = |calls: &Calls| {
+        move_into_directory(calls);
+        calls.sync_dir("/");
+    };
+    check_images(start_with_two_directories, syncs_source, lists);
+    let syncs_destination = |calls: &Calls| {
+        move_into_directory(calls);
+        calls.sync_dir("/d");
+    };
+    check_images(start_with_two_directories, syncs_destination, lists);
+    let syncs_both = |calls: &Calls| {
+        move_into_directory(calls);
+        calls.sync_dir("/d");
+        calls.sync_dir("/");
+    };
+    check_images(start_with_two_directories, syncs_both, &[(&Profile::ALL, &[after])]);
+}
+
+#[test]
+fn an_unsynced_link_may_be_lost_while_the_first_name_is_removed() {
+    let history = |calls: &Calls| {
+        calls.0.link(Path::new("/a"), Path::new("/d/b")).expect("linked");
+        assert!(calls.0.link(Path::new("/a"), Path::new("/d/b")).is_err(), "the name is taken");
+        assert!(calls.0.link(Path::new("/d"), Path::new("/e")).is_err(), "this is a directory");
+        calls.remove("/a");
+    };
+    let (before, both, after, neither) = ("a=A1 d/", "a=A1 d/ d/b=A1", "d/ d/b=A1", "d/");
+    let lists: &[(_, &[_])] = &[
+        (STRICT, &[before, both, after, neither]),
+        (MAY_KEEP_OR_LOSE, &[before, both, after]),
+        (KILL, &[after]),
+        (DROP, &[before]),
+    ];
+    check_images(start_with_two_directories, history, lists);
+}
+
+#[test]
+fn an_exchange_between_directories_changes_both_names_or_neither() {
+    let prepare = |calls: &Calls| {
+        start_with_two_directories(calls);
+        calls.create_dir("/d/b");
+        calls.sync_dir("/d");
+    };
+    let history = |calls: &Calls| {
+        let exchange = || calls.0.exchange_across(Path::new("/a"), Path::new("/d/b"));
+        assert_eq!(exchange().map_err(|it| it.kind()), Err(std::io::ErrorKind::Unsupported));
+        calls.0.set_exchange(true);
+        exchange().expect("exchanged");
+    };
+    let (before, after) = ("a=A1 d/ d/b/", "a/ d/ d/b=A1");
+    let lists: &[(_, &[_])] =
+        &[(MAY_KEEP_OR_LOSE, &[before, after]), (KILL, &[after]), (DROP, &[before])];
+    check_images(prepare, history, lists);
+}

@@ -1,0 +1,3 @@
+//! The commands that change a node.
+
+mod crashes;
