@@ -17,10 +17,11 @@ use crate::bench::job_limits::{
 use crate::bench::jobs::list::{Job, Limit, PeerTarget, choose_jobs};
 use crate::bench::rounds::{Measured, check_free_space, notify, run_rounds};
 use crate::bench::{BenchResult, Error, JobRow, LogShape, Machine, Pace, Peer, Spread};
-use crate::event::{Event, Observer};
-use crate::store::Format;
+use crate::change::{Fingerprint, Installation, Node};
+use crate::event::{Event, Observer, Unobserved};
 use crate::store::target::remove_tree;
-use crate::vfs::{Clock, Fs};
+use crate::store::{Format, OpenOptions};
+use crate::vfs::{Clock, Fs, parent_of};
 
 /// What to measure.
 #[derive(Clone, Debug)]
@@ -133,7 +134,7 @@ impl Run<'_, '_> {
                 let message =
                     format!("round {round} of {rounds}: {}, {}", job.name, shape.description());
                 notify(observer, &Event::Noted { message })?;
-                self.measure_once(job, times)
+                self.measure_once(job, shape, times)
             })
         });
         for (job, own) in jobs.iter().zip(&times).filter(|(_, times)| !times.seconds.is_empty()) {
@@ -149,21 +150,7 @@ impl Run<'_, '_> {
     /// Creates the logs and the archive that the jobs read.
     fn make_logs(&mut self, shape: &LogShape, jobs: &[Job]) -> Result<(), Error> {
         for name in log_names(jobs) {
-            let (fs, path) = (self.fs, self.dir.join(name));
-            match name {
-                "log.redb" => shape.write(fs, Format::Redb, &path)?,
-                "log.fastlog" => shape.write(fs, Format::FastLog, &path)?,
-                "log.boltdb" => shape.write(fs, Format::BoltDb, &path)?,
-                "log.wal" => shape.write(fs, Format::RaftWal, &path)?,
-                "log.raft-engine" => shape.write(fs, Format::RaftEngine, &path)?,
-                // Most projects choose one of these three encodings. For each, the log uses the
-                // redb schema of a project that chose it.
-                "log.msgpack.redb" => shape.write_redb_with_schema(fs, "mocra", &path)?,
-                "log.postcard.redb" => shape.write_redb_with_schema(fs, "zlayer", &path)?,
-                "log.json.redb" => shape.write_redb_with_schema(fs, "tatara", &path)?,
-                // The remaining log is `log.etcd`.
-                _ => shape.write_etcd(fs, &path)?,
-            }
+            write_log(self.fs, shape, name, &self.dir.join(name))?;
         }
         for (job, archive) in jobs.iter().filter_map(|job| Some((job, job.archive(self.dir)?))) {
             let arguments = ["backup".into(), self.dir.join(job.log).into(), archive.into()];
@@ -174,7 +161,29 @@ impl Run<'_, '_> {
         Ok(())
     }
 
-    fn measure_once(&mut self, job: &Job, times: &mut Times) -> Result<(), Error> {
+    /// Writes the log that `job` replaces, if there is one, and returns the fingerprint for that.
+    fn make_node(&self, job: &Job, shape: &LogShape) -> Result<String, Error> {
+        let Some(path) = job.node(self.dir) else { return Ok(String::new()) };
+        self.fs.create_dir(parent_of(&path)).map_err(io_error("create", parent_of(&path)))?;
+        let longer = LogShape { entries: shape.entries.saturating_add(1), ..*shape };
+        write_log(self.fs, &longer, job.log, &path)?;
+        let options = OpenOptions::default();
+        let fingerprint = Node::at(self.fs, &path, &options).and_then(|node| {
+            let change = Installation::of(self.dir.join(job.log)).change(&node, &options)?;
+            Fingerprint::of(&node, Some(&change), change.losses, &mut Unobserved)
+        });
+        fingerprint
+            .map(|it| it.to_string())
+            .map_err(|error| Error::Job { job: job.name.to_owned(), message: error.to_string() })
+    }
+
+    fn measure_once(
+        &mut self,
+        job: &Job,
+        shape: &LogShape,
+        times: &mut Times,
+    ) -> Result<(), Error> {
+        let fingerprint = self.make_node(job, shape)?;
         let (fs, log) = (self.fs.as_ref(), self.dir.join(job.log));
         let limit_output = self.dir.join("limit");
         let job_output = job.output(self.dir);
@@ -190,7 +199,7 @@ impl Run<'_, '_> {
         prepare()?;
         // Unless this is a Go job, `program` is `None`, which makes `launch` run raftlog.
         let program = self.go.filter(|_| job.is_go);
-        let launched = (self.launch)(program, &job.arguments(self.dir))
+        let launched = (self.launch)(program, &job.arguments(self.dir, &fingerprint))
             .map_err(|message| Error::Job { job: job.name.to_owned(), message })?;
         prepare()?;
         if let (Some(output), Limit::Shell(_)) = (&job_output, job.limit) {
@@ -256,6 +265,24 @@ impl Run<'_, '_> {
             peer,
             rss_bytes: times.rss_bytes,
         })
+    }
+}
+
+/// Writes the kind of log that has this `name` to `path`.
+fn write_log(fs: &Arc<dyn Fs>, shape: &LogShape, name: &str, path: &Path) -> Result<(), Error> {
+    match name {
+        "log.redb" => shape.write(fs, Format::Redb, path),
+        "log.fastlog" => shape.write(fs, Format::FastLog, path),
+        "log.boltdb" => shape.write(fs, Format::BoltDb, path),
+        "log.wal" => shape.write(fs, Format::RaftWal, path),
+        "log.raft-engine" => shape.write(fs, Format::RaftEngine, path),
+        // Most projects choose one of these three encodings. For each, the log uses the
+        // redb schema of a project that chose it.
+        "log.msgpack.redb" => shape.write_redb_with_schema(fs, "mocra", path),
+        "log.postcard.redb" => shape.write_redb_with_schema(fs, "zlayer", path),
+        "log.json.redb" => shape.write_redb_with_schema(fs, "tatara", path),
+        // The remaining log is `log.etcd`.
+        _ => shape.write_etcd(fs, path),
     }
 }
 

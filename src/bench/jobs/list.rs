@@ -18,6 +18,7 @@ pub(super) enum Limit {
 }
 
 const CP: Limit = Limit::Shell("cp -r $RESULT $OUT && sync -f $OUT");
+const CP_OF_LOG: Limit = Limit::Shell("cp -r $LOG $OUT && sync -f $OUT");
 const CKSUM: Limit = Limit::Shell("cksum $LOG");
 const GREP: Limit = Limit::Shell("! grep -rac no-such-text $LOG");
 const BASE64: Limit = Limit::Shell("base64 $LOG");
@@ -29,7 +30,7 @@ pub(super) struct Job {
     /// The name of the log that the job reads. For `restore`, the log that the archive contains.
     pub(super) log: &'static str,
     /// The space-separated arguments. `LOG`, `ARCHIVE` and `OUT` stand for paths, and the last two may
-    /// have an ending.
+    /// have an ending. `NODE` is another log of the same size, and `FINGERPRINT` what `apply` expects.
     command: &'static str,
     /// Whether the Go program in `tests/interop` runs the command, instead of raftlog.
     pub(super) is_go: bool,
@@ -57,6 +58,7 @@ pub(super) struct PeerTarget {
 const VERIFY: &str = "verify LOG";
 const ENTRIES: &str = "inspect --entries --format jsonl LOG";
 const SEARCH: &str = "inspect --entries --grep no-such-text LOG";
+const APPLY: &str = "apply LOG NODE --expect FINGERPRINT";
 const TO_FASTLOG: &str = "migrate LOG OUT --to fastlog";
 
 /// A read-only job should reach 70% of its baseline's speed.
@@ -129,6 +131,8 @@ const JOBS: &[Job] = &[
     Job { is_go: true, ..writes(GO_WAL, "log.boltdb", "migrate LOG OUT") },
     reads("verify etcd-wal", "log.etcd", VERIFY).within(READ_SLOWDOWN_MAX),
     reads("inspect --entries etcd-wal", "log.etcd", ENTRIES),
+    writes("apply boltdb", "log.boltdb", APPLY).against(CP_OF_LOG, 3.0, 3.0),
+    writes("apply raft-wal", "log.wal", APPLY).against(CP_OF_LOG, 3.0, 3.0),
     reads("verify raft-engine", "log.raft-engine", VERIFY).within(1.5),
     writes("migrate raft-engine to fastlog", "log.raft-engine", TO_FASTLOG),
 ];
@@ -188,7 +192,12 @@ impl Job {
 
     /// The path that the job writes, if it writes anything.
     pub(super) fn output(&self, dir: &Path) -> Option<PathBuf> {
-        self.path_of("OUT", dir, "output")
+        self.path_of("OUT", dir, "output").or(self.path_of("NODE", dir, "output"))
+    }
+
+    /// The log that the job replaces. It lies in the output, which also gets the old files.
+    pub(super) fn node(&self, dir: &Path) -> Option<PathBuf> {
+        Some(self.path_of("NODE", dir, "output")?.join(self.log))
     }
 
     /// The archive that the job restores.
@@ -203,12 +212,14 @@ impl Job {
     }
 
     /// The arguments of the command, with paths for the logs in `dir`.
-    pub(super) fn arguments(&self, dir: &Path) -> Vec<OsString> {
+    pub(super) fn arguments(&self, dir: &Path, fingerprint: &str) -> Vec<OsString> {
         let argument = |word: &str| -> OsString {
             match word {
                 "LOG" => dir.join(self.log).into(),
                 "ARCHIVE.gz" | "ARCHIVE.zst" => self.archive(dir).unwrap_or_default().into(),
                 "OUT" | "OUT.zst" => self.output(dir).unwrap_or_default().into(),
+                "NODE" => self.node(dir).unwrap_or_default().into(),
+                "FINGERPRINT" => fingerprint.into(),
                 word => word.into(),
             }
         };
