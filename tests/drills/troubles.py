@@ -14,7 +14,7 @@ from pathlib import Path
 
 from scene import Scene
 from servers.cluster import wait
-from tools import copy
+from tools import copy, used
 
 PAGE = 4096
 NOBODY = 65534
@@ -46,17 +46,6 @@ class Case:
 
     def has(self, kind: str) -> bool:
         return any(it.kind == kind for it in self.troubles)
-
-
-def used(file: Path) -> bytes:
-    """The file without the zeros that are reserved at its end, of which there can be 64 MB."""
-    with open(file, "rb") as opened:
-        end = 0
-        # The search for data fails behind the last of them.
-        with contextlib.suppress(OSError):
-            while True:
-                end = os.lseek(opened.fileno(), os.lseek(opened.fileno(), end, os.SEEK_DATA), os.SEEK_HOLE)
-        return os.pread(opened.fileno(), end, 0).rstrip(b"\0")
 
 
 @functools.cache

@@ -40,6 +40,8 @@ class Etcd(Cluster):
     pasts_of_one = ("plain", "restored", "recovered", "rebuilt", "with-learner", "removed")
     pasts_of_three = ("plain", "restored", "recovered", "learner", "removed", "received")
     has_received = "restor"
+    # The --wal-dir of a single member.
+    wal_dir: Path | None = None
 
     @classmethod
     def is_installed(cls) -> bool:
@@ -74,6 +76,7 @@ class Etcd(Cluster):
             # Otherwise members can only be changed after five quiet seconds.
             "--strict-reconfig-check=false",
             *self.security_flags(),
+            *(["--wal-dir", str(self.wal_dir)] if self.wal_dir else []),
         ]
 
     def secure(self, directory: Path) -> None:
