@@ -20,6 +20,7 @@ use crate::ui::changing::InPlace;
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::*;
+use crate::ui::location;
 use crate::ui::opening::source_at;
 use crate::ui::quote::{new_path, quoted_path};
 use crate::ui::report::{Exit, Sources, migration, words};
@@ -139,17 +140,22 @@ fn refuse_unfit(opened: &OpenStore) -> Result<()> {
             Failure::new(Kind::Unsupported, format!("{format}: {why}"))
                 .hints(shrink.map(|(purpose, command)| Step::both(purpose, command)))
                 .hints(opened.store.space_findings().iter().map(|note| Step::say(note.to_string())))
-                .command(format!("raftlog inspect {}", quoted_path(&opened.description.path)))
+                .command(location::command("inspect", &opened.description.path, ""))
         }
         Unfit::OtherContents(name) => refuse(&format!(
             "also holds data that is not part of a Raft log ({}); a new file would not have it",
             words::escaped_except_backslashes(&name)
         )),
         Unfit::OfRedb2InFormat3 => {
-            let migrate = format!("raftlog migrate {old} {new} --to redb --redb-format");
+            let flags = location::redb_flags();
+            let migrate = |format| {
+                format!("raftlog migrate {old} {new} --to redb --redb-format {format}{flags}")
+            };
             refuse("was written by redb 2 in format 3, and redb 2 cannot open the file that raftlog would write")
-                .hint(format!("{migrate} 2    for a program on redb 2"))
-                .hint(format!("{migrate} 3    for a program on redb 3 or newer"))
+                .hints([
+                    Step::both("for a program on redb 2", migrate(2)),
+                    Step::both("for a program on redb 3 or newer", migrate(3)),
+                ])
         }
         _ => refuse("cannot be replaced by a copy"),
     })
@@ -226,5 +232,5 @@ pub fn suggestion(fs: &dyn Fs, opened: &OpenStore) -> Option<String> {
 pub fn command(store: &Path, saving: Saving) -> String {
     let new =
         if saving.has_room { new_path(store, ".new") } else { "/ANOTHER_DISK/raft.new".to_owned() };
-    format!("raftlog compact {} --out {new}", quoted_path(store))
+    location::command("compact", store, &format!(" --out {new}"))
 }

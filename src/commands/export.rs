@@ -10,7 +10,8 @@ use crate::store::OpenOptions;
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{LiveArgs, OutputFormat, StoreArgs};
-use crate::ui::quote::{new_path, quoted_path};
+use crate::ui::location;
+use crate::ui::quote::new_path;
 use crate::ui::remedy::beside;
 use crate::ui::report::output::tell;
 use crate::ui::report::{Exit, document, words};
@@ -59,7 +60,7 @@ pub fn run(session: &Session, arguments: &Export) -> Result<Exit> {
     let exported = exported.map_err(|error| {
         let new = new_path(&beside(path), ".earlier");
         let rewind =
-            |more| format!("raftlog rewind {} --before {more} --out {new}", quoted_path(path));
+            |more| location::command("rewind", path, &format!(" --before {more} --out {new}"));
         let message = format!("{}: {error}", words::path(path));
         match error {
             Error::Open(error) => errors::for_store(error, &session.context(path)),

@@ -25,6 +25,7 @@ use crate::store::{Format, OpenOptions, OpenStore, RedbFormat, RedbSchema, SinkO
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::*;
+use crate::ui::location;
 use crate::ui::opening::source_of;
 use crate::ui::quote::{new_path, quoted_path, redb_flags};
 use crate::ui::remedy;
@@ -306,9 +307,9 @@ fn refuse_unreadable_format(
     let Some(message) = request.lacking_backend(&opened.description) else {
         return Ok(());
     };
-    let log = quoted_path(&opened.description.store);
     let target = target.map_or_else(|| new_path(Path::new("converted"), ""), quoted_path);
-    let command = format!("raftlog migrate {log} {target} --to {} --alone", request.to);
+    let more = format!(" {target} --to {} --alone", request.to);
+    let command = location::command("migrate", &opened.description.store, &more);
     let failure = Failure::new(Kind::Refused, message).hint("leave the log as it is");
     Err(failure.hints([Step::both("to convert it for another program", command)]))
 }

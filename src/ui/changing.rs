@@ -152,6 +152,7 @@ pub fn command_to_apply_later(result: &Path, node: &Path, losses: Losses) -> Str
     let wal_flag = wal_dir.map(|(dir, _)| format!(" --wal-dir {}", quoted_path(&absolute(&dir))));
     Installation::of(result).command(node, fingerprint)
         + &wal_flag.unwrap_or_default()
+        + &location::redb_flags()
         + &consent_flag(losses)
 }
 

@@ -99,15 +99,21 @@ fn for_finding(finding: Finding, context: &Context) -> Box<Failure> {
 
 /// Tells the operator to stop the server. If the server still has deleted files under `path` open,
 /// stopping it would lose them, so the hint explains how to save them instead.
-fn hint_to_stop_server(path: &Path) -> String {
-    match OsFs.deleted_file(path).and_then(|(holder, _)| holder.pid) {
-        Some(pid) => format!(
-            "process {pid} still has deleted files of this directory open. If somebody deleted \
-             them by mistake, do not end the process: pause it with kill -STOP {pid}, and copy \
-             each file that ls -l /proc/{pid}/fd marks as deleted"
+fn hints_to_stop_server(path: &Path) -> Vec<Step> {
+    let Some(pid) = OsFs.deleted_file(path).and_then(|(holder, _)| holder.pid) else {
+        return vec![Step::say("or stop the server first")];
+    };
+    vec![
+        Step::say(format!("process {pid} still has deleted files of this directory open")),
+        Step::both(
+            "If somebody deleted them by mistake, do not end the process, but pause it",
+            format!("kill -STOP {pid}"),
         ),
-        None => "or stop the server first".to_owned(),
-    }
+        Step::both(
+            "then copy each file that this list marks as deleted",
+            format!("ls -l /proc/{pid}/fd"),
+        ),
+    ]
 }
 
 /// The commands that work beside the server, if there are any.
@@ -238,7 +244,7 @@ pub fn for_store(error: impl Into<OpenError>, context: &Context) -> Box<Failure>
         StoreError::Locked { ref holder, .. } => Failure::new(Kind::Locked, error.to_string())
             .hints(hints_for_live(found.as_ref(), context))
             .command(context.rerun_with("--lock-timeout 30s"))
-            .hint(hint_to_stop_server(&context.path))
+            .hints(hints_to_stop_server(&context.path))
             .hints(hints_while_in_use(&context.path, found.as_ref(), holder)),
         StoreError::NotFound { path, reason, seen } => {
             let mut failure = Failure::new(Kind::NotFound, message(&path, &reason));
@@ -562,8 +568,15 @@ pub fn for_migrate(
                 // `compact` does not have this flag, so suggest `migrate`, which writes an equally
                 // small file.
                 true => {
-                    let (path, new) = (quoted_path(&context.path), new_path(&context.path, ".new"));
-                    format!("raftlog migrate {path} {new} --to boltdb {flag}")
+                    let target = match context.has("--in-place") {
+                        true => "--in-place".to_owned(),
+                        false => new_path(&context.path, ".new"),
+                    };
+                    location::command(
+                        "migrate",
+                        &context.path,
+                        &format!(" --to boltdb {flag} {target}"),
+                    )
                 }
             };
             (Failure::new(Kind::Refused, message).command(hint), Some(outcome))

@@ -46,7 +46,12 @@ pub fn flags<P: AsRef<Path>>(nodes: &[P]) -> String {
     let flag = |node: &P| Some(format!(" --wal-dir {}", quoted_path(&wal_dir_of(node.as_ref())?)));
     // A command takes `--wal-dir` for each of its nodes, or for none.
     let wal_flags: Option<String> = nodes.iter().map(flag).collect();
-    CURRENT.with_borrow(|location| location.redb_flags.clone() + &wal_flags.unwrap_or_default())
+    redb_flags() + &wal_flags.unwrap_or_default()
+}
+
+/// The flags that are the same for all nodes.
+pub fn redb_flags() -> String {
+    CURRENT.with_borrow(|location| location.redb_flags.clone())
 }
 
 /// The `--wal-dir` that was given for `node`.

@@ -15,6 +15,7 @@ use crate::store::{
 use crate::ui::destination::{refuse_false_promise_of_log, refuse_standard_output};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Result};
+use crate::ui::location;
 use crate::ui::quote::quoted_path;
 use crate::ui::report::output::tell;
 use crate::ui::report::{Source, SourceFile, SourceLayout, Sources, words};
@@ -153,7 +154,7 @@ impl Session {
         let mut failure = errors::for_store(error, &self.context(path));
         if is_archive {
             let quoted = quoted_path(path);
-            failure.hints = vec![Step::run(format!("raftlog verify {quoted}"))];
+            failure.hints = vec![Step::run(location::command("verify", path, ""))];
             if backup::begins_as_backup(self.fs.as_ref(), path) {
                 let restored = unused_name(self.fs.as_ref(), Path::new("restored"), "");
                 let new = quoted_path(&restored);

@@ -12,6 +12,7 @@ use crate::store::open::recognise;
 use crate::store::{Found, OpenOptions, OpenStore};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
+use crate::ui::location;
 use crate::ui::pipe::is_piped;
 use crate::ui::quote::{new_path, quoted_path};
 use crate::ui::report::{Source, words};
@@ -155,8 +156,10 @@ impl Reached {
             // No command can change a file in an archive.
             if self.backup.is_some() && failure.kind == Kind::Damaged {
                 let (name, new) = (quoted_path(name), new_path(Path::new("restored"), ""));
-                failure.hints =
-                    vec![Step::run(format!("raftlog restore {name} {new}; raftlog verify {new}"))];
+                failure.hints = vec![Step::run(format!(
+                    "raftlog restore {name} {new}; raftlog verify {new}{}",
+                    location::redb_flags()
+                ))];
                 failure.advice = None;
             }
             if self.backup.is_some() && failure.kind == Kind::Ambiguous {

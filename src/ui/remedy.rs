@@ -205,7 +205,7 @@ fn words_for(advice: &Advice) -> Words {
         Remedy::Compare => {
             // `--wal-dir` is given once for each node.
             let flags = location::flags(&[subject]);
-            let has_wal_dir = flags != location::flags::<&Path>(&[]);
+            let has_wal_dir = location::wal_dir_of(subject).is_some();
             let other = if has_wal_dir { " --wal-dir OTHER_WAL_DIR" } else { "" };
             let command =
                 format!("raftlog compare {} OTHER_NODE{flags}{other}", quoted_path(subject));
@@ -649,7 +649,7 @@ fn saving_open_files(pid: u32, file: Option<&(PathBuf, PathBuf)>, node: &Path) -
             "copy the log out of the process",
             format!("cp -p {open} {saved} && sync {saved}"),
         ),
-        Step::both("go on only if the copy has no error", format!("raftlog verify {saved}")),
+        Step::both("go on only if the copy has no error", location::command("verify", &copy, "")),
         Step::say("Ending the process destroys the deleted log, and leaves only your copy"),
         Step::both("End it", format!("cmp {open} {saved} && kill -KILL {pid}")),
         Step::both("put the copy in place", command_to_apply_later(&copy, node, Losses::NONE)),

@@ -9,6 +9,7 @@ use crate::store::journal;
 use crate::store::open::kept_log;
 use crate::store::snapshots::ends_mix_up;
 use crate::ui::failure::Context;
+use crate::ui::location;
 use crate::ui::quote::{group_flag, new_path, quoted_path};
 use crate::ui::report::StoreVerdict;
 use crate::ui::step::{Step, append_remedy};
@@ -49,7 +50,10 @@ fn steps_to_unpack(context: &Context, verdict: &StoreVerdict) -> Option<Vec<Step
     let unpack = match recorded.has_only_lack() {
         // `verify` would call these files sound.
         true => vec![Step::both("to get the files that this one has", restore)],
-        false => vec![Step::run(restore), Step::run(format!("raftlog verify {new}"))],
+        false => vec![
+            Step::run(restore),
+            Step::run(format!("raftlog verify {new}{}", location::redb_flags())),
+        ],
     };
     Some(again.into_iter().chain(unpack).collect())
 }

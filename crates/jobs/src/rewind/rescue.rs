@@ -162,6 +162,9 @@ fn last_kept(advice: &Advice) -> Option<LogIndex> {
 fn doubted_entry(advice: &Advice) -> Option<LogIndex> {
     let Remedy::Procedure(procedure) = &advice.remedy else { return None };
     match (procedure.loses, procedure.lost.as_slice()) {
+        // Such a start finds out whether the log or the state has the changed copy of a value. A rewind
+        // would keep that of the log.
+        _ if procedure.needs_backup => None,
         (Loss::UnprovenEntries, [Lost::Range(range)]) if range.count() == 1 => Some(range.first()),
         _ => None,
     }

@@ -105,7 +105,7 @@ static FACTS: Facts = Facts {
         recovers: Recovers::BySteps,
         undo: Some(&undo::UNDO),
         after_start: Some(
-            "Unseal every node that you start. A node with an empty directory first needs \
+            "Unseal every node that you start; a node with an empty directory first needs \
              retry_join, or `vault operator raft join` with the address of the leader",
         ),
         saved: Some(Saved {
