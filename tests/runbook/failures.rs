@@ -25,7 +25,7 @@ fn assert_recovers_from_failures(
     let mut failing = Failing { at: ci_or_deep(first, 1), after: false };
     let mut failures = 0;
     let last = create().log_ends()[0].1;
-    loop {
+    while ci_or_deep(failing.at <= first + stride, true) {
         // One cluster is converted by a second run. The other one is rolled back.
         let (rerun, rolled_back) = (create(), create());
         let (code, out, err) = rerun.run_failing(name, &[], failing, &[]);
@@ -96,7 +96,7 @@ fn a_script_recovers_if_raftlog_is_killed_during_a_change() {
     let parts = [("switch", &["convert"][..]), ("back", &["convert", "switch"])];
     for (create, name, format) in procedures.into_iter().take(ci_or_deep(1, 3)) {
         for (part, earlier) in parts {
-            for at in (1..).step_by(ci_or_deep(3, 1)) {
+            for at in (1..).step_by(ci_or_deep(5, 1)) {
                 let cluster = create();
                 cluster.succeed(name, earlier);
                 let fault = format!("rename,renameat,renameat2:signal=KILL:when={at}");

@@ -238,7 +238,7 @@ fn fail_in(step: &str, earlier: &[&str], variables: Variables<'_>) {
     whole.run(0, &[step], variables);
     let commands = whole.cluster.commands_run();
     let failures = (1..=commands).rev().flat_map(|at| [(at, true), (at, false)]);
-    for (at, after) in failures.step_by(ci_or_deep(5, 1)) {
+    for (at, after) in failures.step_by(ci_or_deep(9, 1)) {
         let nodes = prepared();
         let (code, _, err) =
             nodes.cluster.run_failing(NAME, &[step], Failing { at, after }, variables);

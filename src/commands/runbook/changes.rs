@@ -245,17 +245,13 @@ impl Member<'_> {
 
     /// The directory in which the converted log waits for the switch.
     fn converted(&self) -> PathBuf {
-        self.backups.join(format!("{}.{}", self.name, self.to.ending))
+        self.backups.join(format!("{}.converted-log", self.name))
     }
 
     /// Only copies are in that directory, which `convert` can make again.
     fn remove_converted(&self) -> Result<()> {
         let dir = self.converted();
-        let is_ours = [CONVERTED_LOG, FINGERPRINT].iter().any(|name| self.exists(&dir.join(name)));
-        let removed = match is_ours {
-            true => remove_tree(self.fs(), &dir),
-            false => Ok(drop(self.fs().remove_dir(&dir))),
-        };
+        let removed = remove_tree(self.fs(), &dir);
         removed.map_err(|error| errors::for_store(error, &self.session.context(&dir)))
     }
 
@@ -307,6 +303,9 @@ impl Member<'_> {
     pub(super) fn switch(&self) -> Outcome {
         if self.is_switched()? {
             self.leave_placeholder()?;
+            let mut copies = self.leftovers();
+            copies.retain(|path| *path == self.converted_beside());
+            self.move_to_backups(|_| false, &copies)?;
             return Ok(self.remove_converted()?);
         }
         self.require_old_log()?;

@@ -320,7 +320,8 @@ impl<'a> Member<'a> {
 
     /// The node of the log at `path`, or else of the log that a server would open.
     pub fn node(&self, path: Option<&Path>) -> Result<Node, change::Error> {
-        let current = Some(self.current_log()).filter(|log| self.has_log_at(log));
+        let is_log = |log: &&Path| self.has_log_at(log) && self.recognised(log).is_ok();
+        let current = [self.current_log(), &self.log].into_iter().find(is_log);
         let path = path.or(current).unwrap_or(self.data);
         Ok(Node::at(&self.session.fs, path, &self.session.open_options())?.housed_beside_log())
     }
