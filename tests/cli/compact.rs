@@ -162,9 +162,15 @@ fn a_misplaced_log_is_replaced_at_the_path_the_server_expects() {
         }
         let new = temp.path().join(command);
         let (_, out, err) = result_of(&raftlog([command, text(&dir), "--out", text(&new)]));
-        let codes: Vec<i32> =
-            raftlog_commands(&err).iter().map(|it| run_as_printed(it).0).collect();
-        assert!(matches!(codes[..], [.., 0 | 3]), "{codes:?}: {out}{err}");
+        // Each command prints the next one.
+        let mut printed = out + &err;
+        for _round in 0..4 {
+            if !log.exists() {
+                let commands = raftlog_commands(&printed);
+                printed = commands.into_iter().map(|it| run_as_printed(it).2).collect();
+            }
+        }
+        assert!(fs::read(&log).expect("moved back") == fs::read(&new).expect("copy"), "{printed}");
         let (code, out, err) = result_of(&raftlog(["verify", text(&dir)]));
         assert!(matches!(code, 0 | 3) && log.exists(), "{command}: {out}{err}");
     }
@@ -242,7 +248,8 @@ fn a_full_disk_is_not_suggested_for_the_copy() {
     }
 }
 
-/// A mount point cannot be renamed, so the printed command replaces its contents.
+/// A mount point cannot be renamed, so the printed command replaces the files in it. A mounted file is
+/// refused, because a power cut could destroy a log that is overwritten.
 #[test]
 fn the_printed_commands_replace_a_log_that_is_a_mount_point() {
     let (temp, dir, log) = openbao();
@@ -250,7 +257,8 @@ fn the_printed_commands_replace_a_log_that_is_a_mount_point() {
     fs::create_dir(&disk).expect("created");
     let script = format!(
         "cp {0} \"$1/real.db\" && mount --bind \"$1/real.db\" {0} &&
-         \"$RAFTLOG\" compact {1} --out \"$1/x.db\" 2>&1 | {APPLY} && cmp {0} \"$1/x.db\"",
+         \"$RAFTLOG\" compact {1} --out \"$1/x.db\" 2>&1 | {APPLY};
+         test $? = 12 && cmp {0} \"$1/real.db\" && test $(wc -c < {0}) -gt 200000",
         text(&log),
         text(&dir)
     );

@@ -288,12 +288,12 @@ fn every_command_treats_a_migrated_log_next_to_the_old_one_as_a_leftover() {
     assert!(report["result"]["files"].as_u64() > Some(2), "both logs are packed: {report:#}");
     let (code, report) = run_json(&["verify", text(&archive)]);
     assert_eq!((code, problem_codes(&report)), (3, vec![LEFTOVER]));
-    // After the operator swaps the files, the new log is used and the old one is the leftover.
+    // After the operator swaps the files, the new log is used and the old one is only kept.
     let old = dir.join("raft/raft.db.redb");
     fs::rename(&log, &old).expect("renamed");
     fs::rename(&new, &log).expect("renamed");
     let (code, report) = run_json(&["verify", text(&dir)]);
-    assert_eq!((code, problem_codes(&report)), (3, vec![LEFTOVER]), "{report:#}");
+    assert_eq!((code, problem_codes(&report)), (0, vec![]), "{report:#}");
     assert_eq!(report["source"]["format"], "fastlog");
     // Both logs belong to one node, so `compare` must not count them as two voters.
     let (code, report) = run_json(&["compare", text(&dir), text(&old)]);
@@ -350,5 +350,5 @@ fn migrate_says_that_an_unknown_program_must_select_the_new_format() {
     let dir = unpack_dir(temp.path(), "filesnapshots", "snap/snap10_log11");
     let wal = dir.join("wal");
     let (_, _, err) = result_of(&raftlog(["migrate", text(&dir), text(&wal), "--to", "raft-wal"]));
-    assert!(err.contains("then needs to select raft-wal"), "{err}");
+    assert!(err.contains("configuration needs to select raft-wal"), "{err}");
 }

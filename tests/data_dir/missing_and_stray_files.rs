@@ -524,20 +524,19 @@ fn a_conversion_in_the_data_directory_explains_how_to_switch_to_the_new_log() {
     let (code, out, err) =
         result_of(&raftlog(["migrate", text(&dir), text(&wal), "--to", "raft-wal"]));
     assert!(code == 0 && err.contains("`raft_logstore`"), "{out}{err}");
-    let step = err.lines().find(|line| line.contains("mv ")).expect("a step");
+    let step = crate::support::raftlog_commands(&err)[0];
     let moves_after = |change: &str| {
-        let mut shell = std::process::Command::new("sh");
-        shell.current_dir(dir.join("server/raft")).args(["-c", &format!("{change}; {step}")]);
-        let status = shell.output().expect("sh").status;
-        assert_eq!(status.success(), !log.exists(), "{change}; {step}");
-        status.success()
+        let raft = dir.join("server/raft");
+        let line = format!("cd '{}'; {change}; {step}", raft.display());
+        let (code, out, err) = crate::support::run_as_printed(&line);
+        assert_eq!(code == 0, !log.exists(), "{line}: {out}{err}");
+        code == 0
     };
-    assert!(!moves_after("touch -r raft.db ../written; touch -d '1 minute' raft.db"));
-    assert!(!moves_after("touch -r ../written raft.db; mv ../written raft.db.old"));
-    assert!(!moves_after("rm raft.db.old; mv wal gone"));
-    assert!(moves_after("mv gone wal"));
+    assert!(!moves_after("cp raft.db ../../../before; printf x >> raft.db"));
+    assert!(!moves_after("cp ../../../before raft.db; mv wal ../../../gone"));
+    assert!(moves_after("mv ../../../gone wal"));
     let (code, report) = run_json(&["verify", text(&dir)]);
-    assert_eq!((code, &report["source"]["format"]), (3, &"raft-wal".into()), "{report:#}");
+    assert_eq!((code, &report["source"]["format"]), (0, &"raft-wal".into()), "{report:#}");
 }
 
 #[test]

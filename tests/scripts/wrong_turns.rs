@@ -67,10 +67,10 @@ fn restore_says_what_verify_cannot_see() {
 fn a_copy_does_not_replace_a_log_that_was_written_since() {
     let shell = with_snapshots();
     let printed = shell.run(0, "cp dk/raft/raft.db before && raftlog compact dk --out 'the copy'");
-    let replace = command_in(&printed, "test ");
-    shell.run(1, &format!("touch -d '1 minute' dk/raft/raft.db; {replace}"));
-    shell.run(0, "cmp before dk/raft/raft.db && touch -d '1 hour ago' dk/raft/raft.db");
-    shell.run(0, &format!("{replace} && cmp before dk/raft/raft.db.old"));
+    let replace = command_in(&printed, "raftlog apply ");
+    shell.run(12, &format!("printf x >> dk/raft/raft.db; cp dk/raft/raft.db written; {replace}"));
+    shell.run(0, "cmp written dk/raft/raft.db && cp before dk/raft/raft.db");
+    shell.run(0, &format!("{replace} && cmp before dk/.raftlog/1/old/raft/raft.db"));
 }
 
 #[test]
@@ -80,10 +80,9 @@ fn the_script_in_the_help_of_compact_runs_every_night() {
     let lines = help.lines().skip_while(|line| !line.contains("compact -q")).take(3);
     let script = lines.collect::<Vec<_>>().join("\n");
     let script = script.replace("/var/lib/dkron", "dk").replace("/var/backups", "kept");
-    shell.run(0, &format!("set -eu\n{script}\n{script}\ntest -f kept/raft.db.old"));
-    let printed = shell.run(0, "raftlog compact dk --in-place");
-    shell.run(0, &format!("{} && raftlog verify dk", command_in(&printed, "mkdir ")));
-    shell.run(1, &format!("raftlog compact dk --in-place && {}", command_in(&printed, "mkdir ")));
+    shell
+        .run(0, &format!("set -eu\n{script}\n{script}\ntest $(ls kept/*/raft.db.old | wc -l) = 2"));
+    shell.run(0, "raftlog compact dk --in-place && raftlog verify dk");
     shell.run(12, &script);
     assert!(shell.path("dk/raft/raft.db.old").exists());
 }

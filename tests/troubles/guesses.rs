@@ -119,10 +119,6 @@ fn a_flag_in_the_wrong_place_or_of_another_tool_gets_a_command_that_runs() {
         ("tail -n +60 n1", "inspect n1 --index 60.."),
         ("tail -f n1", "inspect n1 --live --last=10"),
         ("jobs n1", "export n1"),
-        (
-            "migrate n1 --to raft-fastlog --in-place",
-            "migrate n1 n1.raft-fastlog --to raft-fastlog --allow-loss appended-at",
-        ),
         ("inspect n1 --kind DeleteJob", "inspect n1 --grep DeleteJob"),
     ] {
         assert_eq!(hint(&case, typed), meant);

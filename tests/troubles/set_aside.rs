@@ -26,8 +26,9 @@ fn wipe_page(case: &Case, log: &str, page: usize) {
 }
 
 fn run_move(case: &Case, printed: &str) {
-    let command =
-        crate::support::raftlog_commands(printed).into_iter().find(|it| it.contains("--in-place"));
+    let command = crate::support::raftlog_commands(printed)
+        .into_iter()
+        .find(|it| it.contains("--in-place") || it.starts_with("raftlog discard "));
     let command = command.or_else(|| printed[printed.find("mkdir ")?..].lines().next()).unwrap();
     assert!(case.shell(command).status.success(), "{command}");
 }
@@ -105,10 +106,10 @@ fn the_old_file_of_a_deleted_log_must_be_named() {
 fn the_old_file_is_moved_away_only_from_a_sound_node() {
     let case = compacted();
     assert_eq!(case.verdict("n1"), "yes yes");
-    run_move(&case, &case.says("verify app", 3, &[]));
-    case.says("verify app app.aside/raft.redb.old", 0, &[]);
+    run_move(&case, &case.says("verify app", 0, &[]));
+    assert!(!case.dir.join("app/raft.redb.old").exists());
     run_move(&case, &case.says("compact n1 --in-place", 12, &[]));
-    case.says("verify n1 n1.aside/raft.db.old", 0, &[]);
+    case.says("verify n1 old-logs/n1.before-1/raft.db.old", 0, &[]);
     case.says("compact n1 --in-place", 0, &[]);
     wipe_page(&case, BOLT, 8);
     case.says("compact n1 --in-place", 12, &["keep that file", "raftlog verify n1"]);

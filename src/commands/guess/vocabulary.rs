@@ -94,17 +94,11 @@ pub const NEEDLESS: &[(&str, &str, &str)] = &[
     ("backup verify", "r R recursive", "a node's directory is read with all that is in it"),
     ("verify", "fix repair", "verify changes nothing, and prints the repair if one is needed"),
     (
-        "migrate",
-        "in-place",
-        "migrate writes a new log; the scripts of runbook also put it in place",
-    ),
-    (
         "migrate repair compact",
         "live online hot running",
         "the server must be stopped for this command: stop it first",
     ),
     ("inspect verify backup migrate simulate", "read-only readonly", "the source is only read"),
-    ("repair", "in-place", "repair writes a new log, and prints the step that puts it in place"),
     ("inspect", "pretty", "for indented JSON, add --json and pipe the output into jq"),
     ("inspect verify", "force", "nothing can be forced; --live reads beside a running server"),
     (

@@ -38,7 +38,7 @@ impl Member<'_> {
         if !strays.is_empty() {
             self.say(&format!("the freeze step will move away: {}", strays.join(", ")));
         } else if self.needs_kept_log() {
-            self.say(&format!("the freeze step will put {} back", self.kept().display()));
+            self.say(&format!("the freeze step will put {} back", self.kept_log().display()));
         } else if !self.is_switched()? {
             self.require_old_log()?;
             let mut line = self.conversion(&self.log, &self.new_log, self.to);
@@ -60,7 +60,7 @@ impl Member<'_> {
             self.change(Change::of(strays.into_iter().map(Action::SetAside)))?;
         }
         if self.needs_kept_log() {
-            let (kept, at) = (self.kept(), self.log.clone());
+            let (kept, at) = (self.kept_log(), self.log.clone());
             self.say(&format!("putting {} back", kept.display()));
             self.change(Change::of([match self.last_switch() {
                 Some(_) => Action::Install { new: kept, at },
@@ -78,7 +78,7 @@ impl Member<'_> {
     /// The logs and snapshots that do not belong to the node. Stops with exit code 4 if the operator
     /// must choose a log.
     fn strays(&self) -> Outcome<Vec<PathBuf>> {
-        let (session, kept) = (self.session, self.kept());
+        let (session, kept) = (self.session, self.kept_log());
         let places = Places { log: &self.log, new_log: &self.new_log, kept: &kept };
         let mut open = |path: &Path| session.open(path, &session.open_options());
         match strays::find(self.fs(), self.procedure, places, self.keep, &mut open) {
@@ -435,7 +435,7 @@ impl Member<'_> {
 
     /// Installs the kept log, if the new log has the same entries, term and vote.
     fn restore_kept(&self) -> Result<bool> {
-        let (mut lease, kept) = (self.lease()?, self.kept());
+        let (mut lease, kept) = (self.lease()?, self.kept_log());
         // `diff` does not compare state machines.
         if self.state.is_some() || self.is_same_log(&kept) != Some(true) {
             return Ok(false);

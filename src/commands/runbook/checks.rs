@@ -208,7 +208,7 @@ impl Member<'_> {
             whereabouts(&store.state(store.groups().ok()?.first()?).ok()?)
         };
         says_so() == Some(Whereabouts::SplitOff)
-            || [self.kept()].iter().chain(&self.named_after_log(".imported")).any(had_tables)
+            || [self.kept_log()].iter().chain(&self.named_after_log(".imported")).any(had_tables)
     }
 }
 

@@ -303,7 +303,7 @@ impl<'a> Member<'a> {
     }
 
     /// The old log that the switch has kept. It may not exist.
-    pub fn kept(&self) -> PathBuf {
+    pub fn kept_log(&self) -> PathBuf {
         self.last_switch().map_or_else(|| self.kept_beside(), |(_, kept)| kept)
     }
 
@@ -314,7 +314,7 @@ impl<'a> Member<'a> {
         let is_between_renames =
             self.exists(&self.converted_beside()) && self.last_switch().is_none();
         !self.has_log_at(self.current_log())
-            && self.exists(&self.kept())
+            && self.exists(&self.kept_log())
             && (is_chosen || is_between_renames)
     }
 

@@ -4,10 +4,12 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::api::{Format, OpenOptions, OpeningStep, OpeningWatch, Store, StoreError, leftover};
+use crate::api::{
+    Format, OpenOptions, OpeningStep, OpeningWatch, Store, StoreError, StoreFile, leftover,
+};
 use crate::open::{Found, OpenStore, recognise};
-use crate::redb::placeholder;
 use crate::servers::{Recognised, has_usual_name};
+use crate::target::placeholder;
 use raftlog_model::remedy::{Advice, Obstacle, Remedy};
 use raftlog_model::{Finding, GroupId, IndexRange, LogIndex, Rule, Severity, Term};
 use raftlog_vfs::{Clock, Fs, parent_of};
@@ -57,7 +59,12 @@ pub(crate) fn note_kept_logs(
         let is_continued = |group: &GroupId| {
             continues((store.as_ref(), snapshot), kept.store.as_ref(), group) == Some(true)
         };
-        if kept.store.groups().is_ok_and(|groups| groups.iter().all(is_continued)) {
+        // A copy that was made later is no predecessor, and may be waiting to replace the log.
+        let written = |files: &[StoreFile]| {
+            files.iter().filter_map(|it| Some(fs.metadata(&it.path).ok()?.modified_unix_ns)).max()
+        };
+        let is_older = written(&kept.description.files) < written(&description.files);
+        if is_older && kept.store.groups().is_ok_and(|groups| groups.iter().all(is_continued)) {
             let found = format!("the old {format} log, kept for a rollback");
             *finding = leftover(&place.file, place.len_bytes, &found).as_severity(Severity::Info);
             let remedy = Remedy::MoveAway(Obstacle::Unneeded, vec![place.file.to_path_buf()]);
