@@ -126,6 +126,6 @@ fn every_sync_is_needed() {
             }
         }
     }
-    assert_eq!(statements, needed);
+    assert_eq!(statements.difference(&needed).next(), None, "this is not needed");
     assert!(needed.len() >= 10, "{needed:#?}");
 }

@@ -11,7 +11,7 @@ from collections.abc import Callable
 
 from interruption import RENAMES, calls_of, check_strace, kill_before
 from rescue import Rescue, main
-from tools import Broken, copy, digests, is_unfinished
+from tools import Broken, copy, digests, is_marker, is_unfinished
 
 
 def load(rescue: Rescue, name: str) -> None:
@@ -47,9 +47,15 @@ def interrupt(rescue: Rescue, command: list[str], old: list[str], new: list[str]
 def after_failure(rescue: Rescue, old: list[str], new: list[str], configure: Callable[[bool], None]) -> str:
     rescue.cluster.kill()
     save(rescue, "failed")
+    # Vault writes to its store before it opens its log. If the log of the other format has no barrier any
+    # more, raftlog cannot tell that write from a successful start on that log.
+    meta = rescue.data / "raft/wal/wal-meta.db"
+    may_have_run = meta.exists() and not is_marker(meta) and meta.parent.with_name("raft.db").exists()
     for way_out, keys in [(["repair", "--in-place"], new), (["revert"], old)]:
         load(rescue, "failed")
         if error := rescue.ask(*way_out).get("error"):
+            if may_have_run and way_out == ["revert"] and error["kind"] == "refused":
+                return "barred and finished, but not reverted"
             raise Broken(f"{way_out[0]} fails after a failed start: {error['message']}")
         configure(way_out[0] == "repair")
         rescue.expect(keys)

@@ -15,7 +15,16 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from interruption import RENAMES_LINKS_AND_SYNCS, Call, calls_of, kill_before
-from tools import Broken, Skipped, apply_command, copy, digests, is_unfinished, raftlog
+from tools import (
+    Broken,
+    Skipped,
+    apply_command,
+    copy,
+    digests,
+    is_marker,
+    is_unfinished,
+    raftlog,
+)
 from volumes import Volume, volume
 
 FIXTURES = Path(__file__).parents[2] / "fixtures"
@@ -28,11 +37,6 @@ CHANGES = {
 }
 ETCD_BARRIER = "ffffffffffffffff-ffffffffffffffff.wal"
 COLUMNS = ["cuts", "old", "new", "barred", "broken"]
-
-
-def is_marker(file: Path) -> bool:
-    with open(file, "rb") as opened:
-        return b"raftlog is changing this node" in opened.read(1024)
 
 
 class Change:

@@ -65,6 +65,11 @@ def is_unfinished(report: dict) -> bool:
     return any(it["code"] == "R137" for it in report["findings"])
 
 
+def is_marker(file: Path) -> bool:
+    with open(file, "rb") as opened:
+        return b"raftlog is changing this node" in opened.read(1024)
+
+
 def digests(top: Path) -> dict[str, str]:
     """Of each file below `top`, except those that raftlog keeps for `revert`."""
     found = {}

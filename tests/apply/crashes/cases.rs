@@ -242,6 +242,7 @@ fn new_formats() -> Vec<Case> {
     };
     vec![
         to_wal.in_scratch(),
+        to_wal.without_links(),
         to_wal,
         to_bolt,
         to_fastlog.doing([install("/work/state", "/node/state")]),

@@ -339,7 +339,11 @@ impl<'c> Trial<'c> {
         }
         self.is_in_attic(disk)?;
         match status_of(disk).is_empty() {
-            true => Ok(()),
+            true => {
+                let all = files::read(&SimFs::on(disk.clone()), NODE);
+                let is_left = all.keys().any(|path| path.extension() == Some("old".as_ref()));
+                ensure(!is_left, || "an old file has outlived its journal".into())
+            }
             false => self.judge_success(&self.run_well(disk, Command::Discard)),
         }
     }

@@ -198,7 +198,26 @@ pub(super) fn settle(fs: &dyn Fs, journal: &Journal) -> Result<(), Error> {
             }
         }
     }
-    unsynced.sync(fs)
+    unsynced.sync(fs)?;
+    let mut closings = journal.close.iter().cloned().chain(journal.open.iter().map(Swap::reversed));
+    closings.try_for_each(|swap| remove_spare_copy(fs, &swap))
+}
+
+/// Removes the copy that was made of a file which its marker has not yet replaced. A server may have
+/// written to the file since.
+fn remove_spare_copy(fs: &dyn Fs, closing: &Swap) -> Result<(), Error> {
+    let Swap { path, incoming: Some(marker), outgoing: Some(copy), .. } = closing else {
+        return Ok(());
+    };
+    for file in [path, marker, copy] {
+        if kind_of(fs, file)? != Some(FileKind::File) {
+            return Ok(());
+        }
+    }
+    if is_marker(fs, marker)? && !is_marker(fs, path)? {
+        fs.remove(copy).map_err(failed("remove", copy))?;
+    }
+    Ok(())
 }
 
 /// After an exchange the old file has the name of the incoming one. Only its kind shows that.
