@@ -309,8 +309,8 @@ fn step_to_directory(session: &Session, dest: &Path) -> Step {
     let dir = unused_name(session.fs.as_ref(), dest, ".d");
     let again = session.context(dest).with_paths(&[&dir]);
     Step {
-        say: Some("a directory takes dated archives, but it must exist first".to_owned()),
         command: again.map(|again| format!("mkdir {} && {again}", quoted_path(&dir))),
+        ..Step::say("a directory takes dated archives, but it must exist first")
     }
 }
 

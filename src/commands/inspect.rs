@@ -253,6 +253,9 @@ fn show_overview(
         }
         _ => overview::text(view, &source, &overview, &findings, session.out, is_verbose),
     };
+    let changes = session.node(path).ok().filter(|_| reached.backup.is_none());
+    let changes = changes.map(|node| node.kept_changes()).unwrap_or_default();
+    answer.text += &crate::ui::report::changed::kept_text(&changes, session.out);
     let is_strict = false;
     answer.exit = exit_for_severity(findings.worst(), is_strict);
     let context = session.context(path);
@@ -266,7 +269,7 @@ fn show_overview(
     answer.next.extend(layout_file::suggestion(opened.store.as_ref(), &context));
     answer.next.extend(explain_commands(&findings));
     answer.sources = Sources::One(source);
-    answer.result = Some(Inspected { overview, contents });
+    answer.result = Some(Inspected { overview, contents, changes });
     answer.findings = findings;
     Ok(())
 }
@@ -302,7 +305,7 @@ fn show_saved_snapshot(
     let is_strict = false;
     answer.exit = exit_for_severity(findings.worst(), is_strict);
     answer.next.push(context.on_path("verify"));
-    answer.result = Some(Inspected { overview, contents });
+    answer.result = Some(Inspected { overview, contents, changes: Vec::new() });
     answer.findings = findings;
     Ok(Some(()))
 }

@@ -111,11 +111,11 @@ fn next_steps(
         // After a better way, a command that is pasted by mistake must not give anything up.
         let consent = if new.rebuild.is_some() { Losses::NONE } else { installation.losses };
         let apply = session.apply_command(source, installation)? + &session.flags_of_apply(consent);
-        let after = conditions.iter().map(Step::say);
+        let after = [verify_node.clone()].into_iter().chain(conditions.iter().map(Step::say));
         Ok(warnings
             .iter()
             .cloned()
-            .chain([Step { say: choice.clone(), command: Some(apply) }])
+            .chain([Step { say: choice.clone(), ..Step::run(apply) }])
             .chain(after)
             .collect::<Vec<_>>())
     };

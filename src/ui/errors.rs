@@ -264,7 +264,7 @@ pub fn for_store(error: impl Into<OpenError>, context: &Context) -> Box<Failure>
             let steps = advice.map(|advice| remedy::in_words(&advice).steps).unwrap_or_default();
             let command = steps.into_iter().find_map(|step| step.command);
             Failure::new(Kind::Unsupported, message(&path, &what))
-                .hints([Step { say: Some(way_out), command }])
+                .hints([Step { command, ..Step::say(way_out) }])
                 .hints(instead_of_follow(found.as_ref(), context))
         }
         StoreError::Ambiguous { path, what, candidates, by } => {

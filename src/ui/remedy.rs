@@ -381,6 +381,7 @@ fn procedure_steps(
     let step = |ProcedureStep { say, command, .. }: &ProcedureStep| Step {
         say: say.clone(),
         command: (!command.is_empty()).then(|| command.iter().map(word).collect()),
+        in_text: None,
     };
     steps.iter().map(step).collect()
 }

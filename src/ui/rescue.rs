@@ -21,6 +21,7 @@ pub fn costly_advice(findings: &Findings) -> Option<&Advice> {
 }
 
 /// The rewinds that keep more of one node than its remedies do.
+#[derive(Clone)]
 pub struct Rebuild {
     subject: Arc<Path>,
     pub rescue: Rescue,
@@ -29,6 +30,8 @@ pub struct Rebuild {
     pub needs_repair: bool,
     /// Whether the operator has asked for a result outside the node.
     wants_copy: bool,
+    /// What the remedy loses that the rebuild replaces.
+    usual_losses: Losses,
 }
 
 impl Rebuild {
@@ -48,7 +51,8 @@ impl Rebuild {
         let is_only_voter =
             !matches!(advice.remedy.loses(), Loss::OwnCopy | Loss::OwnCopyOrLaterWrites);
         let subject = Arc::clone(&advice.subject);
-        Rebuild { subject, rescue, is_only_voter, needs_repair: false, wants_copy: false }
+        let (needs_repair, wants_copy, usual_losses) = (false, false, advice.remedy.losses());
+        Rebuild { subject, rescue, is_only_voter, needs_repair, wants_copy, usual_losses }
     }
 
     /// For a `rescue` that is possible only with a repaired log.
@@ -57,7 +61,7 @@ impl Rebuild {
     }
 
     /// For a command with `--out`, whose steps leave the node alone until `raftlog apply`.
-    pub fn as_copy(self) -> Rebuild {
+    pub fn into_copy(self) -> Rebuild {
         Rebuild { wants_copy: true, ..self }
     }
 
@@ -90,7 +94,16 @@ impl Rebuild {
     /// The rewinds, and then the `usual` steps. Those cannot harm a rebuilt node, because each command
     /// that changes a node first checks that it still applies.
     pub fn before(&self, usual: Vec<Step>) -> Vec<Step> {
+        let usual = usual.into_iter().map(|step| self.fallback(step)).collect();
         [opening(self.rescue.last, self.is_only_voter), self.rewinds(), usual].concat()
+    }
+
+    /// Whoever runs or pastes every command must not end with a way that keeps less.
+    fn fallback(&self, step: Step) -> Step {
+        let Some(command) = &step.command else { return step };
+        let command = command.strip_suffix(&consent_flag(self.usual_losses)).unwrap_or(command);
+        let step = Step { command: Some(command.to_owned()), ..step };
+        if self.surely_keeps().is_some() { step.for_a_person() } else { step }
     }
 
     /// Whether `advice` is about this node, and loses writes.
@@ -98,12 +111,13 @@ impl Rebuild {
         advice.subject == self.subject && Rescue::may_improve(advice)
     }
 
-    /// Gives the remedy of `advice` the same way that the text has.
+    /// Gives the remedy of `advice` the steps of this rebuild. They are the same for every command.
     pub fn improve(&self, advice: &Advice, worded: &mut WordedRemedy) {
         if !self.improves(advice) {
             return;
         }
-        worded.steps = self.before(std::mem::take(&mut worded.steps));
+        let in_place = Rebuild { wants_copy: false, ..self.clone() };
+        worded.steps = in_place.before(std::mem::take(&mut worded.steps));
         if let Some(last) = self.surely_keeps() {
             (worded.name, worded.loses) = ("rebuild", "later-writes");
             worded.lost =
@@ -183,7 +197,7 @@ impl Rebuild {
             // Such a copy usually is the newest backup.
             (Some(last), Some(joined)) if rescue.is_live_copy => {
                 let say = joined.say.map(|say| format!("or instead, {say}"));
-                vec![loss(last), rewind(None, last), Step { say, ..joined }]
+                vec![loss(last), rewind(None, last), Step { say, ..joined }.for_a_person()]
             }
             (Some(last), Some(joined)) => {
                 let refused = format!(

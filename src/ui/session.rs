@@ -327,7 +327,7 @@ impl Session {
         };
         let advice = answer.advice.as_ref().or(failure.and_then(|it| it.advice.as_ref()));
         let has_steps = |it: &Failure| {
-            matches!(it.kind, Kind::Refused | Kind::Damaged)
+            matches!(it.kind, Kind::Refused | Kind::Damaged | Kind::Loss)
                 || (it.kind == Kind::NotFound && it.hints.len() > 1)
         };
         document(&AdvisedEnvelope {

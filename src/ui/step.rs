@@ -8,25 +8,33 @@ use serde::Serialize;
 use crate::ui::report::{Paint, words};
 
 /// One thing to do.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Step {
     /// What to do, or under which condition; null if the command says it all.
     pub say: Option<String>,
     /// The command for `sh`; null if the step needs a person.
     pub command: Option<String>,
+    /// What the text shows instead.
+    #[serde(skip)]
+    pub in_text: Option<Box<Step>>,
 }
 
 impl Step {
     pub fn say(sentence: impl Into<String>) -> Step {
-        Step { say: Some(sentence.into()), command: None }
+        Step { say: Some(sentence.into()), ..Step::default() }
     }
 
     pub fn run(command: impl Into<String>) -> Step {
-        Step { say: None, command: Some(command.into()) }
+        Step { command: Some(command.into()), ..Step::default() }
     }
 
     pub fn both(sentence: impl Into<String>, command: impl Into<String>) -> Step {
-        Step { say: Some(sentence.into()), command: Some(command.into()) }
+        Step { say: Some(sentence.into()), ..Step::run(command) }
+    }
+
+    /// A step that only a person may choose. A script finds no `command` in it.
+    pub fn for_a_person(self) -> Step {
+        Step { say: Some(self.to_string()), command: None, in_text: Some(Box::new(self)) }
     }
 
     /// The step after a `label` of five columns.
@@ -37,6 +45,9 @@ impl Step {
     /// The step from column `indent` on. On a terminal its sentence is wrapped between words. Its command
     /// has a line of its own and is never wrapped, so that it can be copied.
     pub fn indented(&self, indent: usize, paint: Paint) -> String {
+        if let Some(step) = &self.in_text {
+            return step.indented(indent, paint);
+        }
         let width = paint.width.map(|width| width.saturating_sub(indent).max(20));
         let colon = if self.command.is_some() { ":" } else { "" };
         let said = self.say.iter().flat_map(|say| words::wrap(&format!("{say}{colon}"), width));
@@ -48,7 +59,8 @@ impl Step {
     pub fn escaped(&self) -> Step {
         let escaped =
             |text: &Option<String>| text.as_deref().map(words::escaped_except_backslashes);
-        Step { say: escaped(&self.say), command: escaped(&self.command) }
+        let in_text = self.in_text.as_ref().map(|step| Box::new(step.escaped()));
+        Step { say: escaped(&self.say), command: escaped(&self.command), in_text }
     }
 }
 

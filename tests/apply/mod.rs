@@ -1,3 +1,106 @@
-//! The commands that change a node.
+//! The commands that change a node: `apply`, `revert`, `discard`, and `--in-place`.
 
 mod crashes;
+mod in_place;
+mod interrupted;
+mod places;
+mod results;
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+
+use serde_json::Value;
+
+use crate::support::{apply_command, archives, run_printed};
+
+/// The sizes and digests of files, by their paths.
+type Contents = BTreeMap<PathBuf, (usize, u64)>;
+
+/// A directory with unpacked fixtures, in which commands run.
+struct Machine(tempfile::TempDir);
+
+impl Machine {
+    fn with(fixture: &str) -> Machine {
+        let dir = tempfile::tempdir().unwrap();
+        archives::unpack(fixture, dir.path());
+        Machine(dir)
+    }
+
+    /// A single Dkron node `node`, whose log can be repaired without a loss.
+    fn with_damaged_dkron() -> Machine {
+        let machine = Machine::with("dkron-damage");
+        machine.run(0, "mv freelist-zero node");
+        machine
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.0.path().join(name)
+    }
+
+    /// Runs a line of `sh` that must exit with `code`. Returns what it prints.
+    #[track_caller]
+    fn run(&self, code: i32, command: &str) -> String {
+        let (found, out, err) = run_printed(self.0.path(), command);
+        assert_eq!(found, code, "{command}: {out}{err}");
+        out + &err
+    }
+
+    #[track_caller]
+    fn json(&self, code: i32, command: &str) -> Value {
+        let (found, out, err) = run_printed(self.0.path(), &format!("{command} --json"));
+        assert_eq!(found, code, "{command}: {out}{err}");
+        serde_json::from_str(&out).unwrap()
+    }
+
+    /// Runs a command with `--out`, and returns the `apply` command that it prints.
+    #[track_caller]
+    fn prepare(&self, code: i32, command: &str) -> String {
+        apply_command(&self.run(code, command)).to_owned()
+    }
+
+    /// The files of the server below `dir`, also behind links.
+    fn contents(&self, dir: &str) -> Contents {
+        fn add(path: &Path, contents: &mut Contents) {
+            match fs::read_dir(path) {
+                _ if path.ends_with(".raftlog") => {}
+                Ok(names) => names.for_each(|name| add(&name.unwrap().path(), contents)),
+                Err(_) => {
+                    let bytes = fs::read(path).unwrap();
+                    contents
+                        .insert(path.to_owned(), (bytes.len(), xxhash_rust::xxh3::xxh3_64(&bytes)));
+                }
+            }
+        }
+        let mut contents = Contents::new();
+        add(&self.path(dir), &mut contents);
+        contents
+    }
+
+    /// Runs a command that must exit with `code`, and leave the files below `dir` as they are.
+    #[track_caller]
+    fn changes_nothing(&self, code: i32, command: &str, dir: &str) -> Value {
+        let before = self.contents(dir);
+        let report = self.json(code, command);
+        assert_eq!(self.contents(dir), before, "{command}");
+        report
+    }
+
+    /// Changes a byte behind the end of a log, which stands for a write of its server.
+    fn write_to(&self, log: &str) {
+        let file = fs::OpenOptions::new().write(true).open(self.path(log)).unwrap();
+        file.write_all_at(&[1; 4096], file.metadata().unwrap().len()).unwrap();
+    }
+
+    fn last_index(&self, node: &str) -> Value {
+        let (_, out, _) = run_printed(self.0.path(), &format!("raftlog inspect {node} --json"));
+        serde_json::from_str::<Value>(&out).unwrap()["result"]["groups"][0]["last_index"].take()
+    }
+}
+
+/// The commands among the next steps of a report.
+fn commands(report: &Value) -> Vec<&str> {
+    let steps = report["next"].as_array().into_iter().flatten();
+    steps.filter_map(|step| step["command"].as_str()).collect()
+}

@@ -10,8 +10,8 @@ use serde_json::json;
 
 use crate::support::codes::{DAMAGED_DATABASE, SERVER_REFUSES};
 use crate::support::{
-    archives, dumps, etcd, printed_by, quick_or_ci, raft_engine, raft_fastlog, raftlog, redb,
-    redb_names, result_of, run_json, text,
+    apply_command, archives, dumps, etcd, printed_by, quick_or_ci, raft_engine, raft_fastlog,
+    raftlog, redb, redb_names, result_of, run_json, run_printed, text,
 };
 
 /// Unpacks a data directory, and truncates the file `log` in it to `len_bytes`. Returns the
@@ -44,17 +44,13 @@ fn the_only_voter_can_continue_without_the_missing_entries() {
     let file = fs::OpenOptions::new().write(true).open(&log).expect("the log");
     // Zero both meta pages.
     file.write_all_at(&[0; 8_192], 0).expect("damaged");
+    drop(file);
     let out = dir.path().join("new");
     let output = printed_by(4, &["repair", text(&node), "--out", text(&out)]);
-    let command = format!(
-        "mv {0} {1}/raft.db.damaged && mv {2} {0}",
-        text(&log),
-        text(dir.path()),
-        text(&out)
-    );
-    assert!(output.contains("or continue without that") && output.contains(&command), "{output}");
-    let moved = Command::new("sh").args(["-c", &command]).status();
-    assert!(moved.expect("sh").success() && log.is_file());
+    assert!(output.contains("or continue without that"), "{output}");
+    let (code, out, err) = run_printed(dir.path(), apply_command(&output));
+    assert_eq!(code, 0, "{out}{err}");
+    assert!(fs::read(log).expect("the log") == fs::read(dir.path().join("new")).expect("new"));
 }
 
 #[test]
@@ -69,7 +65,8 @@ fn the_only_voter_goes_on_without_its_vote() {
     }
     let output = printed_by(4, &["repair", text(&node), "--out", text(&dir.path().join("new"))]);
     assert!(output.contains("term and vote are lost") && !output.contains("missing "), "{output}");
-    assert!(output.contains("its vote does not matter") && output.contains("mv "), "{output}");
+    assert!(output.contains("its vote does not matter"), "{output}");
+    assert!(apply_command(&output).ends_with("--allow-loss vote"), "{output}");
 }
 
 /// The source path may be `.` or `..`, or end with the slash that shell completion adds to a
@@ -150,12 +147,9 @@ fn repair_lists_the_missing_entries_that_the_tikv_database_needs() {
     // the suggested commands first move the new log next to the database, and then verify the node.
     fs::remove_dir_all(&out).expect("removed");
     let output = printed_by(4, &["repair", text(&node), "--out", text(&out)]);
-    let steps = output
-        .split_once("this node lacks the missing entries\n")
-        .and_then(|(_, steps)| steps.split_once("raftlog verify "));
-    let (moves, verified_path) = steps.unwrap_or_else(|| panic!("{output}"));
-    let moved = Command::new("sh").args(["-ec", moves]).current_dir(dir.path()).status();
-    assert!(moved.expect("sh").success() && verified_path.trim() == text(&node), "{output}");
+    assert!(output.contains("this node lacks the missing entries\n"), "{output}");
+    // `apply` verifies the node, which now lacks entries.
+    assert_eq!(run_printed(dir.path(), apply_command(&output)).0, 1, "{output}");
     assert!(printed_by(1, &["verify", text(&node)]).contains("the log ends at 49"));
 }
 
@@ -221,6 +215,7 @@ fn repair_is_suggested_for_a_damaged_meta() {
     let mut byte = [0];
     file.read_exact_at(&mut byte, 4_130).expect("read");
     file.write_all_at(&[!byte[0]], 4_130).expect("written");
+    drop(file);
     let repair = format!("raftlog repair {0} --out {0}.repaired", text(&node));
     assert!(printed_by(3, &["verify", text(&node)]).contains(&format!("next: {repair}\n")));
     let copy = dir.path().join("copy");
@@ -247,19 +242,15 @@ fn repair_is_suggested_for_a_damaged_meta() {
     assert_eq!(result["open_end"], json!(true), "{output:#}");
     // The suggested commands replace the old log with the new one.
     let out = dir.path().join("new");
-    fs::write(dir.path().join("raft.db.damaged"), "from an earlier repair").expect("written");
     let output = printed_by(3, &["repair", text(&node), "--out", text(&out)]);
-    let aside = dir.path().join("raft.db.damaged2");
-    let [log, out, aside] = [&log, &out, &aside].map(|path| text(path));
-    let moves = format!("mv {log} {aside} && mv {out} {log}\n      raftlog verify ");
-    assert!(output.contains("613 entries") && output.contains(&moves), "{output}");
+    assert!(output.contains("613 entries"), "{output}");
     // A second run of the line touches neither log.
-    let swap = output.lines().find_map(|line| line.strip_prefix("next: ")).expect("a step");
-    let read = |paths: [&str; 2]| paths.map(|path| fs::read(path).expect("a log"));
-    let before = read([log, out]);
-    for is_first in [true, false] {
-        let status = Command::new("sh").args(["-c", swap]).status().expect("a shell");
-        assert!(status.success() == is_first && read([aside, log]) == before, "{swap}");
+    let kept = node.join(".raftlog/1/old/raft/raft.db");
+    let read = |paths: [&Path; 2]| paths.map(|path| fs::read(path).expect("a log"));
+    let before = read([&log, &out]);
+    for _ in 0..2 {
+        let (code, ..) = run_printed(dir.path(), apply_command(&output));
+        assert!(code == 0 && read([&kept, &log]) == before, "{output}");
     }
 }
 
@@ -363,7 +354,7 @@ fn a_damaged_snapshot_does_not_hide_damage_to_the_log() {
     fs::write(node.join("raft/raft.db"), bytes).expect("written");
     let output = printed_by(1, &["repair", text(&node), "--out", text(&out)]);
     assert!(!output.contains("needs no repair"), "{output}");
-    assert!(output.contains(&format!("&& mv {} ", text(&out))), "{output}");
+    assert!(apply_command(&output).contains(text(&out)), "{output}");
 }
 
 #[test]

@@ -207,7 +207,7 @@ fn a_hole_that_the_snapshot_covers_does_not_stop_the_server() {
         (4, &json!(true), &json!(false))
     );
     assert_eq!(case.run_suggested_commands(), 0, "{report}");
-    assert!(case.dir.path().join("raft.db.damaged").is_file());
+    assert!(case.path().join(".raftlog/1/old/raft/raft.db").is_file());
 }
 
 /// The report lists only the first 1,000 holes, and the snapshot covers all of those. `repair` must
@@ -466,7 +466,7 @@ fn a_sound_log_is_not_replaced() {
 #[test]
 fn a_symlinked_log_is_replaced_at_the_link_target() {
     let case = Case::unpack("zeros-behind-older-segment", "w35z");
-    let [disk, kept] = ["disk", "real.damaged"].map(|name| case.dir.path().join(name));
+    let [disk, kept] = ["disk", "disk/real/.raftlog/1/old"].map(|name| case.dir.path().join(name));
     fs::create_dir(&disk).expect("created");
     fs::rename(case.path(), disk.join("real")).expect("moved");
     std::os::unix::fs::symlink("disk/real", case.path()).expect("linked");

@@ -391,5 +391,6 @@ fn replacing_the_log_is_advised_even_if_only_redb_system_tables_are_damaged() {
     support::expect_exit(1, &["verify", text(&log)]);
     let (out, err) = support::expect_exit(0, &["repair", text(&log), "--out", text(&new)]);
     assert!(!out.contains("needs no repair"), "{out}");
-    assert!(err.contains(&format!("&& mv {} {}", text(&new), text(&log))), "{err}");
+    assert!(support::run_printed(dir.path(), support::apply_command(&err)).0 == 0, "{err}");
+    support::expect_exit(0, &["verify", text(&log)]);
 }

@@ -65,7 +65,10 @@ fn rewind_takes_the_members_from_the_base() {
         assert_eq!(commands(&report), [format!("raftlog {rewind} --json --member alpha")]);
     }
     let printed = shell.run(0, "raftlog rewind leaf-zero --before 24 --out new");
-    assert!(printed.lines().any(|line| line.trim_start().starts_with("(w=")), "{printed}");
+    assert!(
+        printed.lines().any(|line| line.trim_start().starts_with("raftlog apply ")),
+        "{printed}"
+    );
 }
 
 #[test]
@@ -90,12 +93,8 @@ fn the_store_of_an_etcd_member_leads_to_the_member() {
 }
 
 #[test]
-fn a_swap_says_which_file_is_in_its_way() {
+fn compact_refuses_a_damaged_log() {
     let shell = with("dkron-damage");
-    let report = json(&shell, 4, "repair log-cut --out new");
-    let swap = commands(&report).into_iter().find(|it| it.contains("mv ")).unwrap();
-    shell.says(1, &format!("touch raft.db.damaged; {swap}"), "raft.db.damaged away");
-    shell.run(0, &format!("rm raft.db.damaged; {swap}"));
     let refused = shell.run(1, "raftlog compact leaf-zero --in-place");
     assert!(refused.contains("can be compacted") && refused.contains("of zeros"), "{refused}");
 }

@@ -448,3 +448,15 @@ pub fn paste_change(dir: &Path, printed: &str) -> i32 {
     assert!(code < 10, "{command}: {out}{err}");
     code
 }
+
+/// Runs a printed command as `sh` does in `dir`, with the real binary as `raftlog`.
+pub fn run_printed(dir: &Path, command: &str) -> (i32, String, String) {
+    result_of(&paste(dir, command))
+}
+
+/// The printed `raftlog apply` command.
+#[track_caller]
+pub fn apply_command(printed: &str) -> &str {
+    let found = raftlog_commands(printed).into_iter().find(|it| it.starts_with("raftlog apply "));
+    found.unwrap_or_else(|| panic!("no apply command: {printed}"))
+}

@@ -20,8 +20,10 @@ fn the_remedy_has_only_the_commands_that_keep_most() {
     let case = Case::of("only-voters");
     let report = case.json("repair nomad --out new");
     assert_eq!(cost(&report), json!(["rebuild", 38]));
-    let rewinds = commands_of(&report["remedy"]);
-    assert_eq!((rewinds.len(), &rewinds), (2, &commands(&report)));
+    let in_place = commands_of(&report["remedy"]);
+    let rewinds = commands(&report);
+    assert_eq!((in_place.len(), rewinds.len()), (2, 2));
+    assert_eq!(Case::of("only-voters").rebuild("nomad", in_place[1], ""), 37);
     let text = case.says("repair nomad --out text", 4, &[]);
     let order = [
         "This node is the only voter",
@@ -54,11 +56,7 @@ fn a_cut_log_with_a_hole_is_rebuilt_from_its_repair() {
     let case = Case::of("cut-logs");
     let report = case.json("repair nomad --out new");
     assert_eq!(cost(&report), json!(["rebuild", 14]));
-    let [save, swap, _with_backup, alone] = commands_of(&report["remedy"])[..] else {
-        panic!("{report}")
-    };
-    case.shell(save);
-    assert!(case.dir.join("nomad.tar.gz").exists() && case.shell(swap).status.success());
+    let [_with_backup, alone] = commands_of(&report["remedy"])[..] else { panic!("{report}") };
     assert_eq!(case.rebuild("nomad", alone, ""), 13);
 }
 

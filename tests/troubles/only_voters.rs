@@ -18,15 +18,22 @@ impl Case {
         Command::new("sh").args(["-c", &script]).current_dir(&self.dir).output().unwrap()
     }
 
-    /// Runs a printed rewind, and the steps that it prints. Returns the last entry that is kept.
+    /// Runs a printed rebuild, and the step that installs its result. Returns the last entry that is kept.
     #[track_caller]
     pub(super) fn rebuild(&self, node: &str, rewind: &str, backup: &str) -> Value {
         let done = self.shell(&format!("{} --json", rewind.replace("BACKUP", backup)));
         let report: Value = serde_json::from_slice(&done.stdout).unwrap();
-        let swap = commands(&report).pop().unwrap();
-        assert!(self.shell(swap).status.success(), "{report}");
+        if report["change"]["effect"] != "applied" {
+            let apply = commands(&report).into_iter().find(|it| it.starts_with("raftlog apply "));
+            assert!(apply.is_some_and(|it| self.shell(it).status.success()), "{report}");
+        }
         assert_eq!(self.verdict(node), "yes yes");
-        report["result"]["last_index"].clone()
+        match report["command"] == "rewind" {
+            true => report["result"]["last_index"].clone(),
+            false => {
+                self.json(&format!("inspect {node}"))["result"]["groups"][0]["last_index"].take()
+            }
+        }
     }
 }
 
@@ -68,7 +75,8 @@ fn a_damaged_or_missing_state_file_is_rebuilt() {
     missing.remove("n1/vault.db");
     for case in [damaged, missing] {
         let [verified, repaired] = ["verify n1", "repair n1 --out new"].map(|it| case.json(it));
-        assert_eq!(commands(&verified)[0], commands(&repaired)[0]);
+        assert_eq!(commands(&verified)[0], "raftlog repair n1 --in-place --base BACKUP");
+        assert!(commands(&repaired)[0].contains("--before 50 --base BACKUP"), "{repaired}");
         assert_eq!(case.rebuild("n1", commands(&verified)[0], "base.snap"), 49);
     }
 }
@@ -107,7 +115,7 @@ fn repair_and_swap(case: &Case, node: &str) -> Value {
     let report = case.json(&format!("repair {node} --out new"));
     let steps = commands(&report);
     assert_eq!(steps.last(), Some(&format!("raftlog verify {node}").as_str()), "{report}");
-    for step in steps.iter().filter(|it| it.contains("mv ")) {
+    for step in steps.iter().filter(|it| it.starts_with("raftlog apply ")) {
         assert!(case.shell(step).status.success(), "{step}");
     }
     report["result"].clone()

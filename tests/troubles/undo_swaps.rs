@@ -17,11 +17,11 @@ fn a_live_copy_leads_to_a_rewind_of_the_stopped_node() {
 
 #[test]
 fn the_swap_moves_nothing_if_the_node_was_written_or_the_copy_is_gone() {
-    for meanwhile in ["touch nomad/server/raft/raft.db", "rm -r new"] {
+    for meanwhile in ["echo written >> nomad/server/raft/raft.db", "rm -r new"] {
         let case = Case::of("nomad-entry-panics");
         let report = case.json("rewind nomad --skip 16 --out new");
         assert!(case.shell(meanwhile).status.success());
-        assert_eq!(case.shell(commands(&report)[0]).status.code(), Some(1));
+        assert_eq!(case.shell(commands(&report)[0]).status.code(), Some(12));
         case.says("inspect nomad --entries --index 16", 0, &["JobRegister"]);
     }
 }
@@ -41,13 +41,10 @@ fn a_store_that_is_ahead_of_its_log_is_counted_and_never_replaced() {
 fn a_backup_that_reaches_further_is_restored_instead() {
     let case = Case::of("short-logs");
     let repaired = case.json("repair nomad --out repaired");
-    let [save, swap, ..] = commands(&repaired)[..] else { panic!("{repaired}") };
-    assert_eq!(case.shell(save).status.code(), Some(3));
-    case.says("verify nomad-2.tar.gz", 1, &["raft.db"]);
-    assert!(case.shell(swap).status.success());
-    let rewind = "nomad --before 14 --base nomad.tar.gz";
-    case.refuses(rewind, "entries 14 to 49");
-    let report = case.json(&format!("rewind {rewind} --out new"));
+    let with_backup = commands(&repaired)[0].replace("BACKUP", "nomad.tar.gz");
+    let rewind = with_backup.strip_prefix("raftlog ").unwrap();
+    case.says(rewind, 12, &["entries 14 to 49"]);
+    let report = case.json(rewind);
     assert!(case.shell(commands(&report)[0]).status.success());
     assert_eq!(case.json("inspect nomad.restored")["result"]["groups"][0]["last_index"], 49);
 }

@@ -318,7 +318,10 @@ impl Repairer<'_> {
                 change
             }
         };
-        let has_open_end = self.answer.result.take().is_some_and(|it| it.repair.open_end);
+        // A repair stops at a hole, but a rewind reads on to the end of the log.
+        let has_open_end = self.answer.result.take().is_some_and(|Outcome { repair, .. }| {
+            repair.open_end && repair.left_in_source.is_empty()
+        });
         if last < rebuild.rescue.last || has_open_end {
             change.losses = change.losses.and(Losses::ENTRIES);
         }

@@ -80,7 +80,7 @@ pub(super) fn write(
     session.warn_of_lock(description, prints_stream);
     answer.sources = Sources::One(source);
     let for_output =
-        |rebuild: Rebuild| if arguments.in_place { rebuild } else { rebuild.as_copy() };
+        |rebuild: Rebuild| if arguments.in_place { rebuild } else { rebuild.into_copy() };
     let target = session.target(out, arguments.target_args.yes)?;
     let repaired = request.run(&session.fs, &session.clock, target, &mut session.watch());
     let repaired = repaired.map_err(|error| {

@@ -4,11 +4,12 @@ use std::cmp::Reverse;
 use std::path::Path;
 
 use crate::backup::Foreign;
+use crate::change::Node;
 use crate::commands::compact;
 use crate::commands::verify::steps::next_steps;
 use crate::commands::verify::{Verify, failure};
 use crate::model::Severity;
-use crate::store::{Found, Level};
+use crate::store::{Found, Level, journal};
 use crate::ui::destination::archives_in;
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind};
@@ -159,6 +160,12 @@ impl<'l> Listing<'l> {
         let line_count = if is_brief { 1 } else { usize::MAX };
         self.answer.text.extend(text.split_inclusive('\n').take(line_count));
         self.answer.has_results = true;
+        let is_changed =
+            journal::concerning(session.fs.as_ref(), path).is_ok_and(|it| !it.is_empty());
+        let node = is_changed.then(|| session.node(path).ok()).flatten();
+        let conditions =
+            node.iter().flat_map(Node::conditions_of_start).map(|it| Step::say(it).escaped());
+        let plan: Vec<Step> = plan.into_iter().chain(conditions).collect();
         self.plans.extend((!plan.is_empty()).then(|| (findings.worst(), plan)));
         rebuild
     }

@@ -19,8 +19,8 @@ use crate::verify::{Answer, Report};
 /// The steps of the remedy that gets the server started.
 pub fn next_steps(context: &Context, report: &Report, verdict: &StoreVerdict) -> Vec<Step> {
     let advice = match &report.start {
-        Some(start) => start.advice.as_ref(),
-        None => local_advice(report),
+        Some(start) if !is_unfinished(report) => start.advice.as_ref(),
+        _ => local_advice(report),
     };
     let is_new = |advice: &&Advice| match &advice.remedy {
         Remedy::Repair(_) | Remedy::Copy(_) | Remedy::RewriteTimes(..) => false,
@@ -37,6 +37,11 @@ pub fn next_steps(context: &Context, report: &Report, verdict: &StoreVerdict) ->
         append_remedy(&mut steps, finding_parts::remedy_in_full(then));
     }
     if steps.is_empty() && report.archive.is_none() { tidying(context, report) } else { steps }
+}
+
+/// Whether a change was interrupted, so that not even the server can be recognised.
+fn is_unfinished(report: &Report) -> bool {
+    report.findings.iter().any(|it| it.code == Rule::UNFINISHED_CHANGE)
 }
 
 /// A store that was packed damaged or unjudged gets its remedy only outside the archive. `restore`

@@ -2,8 +2,11 @@
 
 use std::path::Path;
 
-use crate::change::{Changed, Effect};
-use crate::ui::report::table::detail;
+use jiff::Timestamp;
+
+use crate::change::{Changed, Effect, Kept};
+use crate::ui::report::overview::LABEL_COLUMNS;
+use crate::ui::report::table::{detail, labelled};
 use crate::ui::report::{Paint, words};
 
 /// So many paths are named. The JSON has them all.
@@ -44,11 +47,24 @@ pub fn text(
     if !changed.loses.is_empty() {
         text += &detail("loses", &format!("{}, as allowed", changed.loses.join(" and ")));
     }
+    let here = std::path::absolute(".").unwrap_or_default();
+    let from_here =
+        |path: &str| words::path(Path::new(path).strip_prefix(&here).unwrap_or(path.as_ref()));
     for kept in changed.kept.iter().filter(|_| changed.effect == Effect::Applied) {
-        text += &detail(
-            "old files",
-            &format!("{}, until `raftlog discard`", words::path(kept.as_ref())),
-        );
+        text += &detail("old files", &format!("{}, until `raftlog discard`", from_here(kept)));
     }
     text
+}
+
+/// The lines of `inspect` about the changes whose old files are `kept`.
+pub fn kept_text(kept: &[Kept], paint: Paint) -> String {
+    let line = |Kept { number, command, unix_s, bytes, .. }: &Kept| {
+        let time = i64::try_from(*unix_s).ok().and_then(|it| Timestamp::from_second(it).ok());
+        let time = time.map_or(String::new(), |it| format!(" at {it}"));
+        let (size, command) = (words::size(*bytes), words::escaped(command));
+        let what =
+            format!("{size} from change {number} ({command}{time}), until `raftlog discard`");
+        labelled(paint, "old files", LABEL_COLUMNS, &what)
+    };
+    kept.iter().map(line).collect()
 }

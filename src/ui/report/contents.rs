@@ -23,6 +23,9 @@ pub struct Inspected {
     pub overview: Overview,
     #[serde(flatten)]
     pub contents: Contents,
+    /// The changes to the node whose old files are kept; absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub changes: Vec<crate::change::Kept>,
 }
 
 struct Row<'r> {

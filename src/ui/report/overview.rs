@@ -13,7 +13,7 @@ use crate::ui::report::{Paint, Source, contents, findings, words};
 const BAR_COLUMNS: usize = 32;
 
 /// Width of the longest label.
-const LABEL_COLUMNS: usize = "HardState".len();
+pub const LABEL_COLUMNS: usize = "HardState".len();
 
 /// Which view of a store to print.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -76,7 +76,8 @@ pub(crate) fn text_with_advice(
         }
         true => verdict(repair, paint),
     };
-    let mut text = format!("{verdict}   {source} -> {out}   {}\n", repair.format);
+    let paths = if source == out { source.to_string() } else { format!("{source} -> {out}") };
+    let mut text = format!("{verdict}   {paths}   {}\n", repair.format);
     let mut line = |label: &str, value: &str| text.push_str(&detail(label, value));
     let entries = |count| words::count(count, "entry", "entries");
     let run = words::index_span(repair.first_index, repair.last_index);

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::backup::{self, Foreign};
-use crate::model::Findings;
+use crate::model::{Findings, Rule};
 use crate::ui::finding_parts;
 use crate::ui::report::table::detail;
 use crate::ui::report::{ErrorNote, Paint, findings, words};
@@ -142,7 +142,10 @@ impl StoreVerdict {
         let head = format!("{path}{format}   {answer}");
         let mut text = "\n".to_owned();
         if self.error.is_some() {
-            text.push_str("  because of this damage, nothing else can be read\n");
+            text.push_str(match found.iter().any(|it| it.code == Rule::UNFINISHED_CHANGE) {
+                true => "  nothing else can be read until the change is finished or reverted\n",
+                false => "  because of this damage, nothing else can be read\n",
+            });
             return head + &text + lines + &findings::text(found, paint);
         }
         let count = |(plural, number): (&String, &u64)| {

@@ -11,6 +11,7 @@ use crate::backup::names::{MemberName, member_name};
 use crate::backup::state::belongs_to_server;
 use crate::backup::{Error, io_error, own_paths};
 use crate::model::IoError;
+use crate::store::target::CHANGES_FOLDER;
 use crate::vfs::{FileKind, Fs, Metadata, parent_of};
 
 /// A file or directory of the source.
@@ -34,6 +35,8 @@ pub(super) struct FileList {
     pub files: Vec<ListedFile>,
     /// Links, sockets, pipes and devices. They are not packed.
     pub others: Vec<(PathBuf, FileKind)>,
+    /// The folders with the files that changes have replaced. They are not packed either.
+    pub change_folders: Vec<PathBuf>,
 }
 
 impl FileList {
@@ -59,6 +62,13 @@ impl FileList {
             let names =
                 names.map_err(|error| IoError::new("list", unreadable_below(fs, &top), error))?;
             for (path, mut metadata) in names {
+                if list.change_folders.last().is_some_and(|folder| path.starts_with(folder)) {
+                    continue;
+                }
+                if path.ends_with(CHANGES_FOLDER) {
+                    list.change_folders.push(path);
+                    continue;
+                }
                 let is_link = metadata.kind == FileKind::Link;
                 if is_link && log.starts_with(&path) {
                     metadata = fs.metadata(&path).map_err(io_error("follow", &path))?;

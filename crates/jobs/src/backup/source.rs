@@ -15,6 +15,7 @@ use crate::model::remedy::Wording;
 use crate::model::{Finding, Findings, GroupId, IndexRange, Place, Rule, Severity, Term};
 use crate::node::{Evidence, NodeState};
 use crate::store::open::{Opener, lock_shared, recognise};
+use crate::store::place_of;
 use crate::store::servers::{self, Advisor};
 use crate::store::{
     Format, Found, Level, OpenError, OpenOptions, OpenStore, Recognised, Store, StoreError,
@@ -53,6 +54,10 @@ pub(super) fn describe(
     options: &OpenOptions,
 ) -> Result<Recognised, OpenError> {
     let found = match recognise(fs, path, options) {
+        // Some of the node's files are in the folder of changes, which is not packed.
+        Err(error) if error.finding().is_some_and(|it| it.code == Rule::UNFINISHED_CHANGE) => {
+            return Err(error);
+        }
         Err(error) if is_directory(fs.as_ref(), path) => match error.candidates().first() {
             Some(first) => recognise(fs, first, options)?,
             None => return describe_without_log(path, &error).ok_or(error),
@@ -146,6 +151,10 @@ pub(super) fn lock(
         findings.push(not_packed(path, *kind));
     }
     findings.extend(list.renamed().map(renamed));
+    findings.extend(list.change_folders.iter().map(|folder| {
+        let found = "the old files that raftlog has kept from its changes are not in the archive";
+        Finding::note(Rule::STRAY_FILES, found).at(place_of(folder)).as_severity(Severity::Info)
+    }));
     let opened = stores.first().and_then(|store| store.as_ref().ok()).filter(|_| !options.alone);
     let mut left_out = opened.and_then(|opened| left_out_fault(fs.as_ref(), &root, opened));
     if let Some(finding) = &mut left_out {

@@ -57,7 +57,33 @@ pub fn kept_at(fs: &dyn Fs, change: &Recorded, path: &Path) -> Option<PathBuf> {
     change.journal.work_dirs.iter().filter_map(|dir| place(dir)).find(|it| fs.metadata(it).is_ok())
 }
 
+/// A change whose old files are kept.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[non_exhaustive]
+pub struct Kept {
+    /// Its number in the node.
+    pub number: u64,
+    /// The command that made it.
+    pub command: String,
+    /// When it was made, in seconds since 1970.
+    pub unix_s: u64,
+    /// The size of its old files.
+    pub bytes: u64,
+}
+
 impl Node {
+    /// The changes that are in effect, oldest first.
+    pub fn kept_changes(&self) -> Vec<Kept> {
+        let applied = self.changes.iter().filter(|change| change.status == Status::Applied);
+        let kept = |change: &Recorded| Kept {
+            number: change.number,
+            command: change.journal.command.clone(),
+            unix_s: change.journal.unix_s,
+            bytes: kept_bytes(self.fs.as_ref(), std::slice::from_ref(change)),
+        };
+        applied.map(kept).collect()
+    }
+
     /// The node without its other finished changes, so that [`Node::discard`] leaves those alone.
     pub fn with_only(mut self, is_chosen: impl Fn(&Recorded) -> bool) -> Node {
         self.changes.retain(|change| is_chosen(change) || !change.status.is_finished());

@@ -15,7 +15,7 @@ use crate::model::change::{Action, Losses};
 use crate::store::journal::resolved;
 use crate::store::open::recognise;
 use crate::store::target::placeholder;
-use crate::store::{Format, Found, OpenOptions, Recognised, quoted_path, with_suffix};
+use crate::store::{Format, Found, OpenOptions, Recognised, with_suffix};
 use crate::vfs::parent_of;
 
 /// A result, and how it gets into a node.
@@ -69,20 +69,6 @@ impl Installation {
         let also = self.also.iter().cloned().map(|(new, at)| Action::Install { new, at });
         change.actions.extend(also.chain(self.set_aside.iter().cloned().map(Action::SetAside)));
         Ok(Change { losses: self.losses, ..change })
-    }
-
-    /// The command that installs the result in the node at `path`, without the flags that locate the node
-    /// and without `--allow-loss`. It works from any directory.
-    pub fn command(&self, path: &Path, fingerprint: Fingerprint) -> String {
-        let word = |path: &Path| quoted_path(&std::path::absolute(path).unwrap_or(path.to_owned()));
-        let mut line =
-            format!("raftlog apply {} {} --expect {fingerprint}", word(&self.result), word(path));
-        line.extend(self.at.iter().map(|at| format!(" --at {}", word(at))));
-        line.extend(
-            self.also.iter().map(|(new, at)| format!(" --also {} {}", word(new), word(at))),
-        );
-        line.extend(self.set_aside.iter().map(|path| format!(" --set-aside {}", word(path))));
-        line
     }
 
     /// Where a log in `format` is installed in the node that `own` describes.
@@ -297,8 +283,6 @@ impl FromStr for Fingerprint {
                 losses: *LOSSES.get(losses.parse::<usize>().ok()?)?,
             })
         };
-        parse().ok_or(
-            "this is not a whole fingerprint: copy the line that raftlog printed with the result",
-        )
+        parse().ok_or("expected the whole fingerprint that raftlog printed with the result")
     }
 }

@@ -14,6 +14,7 @@ mod inventory;
 mod lease;
 mod node;
 mod plan;
+mod procedures;
 mod resume;
 mod stage;
 mod switch;
@@ -27,7 +28,7 @@ use serde::Serialize;
 use crate::model::change::{Action, Losses};
 use crate::store::journal::{Recorded, Status};
 
-pub use discard::{Discarded, kept_at, kept_bytes};
+pub use discard::{Discarded, Kept, kept_at, kept_bytes};
 pub use error::Error;
 pub use installation::{Fingerprint, Installation};
 pub use lease::Lease;

@@ -4,8 +4,9 @@ use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
 use crate::change::Error;
+use crate::change::files::files_below;
 use crate::model::Rule;
-use crate::store::journal::{self, Recorded, resolved};
+use crate::store::journal::{self, Recorded, Status, resolved};
 use crate::store::open::recognise;
 use crate::store::servers::{all, usual_format_at};
 use crate::store::{Format, Found, OpenError, OpenOptions, Owner, Recognised, StoreError};
@@ -123,6 +124,19 @@ impl Node {
     /// The change that was interrupted.
     pub fn unfinished(&self) -> Option<&Recorded> {
         self.changes.iter().find(|change| !change.status.is_finished())
+    }
+
+    /// What the operator must observe after its last change, unless its server has run since.
+    pub fn conditions_of_start(&self) -> &[String] {
+        let fs = self.fs.as_ref();
+        let last = self.changes.last().filter(|it| it.status == Status::Applied);
+        let Some(last) = last.filter(|it| !it.journal.conditions.is_empty()) else { return &[] };
+        let written = |file: &Path| fs.metadata(file).ok().map(|found| found.modified_unix_ns);
+        let files = files_below(fs, last.journal.watched.iter().map(|path| &**path));
+        // The journal is written after the new files.
+        let has_run =
+            files.unwrap_or_default().iter().any(|it| written(it) > written(&last.file()));
+        if has_run { &[] } else { &last.journal.conditions }
     }
 
     /// The real paths of its parts.

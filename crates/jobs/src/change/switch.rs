@@ -30,10 +30,7 @@ pub(super) enum Direction {
 pub(super) fn marker() -> Vec<u8> {
     // FastLog would take an anchor without a second page for a log whose creation was interrupted.
     const MARKER_BYTES: usize = 8192;
-    let mut bytes = placeholder::refused_file(
-        "raftlog is changing this node, or was interrupted.\n\
-         Do not delete this file: run `raftlog verify` on the data directory.\n",
-    );
+    let mut bytes = placeholder::refused_file(super::procedures::TEXT_OF_BARRIER);
     bytes.resize(MARKER_BYTES, b'\n');
     bytes
 }

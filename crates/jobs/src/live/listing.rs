@@ -8,6 +8,7 @@ use std::time::Duration;
 use crate::model::IoError;
 use crate::node::files::{OTHERS, VOTE, state_names, unrelated};
 use crate::store::open::live::{Habits, is_at_rest};
+use crate::store::target::CHANGES_FOLDER;
 use crate::vfs::{FileKind, Fs, Metadata};
 
 const NAMES_MAX: usize = 100_000;
@@ -112,7 +113,9 @@ impl<'f> Lister<'f> {
         now: Duration,
     ) -> io::Result<Option<(Role, Metadata)>> {
         let mut found = self.fs.symlink_metadata(path)?;
-        if self.unrelated.iter().any(|other| other == path) || depth > DEPTH_MAX {
+        let is_unrelated =
+            path.ends_with(CHANGES_FOLDER) || self.unrelated.iter().any(|other| other == path);
+        if is_unrelated || depth > DEPTH_MAX {
             return Ok(Some((Role::Other, found)));
         }
         if found.kind == FileKind::Link && (depth == 0 || leads_to_state(self.fs, path)) {

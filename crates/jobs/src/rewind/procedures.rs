@@ -57,7 +57,7 @@ pub(super) fn add_steps(plan: &Plan<'_>, rewound: &mut Rewound, out: &Path, appl
 
 /// What the operator must observe once the new files are in the node.
 pub(super) fn conditions(plan: &Plan<'_>) -> Vec<String> {
-    let Some(index) = plan.skipped else { return vec![start_as_usual(plan)] };
+    let Some(index) = plan.skipped else { return Vec::new() };
     let others = plan.has_other_voters().then(|| format!(
         "start no node until entry {index} is skipped on every node that has it, which `raftlog compare` checks. If a node refuses the skip, revert the others"
     ));

@@ -16,6 +16,7 @@ use crate::servers::content::content;
 use crate::servers::questions::Observation;
 use crate::servers::snapshots::{Snapshots, start_without_log};
 use crate::servers::{self, Owner, Recognised, has_usual_name, is_in_copied_folder};
+use crate::target::CHANGES_FOLDER;
 use raftlog_model::remedy::{Disorder, FileChange, Obstacle, Precaution, Remedy, RepairEffect};
 use raftlog_model::{FaultKind, Finding, Place, Rule, Severity};
 use raftlog_vfs::{FileKind, Fs, parent_of};
@@ -146,7 +147,9 @@ pub(super) fn compressed_part_faults(fs: &dyn Fs, store: &Path) -> Vec<Finding> 
     const NAMES_MAX: usize = 10_000;
     const LOG_EXTENSIONS: [&str; 5] = ["wal", "seg", "raftlog", "rewrite", "log"];
     let names = fs.walk(store, NAMES_MAX).unwrap_or_default();
-    let names: BTreeSet<PathBuf> = names.into_iter().map(|(path, _)| path).collect();
+    let is_in_use = |path: &PathBuf| !path.starts_with(store.join(CHANGES_FOLDER));
+    let names: BTreeSet<PathBuf> =
+        names.into_iter().map(|(path, _)| path).filter(is_in_use).collect();
     let unpack_command = |packed: &PathBuf| {
         let ending = packed.extension()?;
         let compression = COMPRESSIONS.iter().find(|known| ending == known.ending)?;

@@ -1,0 +1,64 @@
+//! The real binary is killed or interrupted in the middle of a change.
+
+use crate::apply::{Machine, commands};
+use crate::support::{problem_codes, run_printed};
+
+/// `command` with `fault` at the `nth` call of `calls`. Returns its exit code, or `None` without strace.
+fn run_with(
+    machine: &Machine,
+    command: &str,
+    (calls, fault, nth): (&str, &str, u32),
+) -> Option<i32> {
+    if run_printed(machine.0.path(), "strace -o /dev/null true").0 != 0 {
+        skipped_tests::skip("strace is not installed, or may not trace a process");
+        return None;
+    }
+    let strace =
+        format!("strace -f -o /dev/null -e trace={calls} -e inject={calls}:{fault}:when={nth}");
+    let binary = format!("{strace} '{}'", env!("CARGO_BIN_EXE_raftlog"));
+    Some(run_printed(machine.0.path(), &(command.replacen("raftlog", &binary, 1) + "; exit $?")).0)
+}
+
+#[test]
+fn a_killed_change_is_reported_and_can_be_finished_or_reverted() {
+    let machine = Machine::with("vault-mount");
+    machine.run(0, "mv vault-mount/* . && mv n1 old && cp -a old node");
+    let old = machine.contents("node");
+    let apply = machine.prepare(0, "raftlog rewind node --skip 49 --base base.snap --out new");
+    machine.run(0, &apply);
+    let new = machine.contents("node");
+    // The first rename publishes the journal.
+    for nth in 2.. {
+        machine.run(0, "rm -r node && cp -a old node");
+        let Some(137) = run_with(&machine, &apply, ("/^rename", "signal=KILL", nth)) else {
+            return assert!(nth == 2 || nth > 5, "only {nth} renames");
+        };
+        let verified = machine.json(1, "raftlog verify node");
+        assert_eq!(problem_codes(&verified), ["R137"]);
+        let (code, way, wanted) = match nth % 3 {
+            0 => (0, "raftlog revert node", &old),
+            1 => (0, apply.as_str(), &new),
+            _ => (0, commands(&verified)[0], &new),
+        };
+        if nth == 4 {
+            machine.run(1, "raftlog backup node a.tar");
+            machine.changes_nothing(1, "raftlog compact node --in-place", "node");
+            machine.changes_nothing(12, "raftlog discard node", "node");
+        }
+        machine.run(code, way);
+        assert_eq!(&machine.contents("node"), wanted, "rename {nth}");
+    }
+}
+
+#[test]
+fn ctrl_c_leaves_the_old_files_or_finishes() {
+    let machine = Machine::with_damaged_dkron();
+    let (old, apply) =
+        (machine.contents("node"), machine.prepare(0, "raftlog repair node --out new"));
+    let Some(code) = run_with(&machine, &apply, ("pwrite64", "signal=INT", 1)) else { return };
+    assert_eq!((code, machine.contents("node")), (130, old));
+    assert!(!machine.path("node/.raftlog").exists());
+
+    run_with(&machine, &apply, ("/^rename", "signal=INT", 2));
+    machine.run(0, "cmp new node/raft/raft.db && raftlog verify node");
+}

@@ -1,0 +1,115 @@
+//! The new files go where the old ones were, with their owner: behind links, into mount points, and into
+//! the directory of `--wal-dir`.
+
+use std::os::unix::fs::MetadataExt;
+
+use crate::apply::Machine;
+
+const SKIP: &str = "raftlog rewind node --skip 16 --in-place --allow-loss";
+const SHOWS_SKIP: &str = "raftlog inspect node --entries --index 16 | grep -q noop";
+
+fn nomad() -> Machine {
+    let machine = Machine::with("nomad-entry-panics");
+    machine.run(0, "mv nomad-entry-panics/nomad node");
+    machine
+}
+
+#[test]
+fn links_stay_and_their_targets_are_replaced() {
+    for part in ["node", "node/server", "node/server/raft", "node/server/raft/raft.db"] {
+        let machine = nomad();
+        machine.run(
+            0,
+            &format!("mkdir disk && mv {part} disk/part && ln -s \"$PWD/disk/part\" {part}"),
+        );
+        let old = machine.contents("node");
+        machine.run(
+            0,
+            &format!("{SKIP} && {SHOWS_SKIP} && test -L {part} && raftlog verify --strict node"),
+        );
+        machine.run(0, "raftlog revert node");
+        assert_eq!(machine.contents("node"), old, "{part}");
+        machine.run(0, &format!("{SKIP} && raftlog discard node && {SHOWS_SKIP}"));
+        assert_eq!(machine.run(0, "find . -name .raftlog"), "", "{part}");
+    }
+}
+
+#[test]
+fn the_target_of_a_link_that_is_not_the_nodes_is_never_touched() {
+    let machine = nomad();
+    machine.run(
+        0,
+        "mkdir backups && echo kept > backups/a && ln -s \"$PWD/backups\" node/server/raft/backups",
+    );
+    machine.changes_nothing(0, SKIP, "backups");
+    machine.changes_nothing(0, "raftlog discard node", "backups");
+}
+
+#[test]
+fn the_log_goes_into_the_wal_dir_and_comes_back_without_the_flag() {
+    let machine = Machine::with("etcd-9-wal-dir-3.6");
+    machine.run(0, "mv 9-wal-dir-3.6/* .");
+    let old = ["data", "wal"].map(|dir| machine.contents(dir));
+    let apply = machine.prepare(0, "raftlog rewind data --wal-dir wal --skip 64 --out new");
+    let without_flag = apply.replace(&format!(" --wal-dir {}", machine.path("wal").display()), "");
+    machine.changes_nothing(12, &without_flag, "data");
+    machine.run(0, &format!("(cd / && {apply}) && test ! -e data/member/wal"));
+    machine.run(0, "raftlog inspect data --wal-dir wal --entries --index 64 | grep -q noop");
+    machine.run(0, "raftlog verify --strict data --wal-dir wal && raftlog revert data");
+    assert_eq!(["data", "wal"].map(|dir| machine.contents(dir)), old);
+}
+
+/// Runs `script` with mounts of its own. False if this user may not mount.
+fn with_mounts(machine: &Machine, script: &str) -> bool {
+    if crate::support::run_printed(machine.0.path(), "unshare -rm mount -t tmpfs none .").0 != 0 {
+        skipped_tests::skip("this user may not mount a file system");
+        return false;
+    }
+    let binary = env!("CARGO_BIN_EXE_raftlog");
+    std::fs::write(machine.path("script"), format!("raftlog() {{ '{binary}' \"$@\"; }}\n{script}"))
+        .unwrap();
+    machine.run(0, "unshare -rm sh -ex script");
+    true
+}
+
+#[test]
+fn mount_points_stay_mounted() {
+    for part in ["node", "node/server/raft"] {
+        let script = format!(
+            "cp -a node old; cp -a {part} part; mount -t tmpfs none {part}; cp -a part/. {part}
+             raftlog rewind node --skip 16 --out new 2> steps
+             eval \"$(grep '^ *raftlog apply' steps)\"
+             {SHOWS_SKIP}; mountpoint {part}
+             raftlog revert node; diff -r -x .raftlog old node"
+        );
+        with_mounts(&nomad(), &script);
+    }
+}
+
+#[test]
+fn a_full_disk_changes_nothing_and_the_old_log_can_wait_on_another() {
+    let script = "cp -a node old; mount -t tmpfs -o size=1m none node; cp -a old/. node
+        raftlog repair node --out new 2> steps; apply=$(grep -o 'raftlog apply.*' steps)
+        head -c 16384 /dev/zero > node/room; cat /dev/zero > node/filler || rm node/room
+        code=0; eval \"$apply\" || code=$?; test $code = 14; test ! -e node/.raftlog
+        diff -r -x filler old node; mkdir elsewhere
+        eval \"$apply --keep-in elsewhere\"; cmp new node/raft/raft.db
+        rm node/filler; raftlog revert node; diff -r -x .raftlog old node";
+    with_mounts(&Machine::with_damaged_dkron(), script);
+}
+
+#[test]
+fn root_gives_the_new_files_to_the_servers_user() {
+    let machine = nomad();
+    if machine.path("node").metadata().unwrap().uid() != 0 {
+        return skipped_tests::skip("only root can give files to another user");
+    }
+    machine.run(0, "chown -R 65534:65534 node && chmod 640 node/server/raft/raft.db");
+    machine.run(0, &format!("umask 077; {SKIP}"));
+    assert_eq!(machine.run(0, "find node ! -user 65534"), "");
+    assert_eq!(machine.path("node/server/raft/raft.db").metadata().unwrap().mode() & 0o777, 0o640);
+
+    // That user can edit the journal, which root then carries out.
+    machine.run(0, r#"mkdir roots && sed -i 's|"path": "server/raft/raft.db"|"path": "../roots/file"|' node/.raftlog/1.applied"#);
+    machine.changes_nothing(12, "raftlog revert node", "roots");
+}
