@@ -35,6 +35,8 @@ fn example_data() -> tempfile::TempDir {
     archives::unpack("nomad-bolt", temp.path());
     fs::rename(path("nomad-bolt"), path("data")).expect("renamed");
     zero_page(&path("data/server/raft/raft.db"), 10);
+    archives::unpack("dkron-damage", &path("damage"));
+    fs::rename(path("damage/freelist-zero"), path("node")).expect("renamed");
     temp
 }
 
@@ -93,7 +95,7 @@ fn every_command_ends_with_the_exit_code_on_its_page() {
 
 #[test]
 fn the_examples_print_what_their_page_shows() {
-    for name in ["clusters", "repair"] {
+    for name in ["apply", "clusters", "repair"] {
         run_transcript(&blocks(&format!("docs/{name}.md"), "text").concat(), example_data().path());
     }
 }

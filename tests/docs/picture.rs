@@ -7,18 +7,9 @@ use crate::docs::examples::run;
 use crate::docs::readme::page;
 use crate::support::archives;
 
-/// Each command with its exit code. All but the first are printed by an earlier one.
-const COMMANDS: [(&str, i32); 4] = [
-    ("raftlog verify node", 1),
-    ("raftlog repair node --out node.repaired", 0),
-    (
-        "(test ! -e ./raft.db.damaged || ! echo move ./raft.db.damaged away first >&2) && \
-         mv node/raft/raft.db ./raft.db.damaged && \
-         mv node.repaired node/raft/raft.db",
-        0,
-    ),
-    ("raftlog verify node", 0),
-];
+/// Each command with its exit code. All but `verify` are printed by an earlier one.
+const COMMANDS: [(&str, i32); 3] =
+    [("raftlog verify node", 1), ("raftlog repair node --in-place", 0), ("raftlog verify node", 0)];
 const LINE_HEIGHT: usize = 18;
 const MARGIN: usize = 14;
 
@@ -74,10 +65,12 @@ fn the_picture_shows_what_raftlog_prints() {
     let mut lines: Vec<String> = Vec::new();
     for (command, code) in COMMANDS {
         let is_printed = lines.iter().any(|line| line.ends_with(command));
-        assert!(lines.is_empty() || is_printed, "nothing has suggested {command}: {lines:#?}");
+        assert!(
+            command == COMMANDS[0].0 || is_printed,
+            "nothing has suggested {command}: {lines:#?}"
+        );
         assert!(page("README.md").contains(&format!("$ {command}")), "the README lacks {command}");
-        let colour = if command.starts_with("raftlog ") { " --color always" } else { "" };
-        let (exit, out) = run(&format!("{command}{colour}"), temp.path());
+        let (exit, out) = run(&format!("{command} --color always"), temp.path());
         assert_eq!(exit, code, "{command}\n{out}");
         lines.extend((!lines.is_empty()).then(String::new));
         lines.push(format!("\x1b[32m$\x1b[0m \x1b[1m{command}\x1b[0m"));
