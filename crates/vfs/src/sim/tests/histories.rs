@@ -526,7 +526,7 @@ const MAY_KEEP_OR_LOSE: &[Profile] =
 #[test]
 fn a_rename_between_directories_leaves_exactly_one_name() {
     let (before, after) = ("a=A1 d/", "d/ d/b=A1");
-    let lists: &[(_, &[_])] =
+    let lists: &[(&[Profile], &[&str])] =
         &[(MAY_KEEP_OR_LOSE, &[before, after]), (KILL, &[after]), (DROP, &[before])];
     check_images(start_with_two_directories, move_into_directory, lists);
 }
@@ -534,7 +534,7 @@ fn a_rename_between_directories_leaves_exactly_one_name() {
 #[test]
 fn a_rename_between_directories_needs_a_sync_of_both() {
     let (before, after) = ("a=A1 d/", "d/ d/b=A1");
-    let lists: &[(_, &[_])] =
+    let lists: &[(&[Profile], &[&str])] =
         &[(STRICT, &[before, after]), (DROP, &[before]), (&Profile::ALL, &[after])];
     let syncs_source = |calls: &Calls| {
         move_into_directory(calls);
@@ -563,7 +563,7 @@ fn an_unsynced_link_may_be_lost_while_the_first_name_is_removed() {
         calls.remove("/a");
     };
     let (before, both, after, neither) = ("a=A1 d/", "a=A1 d/ d/b=A1", "d/ d/b=A1", "d/");
-    let lists: &[(_, &[_])] = &[
+    let lists: &[(&[Profile], &[&str])] = &[
         (STRICT, &[before, both, after, neither]),
         (MAY_KEEP_OR_LOSE, &[before, both, after]),
         (KILL, &[after]),
@@ -586,7 +586,7 @@ fn an_exchange_between_directories_changes_both_names_or_neither() {
         exchange().expect("exchanged");
     };
     let (before, after) = ("a=A1 d/ d/b/", "a/ d/ d/b=A1");
-    let lists: &[(_, &[_])] =
+    let lists: &[(&[Profile], &[&str])] =
         &[(MAY_KEEP_OR_LOSE, &[before, after]), (KILL, &[after]), (DROP, &[before])];
     check_images(prepare, history, lists);
 }
