@@ -161,9 +161,9 @@ fn a_misplaced_log_is_replaced_at_the_path_the_server_expects() {
             assert!(code == 1 && !err.contains("raftlog compact"), "{err}");
         }
         let new = temp.path().join(command);
-        let (_, out, err) = result_of(&raftlog([command, text(&dir), "--out", text(&new)]));
+        let (_, _, err) = result_of(&raftlog([command, text(&dir), "--out", text(&new)]));
         // Each command prints the next one.
-        let mut printed = out + &err;
+        let mut printed = err;
         for _round in 0..4 {
             if !log.exists() {
                 let commands = raftlog_commands(&printed);
