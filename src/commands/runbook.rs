@@ -56,7 +56,7 @@ pub struct Runbook {
     /// Only write a placeholder at LOG, so that the old program does not start
     #[arg(long, num_args = 2, value_names = ["LOG", "NEW_LOG"])]
     pub placeholder: Vec<PathBuf>,
-    /// For the printed scripts: print the notes, and check that --backups has room for these nodes
+    /// For the printed scripts: print the notes, and check that BACKUPS has room for these nodes
     #[arg(long, hide = true, num_args = 1.., value_name = "DATA", requires = "backups")]
     pub plan_for: Vec<PathBuf>,
     /// For the packaged scripts: if LOG is a placeholder, print the path of its FastLog

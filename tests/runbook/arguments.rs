@@ -101,6 +101,17 @@ fn the_backup_step_names_its_archives() {
     }
 }
 
+/// Otherwise a power cut could take the backups and the old logs along with their directory.
+#[test]
+fn a_new_directory_for_backups_is_synced() {
+    let cluster = Cluster::redb();
+    let line = "runbook redb-to-fastlog --part backup --with-name=n --with-data=n1 --with-log=raft/raft.db \
+                --with-new-log=raft/raft.db --with-backups=new/backups";
+    let arguments: Vec<&str> = line.split(' ').collect();
+    let Some(calls) = support::strace::calls(cluster.temp.path(), &arguments) else { return };
+    assert!(calls.iter().any(|it| it.contains("sync(") && it.contains("/new>")), "{calls:#?}");
+}
+
 #[test]
 fn switch_refuses_a_log_that_changed_since_it_was_converted() {
     let cluster = Cluster::dkron();

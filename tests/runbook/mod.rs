@@ -252,7 +252,7 @@ impl Cluster {
             (fs::read_to_string(&shim).expect("shim"), env!("CARGO_BIN_EXE_raftlog"));
         let strace = format!("exec strace -f -o /dev/null -e inject={fault} '{program}' \"$@\"");
         let first =
-            format!("#!/bin/sh\ncase $* in *'--part {part} --name=n1 '*) {strace} ;; esac\n");
+            format!("#!/bin/sh\ncase $* in *'--part {part} --with-name=n1 '*) {strace} ;; esac\n");
         fs::write(&shim, first + &plain).expect("shim");
         Some(Injection { shim, plain })
     }

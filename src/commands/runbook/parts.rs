@@ -53,34 +53,34 @@ pub struct Settings {
     #[arg(long, hide = true, requires_all = ["node_name", "data", "log", "new_log", "backups"])]
     pub part: Option<Part>,
     /// For --part: the name of the node
-    #[arg(long = "name", hide = true, requires = "part")]
+    #[arg(long = "with-name", hide = true, requires = "part")]
     pub node_name: Option<String>,
     /// For --part: DATA
-    #[arg(long, hide = true, requires = "part")]
+    #[arg(long = "with-data", hide = true, requires = "part")]
     pub data: Option<PathBuf>,
     /// For --part: LOG
-    #[arg(long, hide = true, requires = "part")]
+    #[arg(long = "with-log", hide = true, requires = "part")]
     pub log: Option<PathBuf>,
     /// For --part: NEW_LOG
-    #[arg(long, hide = true, requires = "part")]
+    #[arg(long = "with-new-log", hide = true, requires = "part")]
     pub new_log: Option<PathBuf>,
     /// For --part: STATE
-    #[arg(long, hide = true, requires = "part")]
+    #[arg(long = "with-state", hide = true, requires = "part")]
     pub state: Option<PathBuf>,
     /// For --part: SCHEMA
-    #[arg(long, hide = true, requires = "part")]
+    #[arg(long = "with-schema", hide = true, requires = "part")]
     pub schema: Option<String>,
     /// For --part: REDB_FORMAT
-    #[arg(long, hide = true, requires = "part")]
+    #[arg(long = "with-file-format", hide = true, requires = "part")]
     pub file_format: Option<String>,
     /// For --part: LAYOUT
-    #[arg(long, hide = true, requires = "part")]
+    #[arg(long = "with-layout", hide = true, requires = "part")]
     pub layout: Option<String>,
     /// For --part: all steps of this run
-    #[arg(long, hide = true, requires = "part", value_delimiter = ' ')]
+    #[arg(long = "with-steps", hide = true, requires = "part", value_delimiter = ' ')]
     pub steps: Vec<String>,
     /// For --part and --plan-for: BACKUPS
-    #[arg(long, hide = true)]
+    #[arg(long = "with-backups", hide = true)]
     pub backups: Option<PathBuf>,
 }
 

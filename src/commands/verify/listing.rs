@@ -6,7 +6,7 @@ use std::path::Path;
 use crate::backup::Foreign;
 use crate::change::Node;
 use crate::commands::compact;
-use crate::commands::verify::steps::next_steps;
+use crate::commands::verify::steps::{next_steps, step_to_discard};
 use crate::commands::verify::{Verify, failure};
 use crate::model::Severity;
 use crate::store::{Found, Level, journal};
@@ -44,6 +44,8 @@ pub struct Listing<'l> {
     plans: Vec<(Option<Severity>, Vec<Step>)>,
     /// The command for the first sound store that is worth compacting.
     compact: Option<String>,
+    /// The step for the first sound node that keeps old files.
+    discard: Option<Step>,
     forbids_start: bool,
 }
 
@@ -65,6 +67,7 @@ impl<'l> Listing<'l> {
             samples,
             plans,
             compact,
+            discard: None,
             forbids_start,
         }
     }
@@ -141,6 +144,9 @@ impl<'l> Listing<'l> {
         };
         let rebuild = advice.and_then(|advice| Rebuild::instead_of(session, advice));
         let usual = next_steps(&session.context(path), report, verdict);
+        if usual.is_empty() && self.discard.is_none() {
+            self.discard = step_to_discard(&session.context(path), report);
+        }
         lines.extend(rebuild.as_ref().map(|it| detail("first", &it.pointer())));
         let plan = rebuild.as_ref().map_or(usual.clone(), |it| it.before(usual.clone()));
         let [plan, usual] = [plan, usual].map(|it| finding_parts::after_precautions(findings, it));
@@ -192,7 +198,7 @@ impl<'l> Listing<'l> {
         if session.live.live && !steps.is_empty() {
             answer.next.steps([Step::say("these steps need a stopped server. It may not start again, so back it up with --live first")]);
         }
-        answer.next.steps(steps);
+        answer.next.steps(steps.into_iter().chain(self.discard));
         answer.next.extend(self.compact.filter(|_| !session.live.live));
         if session.flags.messages.verbose || !answer.findings.is_sound() {
             answer.next.extend(explain_commands(&answer.findings));

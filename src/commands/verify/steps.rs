@@ -65,7 +65,7 @@ fn steps_to_unpack(context: &Context, verdict: &StoreVerdict) -> Option<Vec<Step
 
 /// The steps for findings that keep no server from starting.
 fn tidying(context: &Context, report: &Report) -> Vec<Step> {
-    if let Some(steps) = steps_for_old_files(context, report) {
+    if let Some(steps) = steps_for_copies(report) {
         return steps;
     }
     let starts = report.start.as_ref().is_some_and(|start| start.answer == Answer::Yes);
@@ -82,25 +82,28 @@ fn tidying(context: &Context, report: &Report) -> Vec<Step> {
     ]
 }
 
-/// How to remove the old files of a node. `None` if anything else is wrong, so that it may need them.
-fn steps_for_old_files(context: &Context, report: &Report) -> Option<Vec<Step>> {
+/// How to remove copies of the log. `None` if anything else is wrong, so that the node may need them.
+fn steps_for_copies(report: &Report) -> Option<Vec<Step>> {
     let is_copy = |it: &Finding| {
         !it.is_error() && matches!(it.remedy(), Some(Remedy::MoveAway(Obstacle::Unneeded, _)))
     };
     let mut problems = report.findings.iter().filter(|it| it.severity > Severity::Info);
-    if report.problem.is_some() || !problems.clone().all(is_copy) {
+    let advice =
+        problems.clone().all(is_copy).then(|| problems.find_map(|it| it.advice.as_ref()))?;
+    advice.map(finding_parts::remedy_in_full)
+}
+
+/// How to remove the old files that a sound node keeps for a rollback. Its server may be running.
+pub fn step_to_discard(context: &Context, report: &Report) -> Option<Step> {
+    if report.problem.is_some() || report.archive.is_some() || !report.findings.is_sound() {
         return None;
-    }
-    if let Some(advice) = problems.find_map(|it| it.advice.as_ref()) {
-        return Some(finding_parts::remedy_in_full(advice));
     }
     let fs = context.fs.as_ref();
     let changes = journal::concerning(fs, &context.path).unwrap_or_default();
     let has_old =
         kept_bytes(fs, &changes) > 0 || report.findings.iter().any(|it| kept_log(it).is_some());
     let say = "old files are kept for a rollback; when the server is healthy, remove them with";
-    let discard = crate::ui::location::command("discard", &context.path, "");
-    Some(Vec::from_iter(has_old.then(|| Step::both(say, discard))))
+    has_old.then(|| Step::both(say, crate::ui::location::command("discard", &context.path, "")))
 }
 
 /// For a store without a server: the first error that a procedure on its own files mends.

@@ -160,7 +160,6 @@ impl Node {
         }
         for path in &beside {
             remove_tree(fs, path)?;
-            fs.sync_dir(parent_of(path)).map_err(failed("sync", parent_of(path)))?;
         }
         self.changes.iter().try_for_each(|change| remove(fs, change))?;
         self.remove_leftovers()?;
