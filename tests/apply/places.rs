@@ -113,3 +113,15 @@ fn root_gives_the_new_files_to_the_servers_user() {
     machine.run(0, r#"mkdir roots && sed -i 's|"path": "server/raft/raft.db"|"path": "../roots/file"|' node/.raftlog/1.applied"#);
     machine.changes_nothing(12, "raftlog revert node", "roots");
 }
+
+/// Dgraph takes every `.wal` file below its log for a part of it.
+#[test]
+fn old_files_are_not_kept_where_the_server_would_read_them() {
+    let machine = Machine::with("dgraph-log-made-anew");
+    machine.run(0, "mv dgraph-log-made-anew/alpha-1/w . && raftlog backup w w.tar");
+    machine.write_to("w/00001.wal");
+    let restored = machine.json(0, "raftlog restore w.tar w --in-place --allow-loss");
+    assert_eq!(restored["change"]["effect"], "applied");
+    assert_eq!(machine.run(0, "find w -name '*.wal'"), "w/00001.wal\n");
+    machine.run(0, "raftlog revert w");
+}

@@ -252,5 +252,8 @@ fn home_of(fs: &dyn Fs, path: &Path, found: Option<&Recognised>) -> PathBuf {
     let is_dir = |path: &&Path| fs.metadata(path).is_ok_and(|found| found.kind == FileKind::Dir);
     // A log that is a directory may be a volume, beside which nothing can be written.
     let data_dir = found.and_then(|it| it.data_dir.as_deref()).filter(is_dir);
-    resolved(fs, data_dir.or(Some(path).filter(is_dir)).unwrap_or(parent_of(path)))
+    let home = resolved(fs, data_dir.or(Some(path).filter(is_dir)).unwrap_or(parent_of(path)));
+    let is_read_as_log =
+        found.is_some_and(|it| it.format.reads_subdirectories() && resolved(fs, &it.store) == home);
+    if is_read_as_log { parent_of(&home).to_owned() } else { home }
 }

@@ -8,7 +8,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::change::files::{Unsynced, exists, failed, files_below};
 use crate::change::{Error, Node};
-use crate::store::journal::parse_name;
+use crate::store::journal::{parse_name, resolved};
 use crate::store::target::{CHANGES_FOLDER, remove_tree};
 use crate::vfs::{Fs, Owner, parent_of};
 
@@ -26,6 +26,8 @@ pub(super) const RESULT: &str = "result";
 pub(super) struct WorkDirs {
     fs: Arc<dyn Fs>,
     home: PathBuf,
+    /// The logs whose program would take old files below them for its own.
+    greedy_logs: Vec<PathBuf>,
     pub number: u64,
     by_anchor: BTreeMap<PathBuf, PathBuf>,
     pub unsynced: Unsynced,
@@ -36,8 +38,10 @@ impl WorkDirs {
     pub fn new(node: &Node) -> WorkDirs {
         let files = node.fs.list(&node.home.join(CHANGES_FOLDER)).unwrap_or_default();
         let last = files.iter().filter_map(|file| Some(parse_name(file)?.0)).max();
+        let greedy = node.logs.iter().filter(|log| log.format.reads_subdirectories());
         WorkDirs {
             fs: Arc::clone(&node.fs),
+            greedy_logs: greedy.map(|log| resolved(node.fs.as_ref(), &log.path)).collect(),
             home: node.home.clone(),
             number: last.unwrap_or_default().saturating_add(1),
             by_anchor: BTreeMap::new(),
@@ -49,6 +53,10 @@ impl WorkDirs {
     pub fn at(&mut self, anchor: &Path) -> Result<PathBuf, Error> {
         if let Some(dir) = self.by_anchor.get(anchor) {
             return Ok(dir.clone());
+        }
+        if self.greedy_logs.iter().any(|log| anchor.starts_with(log)) {
+            let why = "it is a mount point or the target of a link, so the old files would have to stay in it, where its server would read them";
+            return Err(Error::Unfit(anchor.to_owned(), why));
         }
         let (fs, folder) = (self.fs.as_ref(), anchor.join(CHANGES_FOLDER));
         let mut dir = folder.join(match anchor == self.home {

@@ -198,6 +198,12 @@ impl Format {
         })
     }
 
+    /// Whether its program takes the files in the subdirectories of a log for parts of that log.
+    #[doc(hidden)]
+    pub fn reads_subdirectories(self) -> bool {
+        self == Format::Dgraph
+    }
+
     /// Whether a log can be read while its server appends to it.
     pub fn can_be_followed(self) -> bool {
         self.facts().can_follow
