@@ -137,8 +137,8 @@ fn assert_changes_no_file(text: &str) {
     ];
     let words: Vec<&str> = text.split_whitespace().collect();
     for (before, word) in [""].iter().chain(&words).zip(&words) {
-        // Remedies have names such as chown, and a server may "truncate the log".
-        let is_prose = ["--remedy", "silently"].contains(before);
+        // A remedy is called chown, etcd may "silently truncate" its log, and Docker has `node rm`.
+        let is_prose = ["--remedy", "silently", "node"].contains(before);
         assert!(is_prose || !TOOLS.contains(word), "{word}: {text}");
     }
 }

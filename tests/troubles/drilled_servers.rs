@@ -175,7 +175,7 @@ fn rocksdbs_text_log_may_go() {
     for command in commands.filter(|it| it.contains("--in-place") || it.contains("discard")) {
         assert!(case.shell(command).status.success(), "{command}");
     }
-    assert_eq!(case.shell("find nacos -name 'LOG*' -size +1M").stdout, b"");
+    assert_eq!(case.shell("find nacos -name 'LOG*'").stdout, b"");
 }
 
 #[test]

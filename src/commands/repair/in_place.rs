@@ -1,5 +1,6 @@
 //! `repair --in-place`: carries out the remedy that `verify` recommends.
 
+use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -11,6 +12,7 @@ use crate::model::change::Losses;
 use crate::model::remedy::{Advice, Disorder, ProcedureStep, Remedy, Word};
 use crate::model::{LogIndex, Severity};
 use crate::rewind::Cut;
+use crate::store::OpenStore;
 use crate::store::etcd_wal::RESTORE_FILE;
 use crate::store::snapshots::ends_mix_up;
 use crate::ui::changing::InPlace;
@@ -53,7 +55,12 @@ pub(super) fn repair(
     answer.sources = Sources::One(source_found(path, report.found.as_ref()));
     let (repairer, plan) = (Repairer { session, arguments, in_place, answer }, plan_of(&report));
     if let Some(name) = &arguments.remedy {
-        let named = every_advice(&report).filter(|it| remedy::in_words(it).name == name);
+        let is_named = |advice: &&Advice| remedy::in_words(advice).name == name;
+        let of_space = match every_advice(&report).any(|it| is_named(&it)) {
+            true => Vec::new(),
+            false => advice_on_space(session, path),
+        };
+        let named = every_advice(&report).chain(&of_space).filter(is_named);
         let named = named.map(|advice| as_member(advice, arguments.member.as_ref()));
         let named: Vec<Advice> = named.collect::<Result<_>>()?;
         return repairer.carry_out_all(&Vec::from_iter(&named), &report);
@@ -103,6 +110,14 @@ fn every_advice(report: &Report) -> impl Iterator<Item = &Advice> {
     });
     let of_findings = report.findings.iter().filter_map(|it| it.advice.as_ref());
     plan_of(report).into_iter().chain(of_findings).chain(of_problem)
+}
+
+/// The remedies for wasted space, which `inspect` reports and `verify` does not.
+fn advice_on_space(session: &Session, path: &Path) -> Vec<Advice> {
+    let (options, watch) = (session.open_options(), &mut |_| ControlFlow::Continue(()));
+    let opened = OpenStore::open(&session.fs, &session.clock, path, &options, watch);
+    let findings = opened.iter().flat_map(|opened| opened.store.space_findings());
+    findings.filter_map(|finding| finding.advice).collect()
 }
 
 /// `advice` with only the id `member`, if it offers several for the node.

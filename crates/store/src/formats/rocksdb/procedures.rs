@@ -28,8 +28,7 @@ pub(crate) fn delete_text_logs(dir: &Path, files: impl IntoIterator<Item = PathB
     Procedure::new("delete-text-logs", Loss::Nothing)
         .ending(": stop the server, and delete it")
         .change("stop the server, and set RocksDB's diagnostic messages aside", text_logs)
-        .say("The next command destroys these messages, and any other files that raftlog has kept for `revert`")
-        .step("to free the space", discard)
+        .step("to free the space, destroy them and all other files that raftlog has kept for `revert`", discard)
         .released_as(Remedy::DeleteTextLogs(dir.to_owned()))
 }
 
