@@ -4,7 +4,8 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use crate::change::{Changed, Effect, Fingerprint, Installation, Origin};
+use crate::change::{Changed, Effect, Error, Fingerprint, Installation, Origin};
+use crate::store::Format;
 use crate::store::journal::Status;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::{LossArgs, StoreArgs};
@@ -86,6 +87,12 @@ fn apply(session: &Session, arguments: &Apply, answer: &mut Answer<Changed>) -> 
         });
     let mut change = change.map_err(|error| in_place.failure(error))?;
     if !expect.covers_result() {
+        let is_directory = |format: Format| format.barrier().is_some();
+        let own = in_place.lease.node().description().map(|found| is_directory(found.format));
+        if change.new_log.as_ref().is_some_and(|log| Some(is_directory(log.format)) != own) {
+            let unfit = Error::Unfit(result.clone(), "this is a log of another kind of server");
+            return Err(in_place.failure(unfit));
+        }
         refuse_unsound(session, arguments)?;
     }
     change.keep_in.clone_from(&arguments.keep_in);

@@ -1,6 +1,6 @@
 //! `discard`: frees the space of the old files that changes have kept.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 
@@ -8,7 +8,7 @@ use crate::change::{Discarded, Node};
 use crate::store::Recognised;
 use crate::store::open::{kept_beside, kept_log};
 use crate::ui::changing::failure;
-use crate::ui::failure::Result;
+use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::StoreArgs;
 use crate::ui::opening::source_at;
 use crate::ui::quote::new_path;
@@ -16,6 +16,7 @@ use crate::ui::report::table::detail;
 use crate::ui::report::{Exit, Paint, Sources, words};
 use crate::ui::session::Session;
 use crate::ui::step::Step;
+use crate::verify::{self, Problem};
 
 #[derive(Debug, Args)]
 pub struct Discard {
@@ -37,6 +38,9 @@ pub fn run(session: &Session, arguments: &Discard) -> Result<Exit> {
         answer.sources = Sources::One(source_at(path));
         let node = session.node(path)?;
         let (beside, unproven) = old_logs_beside(session, &node, to.is_some());
+        if to.is_none() && !node.kept_changes().is_empty() && node.unfinished().is_none() {
+            refuse_if_damaged(session, path)?;
+        }
         let discarded = node.discard_with(&beside, to.as_deref(), *dry_run, &mut session.watch());
         let discarded = discarded.map_err(|error| failure(error, &session.context(path)))?;
         answer.text = text(arguments, &discarded, session.out);
@@ -57,6 +61,30 @@ pub fn run(session: &Session, arguments: &Discard) -> Result<Exit> {
         answer.result = Some(discarded);
         Ok(())
     })
+}
+
+/// The old files may be the only sound copy of a damaged node. A server that runs has its log.
+fn refuse_if_damaged(session: &Session, path: &Path) -> Result<()> {
+    let mut request = verify::Request::default();
+    request.open = session.open_options();
+    let report = request.run(&session.fs, &session.clock, path, &mut session.watch());
+    if let Some(exit) = session.interruption.exit() {
+        return Err(Failure::cancelled(Some(exit)));
+    }
+    match &report.problem {
+        Some(Problem::Store(error)) if error.is_locked() => return Ok(()),
+        None if report.findings.errors() == 0 => return Ok(()),
+        _ => {}
+    }
+    let (context, node) = (session.context(path), words::path(path));
+    let message =
+        format!("{node} is not sound, so it may still need its old files; nothing was deleted");
+    let elsewhere =
+        format!("{} --to {}", context.on_path("discard"), new_path("old-logs".as_ref(), ""));
+    Err(Failure::new(Kind::Refused, message).hints([
+        Step::both("to see what is wrong", context.on_path("verify")),
+        Step::both("to move them out of the node instead", elsewhere),
+    ]))
 }
 
 /// The old logs beside the node's log that are discarded, and those that stay. A log is deleted only if

@@ -193,7 +193,7 @@ pub(super) fn prepare(
     let mut rewound = rewind(session, arguments, cut, Some(&scratch))?;
     if rewound.skipped.is_none() && rewound.has_other_voters {
         let message = format!(
-            "{}: the cluster has other voters, and the rewound node would be the only voter of a second cluster",
+            "{}: the cluster has or may have other voters, and the rewound node would be the only voter of a second cluster",
             words::path(&arguments.node)
         );
         let beside = "to read the earlier data, write a copy, and start it apart from the cluster";
@@ -206,7 +206,11 @@ pub(super) fn prepare(
                 &format!("--before {}", rewound.last_index.0.saturating_add(1))
             )
         );
-        return Err(Failure::new(Kind::Refused, message).hints([Step::both(beside, copy)]));
+        let rejoin =
+            "if this node is damaged, let it rejoin the cluster once the others have a leader";
+        return Err(Failure::new(Kind::Refused, message)
+            .hint(rejoin)
+            .hints([Step::both(beside, copy)]));
     }
     let mut installation = Installation::of(scratch);
     installation.losses = rewound.losses();

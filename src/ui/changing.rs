@@ -11,7 +11,7 @@ use crate::event::Unobserved;
 use crate::model::Severity;
 use crate::model::change::{Action, Losses};
 use crate::store::OpenOptions;
-use crate::store::journal::resolved;
+use crate::store::journal::{Status, resolved};
 use crate::store::redb::described::LogLayout;
 use crate::store::servers::usual_place_of_log;
 use crate::store::{RedbSchema, StoreError};
@@ -198,7 +198,8 @@ impl InPlace<'_> {
     /// `None` if an interrupted run of the same command was finished instead. `repair` finishes any.
     pub fn unless_interrupted<R>(mut self, answer: &mut Answer<R>) -> Result<Option<Self>> {
         let Some(unfinished) = self.lease.node().unfinished() else { return Ok(Some(self)) };
-        if self.origin.command != "repair" && !self.origin.has_made(unfinished) {
+        let is_own = self.origin.has_made(unfinished) && unfinished.status == Status::Applying;
+        if self.origin.command != "repair" && !is_own {
             self.lease
                 .check(&Change::default(), Losses::NONE)
                 .map_err(|error| self.failure(error))?;
@@ -251,6 +252,13 @@ impl InPlace<'_> {
         };
         let changed = changed.map_err(|error| {
             answer.next.0.clear();
+            // The job's heading is about its result, which is gone now.
+            if let Some((_, details)) = answer.text.split_once('\n') {
+                let verdict = self.session.out.bad("not changed");
+                let node = words::path(&self.path);
+                answer.text =
+                    format!("{verdict}  {node}: this result was not installed\n{details}");
+            }
             self.failure(error)
         })?;
         self.report(changed, change.new_log.as_ref().map(|log| log.path.as_path()), answer);
@@ -277,6 +285,8 @@ impl InPlace<'_> {
                 answer.undo = Some(Step::run(session.context(path).on_path("revert")));
                 self.verify(path, new_log, answer);
             }
+            // A repair that has finished a `revert` leaves the node as it was, perhaps damaged.
+            Effect::Reverted if self.origin.command != "revert" => self.verify(path, None, answer),
             _ => {}
         }
         answer.change = Some(changed);
@@ -344,7 +354,7 @@ pub fn failure(error: Error, context: &Context) -> Box<Failure> {
             if failure.kind == Kind::NoSpace {
                 failure.hints.insert(0, Step::say("the node's disk needs room for the new files beside the old ones"));
                 let elsewhere = "if the log is one file, the old one can go to another disk first. DIR must survive a reboot";
-                failure.hints.extend(context.has("apply").then(|| Step::both(elsewhere, context.rerun_with("--keep-in DIR"))));
+                failure.hints.extend((context.has("apply") && !context.has_flag("--keep-in")).then(|| Step::both(elsewhere, context.rerun_with("--keep-in DIR"))));
             }
             failure
         }

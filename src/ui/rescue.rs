@@ -95,7 +95,7 @@ impl Rebuild {
     /// that changes a node first checks that it still applies.
     pub fn before(&self, usual: Vec<Step>) -> Vec<Step> {
         let usual = usual.into_iter().map(|step| self.fallback(step)).collect();
-        [opening(self.rescue.last, self.is_only_voter), self.rewinds(), usual].concat()
+        [self.opening(), self.rewinds(), usual].concat()
     }
 
     /// Whoever runs or pastes every command must not end with a way that keeps less.
@@ -126,26 +126,27 @@ impl Rebuild {
     }
 }
 
-/// What is known about the node, and when no rewind is right for it.
-fn opening(last: LogIndex, is_only_voter: bool) -> Vec<Step> {
-    let (voters, condition) = match is_only_voter {
-        // Damage can hide the entries that added other voters.
-        true => (
-            "This node is the only voter that its files show: if you know of others, let it join again instead",
-            "",
-        ),
-        false => (
-            "The files do not show whether this node is the only voter, and a `rewind` is right only if it is",
-            "this is the only voter and ",
-        ),
-    };
-    let newer_backup = format!(
-        "The last readable entry is {last}: if {condition}a backup reaches further, restore that instead of these steps"
-    );
-    vec![Step::say(voters), Step::say(newer_backup)]
-}
-
 impl Rebuild {
+    /// What is known about the node, and when no rewind is right for it.
+    pub fn opening(&self) -> Vec<Step> {
+        let last = self.rescue.last;
+        let (voters, condition) = match self.is_only_voter {
+            // Damage can hide the entries that added other voters.
+            true => (
+                "This node is the only voter that its files show: if you know of others, let it join again instead",
+                "",
+            ),
+            false => (
+                "The files do not show whether this node is the only voter, and a `rewind` is right only if it is",
+                "this is the only voter and ",
+            ),
+        };
+        let newer_backup = format!(
+            "The last readable entry is {last}: if {condition}a backup reaches further, restore that instead of these steps"
+        );
+        vec![Step::say(voters), Step::say(newer_backup)]
+    }
+
     /// The command that keeps the entries up to `last`. `base` is empty, or the flag with a leading space.
     fn command(&self, last: LogIndex, base: &str) -> String {
         let node = &self.rescue.node;

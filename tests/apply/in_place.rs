@@ -95,3 +95,69 @@ fn a_rewind_in_place_loses_entries_only_with_consent_and_only_once() {
     machine.run(0, "raftlog revert healthy");
     assert_eq!(machine.contents("healthy"), old);
 }
+
+fn joined_voters() -> Machine {
+    let machine = Machine::with("joined-voters");
+    machine.run(0, "mv joined-voters/* .");
+    machine
+}
+
+#[test]
+fn a_node_is_not_rebuilt_alone_if_damage_hides_that_the_others_became_voters() {
+    let machine = joined_voters();
+    for command in [
+        "repair promoted --in-place",
+        "repair promoted --in-place --base promoted.tar.gz",
+        "rewind promoted --in-place --before 51",
+        "rewind promoted --in-place --before 97 --base promoted.tar.gz",
+    ] {
+        machine.changes_nothing(12, &format!("raftlog {command} --allow-loss"), "promoted");
+    }
+    for cut in ["--before 51 --out one", "--before 97 --base promoted.tar.gz --out two"] {
+        let (_, out, err) =
+            run_printed(machine.0.path(), &format!("raftlog rewind promoted {cut}"));
+        assert!(out.contains("done") && !err.contains("raftlog apply"), "{out}{err}");
+    }
+}
+
+#[test]
+fn an_entry_with_a_zeroed_sector_is_taken_from_a_backup() {
+    let machine = joined_voters();
+    let refused = machine.changes_nothing(12, "raftlog repair zeroed --in-place", "zeroed");
+    let [with_base] = commands(&refused)[..] else { panic!("{refused}") };
+    machine.run(0, "raftlog backup zeroed late.tar");
+    machine.changes_nothing(12, &with_base.replace("BACKUP", "late.tar"), "zeroed");
+    machine.run(0, &with_base.replace("BACKUP", "zeroed.tar.gz"));
+    assert_eq!(machine.last_index("zeroed"), 169);
+    machine.run(0, "raftlog repair zeroed --out copy");
+}
+
+#[test]
+fn a_rewind_needs_consent_if_damage_may_hide_the_end_of_the_log() {
+    let machine = Machine::with("dkron-damage");
+    let (node, last) = ("meta-newer-zero", machine.last_index("meta-newer-zero"));
+    let rewind =
+        format!("raftlog rewind {node} --before {} --in-place", last.as_u64().unwrap() + 1);
+    let refused = machine.changes_nothing(12, &format!("{rewind} --allow-loss entries"), node);
+    assert_eq!(refused["error"]["kind"], "loss");
+}
+
+#[test]
+fn a_repair_that_finishes_a_revert_says_that_the_node_is_damaged_again() {
+    let machine = Machine::with_damaged_dkron();
+    let (old, apply) =
+        (machine.contents("node"), machine.prepare(0, "raftlog repair node --out new"));
+    machine.run(0, &format!("{apply} && mv node/.raftlog/1.applied node/.raftlog/1.reverting"));
+    machine.changes_nothing(12, &apply, "node");
+    machine.run(1, "raftlog repair node --in-place");
+    assert_eq!(machine.contents("node"), old);
+}
+
+#[test]
+fn the_old_files_of_a_damaged_node_are_only_moved() {
+    let machine = Machine::with_damaged_dkron();
+    machine.run(0, "raftlog repair node --in-place && rm node/raft/raft.db");
+    let refused = machine.json(12, "raftlog discard node");
+    assert!(machine.path("node/.raftlog/1/old/raft/raft.db").exists());
+    machine.run(0, &format!("{} && find old-logs -name raft.db | grep .", commands(&refused)[1]));
+}

@@ -94,6 +94,8 @@ fn a_full_disk_changes_nothing_and_the_old_log_can_wait_on_another() {
         code=0; eval \"$apply\" || code=$?; test $code = 14; test ! -e node/.raftlog
         diff -r -x filler old node; mkdir elsewhere
         eval \"$apply --keep-in elsewhere\"; cmp new node/raft/raft.db
+        cat /dev/zero >> node/filler || true
+        code=0; raftlog revert node || code=$?; test $code = 14; cmp new node/raft/raft.db
         rm node/filler; raftlog revert node; diff -r -x .raftlog old node";
     with_mounts(&Machine::with_damaged_dkron(), script);
 }
@@ -124,4 +126,18 @@ fn old_files_are_not_kept_where_the_server_would_read_them() {
     assert_eq!(restored["change"]["effect"], "applied");
     assert_eq!(machine.run(0, "find w -name '*.wal'"), "w/00001.wal\n");
     machine.run(0, "raftlog revert w");
+}
+
+#[test]
+fn a_change_with_a_log_elsewhere_is_reverted_only_in_the_original_node() {
+    let machine = Machine::with("etcd-9-wal-dir-3.6");
+    machine.run(0, "if test -d etcd-9-wal-dir-3.6; then mv etcd-9-wal-dir-3.6/* .; fi");
+    let old = (machine.contents("data"), machine.contents("wal"));
+    machine.run(0, "raftlog rewind data --wal-dir wal --before 60 --in-place --allow-loss");
+    machine.run(0, "cp -a data data2 && cp -a wal wal2");
+    for command in ["revert", "discard"] {
+        machine.changes_nothing(12, &format!("raftlog {command} data2 --wal-dir wal2"), "wal");
+    }
+    machine.run(0, "raftlog revert data --wal-dir wal");
+    assert_eq!((machine.contents("data"), machine.contents("wal")), old);
 }

@@ -98,7 +98,8 @@ fn a_member_stays_if_its_restore_fails() {
     let swap = commands(&report).pop().unwrap();
     let half =
         "mkdir -p etcd.restored/member/snap; cp etcd/member/snap/db etcd.restored/member/snap";
-    for restore in ["true", half] {
+    let foreign = "rm -r etcd.restored; raftlog repair nomad --out etcd.restored";
+    for restore in ["true", half, foreign] {
         assert!(!case.shell(&format!("{restore}; {swap}")).status.success());
         assert!(case.dir.join("etcd/member/wal").exists());
     }

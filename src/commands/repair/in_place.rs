@@ -10,7 +10,7 @@ use crate::commands::repair::new_log::{self, NewLog, Replacement, Verdict};
 use crate::commands::rewind::{self, Rewind};
 use crate::model::change::Losses;
 use crate::model::remedy::{Advice, Disorder, ProcedureStep, Remedy, Word};
-use crate::model::{LogIndex, Severity};
+use crate::model::{Finding, LogIndex, Rule, Severity};
 use crate::rewind::Cut;
 use crate::store::OpenStore;
 use crate::store::etcd_wal::RESTORE_FILE;
@@ -75,7 +75,20 @@ pub(super) fn repair(
         Some(first) if is_lossless(first) => repairer
             .carry_out_all(&Vec::from_iter(plan.iter().copied().filter(is_lossless)), &report),
         _ if needs_new_log => repairer.with_new_log(),
-        Some(first) => repairer.without_new_log(first, None),
+        Some(first) => {
+            // The log may only be elsewhere, and this error says where to look before any remedy.
+            let first = (*first).clone();
+            let failure = match report.problem.take() {
+                Some(Problem::Store(error)) if error.finding().is_none() => {
+                    Some(errors::for_store(error, &session.context(path)))
+                }
+                _ => None,
+            };
+            repairer.without_new_log(&first, failure)
+        }
+        None if report.findings.iter().any(is_zeroed_sector) && report.findings.is_sound() => {
+            repairer.with_zeroed_sector(&report)
+        }
         None => match report.problem.take() {
             Some(Problem::Store(error)) => Err(errors::for_store(error, &session.context(path))),
             _ => {
@@ -134,6 +147,11 @@ fn as_member(advice: &Advice, member: Option<&String>) -> Result<Advice> {
         format!("the node's id must be one of {all}; nothing was changed"),
     );
     Err(failure.hint("give the id that no other node has with --member ID"))
+}
+
+/// `verify` only notes such a sector, because an application may have stored the zeros itself.
+fn is_zeroed_sector(finding: &Finding) -> bool {
+    (finding.code, finding.severity) == (Rule::DAMAGED_DATABASE, Severity::Info)
 }
 
 fn has_actions(advice: &Advice) -> bool {
@@ -248,7 +266,44 @@ impl Repairer<'_> {
         self.carry_out(&change, rebuild.map_or(warnings.clone(), |it| it.before(warnings)))
     }
 
-    /// `failure` is that of a repair that could save nothing.
+    /// For a node whose only fault is a sector of zeros. No new log helps, but a base may.
+    fn with_zeroed_sector(mut self, report: &Report) -> Result<()> {
+        let scratch = self.in_place.scratch()?;
+        let NewLog { damaged, .. } =
+            new_log::write(self.session, self.arguments, &scratch, self.answer)?;
+        let outcome = self.answer.result.as_ref();
+        let doubted = outcome.filter(|it| it.account.zeroed_after_snapshot > 0);
+        let Some(last) = doubted.and_then(|it| it.repair.last_index) else {
+            (self.answer.result, self.answer.advice) = (None, None);
+            return self.carry_out_all(&[], report);
+        };
+        let Arguments { source, base, target_args, .. } = self.arguments;
+        let node = damaged.description.data_dir.as_ref().unwrap_or(source);
+        let why = if base.is_empty() {
+            "an entry may have a zeroed sector, and only a backup or another node has it intact"
+        } else {
+            let arguments = Rewind::rebuilding(node, last, base, target_args.dry_run);
+            let cut = Cut::Before(LogIndex(last.0.saturating_add(1)));
+            let (done, change) =
+                rewind::prepare(self.session, &arguments, cut, &mut self.in_place)?;
+            let is_left =
+                |it: &Finding| it.code == Rule::DAMAGED_DATABASE && it.severity > Severity::Info;
+            if !done.findings.iter().any(is_left) {
+                self.answer.text = rewound::text(&done, node, self.session.out);
+                (self.answer.findings, self.answer.result) = (done.findings, None);
+                self.answer.advice = None;
+                return self.carry_out(&change, Vec::new());
+            }
+            "no base has an intact copy of the entry with the zeroed sector"
+        };
+        let with_base = self.session.context(node).on_path("repair") + " --in-place --base BACKUP";
+        let rejoin =
+            "if the cluster has other voters, let this node rejoin once they have a leader";
+        let alone = "otherwise take the entry from a backup or a saved snapshot that reaches it";
+        Err(self.refusal(why).hint(rejoin).hints([Step::both(alone, with_base)]))
+    }
+
+    /// `failure` is that of a repair that could save nothing, or that of a missing log.
     fn without_new_log(self, advice: &Advice, failure: Option<Box<Failure>>) -> Result<()> {
         let is_rewind = matches!(&advice.remedy, Remedy::Procedure(it) if it.name == RESTORE_FILE);
         let rebuild = match is_rewind || !self.arguments.base.is_empty() {
@@ -340,8 +395,9 @@ impl Repairer<'_> {
         if last < rebuild.rescue.last || has_open_end {
             change.losses = change.losses.and(Losses::ENTRIES);
         }
-        let mut before_consent =
-            vec![Step::say(format!("The rebuilt node lacks any write after entry {last}"))];
+        let mut before_consent = rebuild.opening();
+        before_consent
+            .push(Step::say(format!("The rebuilt node lacks any write after entry {last}")));
         before_consent.extend(rebuild.step_with_backup().filter(|_| last < rebuild.rescue.last));
         self.carry_out(&change, before_consent)
     }

@@ -22,7 +22,7 @@ pub fn text(
 ) -> String {
     let (verdict, label, what) = match changed.effect {
         Effect::Planned => (paint.strong("plan"), "to change", "nothing is changed in a dry run"),
-        Effect::Reverted => (paint.good("done"), "put back", "the node has its old files again"),
+        Effect::Reverted => (paint.good("done"), "reverted", "the node has its old files again"),
         Effect::AlreadyDone => {
             (paint.good("done"), "", "this was done before, so nothing was changed")
         }

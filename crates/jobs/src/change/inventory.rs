@@ -10,6 +10,7 @@ use crate::change::files::{failed, files_below, moved};
 use crate::change::switch::marker;
 use crate::event::{Meter, Observer, Phase};
 use crate::model::bytes::first_nonzero;
+use crate::store::target::CHANGES_FOLDER;
 use crate::vfs::{Fs, OpenMode, read_exact_at};
 
 /// Small enough to stay in the processor's cache between a read and its use. Digests in journals and
@@ -137,7 +138,11 @@ impl Inventory {
     pub fn below(&self, top: &Path) -> impl Iterator<Item = (&Path, FileDigest)> {
         let from =
             self.0.range(top.to_owned()..).take_while(move |(path, _)| path.starts_with(top));
-        from.map(|(path, digest)| (path.as_path(), *digest))
+        // A job's result may wait in the folder of changes inside a log.
+        let is_own = move |path: &Path| {
+            path.iter().skip(top.iter().count()).all(|name| name != CHANGES_FOLDER)
+        };
+        from.map(|(path, digest)| (path.as_path(), *digest)).filter(move |(path, _)| is_own(path))
     }
 
     /// The part of it that is at or below `tops`.

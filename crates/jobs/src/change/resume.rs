@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use crate::change::files::{exists, failed};
 use crate::change::switch::{self, Direction};
+use crate::change::work_dirs::suffix_of;
 use crate::change::{Changed, Effect, Error, Lease, Origin};
 use crate::event::Observer;
 use crate::store::journal::{Journal, Recorded, Status};
@@ -76,6 +77,9 @@ impl Lease<'_> {
         let (fs, journal) = (fs.as_ref(), change.journal.clone());
         check_trust(fs, &change)?;
         check_kept(fs, &change)?;
+        if journal.keeps_elsewhere && change.status == Status::Applied {
+            check_room(fs, &journal)?;
+        }
         self.lock(journal.watched.iter().map(|path| &**path))?;
         if !change.status.is_finished() && !dry_run {
             switch::settle(fs, &journal)?;
@@ -177,6 +181,19 @@ fn check_kept(fs: &dyn Fs, Recorded { journal, status, .. }: &Recorded) -> Resul
     Ok(())
 }
 
+/// The old log on another disk replaces the new one only after that has gone, so it must be known to fit.
+fn check_room(fs: &dyn Fs, journal: &Journal) -> Result<(), Error> {
+    let size = |path: &Path| fs.metadata(path).map_or(0, |found| found.size_bytes);
+    let needed = switch::kept_files(journal).map(size).fold(0, u64::saturating_add);
+    for log in switch::changed_paths(journal) {
+        let free = fs.free_bytes(parent_of(log)).map_err(failed("access", log))?;
+        if free.is_some_and(|free| free.saturating_add(size(log)) < needed) {
+            return Err(failed("put back", log)(std::io::ErrorKind::StorageFull.into()));
+        }
+    }
+    Ok(())
+}
+
 pub(super) fn other_unfinished(change: &Recorded) -> Error {
     let command =
         if change.status == Status::Reverting { "revert" } else { &change.journal.command };
@@ -186,7 +203,16 @@ pub(super) fn other_unfinished(change: &Recorded) -> Error {
 /// The server's user can write a journal, and root carries it out. So the journal of a user may name only
 /// that user's files and directories.
 pub(super) fn check_trust(fs: &dyn Fs, change: &Recorded) -> Result<(), Error> {
-    let file = change.file();
+    let (file, suffix) = (change.file(), suffix_of(&change.home));
+    // The copy of a node has its journal too, and the paths outside it are those of the original.
+    let is_own = |dir: &Path| {
+        dir.starts_with(&change.home)
+            || dir.file_name().is_some_and(|name| name.to_string_lossy().contains(&suffix))
+    };
+    if let Some(dir) = change.journal.work_dirs.iter().find(|dir| !is_own(dir)) {
+        let why = "these files belong to a change that was made when the node had another path. Run this command on the node at that path";
+        return Err(Error::Unfit(dir.0.clone(), why));
+    }
     let uid = fs.symlink_metadata(&file).map_err(failed("access", &file))?.owner.uid;
     match foreign_path(fs, change, uid) {
         Some(path) => Err(Error::Untrusted { journal: file, uid, path: path.to_owned() }),

@@ -30,6 +30,7 @@ use crate::store::open::{OpenOptions, SinkOptions, create_sink, memberships, pro
 use crate::store::redb::described::SCHEMA_NAME;
 use crate::store::salvage::{Salvage, StateOrigin};
 use crate::store::snapshots::Proven;
+use crate::store::snapshots::is_hashicorp_format;
 use crate::store::target::{Sealed, Target};
 use crate::store::{
     Format, HeadPiece, Level, OpenStore, RedbSchema, Snapshots, StoreError, unwatched,
@@ -430,7 +431,7 @@ impl Job<'_> {
         // A `ConfChange` entry holds a change, not the full membership, and is not applied here.
         // After such an entry the number of voters is unknown.
         let newest = newest.filter(|newest| changed <= Some(newest.since.index));
-        let voters = newest.map(|newest| {
+        let voters = newest.filter(|it| !self.may_hide_voters(it, None)).map(|newest| {
             newest.voter_sets().into_iter().flatten().collect::<BTreeSet<_>>().len() as u64
         });
         Ok(voters.filter(|voters| *voters > 0))
@@ -571,11 +572,22 @@ impl Job<'_> {
             }
         }
         repair.left_in_source = readable;
+        let own_id = node.identity.as_ref().map(|identity| identity.id.as_str());
+        let mut memberships = node.logs.iter().filter_map(|log| log.last_known_membership());
         repair.voters = match voters {
+            Some(1) if memberships.any(|it| self.may_hide_voters(it, own_id)) => None,
             Some(voters) => Some(voters as u64),
             None => self.saved_voter_count(snapshots)?,
         };
         Ok(Seen { beside, in_source, account })
+    }
+
+    /// Whether a damaged log whose `newest` membership has one voter may be of a larger cluster. A server
+    /// on hashicorp/raft joins without a vote, so a lost entry may have promoted it.
+    fn may_hide_voters(&self, newest: &Membership, own_id: Option<&str>) -> bool {
+        is_hashicorp_format(self.salvage.format())
+            && newest.voter_sets().iter().all(|voters| voters.len() == 1)
+            && newest.has_others_than(own_id)
     }
 
     /// Whether the new store lacks no entry, and so has every broken request that the usual reader finds.

@@ -186,10 +186,14 @@ impl<'s> Chain<'s> {
         self.entries(Some(IndexRange::single(index))).next().transpose()
     }
 
-    /// What was read of the newest log that names members: the node's, unless damage has taken them.
+    /// What was read of the log with the newest membership: the node's, unless damage has taken that entry.
     pub fn log_with_members(&self) -> Option<&'s Log> {
         let inputs = [self.node].into_iter().chain(self.links.iter().rev().map(|link| link.input));
-        inputs.filter_map(Input::summary).find(|log| log.last_known_membership().is_some())
+        let logs = inputs.filter_map(Input::summary);
+        let since = |log: &'s Log| Some((log.last_known_membership()?.since.index, log));
+        logs.filter_map(since)
+            .min_by_key(|(since, _)| std::cmp::Reverse(*since))
+            .map(|(_, log)| log)
     }
 
     /// The indexes of the entries that change the members.

@@ -82,10 +82,13 @@ pub struct Rewound {
     #[serde(skip)]
     #[doc(hidden)]
     pub conditions: Vec<String>,
-    /// Whether the log shows voters other than this node.
+    /// Whether the cluster has, or may have, voters other than this node.
     #[serde(skip)]
     #[doc(hidden)]
     pub has_other_voters: bool,
+    /// What damage at the end of the node's log may hide.
+    #[serde(skip)]
+    hidden: Losses,
 }
 
 /// An entry that is not in the new directory.
@@ -108,7 +111,7 @@ pub struct LeftOut {
 impl Rewound {
     /// What the node lacks if the new files replace its own.
     pub fn losses(&self) -> Losses {
-        if self.left_out_range.is_some() { Losses::ENTRIES } else { Losses::NONE }
+        if self.left_out_range.is_some() { self.hidden.and(Losses::ENTRIES) } else { self.hidden }
     }
 
     pub(super) fn of(plan: &Plan<'_>, observer: &mut dyn Observer) -> Result<Rewound, Error> {
@@ -187,6 +190,11 @@ impl Rewound {
             apply_step: None,
             conditions: Vec::new(),
             has_other_voters: plan.has_other_voters(),
+            hidden: match chain.node.damage.iter().any(|it| it.code == Rule::OLDER_COMMIT) {
+                true => Losses::ALL,
+                false if plan.may_lack_end() => Losses::ENTRIES,
+                false => Losses::NONE,
+            },
         })
     }
 }

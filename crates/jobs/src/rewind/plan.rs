@@ -1,7 +1,7 @@
 //! Decides which state and which entries the new node gets. Nothing is written here.
 
 use crate::event::{EntryCount, Meter, Observer, Phase};
-use crate::model::{Entry, EntryKind, IndexRange, LogIndex};
+use crate::model::{Entry, EntryKind, Finding, IndexRange, LogIndex, Rule, Suffrage};
 use crate::rewind::chain::Chain;
 use crate::rewind::indexes::{after, next, previous};
 use crate::rewind::input::{Input, State};
@@ -138,9 +138,32 @@ impl<'p> Plan<'p> {
         self.skipped.is_some() || self.is_rebuild()
     }
 
+    /// Whether any source shows another voter, or lost entries may hide one.
     pub fn has_other_voters(&self) -> bool {
         let members = self.chain.log_with_members().and_then(|log| log.last_known_membership());
-        members.is_some_and(|it| it.voter_sets().iter().any(|set| set.len() > 1))
+        let in_log = members.is_some_and(|it| it.voter_sets().iter().any(|set| set.len() > 1));
+        let is_state_newer = members.is_none_or(|it| it.since.index <= self.state.index);
+        let of_state = self.state.members.iter().filter(|it| it.suffrage == Suffrage::Voter);
+        // A new layout has a new cluster id, so the members of the old cluster ignore it.
+        let keeps_cluster = self.undo.own_layout.is_none();
+        let node = self.node();
+        let lacks_entries = self.last < node.last_known() || self.may_lack_end();
+        let own_id = node.log.as_ref().and_then(|(_, it)| Some(it.identity.as_ref()?.id.as_str()));
+        let may_be_hidden = self.keeps_what_it_can
+            && lacks_entries
+            && members.is_some_and(|it| it.has_others_than(own_id));
+        in_log || (keeps_cluster && ((is_state_newer && of_state.count() > 1) || may_be_hidden))
+    }
+
+    /// Whether the node's log has damage that neither a hole nor an earlier index explains, so that it may
+    /// have had entries after the last one that can be read.
+    pub fn may_lack_end(&self) -> bool {
+        let node = self.node();
+        let is_at_end = |finding: &Finding| match finding.code {
+            Rule::TORN_WRITE | Rule::OLDER_COMMIT => true,
+            _ => node.parts.len() <= 1 && finding.index.is_none_or(|index| index >= node.last()),
+        };
+        node.damage.iter().any(is_at_end)
     }
 
     pub fn node(&self) -> &'p Input {

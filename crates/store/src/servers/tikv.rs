@@ -126,7 +126,7 @@ pub(crate) fn new_replica() -> Remedy {
         "Its other replicas have them: let PD create a new replica elsewhere",
         "The next step gives up this store's copy of the region for good",
         "Once the new replica is there, remove this one with `tikv-ctl tombstone`",
-];
+    ];
     Procedure::sentences("new-replica", Loss::OwnCopy, text).released_as(Remedy::NewReplica)
 }
 
@@ -135,7 +135,7 @@ pub(crate) fn remove_store() -> Remedy {
         "Removing a store gives up all its replicas",
         "Only if the log is lost for good, remove this store from the cluster, one store at a time: PD then \
          makes new replicas",
-];
+    ];
     Procedure::sentences("remove-store", Loss::OwnCopy, text).released_as(Remedy::RemoveStore)
 }
 
@@ -164,10 +164,7 @@ fn panic_mark(fs: &dyn Fs, node: &Recognised, _: Option<Commands<'_>>) -> Option
             "TiKV ends at once while {PANIC_MARK} is there: it wrote the file when it found its \
              database damaged"
         );
-        let text = [
-        "Do not remove it",
-        "Replace this store, or ask TiKV's makers",
-];
+        let text = ["Do not remove it", "Replace this store, or ask TiKV's makers"];
         let remedy = Remedy::from(Procedure::sentences("remove-store", Loss::OwnCopy, text));
         let finding = Finding::note(Rule::REFUSED_DATA, found).as_severity(Severity::Error);
         finding.at(place_of(&mark)).with_remedy(remedy)

@@ -242,7 +242,7 @@ pub(super) fn keep_node_id(problem: &Problem<'_>) -> Option<Remedy> {
     let text = [
         "Leave node-id as it is, because the id among the members is the damaged one",
         "A peers.json with the true id replaces it at the next start",
-];
+    ];
     ids.iter().any(|id| is_damaged_copy(id, own)).then(|| match ids.len() {
         1 => Procedure::sentences("write-peers", Loss::Nothing, text).into(),
         _ => Remedy::Rejoin(Rejoin::default()),

@@ -159,20 +159,18 @@ fn stale_peer(path: &str, stale: &str, is_member: bool, index: LogIndex) -> Find
                  that only {path} has would be lost, and the old members would be back"
             ),
             vec![
-        "Start no node yet".to_owned(),
-        format!("The next steps destroy the log and the vote of {stale}"),
-        format!("Replace the segments and snapshots of {stale} with those of {path}"),
-        "Then remove its metadata files".to_owned(),
-],
+                "Start no node yet".to_owned(),
+                format!("The next steps destroy the log and the vote of {stale}"),
+                format!("Replace the segments and snapshots of {stale} with those of {path}"),
+                "Then remove its metadata files".to_owned(),
+            ],
         ),
         false => (
             format!(
                 "{path} was reconfigured without {stale}, which still has the old members and can form a second \
                  cluster with them"
             ),
-            vec![
-        format!("Start {path} alone, and let {stale} join only with an empty directory"),
-],
+            vec![format!("Start {path} alone, and let {stale} join only with an empty directory")],
         ),
     };
     let remedy = Remedy::from(Procedure::sentences("finish-recovery", Loss::OwnCopy, text));

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use crate::api::Format;
 use crate::formats::dqlite::yaml::{CLUSTER, INFO};
 use crate::io::shell::quoted;
-use crate::servers::{Log, Recognised};
 use crate::servers::questions::{Kept, Means, RecoveryStep, RecoverySteps};
+use crate::servers::{Log, Recognised};
 use raftlog_model::change::Action;
 use raftlog_model::remedy::{Loss, Procedure, Remedy, Word};
 use raftlog_model::{Server, Suffrage, Term};
@@ -37,12 +37,17 @@ pub(super) fn new_address(dir: &Path, moved: &Server, members: &[Server]) -> Rem
     let procedure = Procedure::sentence("reconfigure", Loss::Nothing, back).local();
     if members.len() > 1 {
         let Server { id, address, .. } = moved;
-        let recover = format!("Stop all nodes; `raftlog recover NODE... --address {id}={address}` then has the steps");
+        let recover = format!(
+            "Stop all nodes; `raftlog recover NODE... --address {id}={address}` then has the steps"
+        );
         return procedure.say(&recover).into();
     }
     let (file, text) = member_list(dir, std::slice::from_ref(moved));
     procedure
-        .change("to use the new address, list it in cluster.yaml", [Action::Write { file, bytes: text.into() }])
+        .change(
+            "to use the new address, list it in cluster.yaml",
+            [Action::Write { file, bytes: text.into() }],
+        )
         .step("then bring that list into the log", [Word::Shell(reconfigure(dir, moved))])
         .into()
 }
@@ -61,9 +66,13 @@ fn identity(dir: &Path, Server { id, address, .. }: &Server) -> (PathBuf, String
 pub(super) fn recovery(kept: &Kept<'_>) -> Option<RecoverySteps> {
     let (dir, (own, others)) = (&kept.description.store, kept.members.split_first()?);
     let mut files = vec![identity(dir, own), member_list(dir, kept.members)];
-    files.extend(kept.others.iter().zip(others).map(|(node, member)| identity(&node.store, member)));
+    files
+        .extend(kept.others.iter().zip(others).map(|(node, member)| identity(&node.store, member)));
     let mut then = vec![
-        RecoveryStep::new("put ids and addresses into info.yaml, and the members into cluster.yaml", Means::Write(files)),
+        RecoveryStep::new(
+            "put ids and addresses into info.yaml, and the members into cluster.yaml",
+            Means::Write(files),
+        ),
         RecoveryStep::new("bring the members into its log", Means::Command(reconfigure(dir, own))),
     ];
     // Only one log gets the new entry, and those of the others become copies of it.
@@ -93,19 +102,28 @@ pub(super) fn recovery(kept: &Kept<'_>) -> Option<RecoverySteps> {
 /// # Errors
 /// Why that would be wrong.
 #[doc(hidden)]
-pub fn copy_reconfigured_log(log: &Log, from: &Recognised, to: &Recognised) -> Result<Vec<Action>, &'static str> {
+pub fn copy_reconfigured_log(
+    log: &Log,
+    from: &Recognised,
+    to: &Recognised,
+) -> Result<Vec<Action>, &'static str> {
     if [from.format, to.format] != [Format::Dqlite; 2] {
         return Err("only dqlite needs this: other servers get the log from their leader");
     }
     // `.reconfigure` appends an entry of term 1.
-    let forced = log.membership.as_ref().filter(|it| it.since.term == Term(1) && log.last == Some(it.since));
-    let members = &forced.ok_or("the log of the first node does not end with the entry of .reconfigure")?.servers;
+    let forced =
+        log.membership.as_ref().filter(|it| it.since.term == Term(1) && log.last == Some(it.since));
+    let members = &forced
+        .ok_or("the log of the first node does not end with the entry of .reconfigure")?
+        .servers;
     let is_member = |node: &Recognised| {
         let own = node.ownership.as_ref().and_then(|it| it.node.as_ref().zip(it.address.as_ref()));
         members.iter().any(|member| Some((&member.id, &member.address)) == own)
     };
     if !is_member(from) || !is_member(to) {
-        return Err("the id and the address in info.yaml are not among the members that .reconfigure has written");
+        return Err(
+            "the id and the address in info.yaml are not among the members that .reconfigure has written",
+        );
     }
     let names = |node: &Recognised| -> BTreeSet<OsString> {
         let names = node.files.iter().filter_map(|file| file.path.file_name());

@@ -35,7 +35,10 @@ pub(super) fn refused_pair(
     });
     let (findings, folders): (Vec<Finding>, Vec<PathBuf>) = broken.unzip();
     let worst = findings.into_iter().max_by_key(|finding| finding.severity)?;
-    let then = ["etcd then makes a new key and certificate", "A client that trusts the old certificate needs the new one"];
+    let then = [
+        "etcd then makes a new key and certificate",
+        "A client that trusts the old certificate needs the new one",
+    ];
     let remedy = (worst.code == Rule::REFUSED_DATA).then(|| do_without(&folders, &then));
     Some(worst.with_remedy(remedy))
 }

@@ -52,7 +52,9 @@ fn restore_backup() -> Remedy {
         "A backup lacks every later write",
         "Keep this directory, and restore a backup",
     ];
-    Procedure::sentences("restore-backup", Loss::LaterWrites, sentences).because(STORE_IS_AHEAD).into()
+    Procedure::sentences("restore-backup", Loss::LaterWrites, sentences)
+        .because(STORE_IS_AHEAD)
+        .into()
 }
 
 /// How the member in `path`, whose log is lost or ends too early, goes on with its key-value store.
@@ -106,11 +108,15 @@ pub(crate) fn only_member(
         "Revisions jump ahead so that none is given out twice, and earlier ones can no longer be read",
     ));
     let new = Word::Unused(node.to_owned(), SUFFIX);
-    let apply = Word::Apply { result: node.to_owned(), suffix: Some(SUFFIX), node: node.to_owned() };
+    let apply =
+        Word::Apply { result: node.to_owned(), suffix: Some(SUFFIX), node: node.to_owned() };
     let (store, peer) = (store.to_owned(), peer.to_owned());
     Procedure::sentences("new-member", Loss::LaterWrites, sentences)
         .step(if_older, [Word::Shell(begin), new, Word::Shell(urls)])
-        .step("check the new member, and put it in the place of the old one, which is kept", [apply])
+        .step(
+            "check the new member, and put it in the place of the old one, which is kept",
+            [apply],
+        )
         // The new member belongs to a new cluster.
         .giving_up(Losses::ALL)
         .losing(Lost::After(applied))
@@ -195,7 +201,10 @@ pub(super) fn clear(alarm: Alarm) -> Remedy {
 /// For members whose stores differ. `odd` is the one that differs from most others, or from its own log.
 pub(super) fn replace_odd_member(odd: Option<&str>) -> Remedy {
     let sentences = match odd {
-        Some(path) => [format!("{path} differs, and most likely has the wrong data"), format!("Back it up, {ADD_MEMBER}")],
+        Some(path) => [
+            format!("{path} differs, and most likely has the wrong data"),
+            format!("Back it up, {ADD_MEMBER}"),
+        ],
         None => [
             "Back up all members, and find out which has the right data".to_owned(),
             format!("On each other one, {ADD_MEMBER}"),

@@ -33,7 +33,7 @@ pub(crate) fn start_without_log(last: LogIndex) -> Remedy {
         ),
         "Without its log the server begins again in term 1, and CAN LOSE NEW WRITES until a repair raises the term",
         "So keep clients away, start the server, and stop it once it leads",
-        "Run `raftlog repair` on its directory, and the steps that it prints",
+        "Run `raftlog repair` with --in-place on its directory",
         "Only then start it for clients",
     ];
     let start = Remedy::Start(last);

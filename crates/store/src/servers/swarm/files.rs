@@ -14,8 +14,8 @@ use crate::formats::etcd_wal::snap_dir;
 use crate::servers::beside::{Pem, do_without, is_damaged_boltdb, read, refused};
 use crate::servers::swarm::rejoin;
 use crate::servers::{Commands, Recognised};
-use raftlog_model::change::Action;
 use raftlog_model::bytes::{Field, fields};
+use raftlog_model::change::Action;
 use raftlog_model::remedy::{Loss, Precaution, Procedure, Remedy};
 use raftlog_model::{Finding, Rule};
 use raftlog_vfs::Fs;
@@ -67,7 +67,8 @@ fn write_state(fs: &dyn Fs, top: &Path) -> Remedy {
     let state = serde_json::json!({ "ListenAddr": address, "AdvertiseAddr": address }).to_string();
     let text =
         format!("Take it from a backup, or write it anew with this manager's address: {state}");
-    let procedure = Procedure::new("write-state", Loss::Nothing).ending(format!(". {text}")).local();
+    let procedure =
+        Procedure::new("write-state", Loss::Nothing).ending(format!(". {text}")).local();
     let write = Action::Write { file: top.join(DAEMON_STATE), bytes: state.into() };
     if own.is_some() { procedure.change(&text, [write]) } else { procedure.say(&text) }.into()
 }

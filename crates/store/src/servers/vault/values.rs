@@ -133,7 +133,7 @@ fn zeros_in_log(log: &Log, writes: &Writes) -> Option<Finding> {
     let text = [
         "This node is the only voter, so start it as it is, and write the secret again",
         "Until then, a rewind or a new node may take the damaged copy",
-];
+    ];
     let remedy = match log.is_only_voter() {
         Some(true) if write.is_pending => write_again().into(),
         Some(true) => Procedure::sentences("restore-or-continue", Loss::Nothing, text).into(),
@@ -239,7 +239,7 @@ fn write_again() -> Procedure {
         "This node is the only voter, so start it as it is, and write the secret again if it cannot be read",
         "A backup is needed only if the server does not become active",
         "Restoring one destroys every later write",
-];
+    ];
     Procedure::sentences("restore-or-continue", Loss::LaterWrites, text).after_backup()
 }
 
@@ -252,6 +252,6 @@ fn start_first() -> Procedure {
         "If it cannot be read, write it again",
         "If you cannot, or the server does not become active, the explanation of R135 says how to take it \
          from the log",
-];
+    ];
     Procedure::sentences("restore-or-continue", Loss::UnprovenEntries, text).after_backup()
 }
