@@ -7,12 +7,29 @@ import shutil
 import subprocess
 
 from scene import Scene
-from tools import Broken, raftlog, start_of
+from tools import Broken, apply_command, commands_of, raftlog, start_of
 
 # After these remedies the node's own files are given up.
 GIVING_UP = ("rejoin", "rejoin-swarm", "add-member-again", "restore-file", "restore-log", "restore-snapshot", "restore-backup")
 # After these the node goes on without the entries that they list, unless a backup has more.
 GOING_ON = ("start", "restore-or-continue")
+# How a step that rebuilds the node says what it keeps, and how a refusal for want of consent does.
+KEEPS = re.compile(r"keep every entry up to (\d+)$")
+REBUILT = re.compile(r"^The rebuilt node lacks any write after entry (\d+)$")
+
+
+def number_in(step: dict, sentence: re.Pattern[str]) -> int | None:
+    found = sentence.search(step["say"] or "")
+    return int(found[1]) if found else None
+
+
+def consent_of(report: dict) -> str | None:
+    """The command that accepts the loss for which a change was refused."""
+    if not report["error"] or report["error"]["kind"] != "loss":
+        return None
+    if "--allow-loss" not in (command := "".join(commands_of(report)[-1:])):
+        raise Broken(f"a refusal does not end with the command that accepts its loss: {report.get('next')}")
+    return command
 
 
 class Operator:
@@ -34,10 +51,27 @@ class Operator:
             raise Broken(f"the step `{command}` fails: {done.stderr.decode()[-200:]}")
         return done.stdout
 
+    def report_of(self, command: str) -> dict:
+        """Runs a printed command of raftlog. One that repeats the operator's own has `--json` already."""
+        command = command.replace("--base BACKUP", "--base ../backup.tar.gz")
+        return json.loads(self.shell(command if "--json" in command.split() else f"{command} --json"))
+
+    def attempt(self, command: str) -> dict:
+        """Runs a command whose loss the operator has been told, and accepts that loss if raftlog asks."""
+        report = self.report_of(command)
+        consent = consent_of(report)
+        return self.report_of(consent) if consent else report
+
+    def change(self, command: str) -> None:
+        if error := self.attempt(command)["error"]:
+            raise Broken(f"the step `{command}` fails: {error['message']}")
+
     def follow(self, steps: list[dict]) -> None:
-        for step in steps:
-            if step["command"]:
-                self.shell(step["command"])
+        for command in filter(None, (it["command"] for it in steps)):
+            if command.startswith("raftlog apply ") or "--in-place" in command.split():
+                self.change(command)
+            else:
+                self.shell(command)
 
     def note_lost(self, ranges: list[dict]) -> None:
         self.lost += [(it["first"], it["last"] or math.inf) for it in ranges]
@@ -48,7 +82,7 @@ class Operator:
         self.done.append(remedy["name"])
         if remedy["name"] == "repair":
             remedy = self.repair(remedy)
-        if remedy["name"] == "rebuild":
+        if remedy["name"] == "rebuild" or scene.is_alone:
             remedy = self.rebuild(remedy)
         self.note_lost(remedy.get("lost", []))
         name = remedy["name"]
@@ -70,27 +104,41 @@ class Operator:
         return self.start()
 
     def repair(self, remedy: dict) -> dict:
-        """Runs `repair`, and returns what it says to do with the new log. The next `verify` names any other steps again."""
+        """Runs `repair --in-place`, and returns what its refusal says to do. The next `verify` names any other steps again."""
         command = next(it["command"] for it in remedy["steps"] if (it["command"] or "").startswith("raftlog repair "))
-        report = json.loads(self.shell(f"{command} --json"))
-        remedy = report.get("remedy", {"name": "repaired"})
+        report = self.report_of(command)
+        if not report["error"]:
+            # It has asked for no consent, so it may lose nothing.
+            return {"name": "repaired", "steps": []}
+        remedy, steps = report.get("remedy") or {"name": "repaired"}, report.get("next") or []
+        if consent := consent_of(report):
+            for last in filter(lambda it: it is not None, (number_in(it, REBUILT) for it in steps)):
+                remedy = {"name": "rebuild"}
+                steps = [*steps[:-1], {"say": f"keep every entry up to {last}", "command": consent}]
+        elif "remedy" not in report:
+            raise Broken(f"the step `{command}` fails, and names no remedy: {report['error']['message']}")
         self.done.append(remedy["name"])
-        return {**remedy, "steps": report.get("next") or remedy.get("steps", [])}
+        return {**remedy, "steps": steps or remedy["steps"]}
 
     def rebuild(self, remedy: dict) -> dict:
-        """Runs the commands up to the first `rewind` that works, and returns the steps that put its result in place."""
-        report = {}
-        for command in filter(None, (it["command"] for it in remedy["steps"])):
-            if not command.startswith("raftlog rewind "):
-                self.shell(command)
+        """Runs the printed rebuilds up to the first that works. If none does, the remedy's other steps are left."""
+        others, error = [], None
+        for step in remedy["steps"]:
+            last = number_in(step, KEEPS)
+            if last is None or not step["command"]:
+                others.append(step)
                 continue
-            report = json.loads(self.shell(command.replace("BACKUP", "../backup.tar.gz") + " --json"))
-            if report["result"]:
-                last = report["result"]["last_index"]
-                if last < self.scene.backup_end:
-                    return {"name": "restore-backup"}
-                return {"name": "rebuilt", "lost": [{"first": last + 1, "last": None}], "steps": report["next"]}
-        raise Broken(f"no printed rewind works: {report.get('error')}")
+            if last < self.scene.backup_end:
+                return {"name": "restore-backup"}
+            report = self.attempt(step["command"])
+            if not (error := report["error"]):
+                if "--out" in step["command"].split():
+                    self.change(apply_command(report))
+                self.done.append("rebuilt")
+                return {"name": "rebuilt", "lost": [{"first": last + 1, "last": None}], "steps": []}
+        if remedy["name"] == "rebuild":
+            raise Broken(f"no printed rebuild works: {error}")
+        return {**remedy, "steps": others}
 
     def start(self) -> None:
         cluster = self.cluster
@@ -105,7 +153,7 @@ class Operator:
         """Takes the one of the listed ids that no other node has."""
         others = [next(self.cluster.data(node).rglob("node-id")) for node in self.cluster.others(1)]
         [own] = set(step["say"].rsplit(": ", 1)[1].split(", ")) - {it.read_text() for it in others}
-        self.shell(step["command"].replace("--member ID", f"--member {own}"))
+        self.change(step["command"].replace("--member ID", f"--member {own}"))
 
     def write_yaml(self) -> None:
         """The operator knows the address of the node."""
