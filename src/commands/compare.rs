@@ -19,7 +19,7 @@ use crate::ui::opening::source_at;
 use crate::ui::quote::group_flag;
 use crate::ui::remedy;
 use crate::ui::report::findings::explain_commands;
-use crate::ui::report::{Exit, Sources, cluster};
+use crate::ui::report::{Exit, Sources, cluster, words};
 use crate::ui::session::Session;
 use crate::ui::step::{Next, Step};
 use crate::vfs::{FileKind, Metadata};
@@ -140,6 +140,14 @@ pub fn node_called<'n>(nodes: &'n [Given], name: &str) -> Option<&'n Given> {
 
 fn next_steps(arguments: &Compare, comparison: &Comparison, nodes: &[Given]) -> Next {
     let mut next = Next::default();
+    // Any other advice would be for a cluster without these nodes.
+    if nodes.iter().any(Given::is_partly_changed) {
+        next.steps(steps_to_finish(nodes));
+        let group = group_flag(arguments.group.chosen().as_ref());
+        let again = location::command_on_all("compare", &arguments.nodes, &group);
+        next.steps([Step::both("then compare again", again)]);
+        return next;
+    }
     next.steps(order_of_starts(comparison));
     next.steps(cautious_order_of_starts(comparison));
     match comparison.serious_conflict() {
@@ -174,6 +182,20 @@ fn next_steps(arguments: &Compare, comparison: &Comparison, nodes: &[Given]) -> 
     let unopened = nodes.iter().filter(|node| node.read.is_ok() && node.server().is_none());
     next.steps(unopened.map(|node| node.at_home("verify", "")));
     next
+}
+
+/// The steps that make the nodes with an unfinished change readable again.
+pub fn steps_to_finish(nodes: &[Given]) -> Vec<Step> {
+    let mut steps = Vec::new();
+    for node in nodes.iter().filter(|node| node.is_partly_changed()) {
+        let (name, finish) = (words::path(&node.name), node.at_home("repair", " --in-place"));
+        let place = finish.say.as_ref().map_or(String::new(), |place| format!(", {place}"));
+        let say =
+            format!("keep {name}, which may have the newest entries. Finish its change{place}");
+        steps.push(Step { say: Some(say), ..finish });
+        steps.extend(node.home.as_ref().map(|_| Step::say(format!("make {name} again"))));
+    }
+    steps
 }
 
 /// The steps that save committed entries which a majority lacks.

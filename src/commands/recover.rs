@@ -83,6 +83,15 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
         }
         let (comparison, nodes) =
             compare::open_and_compare(session, &arguments.compare, &mut answer.sources)?;
+        if let Some(node) = nodes.iter().find(|node| node.is_partly_changed()) {
+            answer.advice = node.read.as_ref().err().and_then(|failure| failure.advice.clone());
+            let name = words::path(&node.name);
+            let message = format!("raftlog was interrupted while it changed {name}");
+            let again =
+                Step::both("then run this again", session.context(&node.name).command_line());
+            let steps = compare::steps_to_finish(&nodes).into_iter().chain([again]);
+            return Err(Failure::new(Kind::Refused, message).hints(steps));
+        }
         if arguments.copy_log {
             return writing::copy_log(session, &nodes, arguments.allow_loss, answer);
         }
@@ -206,6 +215,18 @@ fn plan(
             && !steps.is_empty()
         {
             return Failure::new(Kind::Refused, why.to_string()).hints(steps);
+        }
+        if let Refusal::Prepared { path, told } = &why
+            && let Some(node) = node_called(nodes, path)
+            && writing::has_written_peers(session, node)
+        {
+            let message =
+                format!("{path} already has a peers.json, from `recover --write`: {told}");
+            let revert =
+                Step::both("to take the file back", location::command("revert", &node.name, ""));
+            return Failure::new(Kind::Refused, message)
+                .hint("to go on with that recovery, start the node")
+                .hints([revert]);
         }
         let is_own = matches!(why, Refusal::Doubtful { .. }) && arguments.address.is_empty();
         let advice = comparison.own_way.clone().filter(|_| is_own);

@@ -62,7 +62,8 @@ pub fn run(session: &Session, arguments: &Summary) -> Result<Exit> {
         }
         // The comparison must know of a node that is too damaged to open.
         Err(failure) if failure.kind == Kind::Damaged => {
-            let summary = summary::Summary::of_unopened(host, home, now, failure.as_one_text());
+            let mut summary = summary::Summary::of_unopened(host, home, now, failure.as_one_text());
+            summary.is_partly_changed = failure.is_unfinished_change();
             (summary, Some(failure.message))
         }
         Err(failure) => return Err(failure),

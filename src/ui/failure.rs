@@ -130,6 +130,11 @@ impl Failure {
         self.hints([Step::run(command)])
     }
 
+    /// Whether a node cannot be read only until its interrupted change is finished.
+    pub fn is_unfinished_change(&self) -> bool {
+        self.finding.as_ref().is_some_and(|it| it.code == crate::model::Rule::UNFINISHED_CHANGE)
+    }
+
     /// The findings, including the one that the message is about.
     pub fn all_findings(&self) -> Findings {
         let mut findings = self.findings.clone();

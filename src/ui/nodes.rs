@@ -144,6 +144,15 @@ impl Given {
         }
     }
 
+    /// Whether raftlog was interrupted while it changed the node.
+    pub fn is_partly_changed(&self) -> bool {
+        match &self.read {
+            Ok(Stored::Opened(_)) => false,
+            Ok(Stored::Summary(summary)) => summary.is_partly_changed,
+            Err(failure) => failure.is_unfinished_change(),
+        }
+    }
+
     /// `raftlog COMMAND PATH MORE` on the node's own files.
     pub fn at_home(&self, command: &str, more: &str) -> Step {
         let path = self.home.as_ref().map_or(&self.name, |home| &home.path);

@@ -62,3 +62,34 @@ fn ctrl_c_leaves_the_old_files_or_finishes() {
     run_with(&machine, &apply, ("/^rename", "signal=INT", 2));
     machine.run(0, "cmp new node/raft/raft.db && raftlog verify node");
 }
+
+/// Without that node, the recovery would keep one that lacks acknowledged writes.
+#[test]
+fn a_node_is_not_given_up_after_a_killed_recovery() {
+    let machine = Machine::with("dkron-3node");
+    machine.run(0, "mv dkron-3node/* .");
+    let write = "raftlog recover n2 --member n2 --write";
+    let Some(code) = run_with(&machine, write, ("/^rename", "signal=KILL", 2)) else { return };
+    assert_eq!(code, 137);
+    machine.run(3, "raftlog summary n2 > n2.summary");
+    let finish = "raftlog repair n2 --in-place";
+    let at_home = format!("raftlog repair {} --in-place", machine.path("n2").display());
+    for (code, command, finish) in [
+        (12, "recover n1 n2 --write", finish),
+        (12, "recover n1 n2", finish),
+        (1, "recover n2 --member n2 --write", finish),
+        (4, "compare n1 n2", finish),
+        (12, "recover n1 n2.summary", &at_home),
+        (4, "compare n1 n2.summary", &at_home),
+    ] {
+        let said = machine.run(code, &format!("raftlog {command}"));
+        assert!(said.contains(finish), "{said}");
+        let wrong = ["give up", "give it up", "leave it out", "lost for good"];
+        assert!(!wrong.iter().any(|it| said.contains(it)), "{said}");
+    }
+    machine.run(0, &format!("{finish} && test -e n2/raft/peers.json"));
+
+    let said = machine.run(12, write);
+    assert!(said.contains("raftlog revert n2") && !said.contains("Remove the file"), "{said}");
+    machine.run(0, &format!("raftlog revert n2 && test ! -e n2/raft/peers.json && {write}"));
+}

@@ -6,6 +6,7 @@ use crate::change::{Change, Changed, Origin};
 use crate::compare::recover::Peers;
 use crate::model::change::{Action, Losses};
 use crate::node::NodeState;
+use crate::store::journal::Status;
 use crate::store::servers::copy_reconfigured_log;
 use crate::store::servers::questions::{Means, RecoveryStep};
 use crate::store::{Level, OpenStore};
@@ -43,6 +44,17 @@ pub(super) fn write(session: &Session, nodes: &[Given], files: &[(PathBuf, Strin
         changes.extend((!change.actions.is_empty()).then_some((node, change)));
     }
     execute(session, "--write", &changes).map(drop)
+}
+
+/// Whether the last change to `node` has written its `peers.json`, so that `revert` removes the file.
+pub(super) fn has_written_peers(session: &Session, node: &Given) -> bool {
+    let Some(node) = on_disk(node).and_then(|_| session.node(&node.name).ok()) else {
+        return false;
+    };
+    node.changes().last().is_some_and(|last| {
+        (last.status, &*last.journal.command) == (Status::Applied, "recover")
+            && last.journal.swaps().any(|swap| swap.path.ends_with("peers.json"))
+    })
 }
 
 /// Gives the other `nodes` the log of the first.

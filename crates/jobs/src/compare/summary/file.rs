@@ -91,7 +91,8 @@ impl Summary {
         file.checksum = crc32fast::hash(file.compact().as_bytes());
         file.state = self.read.as_ref().ok().and_then(|read| read.node.state).map(StateNote::of);
         let codes = self.read.iter().flat_map(|read| &read.node.against_start);
-        file.against_start = codes.map(Rule::to_string).collect();
+        let unfinished = self.is_partly_changed.then_some(Rule::UNFINISHED_CHANGE);
+        file.against_start = codes.chain(&unfinished).map(Rule::to_string).collect();
         file.compact() + "\n"
     }
 
@@ -115,7 +116,9 @@ impl Summary {
         let expected = std::mem::take(&mut file.checksum);
         let state = file.state.take().map(StateNote::read).transpose()?;
         let codes = std::mem::take(&mut file.against_start);
-        let codes = codes.iter().filter_map(|code| Rule::parse(code)).collect();
+        let codes = codes.iter().filter_map(|code| Rule::parse(code));
+        let is_partly_changed = codes.clone().any(|code| code == Rule::UNFINISHED_CHANGE);
+        let codes = codes.collect();
         let found = crc32fast::hash(file.compact().as_bytes());
         if expected != found {
             return Err(NoSummary::Damaged(format!("its checksum is {found}, not {expected}")));
@@ -127,6 +130,7 @@ impl Summary {
             path,
             made_unix_s,
             is_live,
+            is_partly_changed,
             read: read.ok_or(unreadable.unwrap_or_default()),
         })
     }

@@ -34,6 +34,9 @@ pub struct Summary {
     pub made_unix_s: u64,
     /// Whether the server may have been running.
     pub is_live: bool,
+    /// Whether the log could not be opened because a change to the node is unfinished.
+    #[doc(hidden)]
+    pub is_partly_changed: bool,
     /// The error says why the log could not be opened.
     pub(crate) read: Result<Box<Summarized>, String>,
 }
@@ -120,7 +123,14 @@ impl Likeness {
 impl Summary {
     /// The summary of a node whose log could not be opened, and why.
     pub fn of_unopened(host: String, path: PathBuf, made_unix_s: u64, why: String) -> Summary {
-        Summary { host, path, made_unix_s, is_live: false, read: Err(why) }
+        Summary {
+            host,
+            path,
+            made_unix_s,
+            is_live: false,
+            is_partly_changed: false,
+            read: Err(why),
+        }
     }
 
     /// Reads the whole node. `host` and `path` say where it is. `fs` has its files.
@@ -170,7 +180,14 @@ impl Summary {
             entry_findings,
             has_unreadable,
         };
-        Ok(Summary { host, path, made_unix_s, is_live: false, read: Ok(Box::new(read)) })
+        Ok(Summary {
+            host,
+            path,
+            made_unix_s,
+            is_live: false,
+            is_partly_changed: false,
+            read: Ok(Box::new(read)),
+        })
     }
 
     /// What was read of the node, and its paths; or why its log could not be opened.
