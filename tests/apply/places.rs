@@ -141,3 +141,50 @@ fn a_change_with_a_log_elsewhere_is_reverted_only_in_the_original_node() {
     machine.run(0, "raftlog revert data --wal-dir wal");
     assert_eq!((machine.contents("data"), machine.contents("wal")), old);
 }
+
+const TO_WAL: &str = "raftlog migrate node --to raft-wal --in-place";
+
+fn nomad_on_bolt() -> Machine {
+    let machine = Machine::with("nomad-bolt");
+    machine.run(0, "mv nomad-bolt node");
+    machine
+}
+
+#[test]
+fn a_fresh_volume_takes_the_new_log_and_keeps_lost_and_found() {
+    let script = format!(
+        "wal=node/server/raft/wal; mkdir $wal; mount -t tmpfs none $wal; mkdir $wal/lost+found
+         {TO_WAL}; test -d $wal/lost+found; raftlog verify --strict node
+         raftlog revert node; test -d $wal/lost+found; raftlog verify --strict node
+         {TO_WAL}; raftlog migrate node --to boltdb --in-place
+         raftlog discard node; test \"$(ls -A $wal)\" = lost+found"
+    );
+    with_mounts(&nomad_on_bolt(), &script);
+}
+
+#[test]
+fn the_link_to_a_converted_log_is_kept_with_the_old_files() {
+    let (machine, log) = (nomad_on_bolt(), "node/server/raft/raft.db");
+    machine
+        .run(0, &format!("mkdir disk away && mv {log} disk && ln -s \"$PWD/disk/raft.db\" {log}"));
+    let old = machine.contents("node");
+    let switch = format!("{TO_WAL} && test ! -L {log} && raftlog verify --strict node");
+    machine.run(0, &format!("{switch} && raftlog revert node && test -L {log}"));
+    assert_eq!(machine.contents("node"), old);
+    machine.run(0, &format!("{switch} && raftlog discard node --to away"));
+    machine.run(0, "raftlog verify --strict node && test -z \"$(ls -A disk)\"");
+}
+
+#[test]
+fn the_old_log_of_a_compaction_is_no_warning_after_a_conversion() {
+    let machine = nomad_on_bolt();
+    machine.run(0, &format!("raftlog compact node --in-place && {TO_WAL}"));
+    machine.run(0, "raftlog verify --strict node && raftlog verify --live node");
+    // An archive has no journal. Its times are whole seconds.
+    machine.run(0, "touch -d yesterday node/server/raft/raft.db.old");
+    machine.run(0, "raftlog backup node a.tar && raftlog verify a.tar");
+    // A copy of the node may have other times.
+    machine
+        .run(0, "touch -d tomorrow node/server/raft/raft.db.old && raftlog verify --strict node");
+    machine.run(0, "raftlog discard node && test ! -e node/server/raft/raft.db.old");
+}

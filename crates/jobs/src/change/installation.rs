@@ -6,7 +6,7 @@ use std::str::FromStr;
 
 use xxhash_rust::xxh3::Xxh3;
 
-use crate::change::files::{exists, failed};
+use crate::change::files::{children, exists, failed};
 use crate::change::inventory::Inventory;
 use crate::change::plan::targets_of;
 use crate::change::{Change, Error, Lease, Log, Node};
@@ -110,9 +110,8 @@ impl Installation {
             change.actions.push(Action::Install { new: self.result.clone(), at: at.clone() });
         }
         if resolved(fs, &at) != resolved(fs, log) {
-            let is_free = fs.list(&at).is_ok_and(|names| {
-                names.iter().all(|it| it.ends_with(crate::store::target::CHANGES_FOLDER))
-            }) || fs.metadata(&at).is_err()
+            let is_free = children(fs, &at).is_ok_and(|names| names.is_empty())
+                || fs.metadata(&at).is_err()
                 || placeholder::read(fs, &at).is_ok_and(|target| target.is_some());
             if !is_free && !is_in_place {
                 return Err(Error::Unfit(at, "the new log belongs here, but the path is taken"));

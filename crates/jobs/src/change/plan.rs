@@ -106,7 +106,10 @@ impl<'n> Plan<'n> {
                 Action::Install { new, at } => {
                     self.replace(at, Some(Content::Copy(source(new)?)))?
                 }
-                Action::SetAside(path) => self.replace(path, None)?,
+                Action::SetAside(path) => {
+                    self.replace(path, None)?;
+                    self.remove_link_to_old_log(path, change)?;
+                }
                 Action::Move { from, to } => {
                     self.replace(to, Some(Content::Copy(source(from)?)))?;
                     self.remove_source(from, to)?;
@@ -142,6 +145,19 @@ impl<'n> Plan<'n> {
             )),
             None => Ok(self),
         }
+    }
+
+    /// If the log moves to another path, a link to its file would be left broken, so it goes too.
+    fn remove_link_to_old_log(&mut self, path: &Path, change: &Change) -> Result<(), Error> {
+        let (fs, spot) = (self.node.fs.as_ref(), self.node.locate(path, false));
+        let is_at_path = |log: &Log| self.node.locate(&log.path, false).real == spot.real;
+        let has_moved = change.new_log.as_ref().is_some_and(|log| !is_at_path(log))
+            && self.node.logs.iter().any(is_at_path);
+        let old = kind_of(fs, &spot.real)?;
+        if has_moved && old == Some(FileKind::Link) && !is_dir(fs, path) {
+            self.items.push(Item { spot, old, new: None });
+        }
+        Ok(())
     }
 
     /// Removes `from`, unless replacing `to` has done that.

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use crate::api::{
     Format, OpenOptions, OpeningStep, OpeningWatch, Store, StoreError, StoreFile, leftover,
 };
+use crate::journal::{self, Status, resolved};
 use crate::open::{Found, OpenStore, recognise};
 use crate::servers::{Recognised, has_usual_name};
 use crate::target::placeholder;
@@ -40,7 +41,10 @@ pub(crate) fn note_kept_logs(
         let is_stray = (finding.code, finding.severity) == (Rule::STRAY_FILES, Severity::Warning);
         let Some(place) = finding.place.clone().filter(|_| is_stray) else { continue };
         let own = (description.store.as_path(), description.format);
-        let Some(format) = format_by_name(fs.as_ref(), &place.file, own) else { continue };
+        let formats = formats_by_name(fs.as_ref(), &place.file, own);
+        if formats.is_empty() {
+            continue;
+        }
         let mut watch_kept = |step: OpeningStep| {
             watch(OpeningStep {
                 done_bytes: read_bytes.saturating_add(step.done_bytes),
@@ -50,7 +54,7 @@ pub(crate) fn note_kept_logs(
         let redb = options.redb.clone();
         let options = OpenOptions { alone: true, redb, ..OpenOptions::default() };
         let kept = match OpenStore::open(fs, clock, &place.file, &options, &mut watch_kept) {
-            Ok(kept) if kept.description.format == format => kept,
+            Ok(kept) if formats.contains(&kept.description.format) => kept,
             Err(error) if matches!(error.other(), Some(StoreError::Stopped)) => {
                 return Err(StoreError::Stopped);
             }
@@ -65,13 +69,33 @@ pub(crate) fn note_kept_logs(
         };
         let is_older = written(&kept.description.files) < written(&description.files);
         if is_older && kept.store.groups().is_ok_and(|groups| groups.iter().all(is_continued)) {
-            let found = format!("the old {format} log, kept for a rollback");
+            let found = format!("the old {} log, kept for a rollback", kept.description.format);
             *finding = leftover(&place.file, place.len_bytes, &found).as_severity(Severity::Info);
             let remedy = Remedy::MoveAway(Obstacle::Unneeded, vec![place.file.to_path_buf()]);
             finding.advice = Some(Advice::usual(remedy, description.path.as_path().into()));
         }
     }
     Ok(())
+}
+
+/// Turns the warning about each file that a journal keeps into information. A log that is known
+/// to be ahead of the one in use stays a warning, because the node has lost entries.
+pub(crate) fn note_journaled_files(fs: &dyn Fs, description: &mut Recognised) {
+    for finding in &mut description.findings {
+        let is_stray = (finding.code, finding.severity) == (Rule::STRAY_FILES, Severity::Warning);
+        let is_ahead = matches!(
+            finding.remedy(),
+            Some(Remedy::Rearrange(..) | Remedy::Rejoin(_) | Remedy::KeepOne)
+        );
+        let Some(place) = finding.place.clone().filter(|_| is_stray && !is_ahead) else { continue };
+        let real = resolved(fs, &place.file);
+        let changes = journal::concerning(fs, parent_of(&place.file)).unwrap_or_default();
+        let mut applied = changes.iter().filter(|change| change.status == Status::Applied);
+        if let Some(change) = applied.find(|change| change.kept_beside().any(|kept| kept == real)) {
+            let found = format!("kept by `raftlog {}` for a rollback", change.journal.command);
+            *finding = leftover(&place.file, place.len_bytes, &found).as_severity(Severity::Info);
+        }
+    }
 }
 
 /// The logs beside `log` that were kept for a rollback, judging by their names and formats. This
@@ -88,10 +112,10 @@ pub fn kept_beside(fs: &Arc<dyn Fs>, log: &Recognised) -> Vec<PathBuf> {
     let names = fs.list(parent_of(&log.store)).unwrap_or_default();
     let paths = names.iter().filter_map(|it| Some(log.store.with_file_name(it.file_name()?)));
     let is_kept = |path: &PathBuf| {
-        let format = format_by_name(fs.as_ref(), path, own).or_else(|| imported(path));
-        format.is_some_and(|format| {
-            matches!(recognise(fs, path, &alone), Ok(Found::Store(it)) if it.format == format && it.store == *path)
-        })
+        let mut formats = formats_by_name(fs.as_ref(), path, own);
+        formats.extend(imported(path));
+        !formats.is_empty()
+            && matches!(recognise(fs, path, &alone), Ok(Found::Store(it)) if formats.contains(&it.format) && it.store == *path)
     };
     paths.filter(is_kept).collect()
 }
@@ -103,18 +127,21 @@ pub fn kept_log(finding: &Finding) -> Option<&Path> {
     finding.file().filter(|_| is_note && is_unneeded)
 }
 
-/// The format of the old log at `kept`, if that is a name under which the predecessor of `log` is kept.
-fn format_by_name(fs: &dyn Fs, kept: &Path, (log, own): (&Path, Format)) -> Option<Format> {
-    let (original, suffix) = (kept.with_extension(""), kept.extension()?);
-    if suffix == "old" {
-        let is_behind_link = || fs.canonicalize(log).ok() == fs.canonicalize(&original).ok();
-        return (original == log || is_behind_link()).then_some(own);
-    }
-    let (format, _) = SUFFIXES.into_iter().find(|(format, it)| suffix == *it && *format != own)?;
-    let was_log = original == log
-        || (kept.parent() == log.parent() && has_usual_name(format, &original))
-        || placeholder::read(fs, &original).is_ok_and(|moved| moved.is_some());
-    was_log.then_some(format)
+/// The formats in which a predecessor of `log` is kept under the name `kept`.
+fn formats_by_name(fs: &dyn Fs, kept: &Path, (log, own): (&Path, Format)) -> Vec<Format> {
+    let Some(suffix) = kept.extension() else { return Vec::new() };
+    let original = kept.with_extension("");
+    let was_log = |format: &Format| {
+        original == log
+            || (kept.parent() == log.parent() && has_usual_name(*format, &original))
+            || placeholder::read(fs, &original).is_ok_and(|moved| moved.is_some())
+    };
+    // A log that was compacted may have been converted since.
+    let named = SUFFIXES.into_iter().filter(|(_, it)| suffix == *it || suffix == "old");
+    let converted = named.map(|(format, _)| format).filter(|format| *format != own).filter(was_log);
+    let is_behind_link = || fs.canonicalize(log).ok() == fs.canonicalize(&original).ok();
+    let is_compacted = suffix == "old" && (original == log || is_behind_link());
+    converted.chain(is_compacted.then_some(own)).collect()
 }
 
 /// Whether the log `own`, whose newest snapshot ends at `snapshot`, is nowhere behind `old`. `None` if

@@ -19,7 +19,7 @@ use crate::api::{Format, Level, OpeningWatch, Store, StoreError, leftover, unwat
 use crate::formats::boltdb::BoltDbStore;
 use crate::formats::driver::Opening;
 use crate::formats::{driver_of, format_of_remains};
-use crate::open::kept_logs::note_kept_logs;
+use crate::open::kept_logs::{note_journaled_files, note_kept_logs};
 use crate::open::newer_log::report_newer_logs;
 use crate::salvage::Salvage;
 use crate::servers::snapshots::Snapshots;
@@ -246,6 +246,7 @@ impl Opener<'_> {
         if !options.alone && !options.live {
             report_newer_logs(fs, clock, &mut opened, watch)?;
         }
+        note_journaled_files(fs.as_ref(), &mut opened.description);
         Ok(opened)
     }
 
