@@ -4,7 +4,7 @@
 # Usage: DATA=DIR LOG=FILE BACKUPS=DIR [VARIABLE=VALUE]... to-fastlog.sh
 #
 #   DATA, LOG     the data directory, and the path of the redb log in it
-#   BACKUPS       an existing directory, which gets the backup and the old log
+#   BACKUPS       an existing directory outside DATA, which gets the backup and the old log
 #   STOP, START   commands that stop the program, and start it on FastLog
 #   NEW_LOG       the path of the FastLog; by default $LOG.fastlog
 #   STATE         only if the state machine is inside the log's file: the new redb file that gets it
@@ -24,11 +24,16 @@ refuse() { echo "Nothing was changed. $2" >&2; exit "$1"; }
 lenient() { "$@" || { code=$?; [ "$code" -eq 3 ] || return "$code"; }; }   # 3: done, with warnings
 on_redb() { raftlog "$@" ${LAYOUT:+--redb-layout "$LAYOUT"} ${CODEC:+--redb-codec "$CODEC"}; }
 convert() { lenient on_redb migrate "$LOG" "$NEW_LOG" --to fastlog --in-place ${STATE:+--other-tables-to "$STATE"} "$@"; }
+is_in_data() { case $(realpath "$1")/ in "$(realpath "$DATA")"/*) ;; *) return 1 ;; esac; }
+# The log may be behind a link in DATA, so each directory on the way to it counts.
+leads_through_data() { is_in_data "$1" || { [ "$1" != "$(dirname "$1")" ] && leads_through_data "$(dirname "$1")"; }; }
 flags="For the flags --other-tables-to, --redb-layout and --redb-codec, set STATE, LAYOUT and CODEC."
 
 [ -d "$DATA" ] || refuse 10 "DATA is $DATA, which is not a directory."
 [ -e "$LOG" ] || refuse 10 "LOG is $LOG, which does not exist."
 if [ ! -d "$BACKUPS" ] || [ ! -w "$BACKUPS" ]; then refuse 2 "BACKUPS is $BACKUPS, which is not a writable directory."; fi
+is_in_data "$LOG" || leads_through_data "$(CDPATH='' cd -- "$(dirname "$LOG")" && pwd)" || refuse 10 "LOG is $LOG, which is not in $DATA."
+if is_in_data "$BACKUPS"; then refuse 12 "BACKUPS is $BACKUPS, which is inside $DATA."; fi
 for new in "$archive" ${STATE:+"$STATE"}; do [ ! -e "$new" ] || refuse 12 "$new exists already."; done
 for line in "$STOP" "$START"; do command -v "${line%% *}" > /dev/null || refuse 2 "There is no such command: $line"; done
 # While the program runs (exit 11), raftlog can check only the settings.

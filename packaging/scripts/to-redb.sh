@@ -39,6 +39,8 @@ flags="For the flags --other-tables-from, --to-redb-schema and --redb-key, set S
 [ -d "$NEW_LOG" ] || [ ! -e "$NEW_LOG.importing" ] || refuse 10 "An import was interrupted: start the new program once."
 for old in "$NEW_LOG" ${STATE:+"$STATE"}; do [ -e "$old" ] || refuse 10 "$old does not exist."; done
 if [ ! -d "$BACKUPS" ] || [ ! -w "$BACKUPS" ]; then refuse 2 "BACKUPS is $BACKUPS, which is not a writable directory."; fi
+case $(realpath "$NEW_LOG") in "$(realpath "$DATA")"/*) ;; *) DATA=$NEW_LOG ;; esac   # a disk of its own
+case $(realpath "$BACKUPS")/ in "$(realpath "$DATA")"/*) refuse 12 "BACKUPS is $BACKUPS, which is inside $DATA." ;; esac
 for line in "$STOP" "$START"; do command -v "${line%% *}" > /dev/null || refuse 2 "There is no such command: $line"; done
 # While the program runs (exit 11), raftlog can check only the settings.
 code=0; plan=$(convert --dry-run 2>&1) || code=$?
@@ -48,7 +50,6 @@ $STOP
 convert --dry-run --quiet || refuse $? "$flags"
 # An earlier way back may have used the same directory.
 [ ! -e "$BACKUPS/node-before-the-way-back.tar.gz" ] || BACKUPS=$(mktemp -d "$BACKUPS/again.XXXXXX")
-case $(realpath "$NEW_LOG") in "$(realpath "$DATA")"/*) ;; *) DATA=$NEW_LOG ;; esac   # a disk of its own
 lenient raftlog backup --quiet "$DATA" "$BACKUPS/node-before-the-way-back.tar.gz"
 echo "backed up to $BACKUPS/node-before-the-way-back.tar.gz"
 convert

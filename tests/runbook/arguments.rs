@@ -41,6 +41,9 @@ fn wrong_arguments_stop_no_server() {
     refused(&["rollback"], &[("LOG", "raft")], 10);
     refused(&["rollback"], &[("DATA_3", "/nowhere")], 10);
     let inside = cluster.data("n2").join("backups");
+    let unmounted = cluster.temp.path().join("unmounted");
+    std::os::unix::fs::symlink("/nowhere/backups", &unmounted).expect("linked");
+    let too_long = cluster.temp.path().join("x".repeat(300));
     for setting in [
         ("PATIENCE", "soon"),
         ("ON_FAILURE", "undo"),
@@ -52,6 +55,8 @@ fn wrong_arguments_stop_no_server() {
         ("LAYOUT", "/nowhere"),
         ("BACKUPS", "/dev/null/backups"),
         ("BACKUPS", text(&inside)),
+        ("BACKUPS", text(&unmounted)),
+        ("BACKUPS", text(&too_long)),
     ] {
         refused(&["rollback"], &[setting], 2);
     }
@@ -122,6 +127,8 @@ fn switch_refuses_a_log_that_changed_since_it_was_converted() {
     let changed = fs::read(cluster.log("n2")).expect("log");
     let (code, _, err) = cluster.run("dkron-fastlog", &["switch"], &[]);
     assert_eq!(code, 1, "{err}");
+    let resumes = |line: &str| line.starts_with("to resume: ") && line.ends_with(" convert switch");
+    assert!(err.lines().any(resumes), "{err}");
     assert!(fs::read(cluster.log("n2")).expect("log") == changed);
     cluster.succeed("dkron-fastlog", &["convert", "switch"]);
     succeed(&["diff", text(&cluster.kept("n2")), text(&cluster.log("n2"))]);

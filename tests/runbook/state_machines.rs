@@ -344,6 +344,8 @@ fn the_scripts_of_the_page_check_their_settings_before_they_stop_the_program() {
     run(2, 1, ("LAYOUT", "missing"));
     run(2, 1, ("START", "missing"));
     run(12, 1, ("STATE", LOG.1));
+    run(12, 1, ("BACKUPS", "."));
+    run(10, 1, ("DATA", "../n2"));
     run(10, 2, ("NEW_LOG", "wrong"));
     for script in [TO_FASTLOG, TO_REDB] {
         for flag in ["-h", "--help"] {

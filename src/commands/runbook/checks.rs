@@ -1,13 +1,15 @@
 //! The checks that a runbook makes before it stops any server. They take no lock.
 
 use std::ffi::OsStr;
+use std::io;
 use std::path::{Path, PathBuf};
 
 use crate::commands::runbook::parts::{Member, command_line};
 use crate::store::journal::resolved;
 use crate::store::redb::other_tables::{Whereabouts, whereabouts};
 use crate::store::redb::placeholder;
-use crate::store::{Format, OpenOptions};
+use crate::store::target::remove_tree;
+use crate::store::{Format, OpenOptions, unused_name};
 use crate::ui::failure::{Kind, Result};
 use crate::ui::quote::quoted_path;
 use crate::ui::report::output::tell;
@@ -60,11 +62,10 @@ impl Member<'_> {
 
     fn check_backups(&self) -> Result<()> {
         let (fs, shown) = (self.fs(), self.backups.display());
-        let existing = nearest_existing(fs, self.backups);
-        let reason = if fs.list(existing).is_err() || fs.check_writable(existing).is_err() {
-            format!("cannot write to {shown}")
-        } else if resolved(fs, self.backups).starts_with(resolved(fs, self.data)) {
+        let reason = if resolved(fs, self.backups).starts_with(resolved(fs, self.data)) {
             format!("{shown} is inside the data directory")
+        } else if let Err(error) = try_to_write(fs, self.backups) {
+            format!("cannot write to {shown} ({error})")
         } else {
             return Ok(());
         };
@@ -210,6 +211,19 @@ impl Member<'_> {
         says_so() == Some(Whereabouts::SplitOff)
             || [self.kept_log()].iter().chain(&self.named_after_log(".imported")).any(had_tables)
     }
+}
+
+/// Creates and removes a directory in `dir`, or where `dir` would be created. Permissions alone do not
+/// show a broken link, a full disk, or a file system that refuses root.
+fn try_to_write(fs: &dyn Fs, dir: &Path) -> io::Result<()> {
+    let is_missing = |path: &&Path| {
+        fs.symlink_metadata(path).is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
+    };
+    let existing = dir.ancestors().find(|it| !is_missing(it)).unwrap_or(Path::new("."));
+    fs.list(existing)?;
+    let probe = unused_name(fs, &existing.join(format!(".raftlog-{}", std::process::id())), "");
+    fs.create_dir(&probe)?;
+    remove_tree(fs, &probe).map_err(io::Error::other)
 }
 
 fn nearest_existing<'p>(fs: &dyn Fs, path: &'p Path) -> &'p Path {
