@@ -7,7 +7,8 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
-from tools import Skipped
+from servers.cluster import wait
+from tools import Broken, Skipped
 
 
 def check_volumes(kind: str) -> None:
@@ -37,6 +38,9 @@ class Volume:
         """A commit of the journal makes names durable, but not the contents of new files."""
         subprocess.run(["xfs_io", "-x", "-c", "shutdown -f" if commits_journal else "shutdown", self.place], check=True)
         self.detach()
+        # Another mount namespace may still hold the dead file system, and `mount` would then bring that one back.
+        if not wait(lambda: not subprocess.check_output(["losetup", "--associated", self.image]), 120):
+            raise Broken(f"{self.image} is still in use after its power was cut")
         self.attach()
 
     def fill(self) -> Path:
