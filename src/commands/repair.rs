@@ -116,6 +116,7 @@ fn next_steps(
             .iter()
             .cloned()
             .chain([Step { say: choice.clone(), ..Step::run(apply) }])
+            .chain(super::migrate::installing::step_to_move_back(description))
             .chain(after)
             .collect::<Vec<_>>())
     };

@@ -162,15 +162,8 @@ fn a_misplaced_log_is_replaced_at_the_path_the_server_expects() {
         }
         let new = temp.path().join(command);
         let (_, _, err) = result_of(&raftlog([command, text(&dir), "--out", text(&new)]));
-        // Each command prints the next one.
-        let mut printed = err;
-        for _round in 0..4 {
-            if !log.exists() {
-                let commands = raftlog_commands(&printed);
-                printed = commands.into_iter().map(|it| run_as_printed(it).2).collect();
-            }
-        }
-        assert!(fs::read(&log).expect("moved back") == fs::read(&new).expect("copy"), "{printed}");
+        let ran: Vec<_> = raftlog_commands(&err).into_iter().map(run_as_printed).collect();
+        assert!(fs::read(&log).ok() == fs::read(&new).ok(), "{command}: {err}{ran:#?}");
         let (code, out, err) = result_of(&raftlog(["verify", text(&dir)]));
         assert!(matches!(code, 0 | 3) && log.exists(), "{command}: {out}{err}");
     }
@@ -341,6 +334,7 @@ fn the_released_swap_of_the_library_is_synced() {
     use raftlog::vfs::sim::{Operation, Profile, SimFs};
     use raftlog::vfs::{OpenMode, Vfs};
     let (fs, log) = (SimFs::new(Profile::StrictPosix), Path::new("/raft.db"));
+    fs.set_exchange(true);
     fs.open(log, OpenMode::CreateNew).expect("log");
     let in_place = raftlog::compact::InPlace::new(&fs, log).expect("free names");
     fs.open(&in_place.old, OpenMode::CreateNew).expect("copy");

@@ -144,11 +144,14 @@ pub fn steps_to_replace(session: &Session, opened: &OpenStore, new: &Path) -> Re
     }
     let say = "while the server is still stopped, replace the log with the copy";
     let apply = step_to_apply(session, own, say.to_owned(), &Installation::of(new))?;
-    let move_back = own.move_back.as_ref().map(|_| {
-        let say = "if the log was only moved, move it back to where the server looks for it";
-        Step::both(say, location::command("repair", &own.path, " --in-place"))
-    });
-    Ok([apply].into_iter().chain(move_back).collect())
+    Ok([apply].into_iter().chain(step_to_move_back(own)).collect())
+}
+
+/// The step that moves a misplaced log to the path at which its server expects it.
+pub fn step_to_move_back(own: &Recognised) -> Option<Step> {
+    let say = "if the log was only moved, move it back to where the server looks for it";
+    let command = || location::command("repair", &own.path, " --in-place");
+    own.move_back.is_some().then(|| Step::both(say, command()))
 }
 
 /// The steps that switch a server to `new`. Empty unless `new` is a second log in the server's data
