@@ -40,8 +40,11 @@ complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "simulate" -d 'Choos
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "summary" -d 'Print a small file about a node, for compare on another machine'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "compare" -d 'Compare the stopped nodes of a cluster, and say which may lead'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "recover" -d 'Bring back a cluster that lost its majority, or has new addresses'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "repair" -d 'Copy whatever is still readable from a damaged store into a new one'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "repair" -d 'Fix a damaged node, or copy what is still readable into a new store'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "rewind" -d 'Write a copy of a node as it was before an entry, or without one entry'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "apply" -d 'Install a result that repair, rewind, compact or migrate has written'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "revert" -d 'Put back the files that the last change to a node has replaced'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "discard" -d 'Delete the old files that changes to a node have kept'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "export" -d 'Print Dkron\'s jobs as JSON, without a server'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "runbook" -d 'Print a script that moves a cluster to another log format, and back'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "bench" -d 'Measure log engines and commands on this machine'
@@ -409,6 +412,7 @@ never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l in-place -d 'Replace the log of the stopped node SRC with the copy; DST is optional'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l dry-run -d 'Check everything and print the plan, but write nothing'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l yes -d 'Replace an interrupted run\'s output'
@@ -600,6 +604,70 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l json -d 'Shor
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -s q -l quiet -d 'Print only errors and what you asked for'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l allow-loss -d 'Change the node even if that loses: entries, vote, or all [default if given alone: all]' -r -f -a "entries\t''
+vote\t''
+all\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l redb-layout -d 'File that says where a redb log has its terms and its vote; `inspect --layout` prints one' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
+mocra\t''
+zlayer\t''
+rivven\t''
+tatara\t''
+nodedb\t''
+sorock\t''
+sorock-0.13\t''
+hirnd\t''
+aspen\t''
+blixard\t''
+arrow\t''
+raft-log\t''
+openraft-json\t''
+openraft-json-term\t''
+json-object\t''
+openraft-msgpack\t''
+openraft-msgpack-term\t''
+nodedb-any\t''
+raftpb\t''
+eraftpb\t''
+sorock-any\t''
+blixard-any\t''
+openraft-bincode\t''
+openraft-bincode-name\t''
+openraft-bincode-term\t''
+openraft-postcard\t''
+openraft-postcard-name\t''
+openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
+raw\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l redb-logs-table -d 'Table with the entries' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l redb-conf-table -d 'Table with vote and term; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l redb-codec -d 'Encoding of the entries' -r -f -a "raft-log\t''
+openraft-json\t''
+openraft-json-term\t''
+json-object\t''
+openraft-msgpack\t''
+openraft-msgpack-term\t''
+nodedb\t''
+raftpb\t''
+eraftpb\t''
+sorock\t''
+blixard\t''
+openraft-bincode\t''
+openraft-bincode-name\t''
+openraft-bincode-term\t''
+openraft-postcard\t''
+openraft-postcard-name\t''
+openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
+raw\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
 json\t'One JSON document'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
@@ -608,6 +676,7 @@ never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l in-place -d 'Replace the node\'s files with those of the backup; `raftlog revert` takes it back'
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l dry-run -d 'Check everything and print the plan, but write nothing'
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l yes -d 'Replace an interrupted run\'s output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l json -d 'Short for --output json'
@@ -1035,13 +1104,21 @@ never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l write -d 'Write peers.json next to the log of the node to keep'
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l write -d 'Write peers.json next to the log of the node to keep, or the YAML files of dqlite'
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l copy-log -d 'For dqlite, after .reconfigure: copy the log of the first node to the others'
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l allow-loss -d 'With --copy-log: accept that the other nodes lose their own entries and votes'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l json -d 'Short for --output json'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -s q -l quiet -d 'Print only errors and what you asked for'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l out -d 'Store to write, in the same format; it must not exist yet' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l base -d 'A backup or a saved snapshot that has the damaged entries; may be repeated' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l remedy -d 'Carry out only the remedy with this name, as verify prints it' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l member -d 'The node\'s id, for the remedy write-node-id in a cluster of several members' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l allow-loss -d 'Change the node even if that loses: entries, vote, or all [default if given alone: all]' -r -f -a "entries\t''
+vote\t''
+all\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l from -d 'Format of SRC, if too little is left to recognise it' -r -f -a "redb\t''
 fastlog\t''
 boltdb\t''
@@ -1125,6 +1202,7 @@ never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l in-place -d 'Carry out the remedy that verify recommends; `raftlog revert` takes it back'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l dry-run -d 'Check everything and print the plan, but write nothing'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l yes -d 'Replace an interrupted run\'s output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l json -d 'Short for --output json'
@@ -1135,6 +1213,9 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l before -d 'En
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l until -d 'As --before, for the first entry after this time: 14:04, "2026-12-20 14:04", 2h' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l skip -d 'Put a no-op in the place of this entry; keep the members and all later entries' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l out -d 'The new data directory' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l allow-loss -d 'Change the node even if that loses: entries, vote, or all [default if given alone: all]' -r -f -a "entries\t''
+vote\t''
+all\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l base -d 'A backup or the server\'s own snapshot file, with an earlier state or entries; may be repeated' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l member -d 'Id of the node, if its files do not record it' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l pause -d 'If its files change too fast, pause the server for at most this long in all: 200ms' -r
@@ -1207,6 +1288,7 @@ never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l in-place -d 'Replace the node\'s own log and state, and keep the old files for `raftlog revert`'
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l dry-run -d 'Check everything and print the plan, but write nothing'
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l yes -d 'Replace an interrupted run\'s output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l live -d 'Work while the server runs'
@@ -1214,6 +1296,238 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l json -d 'Shor
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -s q -l quiet -d 'Print only errors and what you asked for'
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l expect -d 'The fingerprint that was printed with RESULT' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l at -d 'Path of the new log, if it is not the usual one for its format' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l also -d 'Also install FILE, as PATH; may be repeated' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l set-aside -d 'Also take PATH out of the node; may be repeated' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l keep-in -d 'Copy the old log into DIR first, if the node\'s disk has no room for both logs' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l allow-loss -d 'Change the node even if that loses: entries, vote, or all [default if given alone: all]' -r -f -a "entries\t''
+vote\t''
+all\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l redb-layout -d 'File that says where a redb log has its terms and its vote; `inspect --layout` prints one' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
+mocra\t''
+zlayer\t''
+rivven\t''
+tatara\t''
+nodedb\t''
+sorock\t''
+sorock-0.13\t''
+hirnd\t''
+aspen\t''
+blixard\t''
+arrow\t''
+raft-log\t''
+openraft-json\t''
+openraft-json-term\t''
+json-object\t''
+openraft-msgpack\t''
+openraft-msgpack-term\t''
+nodedb-any\t''
+raftpb\t''
+eraftpb\t''
+sorock-any\t''
+blixard-any\t''
+openraft-bincode\t''
+openraft-bincode-name\t''
+openraft-bincode-term\t''
+openraft-postcard\t''
+openraft-postcard-name\t''
+openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
+raw\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l redb-logs-table -d 'Table with the entries' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l redb-conf-table -d 'Table with vote and term; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l redb-codec -d 'Encoding of the entries' -r -f -a "raft-log\t''
+openraft-json\t''
+openraft-json-term\t''
+json-object\t''
+openraft-msgpack\t''
+openraft-msgpack-term\t''
+nodedb\t''
+raftpb\t''
+eraftpb\t''
+sorock\t''
+blixard\t''
+openraft-bincode\t''
+openraft-bincode-name\t''
+openraft-bincode-term\t''
+openraft-postcard\t''
+openraft-postcard-name\t''
+openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
+raw\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
+json\t'One JSON document'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
+always\t'Always'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l dry-run -d 'Check everything, but change nothing'
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l json -d 'Short for --output json'
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -s q -l quiet -d 'Print only errors and what you asked for'
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l change -d 'An earlier change, once the later ones are reverted; `raftlog inspect` lists them' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l redb-layout -d 'File that says where a redb log has its terms and its vote; `inspect --layout` prints one' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
+mocra\t''
+zlayer\t''
+rivven\t''
+tatara\t''
+nodedb\t''
+sorock\t''
+sorock-0.13\t''
+hirnd\t''
+aspen\t''
+blixard\t''
+arrow\t''
+raft-log\t''
+openraft-json\t''
+openraft-json-term\t''
+json-object\t''
+openraft-msgpack\t''
+openraft-msgpack-term\t''
+nodedb-any\t''
+raftpb\t''
+eraftpb\t''
+sorock-any\t''
+blixard-any\t''
+openraft-bincode\t''
+openraft-bincode-name\t''
+openraft-bincode-term\t''
+openraft-postcard\t''
+openraft-postcard-name\t''
+openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
+raw\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l redb-logs-table -d 'Table with the entries' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l redb-conf-table -d 'Table with vote and term; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l redb-codec -d 'Encoding of the entries' -r -f -a "raft-log\t''
+openraft-json\t''
+openraft-json-term\t''
+json-object\t''
+openraft-msgpack\t''
+openraft-msgpack-term\t''
+nodedb\t''
+raftpb\t''
+eraftpb\t''
+sorock\t''
+blixard\t''
+openraft-bincode\t''
+openraft-bincode-name\t''
+openraft-bincode-term\t''
+openraft-postcard\t''
+openraft-postcard-name\t''
+openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
+raw\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
+json\t'One JSON document'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
+always\t'Always'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l dry-run -d 'Check everything, but change nothing'
+complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l json -d 'Short for --output json'
+complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -s q -l quiet -d 'Print only errors and what you asked for'
+complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l to -d 'Move the old files into this directory instead; they are copied, synced and compared first' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l redb-layout -d 'File that says where a redb log has its terms and its vote; `inspect --layout` prints one' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
+mocra\t''
+zlayer\t''
+rivven\t''
+tatara\t''
+nodedb\t''
+sorock\t''
+sorock-0.13\t''
+hirnd\t''
+aspen\t''
+blixard\t''
+arrow\t''
+raft-log\t''
+openraft-json\t''
+openraft-json-term\t''
+json-object\t''
+openraft-msgpack\t''
+openraft-msgpack-term\t''
+nodedb-any\t''
+raftpb\t''
+eraftpb\t''
+sorock-any\t''
+blixard-any\t''
+openraft-bincode\t''
+openraft-bincode-name\t''
+openraft-bincode-term\t''
+openraft-postcard\t''
+openraft-postcard-name\t''
+openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
+raw\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l redb-logs-table -d 'Table with the entries' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l redb-conf-table -d 'Table with vote and term; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l redb-codec -d 'Encoding of the entries' -r -f -a "raft-log\t''
+openraft-json\t''
+openraft-json-term\t''
+json-object\t''
+openraft-msgpack\t''
+openraft-msgpack-term\t''
+nodedb\t''
+raftpb\t''
+eraftpb\t''
+sorock\t''
+blixard\t''
+openraft-bincode\t''
+openraft-bincode-name\t''
+openraft-bincode-term\t''
+openraft-postcard\t''
+openraft-postcard-name\t''
+openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
+raw\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
+json\t'One JSON document'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
+always\t'Always'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l dry-run -d 'Say how much is kept, but remove nothing'
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l json -d 'Short for --output json'
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -s q -l quiet -d 'Print only errors and what you asked for'
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l before -d 'The jobs as they were just before this entry' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l pause -d 'If its files change too fast, pause the server for at most this long in all: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l redb-layout -d 'File that says where a redb log has its terms and its vote; `inspect --layout` prints one' -r -F
@@ -1295,10 +1609,34 @@ md\t''
 ansible\t''
 inventory\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l strays -d 'For the printed scripts: list files in a node\'s log location that do not belong to the node' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l keep -d 'For --strays: the name of the log to keep' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l patience -d 'For --strays: how long to wait for a log that is in use' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l keep -d 'For --part and --strays: the name of the log to keep' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l patience -d 'For --part and --strays: how long to wait for a log that is in use' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l in-use -d 'For the printed scripts: exit with 11 if a server has this log open' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l placeholder -d 'Only write a placeholder at LOG, so that the old program does not start' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l plan-for -d 'For the printed scripts: print the notes, and check that BACKUPS has room for these nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l moved-to -d 'For the packaged scripts: if LOG is a placeholder, print the path of its FastLog' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l part -d 'For the printed scripts: run this part of a step on one node' -r -f -a "check\t''
+state\t''
+describe\t''
+where\t''
+plan\t''
+tidy\t''
+backup\t''
+convert\t''
+switch\t''
+before-start\t''
+back\t''
+clean\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l with-name -d 'For --part: the name of the node' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l with-data -d 'For --part: DATA' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l with-log -d 'For --part: LOG' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l with-new-log -d 'For --part: NEW_LOG' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l with-state -d 'For --part: STATE' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l with-schema -d 'For --part: SCHEMA' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l with-file-format -d 'For --part: REDB_FORMAT' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l with-layout -d 'For --part: LAYOUT' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l with-steps -d 'For --part: all steps of this run' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l with-backups -d 'For --part and --plan-for: BACKUPS' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"

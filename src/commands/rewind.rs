@@ -315,7 +315,7 @@ fn failure(session: &Session, arguments: &Rewind, error: Error) -> Box<Failure> 
     let message = format!("{node}: {error}");
     let list = || Step::run(context.on_path("inspect") + " --last 20");
     let with_base =
-        |what: &str| Step::say(format!("give {what}: {}", context.rerun_with("--base BACKUP")));
+        |what: &str| Step::both(format!("give {what}"), context.rerun_with("--base BACKUP"));
     let hint = match error {
         Error::Source(path, error) => {
             let mut failure = errors::for_store(*error, &session.context(&path));

@@ -358,7 +358,8 @@ fn starting(last: LogIndex) -> [String; 2] {
 
 /// Steps for `subject` that belong to no remedy, with free names for the files that they make.
 pub fn steps_of(steps: &[ProcedureStep], subject: &Path) -> Vec<Step> {
-    procedure_steps(steps, subject, ("", Losses::NONE))
+    // Nothing says what a result of these steps would lose.
+    procedure_steps(steps, subject, ("", Losses::ALL))
 }
 
 /// The steps of the procedure `name`, whose changes have these `losses`.

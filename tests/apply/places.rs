@@ -120,9 +120,9 @@ fn root_gives_the_new_files_to_the_servers_user() {
 #[test]
 fn old_files_are_not_kept_where_the_server_would_read_them() {
     let machine = Machine::with("dgraph-log-made-anew");
-    machine.run(0, "mv dgraph-log-made-anew/alpha-1/w . && raftlog backup w w.tar");
+    machine.run(0, "mv dgraph*/alpha-1/w . && rm -r dgraph* && raftlog backup w w.tar.gz");
     machine.write_to("w/00001.wal");
-    let restored = machine.json(0, "raftlog restore w.tar w --in-place --allow-loss");
+    let restored = machine.json(0, "raftlog restore w.tar.gz w --in-place --allow-loss");
     assert_eq!(restored["change"]["effect"], "applied");
     assert_eq!(machine.run(0, "find w -name '*.wal'"), "w/00001.wal\n");
     machine.run(0, "raftlog revert w");
@@ -131,7 +131,7 @@ fn old_files_are_not_kept_where_the_server_would_read_them() {
 #[test]
 fn a_change_with_a_log_elsewhere_is_reverted_only_in_the_original_node() {
     let machine = Machine::with("etcd-9-wal-dir-3.6");
-    machine.run(0, "if test -d etcd-9-wal-dir-3.6; then mv etcd-9-wal-dir-3.6/* .; fi");
+    machine.run(0, "mv 9-wal-dir-3.6/* .");
     let old = (machine.contents("data"), machine.contents("wal"));
     machine.run(0, "raftlog rewind data --wal-dir wal --before 60 --in-place --allow-loss");
     machine.run(0, "cp -a data data2 && cp -a wal wal2");

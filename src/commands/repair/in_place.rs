@@ -395,6 +395,7 @@ impl Repairer<'_> {
         if last < rebuild.rescue.last || has_open_end {
             change.losses = change.losses.and(Losses::ENTRIES);
         }
+        self.answer.rebuilds.push(rebuild.clone());
         let mut before_consent = rebuild.opening();
         before_consent
             .push(Step::say(format!("The rebuilt node lacks any write after entry {last}")));

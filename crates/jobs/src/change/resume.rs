@@ -210,7 +210,7 @@ pub(super) fn check_trust(fs: &dyn Fs, change: &Recorded) -> Result<(), Error> {
             || dir.file_name().is_some_and(|name| name.to_string_lossy().contains(&suffix))
     };
     if let Some(dir) = change.journal.work_dirs.iter().find(|dir| !is_own(dir)) {
-        let why = "these files belong to a change that was made when the node had another path. Run this command on the node at that path";
+        let why = "these files belong to a change that was made when the node had another path, and only the node at that path can use them";
         return Err(Error::Unfit(dir.0.clone(), why));
     }
     let uid = fs.symlink_metadata(&file).map_err(failed("access", &file))?.owner.uid;
