@@ -4,7 +4,6 @@
 use std::fs;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use serde_json::json;
 
@@ -72,23 +71,18 @@ fn the_only_voter_goes_on_without_its_vote() {
 /// The source path may be `.` or `..`, or end with the slash that shell completion adds to a
 /// directory name.
 #[test]
-fn the_suggested_target_is_next_to_the_source() {
+fn the_suggested_repair_works_for_any_spelling_of_the_node() {
     let dir = tempfile::tempdir().expect("directory");
     let dir = fs::canonicalize(dir.path()).expect("directory");
     let node = with_truncated_log("dkron-single", "raft/raft.db", 200_000, &dir);
-    let target = format!("{}.repaired", text(&node));
     let slash = format!("{}/", text(&node));
-    let output = printed_by(1, &["verify", &slash]);
-    assert!(output.contains(&format!("raftlog repair {slash} --out {target}\n")), "{output}");
-    printed_by(4, &["repair", &slash, "--out", &target]);
-    for (from, path) in [(node.clone(), "."), (node.join("raft"), "..")] {
-        let run = Command::new(env!("CARGO_BIN_EXE_raftlog"))
-            .args(["verify", path])
-            .current_dir(from)
-            .output();
-        let (_, _, output) = result_of(&run.expect("raftlog runs"));
-        // The `.repaired` name is now taken, so the suggestion gets a number.
-        assert!(output.contains(&format!("raftlog repair {path} --out {target}2\n")), "{output}");
+    for (from, path) in [(dir, &*slash), (node.clone(), "."), (node.join("raft"), "..")] {
+        let (_, _, output) = run_printed(&from, &format!("raftlog verify {path}"));
+        let repair = format!("raftlog repair {path} --in-place");
+        assert!(output.contains(&format!("{repair}\n")), "{output}");
+        let (code, out, err) = run_printed(&from, &format!("{repair} --allow-loss"));
+        assert!(code == 0 && node.join(".raftlog").is_dir(), "{out}{err}");
+        assert_eq!(run_printed(&from, &format!("raftlog revert {path}")).0, 0);
     }
 }
 
@@ -98,24 +92,17 @@ fn the_suggested_commands_convert_append_times_that_the_server_cannot_read() {
     archives::unpack("consul-new-times", dir.path());
     let node = dir.path().join("consul");
     let log = node.join("raft/raft.db");
-    let (log, new) = (text(&log), format!("{}.new", text(&log)));
+    let log = text(&log);
     let output = printed_by(3, &["verify", text(&node)]);
-    let migrate = format!("next: raftlog migrate {log} {new} --to boltdb --time-form old\n");
-    assert!(output.contains(SERVER_REFUSES) && output.contains(&migrate), "{output}");
-    let swap = output.lines().find_map(|line| line.find("test -e").map(|at| line[at..].to_owned()));
-    let swap = swap.expect("the step that puts the copy in place");
-    // `compact` cannot change the times, so it suggests the same `migrate` command.
+    let migrate = format!("raftlog migrate {log} --to boltdb --time-form old --in-place");
+    assert!(output.contains(SERVER_REFUSES), "{output}");
+    assert!(output.contains(&format!("next: {migrate}\n")), "{output}");
+    // `compact` cannot change the times, so it suggests `migrate` too.
     let output = printed_by(12, &["compact", log, "--in-place"]);
-    assert!(output.contains(migrate.trim_start_matches("next: ")), "{output}");
-    let output = printed_by(0, &["migrate", log, &new, "--to", "boltdb", "--time-form", "old"]);
-    assert!(output.contains(&format!("mv {log} {log}.old && mv {new} {log}")), "{output}");
-    let copied = fs::metadata(&new).and_then(|it| it.modified()).expect("a time");
-    let second = std::time::Duration::from_secs(1);
-    for (written, swaps) in [(copied + second, false), (copied - second, true)] {
-        fs::File::open(log).and_then(|it| it.set_modified(written)).expect("a time");
-        let ran = std::process::Command::new("sh").args(["-c", &swap]).status().expect("sh");
-        assert_eq!((ran.success(), fs::exists(&new).expect("a name")), (swaps, !swaps));
-    }
+    assert!(output.contains("--to boltdb --time-form old"), "{output}");
+    let (code, out, err) = run_printed(dir.path(), &migrate);
+    // The node's id is still wrong.
+    assert_eq!(code, 3, "{out}{err}");
     let output = printed_by(3, &["verify", text(&node)]);
     assert!(!output.contains(SERVER_REFUSES), "{output}");
 }
@@ -216,7 +203,7 @@ fn repair_is_suggested_for_a_damaged_meta() {
     file.read_exact_at(&mut byte, 4_130).expect("read");
     file.write_all_at(&[!byte[0]], 4_130).expect("written");
     drop(file);
-    let repair = format!("raftlog repair {0} --out {0}.repaired", text(&node));
+    let repair = format!("raftlog repair {} --in-place", text(&node));
     assert!(printed_by(3, &["verify", text(&node)]).contains(&format!("next: {repair}\n")));
     let copy = dir.path().join("copy");
     let output = printed_by(3, &["migrate", text(&node), text(&copy), "--to", "redb"]);
@@ -231,7 +218,7 @@ fn repair_is_suggested_for_a_damaged_meta() {
     wiped_file.write_all_at(&[0xa5; 8], 4_128).expect("written");
     let copy = dir.path().join("older");
     let output = printed_by(3, &["migrate", text(&wiped), text(&copy), "--to", "redb"]);
-    let repair_copy = format!("raftlog repair {0} --out {0}.repaired", text(&wiped));
+    let repair_copy = format!("raftlog repair {} --in-place", text(&wiped));
     assert!(output.contains("612 entries") && output.contains(&repair_copy), "{output}");
     assert!(output.contains("a vote, or the entries from 613 on"), "{output}");
     // The new log may also have an outdated vote.
@@ -262,7 +249,7 @@ fn repair_is_suggested_for_a_damaged_raft_fastlog_log() {
     // Simulate a lost disk sector.
     log.expect("the log").write_all_at(&[0; 512], 15_872).expect("damaged");
     let new = dir.path().join("new");
-    let repair = format!("raftlog repair {0} --out {0}.repaired", text(&node));
+    let repair = format!("raftlog repair {} --in-place", text(&node));
     let migrate = ["migrate", text(&node), text(&new), "--to", "raft-fastlog"];
     for command in [&["verify", text(&node)][..], &migrate] {
         let output = printed_by(1, command);
@@ -284,7 +271,7 @@ fn verify_names_the_next_step_for_the_worst_of_several_stores() {
     fs::write(&damaged, bytes).expect("written");
     let [warned, damaged] = [&warned, &damaged].map(|path| text(path));
     printed_by(3, &["verify", warned]);
-    let repair = format!("next: raftlog repair {damaged} --out {damaged}.repaired\n");
+    let repair = format!("next: raftlog repair {damaged} --in-place\n");
     for paths in [[warned, damaged], [damaged, warned]] {
         let output = printed_by(1, &["verify", paths[0], paths[1]]);
         assert!(output.contains(&repair), "{output}");
@@ -310,7 +297,7 @@ fn a_leaf_that_overwrites_the_root_page_is_not_mistaken_for_the_entire_log() {
 fn inspect_of_a_truncated_log_suggests_repair() {
     let dir = tempfile::tempdir().expect("directory");
     let node = with_truncated_log("dkron-single", "raft/raft.db", 200_000, dir.path());
-    let repair = format!("hint: raftlog repair {0} --out {0}.repaired\n", text(&node));
+    let repair = format!("hint: raftlog repair {} --in-place\n", text(&node));
     for more in [&[][..], &["--entries"]] {
         let output = printed_by(1, &[&["inspect", text(&node)], more].concat());
         assert!(output.contains(&repair), "{output}");

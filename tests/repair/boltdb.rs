@@ -288,13 +288,14 @@ fn verify_and_migrate_name_the_repair_command() {
     std::fs::write(&torn, &intact[..intact.len() - 3]).expect("torn");
     let (code, _, err) = result_of(&raftlog(["verify", text(&torn)]));
     assert_eq!(code, 1, "{err}");
-    let migrate = format!("raftlog migrate {0} {0}.new --to raft-fastlog", text(&torn));
+    let migrate = format!("raftlog migrate {} --to raft-fastlog --in-place", text(&torn));
     assert!(err.contains(&migrate), "{err}");
-    let (code, _, err) = result_of(&raftlog(migrate.split(' ').skip(1)));
-    let replace = format!("mv {0} {0}.old && mv {0}.new {0}\n", text(&torn));
-    assert!(code == 3 && err.contains(&replace), "{err}");
     let (code, _, err) = result_of(&raftlog(["repair", text(&torn), "--out", text(&out)]));
     assert_eq!((code, out.is_file()), (3, true), "{err}");
+    let (code, _, err) = result_of(&raftlog(migrate.split(' ').skip(1)));
+    assert!(code < 10, "{err}");
+    let (_, report) = support::run_json(&["verify", text(&torn)]);
+    assert!(!support::problem_codes(&report).iter().any(|code| *code == "R114"), "{report}");
 }
 
 /// In the file `zerosum.db`, the newest commit stores the candidate that the node voted for.

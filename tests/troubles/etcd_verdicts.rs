@@ -236,9 +236,10 @@ fn the_log_of_an_earlier_restore_gets_no_yes() {
     assert_eq!(case.verdict(node), "no unknown use-restored-log later-writes");
     // The first command is for those who want the old writes.
     let steps = case.start(node)["remedy"]["steps"].take();
-    case.shell(
-        steps.as_array().unwrap().iter().rev().find_map(|it| it["command"].as_str()).unwrap(),
-    );
+    let last =
+        steps.as_array().unwrap().iter().rev().find_map(|it| it["command"].as_str()).unwrap();
+    assert_eq!(case.shell(last).status.code(), Some(12));
+    case.shell(&format!("{last} --allow-loss entries"));
     assert_eq!(case.verdict(node), "yes yes");
     case.shell("cp old-wal/.raftlog/1/old/*.wal again/member/wal/");
     assert_eq!(case.start("again")["answer"], "unknown");

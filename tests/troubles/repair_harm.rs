@@ -166,7 +166,8 @@ fn a_missing_file_of_dqlite_counts_only_if_it_can_have_held_the_vote() {
 fn a_last_batch_with_a_lost_sector_has_no_known_end() {
     let case = Case::at("raft-wal/wal-prefix");
     case.zero("wal-prefix/00000000000000000001-0000000000000000.wal", 49_152, 512);
-    assert_eq!(case.partial("wal-prefix", "restore-or-continue")["open_end"], true);
+    // The lost batch may have promoted the second member.
+    assert_eq!(case.partial("wal-prefix", "start-after-leader")["open_end"], true);
 }
 
 #[test]
