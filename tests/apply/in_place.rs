@@ -161,3 +161,19 @@ fn the_old_files_of_a_damaged_node_are_only_moved() {
     assert!(machine.path("node/.raftlog/1/old/raft/raft.db").exists());
     machine.run(0, &format!("{} && find old-logs -name raft.db | grep .", commands(&refused)[1]));
 }
+
+/// No file of this node shows any more that the cluster has grown.
+#[test]
+fn a_node_that_loses_entries_is_started_only_if_it_has_no_other_voters() {
+    let machine = joined_voters();
+    machine.run(0, "rm zeroed/raft/raft.db");
+    let restore = "raftlog restore zeroed.tar.gz zeroed --in-place";
+    machine.changes_nothing(12, restore, "zeroed");
+    assert!(machine.run(0, &format!("{restore} --allow-loss")).contains("If this node has other"));
+
+    let machine = Machine::with("dkron-damage");
+    let (repair, condition) = ("raftlog repair meta-newer-zero --in-place", "do NOT start");
+    assert!(machine.run(12, repair).contains(condition));
+    assert!(machine.run(0, &format!("{repair} --allow-loss")).contains(condition));
+    assert!(machine.run(0, "raftlog verify meta-newer-zero").contains(condition));
+}

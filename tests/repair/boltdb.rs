@@ -295,7 +295,7 @@ fn verify_and_migrate_name_the_repair_command() {
     let (code, _, err) = result_of(&raftlog(migrate.split(' ').skip(1)));
     assert!(code < 10, "{err}");
     let (_, report) = support::run_json(&["verify", text(&torn)]);
-    assert!(!support::problem_codes(&report).iter().any(|code| *code == "R114"), "{report}");
+    assert!(!support::problem_codes(&report).contains(&"R114"), "{report}");
 }
 
 /// In the file `zerosum.db`, the newest commit stores the candidate that the node voted for.

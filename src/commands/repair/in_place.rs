@@ -9,7 +9,7 @@ use crate::commands::repair::Arguments;
 use crate::commands::repair::new_log::{self, NewLog, Replacement, Verdict};
 use crate::commands::rewind::{self, Rewind};
 use crate::model::change::Losses;
-use crate::model::remedy::{Advice, Disorder, ProcedureStep, Remedy, Word};
+use crate::model::remedy::{Advice, Disorder, Loss, ProcedureStep, Remedy, Word};
 use crate::model::{Finding, LogIndex, Rule, Severity};
 use crate::rewind::Cut;
 use crate::store::OpenStore;
@@ -209,6 +209,9 @@ impl Repairer<'_> {
             change.losses = change.losses.and(advice.remedy.losses());
             change.conditions.extend(conditions_of(advice));
         }
+        if remedies.iter().any(|advice| advice.remedy.loses() == Loss::LaterWrites) {
+            change.conditions.splice(..0, new_log::unless_grown(change.losses));
+        }
         change.conditions.dedup();
         let reasons =
             remedies.iter().flat_map(|advice| remedy_in_full(advice)).filter_map(|step| step.say);
@@ -262,6 +265,7 @@ impl Repairer<'_> {
             };
         };
         let mut change = self.in_place.change_for(&installation)?;
+        let warnings = [warnings, conditions.iter().map(Step::say).collect()].concat();
         change.conditions = conditions;
         self.carry_out(&change, rebuild.map_or(warnings.clone(), |it| it.before(warnings)))
     }
@@ -395,6 +399,7 @@ impl Repairer<'_> {
         if last < rebuild.rescue.last || has_open_end {
             change.losses = change.losses.and(Losses::ENTRIES);
         }
+        change.conditions.splice(..0, new_log::unless_grown(change.losses));
         self.answer.rebuilds.push(rebuild.clone());
         let mut before_consent = rebuild.opening();
         before_consent

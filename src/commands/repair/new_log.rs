@@ -4,6 +4,7 @@ use std::path::Path;
 
 use crate::change::Installation;
 use crate::commands::repair::{Arguments, opening};
+use crate::model::change::Losses;
 use crate::model::remedy::{Advice, Lost, Remedy};
 use crate::repair::{Repair, Repaired, Request, Wholeness};
 use crate::rewind::Rescue;
@@ -171,8 +172,10 @@ fn verdict_on(
     let after_leader = advice
         .as_ref()
         .filter(|it| it.remedy == Remedy::StartAfterLeader { has_other_voters: true });
-    let conditions =
-        after_leader.into_iter().flat_map(remedy_in_full).filter_map(|step| step.say).collect();
+    let conditions = match after_leader {
+        Some(advice) => remedy_in_full(advice).into_iter().filter_map(|step| step.say).collect(),
+        None => unless_grown(installation.losses),
+    };
     let is_recommended = request.should_be_replaced(repair) || after_leader.is_some();
     let gives_up = advice.as_ref().is_some_and(|it| it.remedy == Remedy::RestoreOrContinue);
     let what = match (repair.misses_entries(), repair.unchecked) {
@@ -188,6 +191,13 @@ fn verdict_on(
         (false, true) => Verdict::LastResort(replacement),
         (false, false) => Verdict::Unsafe,
     }
+}
+
+/// The condition for starting a node that goes on by itself after these `losses`.
+pub(super) fn unless_grown(losses: Losses) -> Vec<String> {
+    let condition = "Lost entries can hide that servers were added. If this cluster has other voters, do NOT \
+                     start this node, because it could lead alone and erase their logs: let it rejoin as a new member";
+    Vec::from_iter((losses.beyond(Losses::VOTE) != Losses::NONE).then(|| condition.to_owned()))
 }
 
 /// The remedy that only the whole directory shows.

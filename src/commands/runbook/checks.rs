@@ -39,7 +39,7 @@ impl Member<'_> {
         }
         self.check_log()?;
         // Later steps find the node as the first of these has left it.
-        match steps().find(|step| FORWARD_STEPS.contains(step) || BACKWARD_STEPS.contains(&step)) {
+        match steps().find(|step| FORWARD_STEPS.contains(step) || BACKWARD_STEPS.contains(step)) {
             Some(step) if FORWARD_STEPS.contains(&step) => self.check_free_state(),
             Some(_) => self.check_state_for_rollback(),
             None => Ok(()),

@@ -28,7 +28,7 @@ pub fn next_steps(context: &Context, report: &Report, verdict: &StoreVerdict) ->
         Remedy::Procedure(procedure) if procedure.is_local => true,
         _ => verdict.error.is_none() || advice.is_untold(),
     };
-    let steps = advice.filter(is_new).map(|advice| finding_parts::remedy_in_full(advice));
+    let steps = advice.filter(is_new).map(finding_parts::remedy_in_full);
     let first = steps_to_unpack(context, verdict).unwrap_or_else(|| {
         next_step(context, report, verdict).map(Step::run).into_iter().collect()
     });

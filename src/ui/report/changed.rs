@@ -47,7 +47,7 @@ pub fn text(
     if !changed.loses.is_empty() {
         text += &detail("loses", &format!("{}, as allowed", changed.loses.join(" and ")));
     }
-    let here = std::path::absolute(".").unwrap_or_default();
+    let here = std::path::absolute(".").ok().filter(|it| it.parent().is_some()).unwrap_or_default();
     let from_here =
         |path: &str| words::path(Path::new(path).strip_prefix(&here).unwrap_or(path.as_ref()));
     for kept in changed.kept.iter().filter(|_| changed.effect == Effect::Applied) {

@@ -320,7 +320,7 @@ fn one_rename(node: &Node, from: &Path, to: &Path) -> Result<Option<Item>, Error
         && (is_link || !fs.is_mount_point(&from.real).map_err(failed("access", &from.real))?)
         && exists(fs, parent_of(&to.real))?
         && !exists(fs, &to.real)?;
-    Ok(is_possible.then(|| Item { spot: to, old: None, new: Some(Content::Renamed(from.real)) }))
+    Ok(is_possible.then_some(Item { spot: to, old: None, new: Some(Content::Renamed(from.real)) }))
 }
 
 /// The gates that keep a program from opening `log`.

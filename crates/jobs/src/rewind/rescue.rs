@@ -106,6 +106,10 @@ impl Rescue {
         let fs = caught.transpose().ok()?.unwrap_or(Arc::clone(fs));
         let request = Request { open, ..Request::new(Cut::Before(LogIndex(0))) };
         let own = Input::open(&fs, clock, &node, &request, observer).ok()?;
+        // No rewind replaces a node whose state has got further than its log.
+        if own.last_held() > own.last() {
+            return None;
+        }
         let (last, kept) = (own.last(), last_kept(advice));
         let is_beyond_remedy = |index: LogIndex| kept.is_none_or(|kept| index > kept);
         let has_more = !own.parts.is_empty() && is_beyond_remedy(last);

@@ -115,7 +115,7 @@ impl Unpacked<'_> {
         let forgone = match &own {
             Some(own) => own.forgone(&backup, observer)?,
             None => {
-                let has_state = actions.replaces_state;
+                let has_state = actions.replaces_state || has_files(fs.as_ref(), top);
                 Forgone {
                     is_uncertain: has_state,
                     is_node_damaged: has_state,
@@ -125,12 +125,14 @@ impl Unpacked<'_> {
         };
         let mut change = Change::of(actions.list);
         // A node with the same files loses nothing, whatever is wrong with them.
-        let forgone = if actions.replaces_state { forgone } else { Forgone::default() };
+        let is_changed = actions.replaces_state || own.is_none();
+        let forgone = if is_changed { forgone } else { Forgone::default() };
         change.losses = forgone.losses();
         change.ownership = actions.ownership;
         change.new_log = Some(Log::new(place.log, backup.format()));
         let voters = own.as_ref().and_then(Reading::voters).max(backup.voters());
-        change.conditions = conditions(voters);
+        // The cluster may have grown since the backup, in entries that the node has lost.
+        change.conditions = conditions(voters.filter(|it| *it > 1 || !forgone.is_uncertain));
         Ok(Replacement { change, forgone, findings: actions.findings })
     }
 
@@ -144,6 +146,15 @@ impl Unpacked<'_> {
             false => Ok(()),
         }
     }
+}
+
+/// Whether a server may have run in `dir`. A new volume has only empty or hidden directories.
+fn has_files(fs: &dyn Fs, dir: &Path) -> bool {
+    let is_hidden = |path: &Path| {
+        path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"."))
+    };
+    let is_used = |path: &PathBuf| !is_hidden(path) && !fs.list(path).is_ok_and(|it| it.is_empty());
+    fs.list(dir).is_ok_and(|names| names.iter().any(is_used))
 }
 
 /// When it is safe to start a restored node of a cluster with this many `voters`.

@@ -180,11 +180,14 @@ impl Questions for Etcd {
             (Need::StateIsAhead(fs), Remedy::Rejoin(rejoin)) => {
                 let has_store =
                     snap_dir(fs, store).is_some_and(|snap| fs.metadata(&snap.join("db")).is_ok());
+                // The store is newer than the log, so its members count.
+                let of_store = from_store(fs, path);
+                let is_alone = rejoin.is_only_voter == Some(true) && of_store.is_none();
                 let by_words = || match has_store {
-                    true => new_member(rejoin.is_only_voter == Some(true)),
+                    true => new_member(is_alone),
                     false => add_member_again(),
                 };
-                Some(from_store(fs, path).flatten().unwrap_or_else(by_words))
+                Some(of_store.flatten().unwrap_or_else(by_words))
             }
             (Need::Entries, general) => {
                 (*general != Remedy::RestoreOrContinue).then(add_member_again)
