@@ -328,6 +328,7 @@ fn a_log_larger_than_64_mib_is_rewound_within_that() {
     let (from, to) = (support::text(&node), support::text(&out));
     for cut in [&["--before", last.as_str(), "--base", from][..], &["--skip", "20"][..]] {
         let (code, peak) = measure(&[&["rewind", from, "--out", to][..], cut].concat(), &out);
-        assert!(code == 0 && peak < 64 << 10, "{cut:?}: exit code {code}, {peak} KiB");
+        // The added requests have only the fields that matter here, which is a warning (R122).
+        assert!(code == 3 && peak < 64 << 10, "{cut:?}: exit code {code}, {peak} KiB");
     }
 }

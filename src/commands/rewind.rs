@@ -385,7 +385,7 @@ fn failure(session: &Session, arguments: &Rewind, error: Error) -> Box<Failure> 
         )),
         Error::Refused(Refusal::Foreign { base, .. }) => Step::say(format!(
             "leave out --base {}. But if it is a newer state of this cluster, this node may end in entries that were \
-                 never committed: then rewind a node that was up to date. If this is the only voter, restore that newer \
+                 never committed: then rewind a node that was up to date. If it is newer and this is the only voter, restore that \
                  state instead, or its writes are lost",
             quoted_path(&base)
         )),

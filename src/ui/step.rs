@@ -34,7 +34,8 @@ impl Step {
 
     /// A step that only a person may choose. A script finds no `command` in it.
     pub fn for_a_person(self) -> Step {
-        Step { say: Some(self.to_string()), command: None, in_text: Some(Box::new(self)) }
+        let say = if self.say.is_some() { self.to_string() } else { format!("or run {self}") };
+        Step { say: Some(say), command: None, in_text: Some(Box::new(self)) }
     }
 
     /// The step after a `label` of five columns.

@@ -177,3 +177,14 @@ fn a_node_that_loses_entries_is_started_only_if_it_has_no_other_voters() {
     assert!(machine.run(0, &format!("{repair} --allow-loss")).contains(condition));
     assert!(machine.run(0, "raftlog verify meta-newer-zero").contains(condition));
 }
+
+/// After a restore a cluster counts anew, so a higher index does not prove a later state.
+#[test]
+fn a_backup_that_lacks_the_last_entry_of_the_node_is_restored_only_with_consent() {
+    let machine = joined_voters();
+    machine.run(0, "raftlog rewind zeroed --before 30 --out early");
+    machine.run(0, "raftlog rewind zeroed --before 160 --base zeroed.tar.gz --out late");
+    machine.run(0, "raftlog backup late late.tar");
+    let refused = machine.changes_nothing(12, "raftlog restore late.tar early --in-place", "early");
+    assert_eq!(refused["error"]["kind"], "loss");
+}

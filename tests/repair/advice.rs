@@ -74,13 +74,14 @@ fn the_only_voter_goes_on_without_its_vote() {
 fn the_suggested_repair_works_for_any_spelling_of_the_node() {
     let dir = tempfile::tempdir().expect("directory");
     let dir = fs::canonicalize(dir.path()).expect("directory");
-    let node = with_truncated_log("dkron-single", "raft/raft.db", 200_000, &dir);
+    archives::unpack("dkron-damage", &dir);
+    let node = dir.join("freelist-zero");
     let slash = format!("{}/", text(&node));
     for (from, path) in [(dir, &*slash), (node.clone(), "."), (node.join("raft"), "..")] {
         let (_, _, output) = run_printed(&from, &format!("raftlog verify {path}"));
         let repair = format!("raftlog repair {path} --in-place");
         assert!(output.contains(&format!("{repair}\n")), "{output}");
-        let (code, out, err) = run_printed(&from, &format!("{repair} --allow-loss"));
+        let (code, out, err) = run_printed(&from, &repair);
         assert!(code == 0 && node.join(".raftlog").is_dir(), "{out}{err}");
         assert_eq!(run_printed(&from, &format!("raftlog revert {path}")).0, 0);
     }

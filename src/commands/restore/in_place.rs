@@ -171,7 +171,12 @@ fn lost_words(forgone: &Forgone) -> Vec<String> {
     let more = (more > 0)
         .then(|| format!("entries of {}", words::count(more, "more group", "more groups")));
     let term = forgone.term.map(|term| format!("the vote of term {term}"));
-    let unread = "any entries and votes after the backup that damage to the node hides";
+    let unread = match forgone.is_node_damaged {
+        true => "any entries and votes after the backup that damage to the node hides",
+        false => {
+            "all writes of the node if the backup is of another history, which raftlog cannot rule out"
+        }
+    };
     entries.chain(more).chain(term).chain(forgone.is_uncertain.then(|| unread.to_owned())).collect()
 }
 

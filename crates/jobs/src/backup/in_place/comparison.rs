@@ -33,6 +33,15 @@ pub(super) struct Reading {
     has_unread_log: bool,
 }
 
+/// How the log of a node relates to that of its backup.
+#[derive(Default)]
+struct Overlap {
+    /// The first entry that has another term in the backup.
+    replaced: Option<LogIndex>,
+    /// Whether the backup has the node's last entry, and so all its history.
+    has_last: bool,
+}
+
 impl Reading {
     /// `None` if no log is there, or if it is too damaged to open.
     pub fn of(
@@ -103,12 +112,14 @@ impl Reading {
         for log in &self.node.logs {
             let old = backup.node.log(&log.group);
             let after_backup = old.map(end_of).unwrap_or_default().next();
-            let replaced = match old {
-                Some(_) => self.first_replaced(backup, log, observer)?,
-                None => None,
+            let Overlap { replaced, has_last } = match old {
+                Some(_) => self.overlap(backup, log, observer)?,
+                None => Overlap::default(),
             };
             let lost =
                 replaced.or(after_backup).and_then(|first| IndexRange::new(first, end_of(log)));
+            // A restored cluster counts anew, so a backup with a higher index may be of an earlier history.
+            forgone.is_uncertain |= lost.is_none() && log.last.is_some() && !has_last;
             forgone.entries.extend(lost.map(|range| (log.group.name().map(str::to_owned), range)));
             let (hard, old_hard) = (&log.state.hard, old.map(|it| &it.state.hard));
             let old_term = old_hard.and_then(|it| it.term);
@@ -135,17 +146,18 @@ impl Reading {
                 || (hides_entries(finding) && is_in_log && !is_before_end))
     }
 
-    /// The first entry of `log` that has another term in `backup`. Refuses the log of another cluster, in
+    /// Compares the entries that both `log` and `backup` have. Refuses the log of another cluster, in
     /// which the same indexes and terms name other commands.
-    fn first_replaced(
+    fn overlap(
         &self,
         backup: &Reading,
         log: &Log,
         observer: &mut dyn Observer,
-    ) -> Result<Option<LogIndex>, Error> {
+    ) -> Result<Overlap, Error> {
         let (mut own, mut old) = (self.entries(log)?, backup.entries(log)?.peekable());
         let mut meter = Meter::start(Phase::Comparing, None, None, observer).map_err(stopped)?;
         let (mut replaced, mut same, mut different) = (None, 0_u64, 0_u64);
+        let mut has_last = false;
         while old.peek().is_some()
             && let Some(entry) = own.next().transpose()?
         {
@@ -160,6 +172,7 @@ impl Reading {
             else {
                 continue;
             };
+            has_last |= log.last == Some(other.id()) && is_same(&entry, &other);
             if entry.term != other.term {
                 replaced.get_or_insert(entry.index);
             }
@@ -177,7 +190,7 @@ impl Reading {
                 format!("it is of another cluster, because {different} of its entries differ");
             return Err(Error::Foreign(why));
         }
-        Ok(replaced)
+        Ok(Overlap { replaced, has_last })
     }
 
     /// The entries of the group of `log` that can be read.
