@@ -16,7 +16,7 @@ use super::machine::Abilities;
 
 pub const NODE: &str = "/node";
 /// Results are written here, on another file system.
-pub const RESULT: &str = "/work/result";
+pub const RESULT: &str = "/spool/result";
 /// The mode of a file before [`Action::SetOwner`].
 pub const READ_ONLY: u32 = 0o400;
 
@@ -89,7 +89,7 @@ impl Case {
             files: files.into_iter().flatten().collect(),
             logs: vec![log],
             change: Change::default(),
-            abilities: Abilities { can_link: true, can_exchange: true, mounts: &["/work"] },
+            abilities: Abilities { can_link: true, can_exchange: true, mounts: &["/spool"] },
             uses_scratch: false,
             has_gap: false,
         }
@@ -192,15 +192,15 @@ fn new_logs() -> Vec<Case> {
     let member = Case::new("a new member", ETCD, [member]).applying();
     let mut missing = Case::new("a missing log", WAL, [small(&[(ID, "id")])]);
     missing.files.extend(log(Format::RaftWal, RESULT, 2));
-    missing.files.extend(small(&[("/work/meta.json", "{}"), ("/node/serf/local.snapshot", "-")]));
+    missing.files.extend(small(&[("/spool/meta.json", "{}"), ("/node/serf/local.snapshot", "-")]));
     missing.change.new_log = Some(Log::new(WAL, Format::RaftWal));
     let fastlog = |(entries, path)| log(Format::FastLog, path, entries);
-    let groups = [(1, "/node/a.redb"), (2, "/node/b.redb"), (3, "/work/a"), (4, "/work/b")];
+    let groups = [(1, "/node/a.redb"), (2, "/node/b.redb"), (3, "/spool/a"), (4, "/spool/b")];
     let groups = groups.map(|(entries, path)| log(Format::Redb, path, entries));
     vec![
         file.in_scratch(),
         file.without_links(),
-        file.variant("kept on another disk", |case| case.change.keep_in = Some("/work".into())),
+        file.variant("kept on another disk", |case| case.change.keep_in = Some("/spool".into())),
         with_suffix.without_links(),
         with_suffix,
         file,
@@ -209,11 +209,11 @@ fn new_logs() -> Vec<Case> {
         dir.in_scratch(),
         dir.without_links(),
         dir,
-        member.variant("its log on another disk", |case| case.abilities.mounts = &["/work", ETCD]),
+        member.variant("its log on another disk", |case| case.abilities.mounts = &["/spool", ETCD]),
         member,
-        missing.doing([install(RESULT, WAL), install("/work/meta.json", "/node/raft/meta.json")]),
+        missing.doing([install(RESULT, WAL), install("/spool/meta.json", "/node/raft/meta.json")]),
         Case::new("a file for each group", NODE, groups)
-            .doing([install("/work/a", "/node/a.redb"), install("/work/b", "/node/b.redb")]),
+            .doing([install("/spool/a", "/node/a.redb"), install("/spool/b", "/node/b.redb")]),
     ]
 }
 
@@ -226,14 +226,14 @@ fn new_formats() -> Vec<Case> {
         changing("to raft-wal", consul(Format::BoltDb, BOLT), [BOLT, WAL], Format::RaftWal);
     let to_bolt = changing("to BoltDB", consul(Format::RaftWal, WAL), [WAL, BOLT], Format::BoltDb);
     let mut redb = log(Format::Redb, REDB, 3);
-    redb.extend(small(&[("/work/state", "new state"), ("/node/state", "old state")]));
+    redb.extend(small(&[("/spool/state", "new state"), ("/node/state", "old state")]));
     let to_fastlog = changing("to FastLog", redb.clone(), [REDB, FASTLOG], Format::FastLog);
     let mut same_path = Case::new("a directory for a file", REDB, [redb]);
     same_path.files.extend(log(Format::FastLog, RESULT, 3));
     same_path.change.new_log = Some(Log::new(REDB, Format::FastLog));
     let same_path = same_path.doing([install(RESULT, REDB)]);
     let with_state = same_path.variant("and a state file", |case| {
-        case.change.actions.push(install("/work/state", "/node/state"));
+        case.change.actions.push(install("/spool/state", "/node/state"));
     });
     let without_exchange = |case: &Case| {
         case.variant("no exchange", |case| {
@@ -245,7 +245,7 @@ fn new_formats() -> Vec<Case> {
         to_wal.without_links(),
         to_wal,
         to_bolt,
-        to_fastlog.doing([install("/work/state", "/node/state")]),
+        to_fastlog.doing([install("/spool/state", "/node/state")]),
         without_exchange(&same_path),
         without_exchange(&with_state),
         same_path,

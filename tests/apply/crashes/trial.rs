@@ -18,7 +18,7 @@ use super::files::{self, Files, differences};
 use super::machine::{Machine, Syncs};
 
 /// Where `discard --to` puts the old files.
-const ATTIC: &str = "/work/attic";
+const ATTIC: &str = "/spool/attic";
 const MARKER_TEXT: &[u8] = b"raftlog is changing this node";
 const ETCD_BARRIER: &str = "/node/member/wal/ffffffffffffffff-ffffffffffffffff.wal";
 
@@ -123,7 +123,7 @@ impl<'c> Trial<'c> {
     pub fn new(case: &'c Case, sampling: ImageSampling) -> Trial<'c> {
         let fs = SimFs::new(Profile::StrictPosix);
         case.files.iter().for_each(|(path, bytes)| files::write(&fs, path, bytes));
-        let _may_exist = fs.create_dir("/work".as_ref());
+        let _may_exist = fs.create_dir("/spool".as_ref());
         case.handed_over().inspect(|path| fs.set_attributes(path, READ_ONLY, 0).unwrap());
         let new = visible(files::after(&case.files, &case.change.actions));
         let (start, old) = (flushed(&fs.disk()), visible(case.files.clone()));
