@@ -14,6 +14,7 @@ mod data_dir;
 mod dgraph;
 mod docs;
 mod dqlite;
+mod drill_runner;
 mod dual;
 mod embedding;
 mod engine;

@@ -4,8 +4,8 @@ use std::fs;
 use std::io::Read;
 use std::os::unix::process::CommandExt;
 
-use super::Shell;
 use crate::support::archives::inflated;
+use crate::support::scripts::Shell;
 use crate::support::{copied_binary, names_in, result_of};
 
 #[test]

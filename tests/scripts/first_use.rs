@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::Shell;
+use crate::support::scripts::Shell;
 use crate::support::{archives, fixtures};
 
 const TINY: &str = "--steps 2 --states 1 --points 1 --no-faults --jobs none";

@@ -1,7 +1,7 @@
 //! Flags as people type them, payloads as they come, and machines with little memory.
 
-use super::Shell;
 use crate::support::names_in;
+use crate::support::scripts::Shell;
 
 #[test]
 fn what_raftlog_and_other_programs_print_selects_the_same_entries() {

@@ -10,7 +10,7 @@ use raftlog::fastlog::{Batch, FastLog, Options};
 use raftlog::model::{Entry, GroupId, LogIndex, Term};
 use redb::{Database, MultimapTableDefinition, TableDefinition};
 
-use super::Shell;
+use crate::support::scripts::Shell;
 use crate::support::{self, SetOnDrop, wait_until};
 
 /// Calls `write` with 1, 2, 3 and so on, and checks that each live backup of `store` is sound and

@@ -4,8 +4,8 @@ use std::fs;
 
 use serde_json::Value;
 
-use super::Shell;
 use crate::support;
+use crate::support::scripts::Shell;
 
 /// With the nodes `s1`, `s2` and `s3` of a Nomad cluster, and a summary and a backup of each.
 fn with_cluster() -> Shell {

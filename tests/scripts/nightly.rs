@@ -2,7 +2,7 @@
 
 use std::os::unix::net::UnixListener;
 
-use super::Shell;
+use crate::support::scripts::Shell;
 use crate::support::{self, names_in};
 
 #[test]

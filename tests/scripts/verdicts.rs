@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use super::Shell;
+use crate::support::scripts::Shell;
 use crate::support::{self, rocksdb};
 
 /// With `c`, a node of Nomad whose log begins after its snapshot.

@@ -8,7 +8,7 @@ use raftlog::store::target::Target;
 use raftlog::vfs::os::OsFs;
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::Shell;
+use crate::support::scripts::Shell;
 use crate::support::{names_in, random_bytes, wait_until};
 
 #[test]

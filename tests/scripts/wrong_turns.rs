@@ -1,6 +1,6 @@
 //! The output of `backup`, `restore` and `compact` mends a wrong turn in one step.
 
-use super::Shell;
+use crate::support::scripts::Shell;
 use crate::support::{self, problem_codes};
 
 /// With `dk`, a node of Dkron whose log begins after its snapshot.

@@ -23,6 +23,7 @@ pub const REDB_ARCHIVES: [&str; 9] = [
 
 pub mod archives;
 pub mod bolt;
+pub mod case;
 pub mod codes;
 pub mod dumps;
 pub mod etcd;
@@ -36,6 +37,7 @@ pub mod raft_wal;
 pub mod redb_builder;
 pub mod rocksdb;
 pub mod schema;
+pub mod scripts;
 pub mod stores;
 pub mod strace;
 

@@ -6,7 +6,7 @@ use std::os::unix::fs::MetadataExt;
 
 use serde_json::{Value, json};
 
-use crate::troubles::Case;
+use crate::support::case::Case;
 
 pub(super) struct Node {
     pub case: Case,

@@ -4,8 +4,8 @@ use std::fs;
 
 use serde_json::{Value, json};
 
+use crate::support::case::Case;
 use crate::support::problem_codes;
-use crate::troubles::Case;
 
 const CONSUL: &str = "raft/raft.db";
 const NOMAD: &str = "server/raft/raft.db";

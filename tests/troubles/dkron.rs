@@ -1,6 +1,6 @@
 //! Dkron, on directories that the real server was started on.
 
-use super::Case;
+use crate::support::case::Case;
 
 #[test]
 fn the_answer_is_what_dkron_does() {

@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::json;
 
-use super::Case;
+use crate::support::case::Case;
 
 #[test]
 fn young_vault_nodes_with_their_own_first_entries_are_one_cluster() {

@@ -5,7 +5,7 @@ use std::os::unix::fs::{MetadataExt, chown};
 use raftlog::vfs::Fs;
 use raftlog::vfs::os::OsFs;
 
-use super::Case;
+use crate::support::case::Case;
 
 #[test]
 fn the_log_of_a_restored_member_never_rebuilds_its_store() {

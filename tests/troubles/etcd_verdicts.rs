@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::Value;
 
-use super::Case;
+use crate::support::case::Case;
 use crate::support::etcd::{frames, segment};
 use crate::support::etcd_builder::{bytes as field, numbers};
 use crate::support::{archives, fixtures, problem_codes};

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use super::Case;
+use crate::support::case::Case;
 
 /// The fixtures' certificates were valid for 90 days.
 fn is_sound_manager(case: &Case, node: &str) -> bool {

@@ -9,7 +9,7 @@ use std::process::Command;
 use raftlog::fastlog::{FastLog, Options};
 use raftlog::model::Durability;
 
-use super::Case;
+use crate::support::case::Case;
 use crate::support::{fixtures, names_in};
 
 /// A directory with the node `n1`.

@@ -6,8 +6,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde_json::{Value, json};
 
+use crate::support::case::Case;
 use crate::support::problem_codes;
-use crate::troubles::Case;
 
 /// The node `name`, with room beside it for what a remedy moves away.
 fn beside(name: &str) -> Case {

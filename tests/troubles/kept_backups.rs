@@ -10,7 +10,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use super::Case;
+use crate::support::case::Case;
 use crate::support::{names_in, problem_codes, raftlog_in, result_of};
 
 /// Runs a script in which `raftlog` is the real binary, and returns its standard output.

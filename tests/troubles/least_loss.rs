@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
+use crate::support::case::Case;
 use crate::support::problem_codes;
-use crate::troubles::Case;
 use crate::troubles::only_voters::commands;
 
 fn commands_of(remedy: &Value) -> Vec<&str> {

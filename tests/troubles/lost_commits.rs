@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::Case;
+use crate::support::case::Case;
 use crate::support::etcd_builder::{WalBuilder, change_members};
 use crate::support::stores::write_server_that_voted;
 use crate::support::{problem_codes, quick_or_ci};

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-use super::Case;
+use crate::support::case::Case;
 use crate::support::{dumps, fixtures, names_in, quick_or_ci, raftlog_in};
 
 fn list(value: &Value) -> &[Value] {

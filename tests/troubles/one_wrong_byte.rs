@@ -4,8 +4,8 @@ use std::fs;
 
 use serde_json::{Value, json};
 
+use crate::support::case::Case;
 use crate::support::problem_codes;
-use crate::troubles::Case;
 
 const LOG: &str = "server/raft/raft.db";
 const META: &str = "server/raft/snapshots/2-120-1798375089136/meta.json";

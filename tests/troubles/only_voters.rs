@@ -5,7 +5,7 @@ use std::process::{Command, Output};
 
 use serde_json::{Value, json};
 
-use crate::troubles::Case;
+use crate::support::case::Case;
 
 pub(super) fn commands(report: &Value) -> Vec<&str> {
     report["next"].as_array().unwrap().iter().filter_map(|it| it["command"].as_str()).collect()

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use super::Case;
+use crate::support::case::Case;
 
 #[test]
 fn rqlite_keeps_its_log_at_the_top() {

@@ -4,8 +4,8 @@ use std::fs;
 
 use serde_json::{Value, json};
 
+use crate::support::case::Case;
 use crate::support::fixtures;
-use crate::troubles::Case;
 
 impl Case {
     /// Unpacks a fixture from any folder.

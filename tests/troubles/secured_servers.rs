@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use super::Case;
+use crate::support::case::Case;
 use crate::support::problem_codes;
 
 /// Flips a bit in the byte at `offset` from every copy of `text`.

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use super::Case;
+use crate::support::case::Case;
 use crate::support::{archives, fixtures, problem_codes, run_json, text};
 
 const PAGE_BYTES: usize = 4096;

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
+use crate::support::case::Case;
 use crate::support::{inspect_entries, raftlog_in};
-use crate::troubles::Case;
 use crate::troubles::only_voters::commands;
 
 fn files(path: &Path) -> BTreeMap<PathBuf, Vec<u8>> {

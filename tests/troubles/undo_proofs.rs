@@ -5,7 +5,7 @@ use raftlog::store::servers::listed;
 use raftlog::store::servers::undo::Skipped;
 use serde_json::{Value, json};
 
-use crate::troubles::Case;
+use crate::support::case::Case;
 
 #[test]
 fn a_skip_without_proof_names_the_entry_in_the_way_and_a_cut_that_works() {

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::troubles::Case;
+use crate::support::case::Case;
 use crate::troubles::only_voters::commands;
 
 #[test]

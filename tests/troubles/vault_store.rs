@@ -2,7 +2,7 @@
 
 use std::os::unix::fs::FileExt;
 
-use super::Case;
+use crate::support::case::Case;
 use crate::support::{problem_codes, used_len};
 
 /// Changes the bytes from each copy of `text` on.

@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::Value;
 
-use super::Case;
+use crate::support::case::Case;
 use crate::support::etcd_builder::{WalBuilder, bytes};
 use crate::support::{self, raftlog_in, schema::assert_fits};
 

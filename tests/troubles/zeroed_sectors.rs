@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
+use crate::support::case::Case;
 use crate::support::etcd::frames;
-use crate::troubles::Case;
 use crate::troubles::broken_entries::Node;
 
 const SEGMENT: &str = "data/member/wal/0000000000000000-0000000000000000.wal";
