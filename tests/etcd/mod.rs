@@ -6,6 +6,7 @@
 //! snapshot through entry 45, term 1.
 
 mod damaged_records;
+mod histories;
 mod key_value_store;
 mod members;
 mod migrate;
@@ -14,6 +15,7 @@ mod passwords;
 mod reading;
 mod segments;
 mod snapshots;
+mod verdicts;
 
 use std::fs;
 use std::path::{Path, PathBuf};

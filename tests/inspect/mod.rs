@@ -4,12 +4,14 @@ mod escapes;
 mod follow;
 mod follow_replaced;
 mod history;
+mod old_copies;
 mod payloads;
 mod search;
 mod selections;
 mod shells;
 mod space;
 mod states;
+mod whole_directory;
 
 use std::path::PathBuf;
 

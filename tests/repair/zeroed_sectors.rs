@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
+use crate::rewind::undecodable_entries::Node;
 use crate::support::case::Case;
 use crate::support::etcd::frames;
-use crate::troubles::broken_entries::Node;
 
 const SEGMENT: &str = "data/member/wal/0000000000000000-0000000000000000.wal";
 

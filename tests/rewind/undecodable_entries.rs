@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::support::case::Case;
 
-pub(super) struct Node {
+pub(crate) struct Node {
     pub case: Case,
     pub log: &'static str,
     entries: Vec<Value>,

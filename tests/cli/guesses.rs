@@ -13,7 +13,7 @@ use crate::support::case::Case;
 use crate::support::{fixtures, names_in};
 
 /// A directory with the node `n1`.
-pub(super) fn with_node() -> Case {
+pub(crate) fn with_node() -> Case {
     let case = Case::of("dkron-single");
     let dir = case.dir.parent().unwrap().to_owned();
     std::fs::rename(&case.dir, dir.join("n1")).unwrap();

@@ -2,8 +2,8 @@
 
 use serde_json::json;
 
+use crate::rewind::single_nodes::commands;
 use crate::support::case::Case;
-use crate::troubles::only_voters::commands;
 
 #[test]
 fn a_live_copy_leads_to_a_rewind_of_the_stopped_node() {

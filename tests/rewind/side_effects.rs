@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
+use crate::rewind::single_nodes::commands;
 use crate::support::case::Case;
-use crate::troubles::only_voters::commands;
 
 impl Case {
     fn indexes(&self, command: &str) -> Vec<u64> {

@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
+use crate::rewind::single_nodes::commands;
 use crate::support::case::Case;
 use crate::support::{inspect_entries, raftlog_in};
-use crate::troubles::only_voters::commands;
 
 fn files(path: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     match std::fs::read_dir(path) {

@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
+use crate::rewind::single_nodes::commands;
 use crate::support::case::Case;
 use crate::support::problem_codes;
-use crate::troubles::only_voters::commands;
 
 fn commands_of(remedy: &Value) -> Vec<&str> {
     remedy["steps"].as_array().unwrap().iter().filter_map(|it| it["command"].as_str()).collect()

@@ -7,12 +7,12 @@ use serde_json::{Value, json};
 
 use crate::support::case::Case;
 
-pub(super) fn commands(report: &Value) -> Vec<&str> {
+pub(crate) fn commands(report: &Value) -> Vec<&str> {
     report["next"].as_array().unwrap().iter().filter_map(|it| it["command"].as_str()).collect()
 }
 
 impl Case {
-    pub(super) fn shell(&self, command: &str) -> Output {
+    pub(crate) fn shell(&self, command: &str) -> Output {
         let script =
             format!("raftlog() {{ '{}' \"$@\"; }}; {command}", env!("CARGO_BIN_EXE_raftlog"));
         Command::new("sh").args(["-c", &script]).current_dir(&self.dir).output().unwrap()
@@ -20,7 +20,7 @@ impl Case {
 
     /// Runs a printed rebuild, and the step that installs its result. Returns the last entry that is kept.
     #[track_caller]
-    pub(super) fn rebuild(&self, node: &str, rewind: &str, backup: &str) -> Value {
+    pub(crate) fn rebuild(&self, node: &str, rewind: &str, backup: &str) -> Value {
         let done = self.shell(&format!("{} --json", rewind.replace("BACKUP", backup)));
         let report: Value = serde_json::from_slice(&done.stdout).unwrap();
         if report["change"]["effect"] != "applied" {

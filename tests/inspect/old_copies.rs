@@ -2,8 +2,8 @@
 
 use std::fs;
 
+use crate::cli::guesses::with_node;
 use crate::support::case::Case;
-use crate::troubles::guesses::with_node;
 
 const BOLT: &str = "n1/raft/raft.db";
 const REDB: &str = "app/raft.redb";

@@ -1,4 +1,0 @@
-//! Tests of the commands that work on several nodes.
-
-mod compare;
-mod recover;

@@ -1,0 +1,5 @@
+//! Tests of `compare` and `summary`.
+
+mod logs;
+mod lost_commits;
+mod summaries;

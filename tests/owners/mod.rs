@@ -1,5 +1,0 @@
-//! The readers against the programs that own the formats.
-
-mod field;
-mod fuzzed;
-mod rocksdb_histories;

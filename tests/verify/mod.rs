@@ -1,0 +1,14 @@
+//! Tests of `verify` on data directories and archives: whether the server starts, and what to do if not.
+
+mod archives;
+mod changed_entries;
+mod dkron;
+mod hashicorp;
+mod least_loss;
+mod messages;
+mod other_files;
+mod other_servers;
+mod real_servers;
+mod secured_servers;
+mod stale_pages;
+mod vault;
