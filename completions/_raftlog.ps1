@@ -694,7 +694,7 @@ Register-ArgumentCompleter -Native -CommandName 'raftlog' -ScriptBlock {
             [CompletionResult]::new('--rounds', '--rounds', [CompletionResultType]::ParameterName, 'Number of rounds; each measures everything once')
             [CompletionResult]::new('--seconds', '--seconds', [CompletionResultType]::ParameterName, 'Seconds for each measurement in a round [default: 0.15]')
             [CompletionResult]::new('--log', '--log', [CompletionResultType]::ParameterName, 'Logs for workload G and for --jobs, as ENTRIESxSIZE [default: 1048576x1KiB]')
-            [CompletionResult]::new('--go', '--go', [CompletionResultType]::ParameterName, 'With --jobs: the program built from tests/interop, to measure the Go libraries as well')
+            [CompletionResult]::new('--go', '--go', [CompletionResultType]::ParameterName, 'With --jobs: the program built from tests/helpers/interop, to measure the Go libraries as well')
             [CompletionResult]::new('--dir', '--dir', [CompletionResultType]::ParameterName, 'Directory to work in; bench removes what it creates there')
             [CompletionResult]::new('--report', '--report', [CompletionResultType]::ParameterName, 'Also write the result as a page with charts into a new file')
             [CompletionResult]::new('--cell', '--cell', [CompletionResultType]::ParameterName, 'Run a single measurement (a cell) in this process, for example under a profiler. --dir must be empty. For each cell, bench starts a copy of itself with this flag')

@@ -670,7 +670,7 @@ set edit:completion:arg-completer[raftlog] = {|@words|
             cand --rounds 'Number of rounds; each measures everything once'
             cand --seconds 'Seconds for each measurement in a round [default: 0.15]'
             cand --log 'Logs for workload G and for --jobs, as ENTRIESxSIZE [default: 1048576x1KiB]'
-            cand --go 'With --jobs: the program built from tests/interop, to measure the Go libraries as well'
+            cand --go 'With --jobs: the program built from tests/helpers/interop, to measure the Go libraries as well'
             cand --dir 'Directory to work in; bench removes what it creates there'
             cand --report 'Also write the result as a page with charts into a new file'
             cand --cell 'Run a single measurement (a cell) in this process, for example under a profiler. --dir must be empty. For each cell, bench starts a copy of itself with this flag'

@@ -1847,7 +1847,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l job -d 'With -
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l rounds -d 'Number of rounds; each measures everything once' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l seconds -d 'Seconds for each measurement in a round [default: 0.15]' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l log -d 'Logs for workload G and for --jobs, as ENTRIESxSIZE [default: 1048576x1KiB]' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l go -d 'With --jobs: the program built from tests/interop, to measure the Go libraries as well' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l go -d 'With --jobs: the program built from tests/helpers/interop, to measure the Go libraries as well' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l dir -d 'Directory to work in; bench removes what it creates there' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l report -d 'Also write the result as a page with charts into a new file' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l cell -d 'Run a single measurement (a cell) in this process, for example under a profiler. --dir must be empty. For each cell, bench starts a copy of itself with this flag' -r

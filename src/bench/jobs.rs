@@ -34,7 +34,7 @@ pub struct JobsOptions {
     pub logs: Vec<LogShape>,
     /// Whatever machine details the caller could determine.
     pub machine: Machine,
-    /// Path of the Go program built from `tests/interop`. If set, the same jobs are also measured
+    /// Path of the Go program built from `tests/helpers/interop`. If set, the same jobs are also measured
     /// with the Go libraries.
     pub go: Option<PathBuf>,
     /// Selects the jobs whose names contain one of these words, plus the jobs they are compared

@@ -85,7 +85,7 @@ pub struct Bench {
     /// 1000000x1000, and multiples of it.
     #[arg(long, value_name = "LOG", value_delimiter = ',', hide_short_help = true)]
     pub log: Vec<LogShape>,
-    /// With --jobs: the program built from tests/interop, to measure the Go libraries as well
+    /// With --jobs: the program built from tests/helpers/interop, to measure the Go libraries as well
     #[arg(long, value_name = "PROGRAM", requires = "jobs", hide_short_help = true)]
     pub go: Option<PathBuf>,
     /// Directory to work in; bench removes what it creates there

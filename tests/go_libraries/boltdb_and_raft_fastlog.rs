@@ -2,7 +2,7 @@
 //! files that raftlog writes, and that a hashicorp/raft node can start from those files, elect
 //! itself and append entries.
 //!
-//! These tests need Go and the modules in `tests/interop/go.sum`. Without them, or at the `quick`
+//! These tests need Go and the modules in `tests/helpers/interop/go.sum`. Without them, or at the `quick`
 //! test level, each test prints a note and passes.
 
 use std::path::{Path, PathBuf};

@@ -15,7 +15,7 @@ use crate::support::etcd::{
 use crate::support::go::{go, interop_etcd, output_of};
 use crate::support::{inspect_entries, raftlog, result_of, text};
 
-/// The kinds of logs that `tests/interop-etcd` generates.
+/// The kinds of logs that `tests/helpers/interop-etcd` generates.
 const SHAPES: [&str; 7] =
     ["segments", "overwrite", "snapshots", "installed", "purged", "torn", "mixed"];
 /// How many logs of each shape are generated.

@@ -14,7 +14,7 @@ use crate::support::{
     text,
 };
 
-/// The kinds of logs that `tests/interop` generates.
+/// The kinds of logs that `tests/helpers/interop` generates.
 const SHAPES: [&str; 6] = ["mixed", "sizes", "late", "novote", "empty", "nothing"];
 
 /// The number of state keys in each log.

@@ -24,7 +24,7 @@ use crate::support::go::{interop, interop_etcd, output_of};
 use crate::support::raft_wal::{TWO_SEGMENTS, shortened_copy, unpacked};
 use crate::support::{raftlog, result_of, skip_if_quick};
 
-/// The term of the entries written by the `cut` command in `tests/interop`.
+/// The term of the entries written by the `cut` command in `tests/helpers/interop`.
 const TERM_AFTER_CONFLICT: u64 = 1 << 20;
 
 /// Gives raftlog time to read the log between two writes.

@@ -44,7 +44,8 @@ fn agrees_with(release: &str) {
     }
     let temp = tempfile::tempdir().unwrap();
     let (dir, major) = (text(temp.path()), release.split('.').next().unwrap());
-    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/interop-rocksdb/History.java");
+    let source =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/helpers/interop-rocksdb/History.java");
     let flags = ["-Xlint:all,-classfile,-deprecation", "-Werror", "-cp", text(&jar), "-d", dir];
     run(Command::new("javac").args(flags).arg(source));
     let count = ci_or_deep(20, 400);

@@ -1,4 +1,4 @@
-//! Runs the Go programs in `tests/interop/` and `tests/interop-etcd/`, which open files with each
+//! Runs the Go programs in `tests/helpers/interop/` and `tests/helpers/interop-etcd/`, which open files with each
 //! format's own library.
 //!
 //! The programs need Go and the modules in their `go.sum`. If anything is missing, or at the
@@ -27,7 +27,7 @@ struct Program {
 
 const NO_GO: &str = "Go is missing or too old, or its modules are missing";
 
-/// The Go program in `tests/interop/`, for raft-boltdb and raft-wal; `None` if the test has to be
+/// The Go program in `tests/helpers/interop/`, for raft-boltdb and raft-wal; `None` if the test has to be
 /// skipped.
 pub fn interop() -> Option<&'static Path> {
     static PROGRAM: Program = Program::new("interop", "nofastlog", NO_GO);
@@ -43,7 +43,7 @@ pub fn interop_with_raft_fastlog() -> Option<&'static Path> {
     PROGRAM.path()
 }
 
-/// Like [`interop`], for the program in `tests/interop-etcd/`.
+/// Like [`interop`], for the program in `tests/helpers/interop-etcd/`.
 pub fn interop_etcd() -> Option<&'static Path> {
     static PROGRAM: Program = Program::new("interop-etcd", "", NO_GO);
     PROGRAM.path()
@@ -74,7 +74,7 @@ const NOT_INSTALLED: [&str; 4] =
 /// test.
 fn build(name: &str, tag: &str) -> Option<PathBuf> {
     let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name).with_extension(tag);
-    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests").join(name);
+    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/helpers").join(name);
     let built = Command::new("go")
         .args(["build", "-mod=readonly", "-buildvcs=false", "-tags", tag, "-o"])
         .args([program.as_path(), Path::new(".")])

@@ -1,5 +1,5 @@
 //! The engine's locks. They normally come from the standard library. Under `cfg(shuttle)` they come
-//! from Shuttle, which tries many thread interleavings (see `tests/interleavings/`).
+//! from Shuttle, which tries many thread interleavings (see `tests/helpers/interleavings/`).
 
 use std::sync::PoisonError;
 

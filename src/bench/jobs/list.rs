@@ -32,7 +32,7 @@ pub(super) struct Job {
     /// The space-separated arguments. `LOG`, `ARCHIVE` and `OUT` stand for paths, and the last two may
     /// have an ending. `NODE` is another log of the same size, and `FINGERPRINT` what `apply` expects.
     command: &'static str,
-    /// Whether the Go program in `tests/interop` runs the command, instead of raftlog.
+    /// Whether the Go program in `tests/helpers/interop` runs the command, instead of raftlog.
     pub(super) is_go: bool,
     pub(super) limit: Limit,
     /// The job should take at most this many times as long as its limit.

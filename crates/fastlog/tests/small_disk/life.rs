@@ -1,4 +1,4 @@
-//! The life of a log on a small disk, drawn by seed. `tests/kernel` runs it on real file systems.
+//! The life of a log on a small disk, drawn by seed. `tests/helpers/kernel` runs it on real file systems.
 
 use raftlog_fastlog::format::GroupNo;
 use raftlog_fastlog::model::{Entry, GroupId, IndexRange, LogId, LogIndex, Term};

@@ -124,7 +124,7 @@ fn state_of(bytes: &[u8]) -> [u64; 3] {
 /// Runs raftlog, which must exit with one of `codes`. Returns its standard output.
 pub fn raftlog(codes: &[i32], arguments: &[&str]) -> String {
     let program = std::env::var_os("RAFTLOG").map(PathBuf::from).unwrap_or_else(|| {
-        Path::new(env!("CARGO_MANIFEST_DIR")).join("../../target/debug/raftlog")
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../target/debug/raftlog")
     });
     let output = Command::new(program).args(arguments).output().expect("raftlog runs");
     let (out, err) = (output.stdout, String::from_utf8_lossy(&output.stderr).into_owned());
@@ -169,7 +169,7 @@ pub fn read_by_raftlog(dir: &Path) -> Groups {
 
 /// Unpacks a bundled store into `to`.
 pub fn fixture(name: &str, to: &Path) -> PathBuf {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../fixtures/raft-engine");
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../fixtures/raft-engine");
     let packed = fs::File::open(root.join(format!("{name}.tar.gz"))).expect("a fixture");
     tar::Archive::new(flate2::read::GzDecoder::new(packed)).unpack(to).expect("unpacked");
     to.join(name)

@@ -1,4 +1,4 @@
-//! The program that `tests/kernel/run` starts on a real file system.
+//! The program that `tests/helpers/kernel/run` starts on a real file system.
 //!
 //!     work LOG SEED HISTORY                writes until it is killed, and reports what it did
 //!     check LOG SEED HISTORY REPORT LINES  compares the recovered log with the model
@@ -13,7 +13,7 @@
 
 mod cuts;
 mod full;
-#[path = "../../../crates/fastlog/tests/small_disk/life.rs"]
+#[path = "../../../../crates/fastlog/tests/small_disk/life.rs"]
 mod life;
 mod model;
 

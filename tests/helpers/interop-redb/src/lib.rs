@@ -31,7 +31,7 @@ impl TestDir {
 
     /// Unpacks a bundled file that a project wrote. A test may change it.
     pub fn fixture(&self, name: &str) -> PathBuf {
-        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..");
         let packed = std::fs::File::open(root.join("fixtures/redb/redb-real.tar.gz"));
         let mut tar = tar::Archive::new(flate2::read::GzDecoder::new(packed.expect("fixture")));
         let to = self.path(name);
@@ -84,7 +84,7 @@ pub fn raftlog(arguments: &[&str]) -> String {
 
 /// Runs raftlog, which must exit with `code`. Returns its standard output.
 fn raftlog_with_exit_code(code: i32, arguments: &[&str]) -> String {
-    let built = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../target/debug/raftlog");
+    let built = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../target/debug/raftlog");
     let program = std::env::var_os("RAFTLOG").map_or(built, PathBuf::from);
     let out = Command::new(&program).args(arguments).output();
     let out = out.unwrap_or_else(|error| {
