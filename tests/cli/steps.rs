@@ -119,14 +119,14 @@ fn copied(text: &str) -> Vec<&str> {
 
 /// The damaged fixtures. A quick run takes only those that begin with one of `quick`.
 fn archives(quick: &[&str]) -> Vec<PathBuf> {
-    let all =
-        ["troubles", "pasts", "field", "dqlite", "swarm"].map(|folder| fixtures().join(folder));
-    let all =
-        all.iter().flat_map(|dir| names_in(dir).into_iter().map(|name| (dir.join(&name), name)));
-    let is_wanted = |name: &str| quick_or_ci(quick.iter().any(|it| name.starts_with(it)), true);
-    all.filter(|(_, name)| name.ends_with(".tar.gz") && is_wanted(name))
-        .map(|(path, _)| path)
-        .collect()
+    let folders = ["dqlite", "swarm"].map(|folder| fixtures().join(folder));
+    let others = folders.iter().flat_map(|dir| names_in(dir).into_iter().map(|it| dir.join(it)));
+    let cases = archives::cases().into_iter().filter_map(|name| archives::find(&name));
+    let is_wanted = |path: &PathBuf| {
+        let name = path.file_name().unwrap().to_string_lossy();
+        name.ends_with(".tar.gz") && quick_or_ci(quick.iter().any(|it| name.starts_with(it)), true)
+    };
+    cases.chain(others).filter(is_wanted).collect()
 }
 
 #[track_caller]

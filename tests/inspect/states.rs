@@ -70,7 +70,7 @@ fn a_snapshot_of_etcd_is_described_and_searched() {
     let scene = Scene::of("etcd-snapshot-key");
     let (value, _) = scene.run(0, "get snap.db /app/key-07");
     assert_eq!(scene.run(0, "inspect snap.db --key /app/key-07").0, value + "\n");
-    let packed = fixtures().join("troubles/etcd-saved.db.gz");
+    let packed = fixtures().join("etcd/cases/etcd-saved.db.gz");
     fs::write(scene.dir.join("saved.db"), archives::inflated(&packed)).unwrap();
     fs::copy(packed, scene.dir.join("saved.db.gz")).unwrap();
     for path in ["saved.db", "saved.db.gz"] {

@@ -1,4 +1,4 @@
-//! The intact logs in `fixtures/field/`, and what was written into them.
+//! The intact logs in `fixtures/redb/cases/`, and what was written into them.
 
 use std::collections::BTreeMap;
 use std::io::Read;
@@ -19,7 +19,7 @@ use crate::support::fixtures;
 static FILES: LazyLock<BTreeMap<String, Vec<u8>>> = LazyLock::new(|| {
     let mut files = BTreeMap::new();
     for archive in ["redb-layouts", "redb-home-made", "redb-format-2", "redb-shared-damaged"] {
-        let tar = inflated(&fixtures().join(format!("field/{archive}.tar.gz")));
+        let tar = inflated(&fixtures().join(format!("redb/cases/{archive}.tar.gz")));
         for member in tar::Archive::new(&tar[..]).entries().unwrap() {
             let (mut member, mut bytes) = (member.unwrap(), Vec::new());
             member.read_to_end(&mut bytes).unwrap();
@@ -44,7 +44,7 @@ pub struct Sample {
 
 impl Sample {
     pub fn all() -> Vec<Sample> {
-        let expected = fs::read(fixtures().join("field/redb-layouts.json")).unwrap();
+        let expected = fs::read(fixtures().join("redb/cases/redb-layouts.json")).unwrap();
         let expected: BTreeMap<String, Value> = serde_json::from_slice(&expected).unwrap();
         let programs = expected.iter().map(|(name, expected)| Sample::of_program(name, expected));
         let go_keys = [

@@ -18,7 +18,7 @@ use crate::support::{raftlog_commands, raftlog_in};
 
 fn unpacked(archive: &str) -> TempDir {
     let (dir, root) = (tempfile::tempdir().unwrap(), Path::new(env!("CARGO_MANIFEST_DIR")));
-    unpack_file(&root.join(format!("fixtures/field/{archive}.tar.gz")), dir.path());
+    unpack_file(&root.join(format!("fixtures/redb/cases/{archive}.tar.gz")), dir.path());
     dir
 }
 

@@ -70,24 +70,37 @@ pub fn inflated(path: &Path) -> Vec<u8> {
     bytes
 }
 
-/// Finds the fixture `name` in one of several `fixtures/` subdirectories and unpacks it into `dir`.
-pub fn unpack(name: &str, dir: &Path) {
-    let archive = |folder: &str| super::fixtures().join(folder).join(format!("{name}.tar.gz"));
+/// The folder `cases` of each format.
+fn case_folders() -> impl Iterator<Item = PathBuf> {
+    let formats = super::names_in(&super::fixtures()).into_iter();
+    formats.map(|format| super::fixtures().join(format).join("cases")).filter(|it| it.is_dir())
+}
+
+/// The names of the archives in all those folders, without `.tar.gz`.
+pub fn cases() -> Vec<String> {
+    let files = case_folders().flat_map(|folder| super::names_in(&folder));
+    files.filter_map(|file| Some(file.strip_suffix(".tar.gz")?.to_owned())).collect()
+}
+
+/// Finds the archive `name` in one of several `fixtures/` subdirectories.
+pub fn find(name: &str) -> Option<PathBuf> {
     let folders = [
         "boltdb",
         "snapshots",
         "raft-fastlog",
         "raft-wal",
-        "field",
         "unread",
         "embedding",
-        "owners",
-        "troubles",
-        "pasts",
         "keys",
         "d-engine",
     ];
-    if let Some(tar) = folders.map(archive).into_iter().find(|tar| tar.is_file()) {
+    let folders = folders.into_iter().map(|it| super::fixtures().join(it)).chain(case_folders());
+    folders.map(|folder| folder.join(format!("{name}.tar.gz"))).find(|tar| tar.is_file())
+}
+
+/// Unpacks the fixture `name` into `dir`.
+pub fn unpack(name: &str, dir: &Path) {
+    if let Some(tar) = find(name) {
         unpack_file(&tar, dir);
     } else {
         let bytes = inflated(&super::fixtures().join("boltdb").join(format!("{name}.db.gz")));
