@@ -1,30 +1,10 @@
 //! Repairs that must name a loss, and must not advise a start that does harm.
 
-use std::fs;
-
 use serde_json::{Value, json};
 
 use crate::support::case::Case;
-use crate::support::fixtures;
 
 impl Case {
-    /// Unpacks a fixture from any folder.
-    pub(super) fn at(archive: &str) -> Case {
-        let temp = tempfile::tempdir().unwrap();
-        super::archives::unpack_file(&fixtures().join(format!("{archive}.tar.gz")), temp.path());
-        Case { dir: temp.path().to_owned(), _temp: temp }
-    }
-
-    pub(super) fn edit(&self, file: &str, change: impl FnOnce(&mut Vec<u8>)) {
-        let mut bytes = fs::read(self.dir.join(file)).unwrap();
-        change(&mut bytes);
-        fs::write(self.dir.join(file), bytes).unwrap();
-    }
-
-    pub(super) fn zero(&self, file: &str, at: usize, len: usize) {
-        self.edit(file, |bytes| bytes.iter_mut().skip(at).take(len).for_each(|it| *it = 0));
-    }
-
     /// The result of a partial repair with this remedy.
     #[track_caller]
     fn partial(&self, source: &str, remedy: &str) -> Value {

@@ -32,13 +32,6 @@ impl Case {
         let jobs: Vec<Value> = serde_json::from_str(&out).unwrap();
         jobs.into_iter().map(|job| (job["name"].as_str().unwrap().to_owned(), job)).collect()
     }
-
-    #[track_caller]
-    pub(super) fn refuses(&self, command: &str, wanted: &str) {
-        let before = crate::support::names_in(&self.dir);
-        self.says(&format!("rewind {command} --out refused"), 12, &[wanted]);
-        assert_eq!(crate::support::names_in(&self.dir), before);
-    }
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use serde_json::Value;
 
-use crate::support::{archives, raftlog_in};
+use crate::support::{archives, fixtures, raftlog_in};
 
 /// An unpacked fixture.
 pub struct Case {
@@ -60,5 +60,29 @@ impl Case {
     /// What `verify` says about the start of a node.
     pub fn start(&self, node: &str) -> Value {
         self.json(&format!("verify {node}"))["result"]["stores"][0]["start"].take()
+    }
+
+    /// Unpacks a fixture from any folder.
+    pub fn at(archive: &str) -> Case {
+        let temp = tempfile::tempdir().unwrap();
+        archives::unpack_file(&fixtures().join(format!("{archive}.tar.gz")), temp.path());
+        Case { dir: temp.path().to_owned(), _temp: temp }
+    }
+
+    pub fn edit(&self, file: &str, change: impl FnOnce(&mut Vec<u8>)) {
+        let mut bytes = std::fs::read(self.dir.join(file)).unwrap();
+        change(&mut bytes);
+        std::fs::write(self.dir.join(file), bytes).unwrap();
+    }
+
+    pub fn zero(&self, file: &str, at: usize, len: usize) {
+        self.edit(file, |bytes| bytes.iter_mut().skip(at).take(len).for_each(|it| *it = 0));
+    }
+
+    #[track_caller]
+    pub fn refuses(&self, command: &str, wanted: &str) {
+        let before = crate::support::names_in(&self.dir);
+        self.says(&format!("rewind {command} --out refused"), 12, &[wanted]);
+        assert_eq!(crate::support::names_in(&self.dir), before);
     }
 }
