@@ -349,7 +349,7 @@ fn verify_explains_that_neither_meta_page_is_sound() {
     let (code, out, err) = result_of(&raftlog(["verify", text(&copy)]));
     assert_eq!(code, 1, "{out}{err}");
     assert!(out.contains("the first meta page is damaged (magic number"), "{out}");
-    assert!(out.contains("and no sound meta page follows"), "{out}");
+    assert!(out.contains("and no intact meta page follows"), "{out}");
 }
 
 /// BoltDB has no checksums. If a disk loses sectors inside a payload, the entry still decodes. The

@@ -42,7 +42,7 @@ fn a_missing_hard_state_is_reported() {
     let path = unpacked("d-engine", "file-plain", dir.path());
     fs::remove_file(path.join("meta/hard_state.bin")).expect("removed");
     let (code, out, err) = result_of(&raftlog(["verify", text(&path)]));
-    assert!(code == 3 && out.contains("clean stop"), "{code}: {out}{err}");
+    assert!(code == 3 && out.contains("clean shutdown"), "{code}: {out}{err}");
 }
 
 #[test]

@@ -148,7 +148,7 @@ fn an_empty_alpha_log_next_to_data_is_reported_with_a_likely_cause() {
     for path in [dir.path(), &log] {
         let (code, report) = run_json(&["verify", text(path)]);
         assert_eq!((code, problem_codes(&report)), (1, vec![DAMAGE]), "{report}");
-        assert!(report.to_string().contains("mount it before Dgraph starts"), "{report}");
+        assert!(report.to_string().contains("mount the disk before Dgraph starts"), "{report}");
     }
 }
 
@@ -172,7 +172,7 @@ fn a_missing_alpha_log_directory_is_reported_with_a_remedy() {
     let (code, report) = run_json(&["verify", text(&root)]);
     assert_eq!((code, problem_codes(&report)), (1, vec![DAMAGED_DATABASE]), "{report}");
     assert_eq!(report["findings"][0]["place"]["file"], text(&log), "{report}");
-    for words in ["the log is missing", "unless --wal names another", "restore a backup"] {
+    for words in ["the log is missing", "unless --wal specifies another", "restore a backup"] {
         assert!(report.to_string().contains(words), "{words}: {report}");
     }
     // The data can still be backed up.

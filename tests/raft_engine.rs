@@ -126,7 +126,7 @@ fn a_tikv_data_directory_is_recognised() {
     let path = unpacked("tikv-store", dir.path());
     let output = result_of(&raftlog(["inspect", text(&path)])).1;
     assert!(output.contains("TiKV data directory"), "{output}");
-    assert!(output.contains("TiKV from 6.1 on"), "{output}");
+    assert!(output.contains("TiKV 6.1 and later"), "{output}");
     let engine = path.join("raft-engine");
     assert!(result_of(&raftlog(["inspect", text(&engine)])).1.contains("TiKV data directory"));
     // TiKV has these two files if it encrypts its log.
@@ -184,7 +184,7 @@ fn a_region_that_stops_tikv_from_starting_is_reported() {
         "{output:#}"
     );
     let seen = printed_by(1, &["inspect", text(&path)]);
-    assert!(seen.contains("this region stops TiKV from starting"), "{seen}");
+    assert!(seen.contains("this region prevents TiKV from starting"), "{seen}");
     let (_, states) = run_json(&["inspect", text(&path), "--state"]);
     let regions = states["result"]["groups"].as_array().expect("groups").iter();
     let snapshots: Vec<_> = regions.map(|one| &one["snapshot"]["index"]).collect();
@@ -232,7 +232,7 @@ fn region_states_are_also_read_if_the_tikv_log_is_in_rocksdb() {
     // The key-value database and this log come from two different fixtures, so they contradict each
     // other.
     assert!(
-        printed_by(1, &["verify", text(&path)]).contains("this region stops TiKV from starting")
+        printed_by(1, &["verify", text(&path)]).contains("this region prevents TiKV from starting")
     );
 }
 
@@ -377,7 +377,10 @@ fn version_0_is_reported_as_a_damaged_version_field() {
         bytes[60] = 0;
         fs::write(path, bytes).expect("written");
         let output = printed_by(1, &["verify", text(&log)]);
-        assert!(output.contains("version of the file") && !output.contains("cut off"), "{output}");
+        assert!(
+            output.contains("version of the file") && !output.contains("is truncated"),
+            "{output}"
+        );
     }
 }
 

@@ -293,7 +293,7 @@ fn a_torn_tail_is_left_out_and_reported_with_its_consequence() {
         let report = json(1, &["verify", "--json", text(&path)]);
         let torn = findings(&report, TORN_TAIL);
         assert_eq!(torn.len(), 1, "cut at {cut}: {report}");
-        assert!(torn[0].1.contains("server refuses"), "{}", torn[0].1);
+        assert!(torn[0].1.contains("server rejects"), "{}", torn[0].1);
         let store = &report["result"]["stores"][0];
         assert!(store["torn_bytes"].as_u64().expect("bytes") > 0);
         let records = expect_exit(1, &["inspect", "--records", text(&path)]).0;

@@ -337,7 +337,7 @@ fn segments_without_wal_meta_db_are_an_error() {
     for command in ["verify", "inspect"] {
         let report = json(1, &[command, "--json", text(&wal)]);
         assert_eq!(problem_codes(&report), [DAMAGED_DATABASE], "{report:#}");
-        assert!(report.to_string().contains("wal-meta.db is gone"), "{report:#}");
+        assert!(report.to_string().contains("wal-meta.db is missing"), "{report:#}");
         assert!(report.to_string().contains("Do not start the server"), "{report:#}");
     }
 }

@@ -114,11 +114,11 @@ fn a_lost_log_is_explained_in_these_words() {
         },
         {
           "command": null,
-          "say": "If this is the only voter, restore a backup"
+          "say": "If this is the sole voter, restore a backup"
         },
         {
           "command": null,
-          "say": "If there are other voters, wait until they have a leader, then move the data directory away and let the node join again"
+          "say": "If there are other voters, wait until they have a leader, then move the data directory aside and let the node rejoin the cluster"
         }
       ]
     }

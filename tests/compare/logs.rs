@@ -390,7 +390,7 @@ fn two_histories_after_a_forced_recovery_are_not_resolved_by_raft() {
     assert_eq!(group["conflict"]["kind"], "forked", "{shown}");
     assert_eq!(json!([group["may_lead"], group["most_complete"]]), json!([[], []]), "{shown}");
     assert!(shown.contains("TWO HISTORIES  at index 31"), "{shown}");
-    assert!(!shown.contains("move the data directory away"), "{shown}");
+    assert!(!shown.contains("move the data directory aside"), "{shown}");
     assert!(!shown.contains("resolves this when"), "{shown}");
 }
 
@@ -563,7 +563,7 @@ fn a_tikv_store_is_matched_to_its_member_by_store_id() {
     assert_eq!(report["result"]["nodes"][0]["member"], "101");
     let (_, shown, _) = result_of(&raftlog(["compare", text(&store)]));
     assert!(shown.contains("only 1 of 3 voters was given"), "{shown}");
-    assert!(!shown.contains("move the data directory away"), "{shown}");
+    assert!(!shown.contains("move the data directory aside"), "{shown}");
     // Without a log, nothing can be compared, but the store can be verified.
     let log = store.join("raft-engine/0000000000000001.raftlog");
     fs::remove_file(log).expect("removed");
@@ -679,7 +679,7 @@ fn a_peers_json_on_one_node_does_not_replace_a_healthy_majority() {
     let warning = format!("{}: it would start a cluster of its own", text(&s1));
     assert!(shown.contains(&warning), "{shown}");
     assert!(shown.contains("Remove this file to keep the old cluster"), "{shown}");
-    assert!(!shown.contains("move the data directory away"), "{shown}");
+    assert!(!shown.contains("move the data directory aside"), "{shown}");
     // `compare` gives the same advice for only two of the three nodes, because these two can elect
     // a leader once `peers.json` is removed.
     let (code, report, shown) = compare(&[&s1, &s2]);

@@ -37,7 +37,13 @@ fn inspect_names_the_product_the_node_and_who_opens_the_log() {
             "with raft_logstore wal it refuses",
         ),
         ("openbao-raft", "openbao-raft", "openbao", Some("vault-a"), "by OpenBao"),
-        ("filesnapshots", "snap/snap10_log11", "hashicorp", None, "by servers on raft-boltdb"),
+        (
+            "filesnapshots",
+            "snap/snap10_log11",
+            "hashicorp",
+            None,
+            "by servers that use raft-boltdb",
+        ),
     ] {
         let dir = unpack_dir(temp.path(), fixture, dir);
         let (code, report) = run_json(&["inspect", text(&dir)]);
@@ -187,7 +193,7 @@ fn consul_and_vault_layouts_are_not_mistaken_for_nomad() {
     let layout = &report["source"]["layout"];
     assert_eq!(layout["product"], "consul");
     assert_eq!(layout["node"], "1c6e2a3e-0000-4000-8000-000000000001");
-    assert_eq!(layout["opened"], "by Consul, whatever raft_logstore says");
+    assert_eq!(layout["opened"], "by Consul");
     // OpenBao's `vault.db` looks like Vault's, and this log has no command that only OpenBao
     // writes, so the directory is detected as Vault.
     let bao = unpack_dir(temp.path(), "openbao-raft", "openbao-raft");
@@ -197,7 +203,7 @@ fn consul_and_vault_layouts_are_not_mistaken_for_nomad() {
     fs::copy(&log, vault.join("raft/raft.db")).expect("log");
     let (_, report) = run_json(&["inspect", text(&vault)]);
     assert_eq!(report["source"]["layout"]["product"], "vault");
-    assert_eq!(report["source"]["layout"]["opened"], "by Vault, whatever raft_wal says");
+    assert_eq!(report["source"]["layout"]["opened"], "by Vault");
 }
 
 #[test]
@@ -247,9 +253,9 @@ fn a_directory_with_two_logs_is_refused_and_the_error_says_which_one_the_server_
     ] {
         let (code, out, err) = result_of(&raftlog(command));
         assert_eq!((code, out.as_str()), (12, ""), "{command:?} {err}");
-        assert!(err.contains("this data directory holds two logs"), "{err}");
+        assert!(err.contains("this data directory contains two logs"), "{err}");
         assert!(err.contains("raft.db (boltdb): Nomad opens raft.db, however old it is"), "{err}");
-        assert!(err.contains("wal (raft-wal): only opened when raft.db is gone"), "{err}");
+        assert!(err.contains("wal (raft-wal): only opened when raft.db is missing"), "{err}");
         assert!(!target.exists());
     }
     // `backup` packs both logs.

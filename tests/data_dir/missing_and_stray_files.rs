@@ -176,7 +176,7 @@ fn a_lost_log_is_an_error_even_if_a_copy_exists_elsewhere() {
     fs::rename(dir.join("backup/raft/raft.db"), log.with_extension("db.gz")).expect("moved");
     fs::write(&log, "").expect("an empty file");
     let (code, _, shown) = verify(&dir);
-    assert!(code == 1 && shown.contains("a copy from an earlier time"), "{shown}");
+    assert!(code == 1 && shown.contains("an earlier copy"), "{shown}");
     assert!(!shown.contains("gunzip"), "{shown}");
 }
 
@@ -201,7 +201,7 @@ fn a_log_in_a_format_that_its_server_does_not_open_is_an_error() {
         fs::rename(&new, log).expect("converted");
         let (code, findings, shown) = verify(dir);
         assert!(code == 1 && findings.contains(&pairs(&[(LEFTOVER, "error")])[0]), "{shown}");
-        assert!(shown.contains(&format!("a {format} log, used by nobody")), "{shown}");
+        assert!(shown.contains(&format!("a {format} log, used by no server")), "{shown}");
         shown
     };
     for (fixture, log, format) in
@@ -295,7 +295,7 @@ fn a_missing_log_is_an_error_and_its_directory_is_still_backed_up() {
             "compacted-server",
             "nomad",
             "server/raft/raft.db",
-            "the snapshots next to it reach index 40",
+            "the snapshots next to it extend to index 40",
         ),
         ("nomad-wal", "nomad-wal", "server/raft/wal", "Delete nothing: `raftlog backup`"),
         ("dkron-single", "dkron-single", "raft/raft.db", "Delete nothing: `raftlog backup`"),
@@ -318,7 +318,7 @@ fn a_missing_log_is_an_error_and_its_directory_is_still_backed_up() {
         let (code, findings, shown) = verify(&dir);
         assert_eq!((code, findings), (1, pairs(&[(DAMAGED_DATABASE, "error")])), "{shown}");
         // Only a snapshot shows that there is no other voter.
-        let way_on = if shown.contains("next to it") { "is the only voter" } else { "join again" };
+        let way_on = if shown.contains("next to it") { "is the sole voter" } else { "rejoin" };
         for words in ["the log is missing", advice, way_on] {
             assert!(shown.contains(words), "{words}: {shown}");
         }
@@ -500,7 +500,7 @@ fn the_vault_database_is_mentioned_if_the_log_is_lost() {
         let (code, findings, shown) = verify(&dir);
         assert_eq!((code, findings), (1, pairs(&[(DAMAGED_DATABASE, "error")])));
         assert!(shown.contains(problem), "{shown}");
-        assert!(shown.contains("vault.db next to it holds the state up to entry 64"), "{shown}");
+        assert!(shown.contains("vault.db next to it contains the state up to entry 64"), "{shown}");
         assert!(shown.contains("Delete nothing"), "{shown}");
         let (_, _, err) = result_of(&raftlog(["inspect", text(&dir)]));
         assert!(err.contains(&backup), "{err}");
@@ -697,7 +697,10 @@ fn a_newest_meta_page_without_a_checksum_is_not_used() {
     let (_temp, log) = unpacked("zero-checksum-meta", "zerosum.db");
     let (code, findings, shown) = verify(&log);
     assert_eq!((code, findings), (3, pairs(&[(OLDER_DATABASE_COMMIT, "warning")])));
-    assert!(shown.contains("has no checksum") && shown.contains("bbolt from 1.3.7 on"), "{shown}");
+    assert!(
+        shown.contains("has no checksum") && shown.contains("bbolt 1.3.7 and later"),
+        "{shown}"
+    );
 }
 
 #[test]
@@ -734,7 +737,7 @@ fn a_log_format_that_its_server_does_not_support_is_an_error() {
     assert_eq!(run_json(&["migrate", text(&copy), text(&wal), "--to", "raft-wal"]).0, 0);
     fs::remove_file(&log).expect("removed");
     let (_, shown, _) = result_of(&raftlog(["inspect", text(&dir)]));
-    assert!(shown.contains("nobody: OpenBao opens only raft.db"), "{shown}");
+    assert!(shown.contains("no server: OpenBao opens only raft.db"), "{shown}");
     let (code, findings, shown) = verify(&dir);
     assert_eq!((code, findings), (1, pairs(&[(LEFTOVER, "error")])));
     let (from, away, to) = (text(&wal), format!("{}.old", text(&wal)), text(&log));

@@ -142,7 +142,10 @@ fn its_peers_show_that_the_first_node_has_forgotten_them() {
     let cluster = unpacked("dqlite", "clean", dir.path());
     fs::remove_file(cluster.join("n1/0000000000000002-0000000000000036")).expect("removed");
     let (code, report) = ask(&cluster, &["compare", "n1", "n2", "n3"]);
-    assert!(code == 1 && report.to_string().contains("would lead alone"), "{report}");
+    assert!(
+        code == 1 && report.to_string().contains("leader of a single-node cluster"),
+        "{report}"
+    );
 }
 
 #[test]

@@ -112,7 +112,7 @@ class Accident:
         if history.shape.server == "nomad" and self.number == 0:
             take_job(history, self.report, apart, history.client)
             history.client.call("DELETE", "/v1/namespace/team")
-            follow(self.report, "to take a namespace", apart, history.client, history.root, NOMAD_NAMESPACE="team")
+            follow(self.report, "to restore a namespace", apart, history.client, history.root, NOMAD_NAMESPACE="team")
             assert history.client.call("GET", "/v1/namespace/team")["Description"] == "as it was"
         history.client.expect(state_after(history.writes), "with the key back", 5)
 

@@ -73,12 +73,14 @@ def take_key(history: History, report: dict, apart: Client, live: Client, key: s
         return
     only_creates = history.is_etcd or history.shape.server == "consul"
     step = "to take back a key that was overwritten" if only_creates and exists else "to take single keys"
+    if not only_creates:
+        step = "to restore a single"
     follow(report, step, apart, live, history.root, PREFIX=key, KEY=key, VARIABLE=key, SECRET=f"kv/{key}")
 
 
 def take_job(history: History, report: dict, apart: Client, live: Client) -> None:
     live.call("DELETE", "/v1/job/report?purge=true")
-    follow(report, "to take a job", apart, live, history.root, JOB="report")
+    follow(report, "to restore a job", apart, live, history.root, JOB="report")
     if live.call("GET", "/v1/job/report")["TaskGroups"] != apart.call("GET", "/v1/job/report")["TaskGroups"]:
         raise Broken("the job has come back changed")
 
@@ -88,7 +90,7 @@ def take_all(history: History, report: dict, apart: Client, live: Client) -> Non
         (history.root / "jobs.json").write_text(json.dumps(apart.jobs()))
         live.restore(history.root / "jobs.json")
         return
-    follow(report, "to take the whole cluster", apart, live, history.root)
+    follow(report, "to roll back the whole cluster", apart, live, history.root)
     if history.is_etcd:
         command = re.search("`(.*?)`", report["next"][-1]["say"])[1]
         restore_members(history.cluster, command.replace("back.snap", str(history.root / "back.snap")))

@@ -71,7 +71,7 @@ fn logs_that_etcd_refuses_are_not_reported_as_sound() {
     let mut lower_commit = WalBuilder::with_entries(20, 1);
     lower_commit.state(1, 7, 5);
     let out = check("lower-commit", &lower_commit, 1, &[WRONG_HARD_STATE]);
-    assert!(out.contains("it can only grow"), "{out}");
+    assert!(out.contains("it must never decrease"), "{out}");
 }
 
 #[test]
@@ -159,7 +159,7 @@ fn a_record_that_is_intact_except_for_its_length_is_damage_and_not_a_torn_write(
         fs::write(&segment, &bytes).expect("written");
         let (code, codes, out) = verify(&data);
         assert_eq!((code, codes), (1, vec![DAMAGE.to_owned()]), "{length:?}: {out}");
-        assert!(out.contains("a state of term 7 with the vote for 1234"), "{out}");
+        assert!(out.contains("a HardState of term 7 with the vote for 1234"), "{out}");
         let target = temp.path().join("copy.fl");
         let words = ["migrate", "--to", "fastlog", text(&data), text(&target)];
         let (code, _, err) = result_of(&raftlog(words));
@@ -211,7 +211,7 @@ fn a_log_with_a_damaged_first_entry_is_refused_with_advice() {
     let output = raftlog(["repair", text(&root), "--out", text(&target)]);
     let (code, out, err) = result_of(&output);
     assert_eq!((code, out.as_str()), (1, ""), "{err}");
-    assert!(err.contains("snapshot up to 303 does not help"), "{err}");
+    assert!(err.contains("snapshot up to 303 cannot be used"), "{err}");
     assert!(err.contains("etcdctl snapshot restore"), "{err}");
     assert!(!target.exists());
 }
@@ -252,7 +252,7 @@ fn entries_before_damage_stay_in_the_log() {
 #[test]
 fn etcd_does_not_start_with_damage_that_a_snapshot_covers() {
     let problem = expect_problem(&shared_member_dir("damage-before-snapshot"), 1, DAMAGE, "error");
-    assert!(problem.contains("from 3.4.8 on etcd reads every segment"), "{problem}");
+    assert!(problem.contains("etcd 3.4.8 and later reads every segment"), "{problem}");
 }
 
 #[test]

@@ -36,7 +36,7 @@ fn a_saved_snapshot_is_checked_page_by_page() {
     let name = "2-snapshot-of-damaged-store-3.6.db";
     Case::of(&format!("etcd-{name}")).says(&format!("verify {name}"), 1, &["R119"]);
     let case = Case::of("etcd-5-value-3.6");
-    case.says("verify member/snap/db", 1, &["does not decode"]);
+    case.says("verify member/snap/db", 1, &["cannot be decoded"]);
 }
 
 #[test]
@@ -44,7 +44,7 @@ fn the_log_names_the_release_if_the_store_does_not() {
     for name in ["3a-restarted-store-gone", "3b-restarted-snap-dir-gone", "3c-store-cut"] {
         let case = Case::of(&format!("etcd-{name}-3.7"));
         assert_eq!(case.verdict("."), "no no restore-file nothing", "{name}");
-        case.says("verify . --before-start", 1, &["This is the only member"]);
+        case.says("verify . --before-start", 1, &["This is a single-node cluster"]);
     }
 }
 
@@ -56,7 +56,7 @@ fn a_learner_is_not_forced_into_a_new_cluster() {
 #[test]
 fn every_value_must_decode() {
     let case = Case::of("etcd-5-value-3.6");
-    case.says("verify .", 1, &["a value in the bucket key does not decode"]);
+    case.says("verify .", 1, &["a value in the bucket key cannot be decoded"]);
     assert_eq!(case.verdict("."), "no unknown move-away nothing");
 }
 
@@ -106,7 +106,7 @@ fn the_log_may_lie_in_a_directory_of_its_own() {
         return;
     }
     let case = Case::of("etcd-9-wal-dir-3.6");
-    case.says("verify data", 10, &["raftlog takes the same flag"]);
+    case.says("verify data", 10, &["raftlog accepts the same flag"]);
     for flags in ["", " --before-start", " --live"] {
         case.says(&format!("verify data --wal-dir wal{flags}"), 0, &["yes: etcd will start"]);
     }
@@ -126,7 +126,7 @@ fn the_stores_of_members_are_compared() {
     case.says("compare n1 n3", 0, &["compared: the logs and the key-value stores"]);
     let summary = crate::support::raftlog_in(&case.dir, &["summary", "n2"]).1;
     std::fs::write(case.dir.join("n2.summary"), summary).unwrap();
-    case.says("compare n1 n2.summary n3", 1, &["other keys or values", "n2.summary differs"]);
+    case.says("compare n1 n2.summary n3", 1, &["different keys or values", "n2.summary differs"]);
 }
 
 #[test]

@@ -25,7 +25,7 @@ fn a_missing_newest_segment_is_reported() {
     fs::remove_file(wal.join("0000000000000002-00000000000000b5.wal")).expect("removed");
     let report = json(3, &["verify", "--json", text(&wal)]);
     assert_eq!(report["findings"][0]["code"], MISSING_FILES, "{report:#}");
-    assert!(report.to_string().contains("a newer segment, with later entries"), "{report:#}");
+    assert!(report.to_string().contains("a newer segment may be missing"), "{report:#}");
     let out = stdout_of(4, &["repair", text(&wal), "--out", text(&dir.path().join("repaired"))]);
     assert!(out.contains("PARTIAL"), "{out}");
 }

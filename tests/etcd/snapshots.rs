@@ -304,7 +304,7 @@ fn leftovers_in_the_snap_directory_and_a_missing_store_are_reported() {
     fs::write(snap.join("db"), b"").expect("emptied");
     let (code, codes, out) = verify(&data);
     assert_eq!((code, codes), (1, vec![STATE_MACHINE_DIFFERS.to_owned()]), "{out}");
-    assert!(out.contains("is empty, but the newest snapshot that the log names"), "{out}");
+    assert!(out.contains("is empty, but the newest snapshot that the log records"), "{out}");
     fs::remove_file(snap.join("db")).expect("removed");
     let (code, codes, out) = verify(&data);
     assert_eq!((code, codes), (1, vec![STATE_MACHINE_DIFFERS.to_owned()]), "{out}");
@@ -319,6 +319,6 @@ fn etcd_needs_no_snap_files_from_3_7_on() {
     remove_files(&root.join("member/snap"), ".snap");
     let (code, report) = run_json(&["verify", text(&root)]);
     assert_eq!((code, problems(&report)), (0, vec![]), "{report:#}");
-    assert!(report.to_string().contains("etcd needs this file only through 3.6"), "{report:#}");
+    assert!(report.to_string().contains("only etcd 3.6 and earlier need this file"), "{report:#}");
     assert_eq!(members(&root), before);
 }

@@ -297,7 +297,7 @@ fn a_row_that_has_become_a_later_write_is_out_of_order() {
     let case = Case::of("etcd-restores");
     let pairs = ["VAL", "/k"].map(|it| (format!("{it}020"), format!("{it}030")));
     replace(&case, "creates", &pairs);
-    case.says("verify creates", 1, &["R135", "does not fit the order"]);
+    case.says("verify creates", 1, &["R135", "does not match the order"]);
     follow_remedy(&case, "creates");
 }
 

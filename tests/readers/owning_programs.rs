@@ -96,7 +96,7 @@ fn a_tracked_log_must_exist_with_its_synced_size() {
 fn a_region_that_was_installing_a_snapshot_is_sound() {
     let temp = unpacked("tikv-crash-while-installing");
     let printed = run(temp.path(), 0, "verify tikv-crash-while-installing");
-    assert!(printed.contains("installed the snapshot up to 40"), "{printed}");
+    assert!(printed.contains("installing the snapshot up to 40"), "{printed}");
 }
 
 #[test]

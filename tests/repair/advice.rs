@@ -29,9 +29,13 @@ fn the_only_voter_is_not_told_to_empty_its_directory() {
     let node = with_truncated_log("dkron-single", "raft/raft.db", 200_000, dir.path());
     let out = dir.path().join("new");
     let output = printed_by(4, &["repair", text(&node), "--out", text(&out)]);
-    assert!(output.contains("This node is the only voter"), "{output}");
+    assert!(output.contains("This node is the sole voter"), "{output}");
     // In a larger cluster, the advice would be to move the data directory away.
-    assert!(output.contains("Do not empty its directory") && !output.contains("away"), "{output}");
+    assert!(
+        output.contains("Do not empty its directory")
+            && !output.contains("move the data directory aside"),
+        "{output}"
+    );
 }
 
 #[test]
@@ -117,7 +121,7 @@ fn repair_mentions_a_snapshot_that_covers_the_holes_even_if_the_vote_is_lost() {
     let covers =
         "covers the holes only: it has everything up to 76, but no term, no vote and no later";
     assert!(output.contains(covers) && output.contains("term and vote are lost"), "{output}");
-    assert!(output.contains("This node is the only voter"), "{output}");
+    assert!(output.contains("This node is the sole voter"), "{output}");
     assert!(!output.contains("does not cover"), "{output}");
 }
 
@@ -148,7 +152,7 @@ fn repair_names_the_tikv_regions_affected_by_a_deleted_log_file() {
     fs::remove_file(node.join("raft-engine/0000000000000001.raftlog")).expect("removed");
     let out = dir.path().join("new");
     let output = printed_by(4, &["repair", text(&node), "--out", text(&out), "--dry-run"]);
-    assert!(output.contains("missing    group 10: this region stops TiKV"), "{output}");
+    assert!(output.contains("missing    group 10: this region prevents TiKV"), "{output}");
 }
 
 #[test]
@@ -159,7 +163,7 @@ fn the_entries_after_a_lost_raft_engine_header_are_saved() {
     let mut bytes = fs::read(&path).expect("file");
     fs::write(&path, vec![0; bytes.len()]).expect("damaged");
     let output = printed_by(3, &["verify", text(&log)]);
-    assert!(output.contains("the newest file has only zeros"), "{output}");
+    assert!(output.contains("the newest file contains only zeros"), "{output}");
     bytes[..512].fill(0);
     fs::write(&path, bytes).expect("damaged");
     let output = printed_by(1, &["verify", text(&log)]);

@@ -127,7 +127,7 @@ fn repair_starts_after_a_snapshot_that_covers_the_damage() {
     assert_eq!((&result["last_index"], files.len()), (&6.into(), 2), "{result}");
     let dropped = result["dropped"].as_array().expect("dropped").iter();
     let reasons: Vec<&str> = dropped.filter_map(|one| one["reason"].as_str()).collect();
-    assert!(reasons.iter().any(|why| why.contains("up to 6 does not help")), "{reasons:?}");
+    assert!(reasons.iter().any(|why| why.contains("up to 6 cannot be used")), "{reasons:?}");
     fs::write(&names[1], &segments[1]).expect("written");
     // Without a valid `.snap` file, a marker cannot serve as the start of the log.
     damage_entry(0, 1);

@@ -244,7 +244,7 @@ fn a_node_with_a_hole_and_no_snapshot_is_told_to_join_again() {
     fs::remove_file(case.out()).expect("removed");
     let again = raftlog(["repair", text(&case.path()), "--out", text(&case.out()), "--dry-run"]);
     let (_, out, _) = result_of(&again);
-    assert!(out.contains("move the data directory away and let the node join again"), "{out}");
+    assert!(out.contains("move the data directory aside and let the node rejoin"), "{out}");
 }
 
 #[test]
@@ -369,7 +369,10 @@ fn an_etcd_member_that_lost_the_end_of_its_log_is_restored_from_its_key_value_st
     etcd::write_sparse(&segment, &[&bytes[..31_368], &vec![0; bytes.len() - 31_368]].concat());
     let (code, report) = repair_as_text(&root, &out);
     assert_eq!(code, 4, "{report}");
-    assert!(report.contains("280 … 354") && report.contains("this is the only member"), "{report}");
+    assert!(
+        report.contains("280 … 354") && report.contains("this is a single-node cluster"),
+        "{report}"
+    );
     let restore = format!(
         "not in the store\n      ETCDCTL_API=3 etcdctl snapshot restore {}/member/snap/db --skip-hash-check \
          --data-dir {0}.restored --initial-cluster default=http://127.0.0.1:",

@@ -57,7 +57,7 @@ fn a_rewound_dkron_has_the_jobs_of_that_moment_at_every_index() {
         case.says(
             &format!("rewind deleted-job --before {index} --out at{index}"),
             if index == 144 { 3 } else { 0 },
-            &["run its jobs"],
+            &["running its jobs"],
         );
         let jobs = case.jobs(&format!("export at{index}"), 0);
         assert!(jobs == case.jobs(&format!("export deleted-job --before {index}"), 0), "{index}");

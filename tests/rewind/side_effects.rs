@@ -318,7 +318,7 @@ fn an_only_member_is_told_its_ways_out() {
 
     let case = Case::of("etcd-store-damaged");
     assert_eq!(case.verdict("member1"), "no unknown restore-file nothing");
-    case.says("verify member1", 1, &["reaches entry 268", "--base BACKUP"]);
+    case.says("verify member1", 1, &["includes entry 268", "--base BACKUP"]);
     let start = case.start("member1");
     let steps = start["remedy"]["steps"].as_array().unwrap().iter();
     let rebuild =

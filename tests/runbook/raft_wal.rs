@@ -285,7 +285,7 @@ fn plan_says_that_openbao_cannot_open_its_raft_wal() {
     assert!(!err.contains("It would open") && !err.contains("leave the log as it is"), "{err}");
     let (_, shown, _) = result_of(&raftlog(["verify", text(&cluster.data(NODES[0]))]));
     assert!(
-        shown.contains("a raft-wal log, used by nobody: OpenBao opens only raft.db"),
+        shown.contains("a raft-wal log, used by no server: OpenBao opens only raft.db"),
         "{shown}"
     );
 }

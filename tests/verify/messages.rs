@@ -107,10 +107,10 @@ fn each_of_several_nodes_keeps_its_precaution_and_its_steps() {
     fs::rename(case.dir.join("n2/raft"), case.dir.join("n2/raft.old")).unwrap();
     for command in ["verify", "compare"] {
         let text = printed(&case.dir, &[command, "n1", "n2", "n3"]);
-        assert_in_order(&text, &["Do not start the server", "raftlog backup n1", "join again"]);
+        assert_in_order(&text, &["Do not start the server", "raftlog backup n1", "rejoin"]);
         assert_in_order(&text, &["Do not start it", "repair n2 --in-place", "an earlier time"]);
     }
-    case.says("summary n1", 3, &["Do not start the server", "join again"]);
+    case.says("summary n1", 3, &["Do not start the server", "rejoin"]);
 }
 
 #[test]

@@ -31,7 +31,7 @@ fn healthy_swarm_managers_agree() {
     assert!(is_sound_manager(&case, "m1/swarm"));
     let key = "swarm/certificates/swarm-node.key";
     fs::copy(case.dir.join("m2").join(key), case.dir.join("m1").join(key)).unwrap();
-    case.says("verify m1/swarm", 1, &["this key does not open the log"]);
+    case.says("verify m1/swarm", 1, &["this key does not decrypt the log"]);
 }
 
 #[test]
@@ -53,7 +53,7 @@ fn swarm_needs_the_files_beside_its_log() {
     case.says(
         "verify no-certificates/swarm",
         1,
-        &["the key to the log is missing", "Do not start"],
+        &["the encryption key of the log is missing", "Do not start"],
     );
     case.says("verify state-emptied/swarm", 1, &["docker-state.json is empty"]);
     case.says("verify log-gone/swarm", 1, &["the log is missing", "empty swarm"]);
@@ -68,7 +68,7 @@ fn swarm_needs_the_files_beside_its_log() {
     fs::write(case.dir.join("log-gone/swarm/worker/tasks.db"), [7; 9000]).unwrap();
     assert!(case.verdict("log-gone/swarm").contains("rejoin-swarm"));
     fs::write(case.dir.join("whole/swarm/certificates/swarm-node.key"), "").unwrap();
-    case.says("verify whole/swarm", 1, &["the key to the log is empty"]);
+    case.says("verify whole/swarm", 1, &["the encryption key of the log is empty"]);
 }
 
 #[test]

@@ -52,7 +52,7 @@ fn seaweedfs_needs_both_of_its_files() {
     fs::remove_file(case.dir.join("m2/m22202/logs.dat")).unwrap();
     case.says("verify m2", 1, &["logs.dat", "the log is missing"]);
     fs::write(case.dir.join("m3/m22203/stable.dat"), vec![0; 32 << 10]).unwrap();
-    assert!(!case.says("verify m3", 1, &["join again"]).contains("raftlog repair"));
+    assert!(!case.says("verify m3", 1, &["rejoin"]).contains("raftlog repair"));
 }
 
 #[test]
@@ -69,7 +69,7 @@ fn a_tikv_whose_regions_lack_entries_is_not_told_to_start() {
 fn tikvs_markers_decide() {
     Case::of("tikv-panic-mark").says("verify tikv", 1, &["panic_mark_file", "will not start"]);
     let case = Case::of("tikv-switch-interrupted");
-    case.says("verify tikv", 0, &["tikv/raft-engine", "half copy"]);
+    case.says("verify tikv", 0, &["tikv/raft-engine", "incomplete copy"]);
     fs::remove_file(case.dir.join("tikv/MIGRATING-RAFT")).unwrap();
     fs::remove_dir_all(case.dir.join("tikv/db")).unwrap();
     assert!(!case.says("verify tikv", 12, &["TiKV"]).contains("Consul"));
@@ -85,6 +85,6 @@ fn the_regions_that_keep_old_files_are_named() {
 fn dgraph_warns_of_a_restore_that_repeats_and_of_a_new_log() {
     Case::of("dgraph-restore-repeats").says("verify alpha", 3, &["runs this restore again"]);
     let case = Case::of("dgraph-log-made-anew");
-    case.says("verify alpha-0", 3, &["made anew"]);
+    case.says("verify alpha-0", 3, &["the log was recreated"]);
     case.says("verify alpha-1", 0, &[]);
 }

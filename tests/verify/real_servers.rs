@@ -45,8 +45,8 @@ fn the_only_voter_of_a_vault_starts_on_its_state() {
 #[test]
 fn a_vault_without_its_state_must_join_again() {
     let case = Case::of("vault-db-deleted-sound");
-    case.says("verify n2", 1, &["vault.db is missing", "join again", "Vault will not start"]);
-    case.says("repair n2 --out repaired", 1, &["vault.db is missing", "join again"]);
+    case.says("verify n2", 1, &["vault.db is missing", "rejoin", "Vault will not start"]);
+    case.says("repair n2 --out repaired", 1, &["vault.db is missing", "rejoin"]);
     fs::write(case.dir.join("n2/vault.db"), "").unwrap();
     case.says("verify n2", 1, &["vault.db is empty"]);
     Case::of("vault-compare-damaged-state").says("compare n1 n2", 1, &["n2 cannot lead", "R109"]);
@@ -88,7 +88,7 @@ fn an_only_voter_goes_on_under_a_new_id() {
 #[test]
 fn a_node_that_lost_its_vote_is_not_started() {
     let case = Case::of("repair-vote-lost-says-start");
-    let printed = case.says("repair n2 --out r", 4, &["do not start the node", "join again"]);
+    let printed = case.says("repair n2 --out r", 4, &["do not start the node", "rejoin"]);
     assert!(!printed.contains("start this node only"), "{printed}");
 }
 
@@ -133,7 +133,7 @@ fn recover_lists_what_etcd_discards() {
 #[test]
 fn a_snapshot_that_etcd_never_recorded_is_a_warning() {
     let case = Case::of("etcd-half-snapshot");
-    case.says("verify etcd", 3, &["sets the file aside", "etcd will start"]);
+    case.says("verify etcd", 3, &["renames the file", "etcd will start"]);
     fs::remove_dir_all(case.dir.join("etcd/member/wal")).unwrap();
     case.says("verify etcd", 10, &["--data-dir etcd.restored", "That loses the entries after"]);
 }

@@ -73,7 +73,7 @@ fn members_may_differ_in_salts_but_not_in_roles() {
     flip(&case, "n1/member/snap/db", "root\n\x04rootauthUsers", 3, 2);
     flip(&case, "n1/member/snap/db", "rootauthUsers", 3, 2);
     assert_eq!(case.verdict("n1"), "yes yes");
-    case.says("compare n1 n2 n3", 1, &["other users or roles", "may lead: n2, n3"]);
+    case.says("compare n1 n2 n3", 1, &["different users or roles", "may lead: n2, n3"]);
 }
 
 #[test]

@@ -184,8 +184,8 @@ impl RaftWalSalvage {
 /// What to do if no part of a log is usable. Restoring a backup is safe only for a sole voter. In a
 /// cluster, a restored node would have forgotten newer entries and votes.
 #[doc(hidden)]
-pub const NO_LOG_LEFT: &str = "restore a backup if this is the only voter, or let the node join \
-                               again when the others have a leader";
+pub const NO_LOG_LEFT: &str = "restore a backup if this is the sole voter, or let the node rejoin \
+    the cluster when the other nodes have a leader";
 
 /// Returns advice on getting the node a working log again. The operator is never told to delete
 /// anything, nor to move the data directory before the other nodes have a leader that can send a

@@ -298,7 +298,8 @@ fn read(fs: &dyn Fs, path: &Path) -> Result<Journal, StoreError> {
         path: path.to_owned(),
         what: format!("the journal of an unfinished change cannot be used: {why}"),
         way_out: format!(
-            "use the release of raftlog that began the change, and leave the server stopped, because some of its files may be in {}",
+            "use the release of raftlog that started the change, and leave the server stopped, \
+             because some of its files may be in {}",
             parent_of(path).display()
         ),
     };

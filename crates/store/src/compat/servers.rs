@@ -199,7 +199,7 @@ pub trait Server: Sync {
     }
 
     fn unread(&self) -> &'static [&'static str] {
-        &["the start itself: it was never tried on the real server"]
+        &["whether the server starts: this was never tested against the real server"]
     }
 
     fn unread_files(&self) -> &'static [(&'static str, &'static str)] {
@@ -292,7 +292,7 @@ pub trait Server: Sync {
 
     fn opens_beside_other(&self, format: Format) -> &'static str {
         match format {
-            Format::RaftWal => "only opened when raft.db is gone",
+            Format::RaftWal => "only opened when raft.db is missing",
             _ => self.facts().both,
         }
     }

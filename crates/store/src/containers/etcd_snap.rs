@@ -88,7 +88,7 @@ impl Contents {
         let inside = (self.index, self.term);
         (inside != (file.index, file.term)).then(|| FaultKind::Field {
             what: "index and term in a .snap file",
-            expected: format!("{} of term {}, as its name says", file.index, file.term),
+            expected: format!("{} of term {}, as in its file name", file.index, file.term),
             found: format!("{} of term {}", self.index, self.term),
         })
     }

@@ -65,8 +65,9 @@ pub(crate) static BADGER: RecognisedOnly = RecognisedOnly {
     }],
     what: "a Badger database, in which Dgraph before 20.11 kept its Raft log; raftlog does not \
            read it",
-    way_out: "`dgraph debug --wal DIR` of that release prints the log. A newer Dgraph has its log \
-              in another directory: give raftlog the directory w of an Alpha, or zw of a Zero",
+    way_out: "`dgraph debug --wal DIR` of that release prints the log. Newer releases of Dgraph \
+        keep the log in another directory: give raftlog the directory w of an Alpha, or zw of a \
+        Zero",
 };
 
 pub(crate) static LMDB: RecognisedOnly = RecognisedOnly {
@@ -79,7 +80,7 @@ pub(crate) static LMDB: RecognisedOnly = RecognisedOnly {
     }],
     what: "an LMDB database, in which Consul before 0.5.1 kept its Raft log; raftlog does not read \
            it",
-    way_out: "`consul-migrate DATA_DIR` writes that log as raft.db, which raftlog reads",
+    way_out: "`consul-migrate DATA_DIR` converts that log to raft.db, which raftlog reads",
 };
 
 impl RecognisedOnly {
@@ -96,7 +97,7 @@ impl RecognisedOnly {
                 }
             };
             if has_bytes_at(fs, path, offset, signature.bytes)? {
-                return Ok(Some(format!("{name} has bytes that only {} writes", self.format)));
+                return Ok(Some(format!("{name} contains bytes that only {} writes", self.format)));
             }
         }
         Ok(None)

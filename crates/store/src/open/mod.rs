@@ -352,8 +352,8 @@ fn forget_usual_place(fs: &dyn Fs, description: &mut Recognised) {
     description.move_back = None;
     for finding in description.findings.iter_mut().filter(|it| it.file() == Some(&place)) {
         let found = format!(
-            "{} look for their log here, and this one is {}.\nNothing shows which program wrote it, or \
-             where that program looks",
+            "{} look for their log here, but this log is at {}.\nraftlog cannot determine which \
+             application wrote it, or where that application looks for its log",
             servers::IN_RAFT_FOLDER,
             description.store.display()
         );

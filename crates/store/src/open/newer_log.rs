@@ -161,7 +161,7 @@ fn comparison((path, own): (&Path, LogEnd), (newer, newer_end): (&Path, LogEnd))
     let finding = Finding::note(Rule::STRAY_FILES, found).as_severity(Severity::Warning);
     match own.last {
         LogId { index: LogIndex(0), .. } => finding
-            .and("is empty: the server began an empty log, or got an older copy")
+            .and("is empty: the server created an empty log, or was given an older copy")
             .with_precaution(Precaution::StayStopped { server: "it", harm: "" }),
         LogId { index, term } => finding
             .and(&format!("ends with entry {index} of term {term}"))

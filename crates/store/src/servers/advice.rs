@@ -159,15 +159,18 @@ impl<'a> Advisor<'a> {
         let text = match effect {
             Effect::Loses => vec![
                 format!(
-                    "{name} skips entry {index}, and this node is the only voter, so no other node has its write"
+                    "{name} skips entry {index}, and this node is the sole voter, so no other \
+                     node has that write"
                 ),
                 format!(
-                    "Only that write is lost, so you may start {name} all the same, and repeat the write"
+                    "Only that write is lost, so you may start {name} anyway, and repeat the \
+                     write"
                 ),
-                format!("A backup that reaches entry {index} shows what the write was"),
+                format!("A backup that includes entry {index} shows what the write was"),
             ],
             _ if may_misread => vec![format!(
-                "Without a backup that reaches entry {index}, start {name}, and check the write of that entry"
+                "Without a backup that includes entry {index}, start {name}, and check the write \
+                 of that entry"
             )],
             _ => return None,
         };
@@ -294,10 +297,10 @@ impl<'a> Advisor<'a> {
 fn without_log(log: &Path, last: LogIndex) -> Remedy {
     Procedure::new("restore-or-continue", Loss::LaterWrites)
         .say(&format!(
-            "Without its log, this only voter starts and gives up the entries after {last}"
+            "Without its log, this single-node cluster starts, but loses the entries after {last}"
         ))
         .change(
-            "Unless a backup reaches further, move the log away",
+            "Unless a backup contains later entries, move the log out of the directory",
             [Action::SetAside(log.to_owned())],
         )
         .giving_up(Losses::ALL)

@@ -36,19 +36,19 @@ static FACTS: Facts = Facts {
             LogStore {
                 format: Format::BoltDb,
                 releases: Releases::All,
-                opened: "by Consul, whatever raft_logstore says",
+                opened: "by Consul",
                 configure: "no change: `raft.db` overrides any `raft_logstore`",
             },
             LogStore {
                 format: Format::RaftWal,
                 releases: Releases::From(Release(1, 15, 0)),
-                opened: "by Consul with raft_logstore wal (the default from 1.20 on)",
-                configure: "`raft_logstore` with backend `wal`, which is the default from 1.20 on if \
-                            there is no `raft.db`",
+                opened: "by Consul with raft_logstore wal (the default since 1.20)",
+                configure: "`raft_logstore` with backend `wal`, which is the default since 1.20 \
+                    if there is no `raft.db`",
             },
         ],
-        why_not_other_formats: "by nobody: Consul has no backend for this format",
-        with_two_logs: "Consul opens raft.db, whatever raft_logstore says",
+        why_not_other_formats: "by no server: Consul has no backend for this format",
+        with_two_logs: "Consul opens raft.db, regardless of raft_logstore",
         // A client has no `raft` directory, and no gossip between data centres. A server opens its log
         // before it starts that gossip.
         expects: &[Expected {
@@ -58,8 +58,8 @@ static FACTS: Facts = Facts {
         }],
         may_be_lost: Some((
             &["node-id", "serf/local.snapshot"],
-            "these are a Consul agent's files, without the directory raft. A client has none. If this \
-             was a server, do not start it: it would begin with no data",
+            "these are a Consul agent's files, without the raft directory. A client agent has no \
+             such directory. If this was a server, do not start it: it would start with no data",
         )),
         ..Facts::NONE.log
     },
@@ -86,7 +86,7 @@ static FACTS: Facts = Facts {
         valid_until: Some(metadata::valid_until),
         when_expired: metadata::WHEN_EXPIRED,
         unread: &[],
-        harmless: &["serf's lists of members", "whether its keys and tokens are the cluster's"],
+        harmless: &["serf's lists of members", "whether its keys and tokens belong to the cluster"],
         ..Facts::NONE.startup
     },
     members: MemberFacts {

@@ -103,6 +103,6 @@ fn snapshot_state(fs: &dyn Fs, path: &Path) -> String {
         viewers.filter_map(|it| Some(format!("`{}` for {}", it.operation.state_viewer?, it.name)));
     match viewers.collect::<Vec<_>>().join(" or ") {
         viewers if viewers.is_empty() => "the data of a snapshot, not a log".to_owned(),
-        viewers => format!("the data of a snapshot, not a log; {viewers} shows what fills it"),
+        viewers => format!("the data of a snapshot, not a log; {viewers} shows its contents"),
     }
 }

@@ -28,7 +28,7 @@ static ALPHA: Facts = Facts {
         stores: &[LogStore {
             format: Format::Dgraph,
             releases: Releases::From(Release(20, 11, 0)),
-            opened: "by a Dgraph Alpha; its data is in p, and the log alone restores nothing",
+            opened: "by a Dgraph Alpha; its data is in p, and cannot be restored from the log alone",
             configure: "",
         }],
         opens: &[Spot::of(Format::Dgraph, LOG_OF_ALPHA)],
@@ -114,11 +114,11 @@ impl Questions for Dgraph {
 }
 
 fn missing_log() -> Finding {
-    let message = "the log is missing: a Dgraph Alpha keeps it in this directory, unless --wal names \
-                   another one";
-    let harm = "it would begin an empty log and forget its vote";
+    let message = "the log is missing: a Dgraph Alpha keeps it in this directory, unless --wal \
+        specifies another directory";
+    let harm = "it would create an empty log and lose its vote";
     Finding::expecting(Rule::DAMAGED_DATABASE, message, "a Raft log", None)
-        .with_precaution(Precaution::Mount(". If the log is on a disk of its own"))
+        .with_precaution(Precaution::Mount(". If the log is on a separate disk"))
         .with_precaution(Precaution::StayStopped { server: "the server without its log", harm })
         .with_remedy(Remedy::KeepAndRejoin { survivor: None })
 }
@@ -130,9 +130,9 @@ fn new_log_beside_data(
 ) -> Option<Finding> {
     let data = fs.list(&node.store.with_file_name(DATA)).ok()?;
     let has_data = data.iter().any(|file| file.extension().is_some_and(|end| end == "sst"));
-    let message = "the log has no entry, but p has data.\nUnless that comes from a bulk load just \
-                       now, the log was made anew: Zero gives this node its old id back, and it \
-                       returns without its entries and its vote";
+    let message = "the log has no entries, but the directory p contains data.\nUnless that data \
+        comes from a recent bulk load, the log was recreated: Zero gives this node its old id \
+        again, and the node rejoins without its entries and its vote";
     let finding = Finding::expecting(Rule::DAMAGED_DATABASE, message, "a log with entries", None);
     let finding = finding.at(place_of(&node.store)).as_severity(Severity::Warning);
     (has_data && log?.is_new()).then(|| finding.with_remedy(rebuild_replica()))

@@ -52,7 +52,7 @@ pub struct LogFacts {
     /// The log stores that it opens, the usual one first.
     pub stores: &'static [LogStore],
     /// The counterpart of [`LogStore::opened`] for all other formats: why they are not opened. The
-    /// text begins with "by nobody". Empty if that is not known.
+    /// text begins with "by no server". Empty if that is not known.
     pub why_not_other_formats: &'static str,
     /// Whether people change it so that it opens other formats.
     pub may_be_changed: bool,
@@ -76,7 +76,7 @@ pub struct LogFacts {
     pub needs_id_as_proof: bool,
     /// A log in this format is its own, whatever lies around it.
     pub sole_format: Option<Format>,
-    /// A log in this format is checked and mended as its own, unless another server claims it.
+    /// A log in this format is checked and repaired as its own, unless another server claims it.
     pub usual_format: Option<Format>,
     /// Whether its log can have any name, because the contents say whose it is.
     pub is_named_in_log: bool,
@@ -94,14 +94,14 @@ pub struct FileFacts {
     pub task_folders: &'static [&'static str],
     /// The database, in the data directory, that the reader of its log also reads.
     pub state_database: Option<&'static str>,
-    /// The file that holds every acknowledged write, so that its only voter needs no log.
+    /// The file that holds every acknowledged write, so that a sole voter needs no log.
     pub state_file: Option<StateFile>,
     /// A database that raftlog does not read, and that never lies there without the log: its format,
     /// its name, and the name of the log.
     pub data_beside_log: Option<(Format, &'static str, &'static str)>,
     /// The names of its BoltDB files, if one has the entries and another one term and vote.
     pub two_files: Option<[&'static str; 2]>,
-    /// Whether a file beside its log shows that the node is the only voter, if the log cannot.
+    /// Whether a file beside its log shows that the node is the sole voter, if the log cannot.
     pub is_alone: Option<Look<bool>>,
     /// Other files that it opens for writing when it starts, from the folder above that of the log on.
     pub written_at_start: &'static [&'static str],
@@ -146,13 +146,13 @@ pub struct StartupFacts {
     pub when_expired: &'static str,
     /// What it does with a store in which nothing was ever written.
     pub when_empty: &'static str,
-    /// What raftlog does not read although it may decide the start. Empty only if drills show that a
+    /// What raftlog does not read although it may decide the start. Empty only if real servers show that a
     /// sound directory starts.
     pub unread: &'static [&'static str],
     /// Files beside its folder `raft` that raftlog does not read, and that may decide the start if
     /// they are there. Each comes with what it is.
     pub unread_files: &'static [(&'static str, &'static str)],
-    /// What raftlog does not read, and what drills show not to matter.
+    /// What raftlog does not read, and what tests against real servers show not to matter.
     pub harmless: &'static [&'static str],
 }
 
@@ -200,7 +200,7 @@ pub struct OperationFacts {
     pub without_voter: Option<&'static str>,
     /// What [`Questions::check_cluster`](super::Questions::check_cluster) compares besides the logs.
     pub compared_state: Option<&'static str>,
-    /// `None` unless drills have taken its nodes back to an earlier entry.
+    /// `None` unless tests against real servers have rewound its nodes to an earlier entry.
     pub undo: Option<&'static Undo>,
     /// `None` unless raftlog can read its state without it.
     pub state_machine: Option<&'static StateMachine>,
@@ -377,8 +377,8 @@ impl Facts {
             needs_free_bytes: 1 << 20,
             valid_until: None,
             when_expired: "",
-            when_empty: "it founds a new cluster, or waits for a leader",
-            unread: &["the start itself: it was never tried on the real server"],
+            when_empty: "it bootstraps a new cluster, or waits for a leader",
+            unread: &["whether the server starts: this was never tested against the real server"],
             unread_files: &[],
             harmless: &[],
         },
@@ -498,7 +498,7 @@ impl Facts {
     pub fn opens_beside_other(&self, format: Format) -> &'static str {
         match self.log.beside_other.iter().find(|(own, _)| *own == format) {
             Some((_, words)) => words,
-            None if format == Format::RaftWal => "only opened when raft.db is gone",
+            None if format == Format::RaftWal => "only opened when raft.db is missing",
             None => self.log.with_two_logs,
         }
     }

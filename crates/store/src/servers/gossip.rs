@@ -31,7 +31,8 @@ pub(super) fn refused_keyring(
     );
     let then = [
         "The server then takes the key from `encrypt` in its configuration",
-        "If the cluster has changed its key since, copy the keyring from another server before the start",
+        "If the cluster has rotated that key, copy the keyring from another server before you \
+         start this server",
     ];
     Some(refused(first, &found).with_remedy(do_without(&broken, &then)))
 }

@@ -22,7 +22,9 @@ static FACTS: Facts = Facts {
     files: FileFacts { read_beside_each_log: Some("snapshot"), ..Facts::NONE.files },
     startup: StartupFacts {
         unread: &[],
-        harmless: &["everything of Nacos outside its Raft groups: the answer is that of SOFAJRaft"],
+        harmless: &[
+            "all data of Nacos outside its Raft groups: the verdict applies only to SOFAJRaft",
+        ],
         ..Facts::NONE.startup
     },
     ..Facts::NONE

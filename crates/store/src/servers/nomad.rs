@@ -22,7 +22,7 @@ use crate::servers::{Facts, IdFile, Owner, Questions, Recovers, decoders};
 use crate::servers::{Saved, SavedForm, applied_damage};
 
 pub(super) const WAL_BESIDE_OTHER: (Format, &str) =
-    (Format::RaftWal, "only opened when raft.db is gone; Nomad's tools look here first");
+    (Format::RaftWal, "only opened when raft.db is missing; Nomad's tools look here first");
 
 static FACTS: Facts = Facts {
     id: "nomad",
@@ -35,21 +35,21 @@ static FACTS: Facts = Facts {
             LogStore {
                 format: Format::BoltDb,
                 releases: Releases::All,
-                opened: "by Nomad (default backend); with raft_logstore wal it refuses to start beside \
-                         this file",
+                opened: "by Nomad (default backend); with raft_logstore wal it refuses to start \
+                    while this file exists",
                 configure: "to omit any `raft_logstore` with backend `wal`",
             },
             LogStore {
                 format: Format::RaftWal,
                 releases: Releases::From(Release(2, 0, 0)),
-                opened: "by Nomad from 2.0 on with raft_logstore wal",
-                configure: "`raft_logstore` with backend `wal`; a `raft_boltdb` block beside it stops \
-                            the agent",
+                opened: "by Nomad 2.0 and later with raft_logstore wal",
+                configure: "`raft_logstore` with backend `wal`; a `raft_boltdb` block next to it \
+                    prevents the agent from starting",
             },
         ],
-        why_not_other_formats: "by nobody: Nomad has no backend for this format",
-        with_two_logs: "Nomad opens raft.db, however old it is; with raft_logstore wal it does not start while \
-               both are there",
+        why_not_other_formats: "by no server: Nomad has no backend for this format",
+        with_two_logs: "Nomad opens raft.db, however old it is; with raft_logstore wal it does \
+            not start while both logs exist",
         beside_other: &[WAL_BESIDE_OTHER],
         expects: &[Expected { dir: Some("server"), has: &[&["node-id"]], log: "raft/raft.db" }],
         // A directory named `server` alone does not prove that the program is Nomad.
@@ -82,7 +82,10 @@ static FACTS: Facts = Facts {
     },
     startup: StartupFacts {
         unread: &[],
-        harmless: &["serf's list of members", "whether its keys are complete, and the cluster's"],
+        harmless: &[
+            "serf's list of members",
+            "whether its keys are complete and belong to the cluster",
+        ],
         ..Facts::NONE.startup
     },
     members: MemberFacts {

@@ -33,8 +33,9 @@ static FACTS: Facts = Facts {
             opened: "by OpenBao",
             configure: "no change: OpenBao opens only `raft.db`",
         }],
-        why_not_other_formats: "by nobody: OpenBao opens only raft.db, and would start with an empty one",
-        with_two_logs: "OpenBao opens raft.db; it has no raft-wal",
+        why_not_other_formats: "by no server: OpenBao opens only raft.db, and would start with an \
+            empty one",
+        with_two_logs: "OpenBao opens raft.db; it does not support raft-wal",
         lock_wait_s: Some(1),
         reserved_bytes: RESERVED_BYTES,
         ..Facts::NONE.log
@@ -42,7 +43,7 @@ static FACTS: Facts = Facts {
     files: FileFacts {
         peers: Some(PeersFile {
             needs_info: false,
-            refuses_addresses: Some("it needs the ids"),
+            refuses_addresses: Some("the server requires node ids"),
             refuses_nonvoters: None,
         }),
         state_file: Some(STATE_FILE),

@@ -19,17 +19,18 @@ pub fn steps_to_rejoin(is_only_voter: Option<bool>, other_logs: &[PathBuf]) -> [
     }
     let sentences = match is_only_voter {
         Some(true) => [
-            "This node is the only voter, so no other node has its data",
+            "This node is the sole voter, so no other node has its data",
             "Do not empty its directory: restore a backup",
         ],
         Some(false) => [
-            "When the other voters have a leader, move the data directory away and let the node join again",
+            "When the other voters have a leader, move the data directory aside and let the node \
+             rejoin the cluster",
             "Until then, leave it in place",
         ],
         None => [
-            "If this is the only voter, restore a backup",
-            "If there are other voters, wait until they have a leader, then move the data directory away and let \
-             the node join again",
+            "If this is the sole voter, restore a backup",
+            "If there are other voters, wait until they have a leader, then move the data \
+             directory aside and let the node rejoin the cluster",
         ],
     };
     sentences.map(str::to_owned)
@@ -37,7 +38,8 @@ pub fn steps_to_rejoin(is_only_voter: Option<bool>, other_logs: &[PathBuf]) -> [
 
 /// Saves the node at `path`, whose server would overwrite a file that may have lost data.
 pub(super) fn save_copy(path: &Path) -> Remedy {
-    let text = "Save it before the server starts and overwrites it, and read what is missing from the copy";
+    let text = "Back up the node before the server starts and overwrites the file, and read the \
+        missing data from the backup";
     let command = [
         Word::shell("raftlog backup "),
         Word::Node(path.to_owned()),

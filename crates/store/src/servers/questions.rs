@@ -150,7 +150,7 @@ pub struct Case<'c> {
     pub is_log_empty: bool,
     /// Whether entries are missing that no snapshot covers.
     pub lacks_entries: bool,
-    /// Whether the node is known to be the only voter.
+    /// Whether the node is known to be the sole voter.
     pub is_only_voter: bool,
     /// Whether it is about an entry that the server applies again when it starts.
     pub is_replayed: bool,
@@ -312,7 +312,7 @@ impl<'c> Case<'c> {
     }
 }
 
-/// Something that must be mended, and the remedy for any server.
+/// Something that must be fixed, and the remedy for any server.
 pub struct Problem<'p> {
     pub description: &'p Recognised,
     pub need: Need<'p>,
@@ -471,15 +471,15 @@ impl RecoverySteps {
         let (name, place) = (facts.name, kept.place);
         let way = match kept.members.len() {
             1 => RecoverySteps::new(
-                format!("start {name} on {place}, alone, and wait until it leads"),
-                "move the data directories of the other nodes away and start them: they join and \
-                 receive everything",
+                format!("start {name} on {place}, alone, and wait until it becomes the leader"),
+                "move the data directories of the other nodes aside and start those nodes: they \
+                 rejoin and receive all data from the leader",
             ),
             // With this file a node takes all its entries for committed, so a shorter log must not win.
             count => RecoverySteps::new(
                 format!(
-                    "put the new ids and addresses into the configurations. Start {name} on {place} and on only {} \
-                     of the others, and wait for a leader",
+                    "put the new ids and addresses into the configurations. Start {name} on \
+                     {place} and on only {} of the other nodes, and wait for a leader",
                     count / 2
                 ),
                 "start the remaining nodes. Each needs the same peers.json, or an empty directory",

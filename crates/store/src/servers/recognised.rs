@@ -199,8 +199,8 @@ impl Recognised {
         let listed =
             members.iter().find(|it| Some(&it.id) == node.as_ref() && it.address != *address)?;
         let message = format!(
-            "{} gives this node the address {address}, but in its log it has {}.\nEvery node dials the \
-             address in the log, so this one never serves",
+            "{} gives this node the address {address}, but its log records {}.\nEvery node \
+             connects to the address in the log, so this node never serves requests",
             server.members.id_source, listed.address
         );
         let finding = Finding::expecting(
@@ -266,7 +266,7 @@ impl Recognised {
                 Severity::Info,
             ),
             Some(needed) => {
-                (format!("by nobody: {name} needs the format {needed} here"), Severity::Error)
+                (format!("by no server: {name} needs the format {needed} here"), Severity::Error)
             }
             None => return None,
         };

@@ -62,7 +62,7 @@ pub fn readers_of_times(form: TimeForm) -> String {
 
 /// Records that `releases` fail to start on a log with append times in `form`.
 pub(super) const fn refuses_times(form: TimeForm, releases: Releases) -> Refusal {
-    Refusal { trouble: Trouble::Times(form), releases, effect: "does not start on this log" }
+    Refusal { trouble: Trouble::Times(form), releases, effect: "does not start with this log" }
 }
 
 #[cfg(test)]

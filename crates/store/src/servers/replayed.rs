@@ -112,7 +112,10 @@ pub(super) fn first_changed(
         match flaw_of(&located, *kind, body).filter(|_| !is_reported(located.entry.payload_bytes()))
         {
             Some(Flaw::Fatal(words)) => {
-                let found = format!("the request {words}, so {} stops at it", server.name);
+                let found = format!(
+                    "the request {words}, so {} fails when it applies the request",
+                    server.name
+                );
                 return Ok(Some(error(&located, FaultKind::Note { found })));
             }
             Some(Flaw::Odd(words)) if odd.is_none() => {

@@ -22,7 +22,7 @@ static FACTS: Facts = Facts {
     files: FileFacts {
         peers: Some(PeersFile {
             needs_info: false,
-            refuses_addresses: Some("it needs the ids"),
+            refuses_addresses: Some("the server requires node ids"),
             refuses_nonvoters: None,
         }),
         snapshot_folders: SNAPSHOTS,
@@ -53,7 +53,7 @@ impl Questions for Rqlite {
         let Observation::Directory(site) = observed else { return None };
         let has = |name| site.exists(&site.store.with_file_name(name));
         (site.store.ends_with("raft.db") && SNAPSHOTS.iter().any(has))
-            .then(|| Claim::by("rsnapshots or wsnapshots beside raft.db"))
+            .then(|| Claim::by("rsnapshots or wsnapshots next to raft.db"))
     }
 
     fn start(&self, node: &Checkup<'_>) -> Outlook {

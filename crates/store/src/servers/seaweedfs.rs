@@ -20,7 +20,7 @@ static FACTS: Facts = Facts {
     source: "weed/server/raft_hashicorp.go",
     process: Some("weed"),
     log: LogFacts {
-        stores: &[LogStore::only(Format::BoltDb, "by a master of SeaweedFS with -raftHashicorp")],
+        stores: &[LogStore::only(Format::BoltDb, "by a SeaweedFS master with -raftHashicorp")],
         ..Facts::NONE.log
     },
     files: FileFacts { two_files: Some(TWO_FILES), checks: &[missing_file], ..Facts::NONE.files },
@@ -50,7 +50,7 @@ impl Questions for SeaweedFs {
                     && FACTS.port_of(file).is_some()
                     && fs.metadata(&file.with_file_name("conf")).is_ok();
                 is_own.then(|| {
-                    Claim::by("goraft, which a master of SeaweedFS uses without -raftHashicorp")
+                    Claim::by("goraft, which a SeaweedFS master uses without -raftHashicorp")
                 })
             }
             _ => None,
@@ -71,7 +71,7 @@ fn missing_file(fs: &dyn Fs, node: &Recognised, log: Option<Commands<'_>>) -> Op
         Finding::note(Rule::DAMAGED_DATABASE, "the log is missing")
             .with_precaution(Precaution::StayStopped {
                 server: "the server",
-                harm: "it would begin an empty one",
+                harm: "it would create an empty log",
             })
             .at(place_of(&entries))
             .with_remedy(Remedy::KeepAndRejoin { survivor: None })

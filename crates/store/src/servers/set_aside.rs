@@ -52,7 +52,7 @@ impl Recognised {
             path: path.clone(),
             what: format!("expected the log in use, but found only the copy {}", store.display()),
             way_out: format!(
-                "a copy may lack later entries and votes; to use it all the same, name {}",
+                "a copy may be missing later entries and votes; to use it anyway, specify {}",
                 quoted_path(store)
             ),
         })

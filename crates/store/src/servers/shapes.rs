@@ -34,14 +34,14 @@ pub(super) enum Shape {
 /// The flaw of `body`, which must be one value of this `shape`.
 pub(super) fn flaw(body: &[u8], shape: &Shape) -> Option<Flaw> {
     let mut input = Input { rest: body };
-    let trailing = |rest: &[u8]| Flaw::Odd(format!("has {} bytes after its end", rest.len()));
+    let trailing = |rest: &[u8]| Flaw::Odd(format!("has {} trailing bytes", rest.len()));
     let flaw = match check(&mut input, "its body", shape) {
         Ok(()) => (!input.rest.is_empty()).then(|| trailing(input.rest))?,
         Err(flaw) => flaw,
     };
     // Each zero reads as a value of its own, so a request with a run of them ends too early.
     Some(match has_zeros_for_name(&mut Input { rest: body }, DEPTH_MAX) {
-        Some(true) => Flaw::Fatal("has zeros in the place of a field's name".to_owned()),
+        Some(true) => Flaw::Fatal("has zeros instead of a field name".to_owned()),
         _ => flaw,
     })
 }
@@ -103,7 +103,7 @@ pub(super) fn text<'b>(token: &Token<'b>) -> Option<&'b [u8]> {
 }
 
 fn broken() -> Flaw {
-    Flaw::Fatal("is broken msgpack".to_owned())
+    Flaw::Fatal("is not valid msgpack".to_owned())
 }
 
 /// It recurses only as deep as `shape` is.
@@ -118,7 +118,10 @@ fn check(input: &mut Input<'_>, name: &str, shape: &Shape) -> Result<(), Flaw> {
         (Shape::Any, token) => skip_elements(input, &token).ok_or_else(broken),
         (Shape::OneOf(words), Token::Text(found) | Token::Bytes(found)) => near_miss(words, found)
             .map_or(Ok(()), |word| {
-                Err(Flaw::Odd(format!("has \"{}\" for \"{word}\" in {name}", found.escape_ascii())))
+                Err(Flaw::Odd(format!(
+                    "has \"{}\" instead of \"{word}\" in {name}",
+                    found.escape_ascii()
+                )))
             }),
         (Shape::List(shape), Token::Array(count)) => {
             (0..count).try_for_each(|_| check(input, name, shape))
@@ -126,9 +129,9 @@ fn check(input: &mut Input<'_>, name: &str, shape: &Shape) -> Result<(), Flaw> {
         (Shape::Struct(fields), Token::Map(count)) => check_fields(input, count, fields),
         // Go also reads a struct from an array.
         (Shape::Struct(_), token) if !matches!(token, Token::Array(_)) => {
-            Err(Flaw::Fatal(format!("has no struct as {name}")))
+            Err(Flaw::Fatal(format!("has a value that is not a struct in {name}")))
         }
-        _ => Err(Flaw::Odd(format!("has a value of another type as {name}"))),
+        _ => Err(Flaw::Odd(format!("has a value of the wrong type in {name}"))),
     }
 }
 
@@ -152,7 +155,7 @@ fn check_fields(input: &mut Input<'_>, count: usize, fields: &[(&str, Shape)]) -
     }
     let mut unseen = fields.iter().enumerate().filter(|(at, _)| seen & (1 << at) == 0);
     match unseen.find(|(_, (_, shape))| !matches!(shape, Shape::Optional(_))) {
-        Some((_, (name, _))) => Err(Flaw::Odd(format!("lacks the field {name}"))),
+        Some((_, (name, _))) => Err(Flaw::Odd(format!("is missing the field {name}"))),
         None => Ok(()),
     }
 }

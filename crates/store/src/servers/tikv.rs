@@ -23,19 +23,20 @@ static FACTS: Facts = Facts {
                 format: Format::RaftEngine,
                 // TiKV can open this format from 5.4 on, and uses it by default from 6.1 on.
                 releases: Releases::From(Release(5, 4, 0)),
-                opened: "by TiKV from 6.1 on, unless raft-engine.enable is false",
+                opened: "by TiKV 6.1 and later, unless raft-engine.enable is false",
                 configure: "",
             },
             LogStore {
                 format: Format::RocksDb,
                 releases: Releases::All,
-                opened: "by TiKV through 6.0, and later where raft-engine.enable is false",
+                opened: "by TiKV 6.0 and earlier, and by later releases if raft-engine.enable is \
+                    false",
                 configure: "",
             },
         ],
-        why_not_other_formats: "by nobody: TiKV has no backend for this format",
-        with_two_logs: "TiKV does not start (\"Found multiple raft data sets\"), unless MIGRATING-RAFT is \
-               beside them: then it continues to copy one into the other",
+        why_not_other_formats: "by no server: TiKV has no backend for this format",
+        with_two_logs: "TiKV does not start (\"Found multiple raft data sets\"), unless \
+            MIGRATING-RAFT is next to them: then it continues to copy one into the other",
         opens: LOGS,
         homes: LOGS,
         expects: &[Expected { dir: None, has: &[&[CONFIGURATION], &["db"]], log: DIRECTORY }],
@@ -50,7 +51,7 @@ static FACTS: Facts = Facts {
         ..Facts::NONE.files
     },
     startup: StartupFacts {
-        unread: &["the data in its database", "what PD knows of this store"],
+        unread: &["the data in its database", "PD's metadata about this store"],
         ..Facts::NONE.startup
     },
     members: MemberFacts { has_regions: true, ..Facts::NONE.members },
@@ -83,7 +84,7 @@ impl Questions for Tikv {
             Observation::HalfCopy(fs, other) => half_copy(fs, other).map(Claim::by),
             Observation::MissingLog(log) if log.ends_with(DIRECTORY) => {
                 let finding = Finding::from(missing_log(log))
-                    .with_precaution(Precaution::Mount(". If the log is on a disk of its own"))
+                    .with_precaution(Precaution::Mount(". If the log is on a separate disk"))
                     .with_precaution(Precaution::LookAt("raft-engine.dir in last_tikv.toml"));
                 Some(Claim {
                     finding: Some(finding.with_remedy(remove_store())),
@@ -122,19 +123,19 @@ impl Questions for Tikv {
 
 pub(crate) fn new_replica() -> Remedy {
     let text = [
-        "TiKV may fail to start with a region that lacks entries",
+        "TiKV may fail to start with a region that is missing entries",
         "Its other replicas have them: let PD create a new replica elsewhere",
-        "The next step gives up this store's copy of the region for good",
-        "Once the new replica is there, remove this one with `tikv-ctl tombstone`",
+        "The next step permanently discards this store's copy of the region",
+        "Once the new replica exists, remove this replica with `tikv-ctl tombstone`",
     ];
     Procedure::sentences("new-replica", Loss::OwnCopy, text).released_as(Remedy::NewReplica)
 }
 
 pub(crate) fn remove_store() -> Remedy {
     let text = [
-        "Removing a store gives up all its replicas",
-        "Only if the log is lost for good, remove this store from the cluster, one store at a time: PD then \
-         makes new replicas",
+        "Removing a store discards all its replicas",
+        "Only if the log is permanently lost, remove this store from the cluster, one store at a \
+         time: PD then creates new replicas",
     ];
     Procedure::sentences("remove-store", Loss::OwnCopy, text).released_as(Remedy::RemoveStore)
 }
@@ -145,13 +146,13 @@ fn own_directory(site: Site<'_>) -> Option<Claim> {
     let (is_own, evidence) = match site.format {
         Format::RaftEngine => (
             is_in_place && site.store.parent() == Some(site.root) && DATA.into_iter().any(has),
-            "db or tablets beside raft-engine",
+            "db or tablets next to raft-engine",
         ),
-        Format::RocksDb => (is_in_place && has("db/CURRENT"), "the database db beside raft"),
+        Format::RocksDb => (is_in_place && has("db/CURRENT"), "the database db next to raft"),
         // A log that was converted by mistake.
         _ => (
             site.store.ends_with(DIRECTORY) && has(CONFIGURATION),
-            "last_tikv.toml beside raft-engine",
+            "last_tikv.toml next to raft-engine",
         ),
     };
     is_own.then(|| Claim::by(evidence))
@@ -161,10 +162,10 @@ fn panic_mark(fs: &dyn Fs, node: &Recognised, _: Option<Commands<'_>>) -> Option
     let mark = node.store.with_file_name(PANIC_MARK);
     (FACTS.opens(node.format, &node.store) && fs.symlink_metadata(&mark).is_ok()).then(|| {
         let found = format!(
-            "TiKV ends at once while {PANIC_MARK} is there: it wrote the file when it found its \
-             database damaged"
+            "TiKV exits immediately while {PANIC_MARK} exists: TiKV wrote this file when it found \
+             that its database was damaged"
         );
-        let text = ["Do not remove it", "Replace this store, or ask TiKV's makers"];
+        let text = ["Do not remove the file", "Replace this store, or ask the TiKV maintainers"];
         let remedy = Remedy::from(Procedure::sentences("remove-store", Loss::OwnCopy, text));
         let finding = Finding::note(Rule::REFUSED_DATA, found).as_severity(Severity::Error);
         finding.at(place_of(&mark)).with_remedy(remedy)
@@ -175,10 +176,10 @@ fn missing_data(fs: &dyn Fs, node: &Recognised, _: Option<Commands<'_>>) -> Opti
     let has = |name: &str| fs.symlink_metadata(&node.store.with_file_name(name)).is_ok();
     let is_in_place = node.format == Format::RaftEngine && FACTS.opens(node.format, &node.store);
     (is_in_place && has(CONFIGURATION) && !DATA.into_iter().any(has)).then(|| {
-        let message = "this TiKV's database (db) is missing, and TiKV does not start without it \
-                       (\"Found raft data set when it should not exist\")";
+        let message = "the database (db) of this TiKV store is missing, and TiKV does not start \
+            without it (\"Found raft data set when it should not exist\")";
         Finding::expecting(Rule::STATE_MISMATCH, message, "TiKV's database", None)
-            .with_precaution(Precaution::Mount(". If it is on a disk of its own"))
+            .with_precaution(Precaution::Mount(". If it is on a separate disk"))
             .at(place_of(&parent_of(&node.store).join("db")))
     })
 }
@@ -191,7 +192,8 @@ fn half_copy(fs: &dyn Fs, other: &Path) -> Option<&'static str> {
         && !other.ends_with(name)
         && fs.metadata(&other.with_file_name(name)).is_ok();
     is_copy.then_some(
-        "a half copy from a switch of engines, as MIGRATING-RAFT shows.\nTiKV can start: it \
-             deletes this copy and, if it is still to switch, copies again",
+        "an incomplete copy from a switch of Raft engines, as MIGRATING-RAFT shows.\nTiKV can \
+         start: it deletes this copy and, if it is still configured to switch, copies the log \
+         again",
     )
 }

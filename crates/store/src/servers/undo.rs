@@ -160,6 +160,7 @@ pub trait NewNode {
 }
 
 /// For a server whose copy has a gossip key of its own. Raft itself checks no key.
-pub(super) const GOSSIP_APART: &str = "THE CLUSTER CAN LOSE DATA if the copy joins it, or answers at the address of a \
-     member. Give the copy other ports. It has a gossip key of its own, so retry_join cannot join it, unless its \
-     configuration ignores key files or allows gossip without a key";
+pub(super) const GOSSIP_APART: &str = "THE CLUSTER CAN LOSE DATA if the copy joins it, or listens \
+    on the address of a member. Give the copy different ports. The copy has its own gossip key, \
+    so retry_join cannot join it to the cluster, unless its configuration ignores key files or \
+    allows gossip without a key";

@@ -20,24 +20,24 @@ static FACTS: Facts = Facts {
             LogStore {
                 format: Format::BoltDb,
                 releases: Releases::All,
-                opened: "by servers on raft-boltdb",
+                opened: "by servers that use raft-boltdb",
                 configure: "to select raft-boltdb as the log store",
             },
             LogStore {
                 format: Format::RaftWal,
                 releases: Releases::All,
-                opened: "by servers on raft-wal",
+                opened: "by servers that use raft-wal",
                 configure: "to select raft-wal as the log store",
             },
             LogStore {
                 format: Format::RaftFastlog,
                 releases: Releases::All,
-                opened: "by servers on raft-fastlog",
+                opened: "by servers that use raft-fastlog",
                 configure: "to select raft-fastlog as the log store",
             },
         ],
-        with_two_logs: "Consul, Vault and Dkron open raft.db, and so does Nomad unless raft_logstore is wal: \
-               then it does not start while both are there",
+        with_two_logs: "Consul, Vault and Dkron open raft.db, and so does Nomad unless \
+            raft_logstore is wal: then it does not start while both logs exist",
         not_fastlog: Some(NOT_FASTLOG),
         beside_other: &[WAL_BESIDE_OTHER],
         opens: &[
@@ -99,11 +99,11 @@ impl Questions for OnHashicorpRaft {
     fn recognise(&self, observed: Observation<'_>) -> Option<Claim> {
         let Observation::Directory(site) = observed else { return None };
         if raft_dir(site).is_some() {
-            return Some(Claim::weakly("the log is in a directory raft"));
+            return Some(Claim::weakly("the log is in a directory named raft"));
         }
         let has_snapshots = site.exists(&site.store.with_file_name("snapshots"));
         (FACTS.opens(site.format, site.store) && has_snapshots)
-            .then(|| Claim::weakly("snapshots beside the log"))
+            .then(|| Claim::weakly("snapshots next to the log"))
     }
 
     /// No program has its data with a log that does not open.

@@ -36,8 +36,9 @@ use raftlog_vfs::Fs;
 
 pub(super) const SPACE: SpaceFacts = SpaceFacts {
     shrink: &[(
-        "to free the unused pages of vault.db, let the node rejoin its cluster with an empty directory. For \
-         a single node, stop the server, back it up, and replace the file with a copy made by `bbolt compact`",
+        "to free the unused pages of vault.db, let the node rejoin its cluster with an empty \
+         directory. For a single-node cluster, stop the server, back it up, and replace the file \
+         with a copy made by `bbolt compact`",
         None,
     )],
     ..Facts::NONE.space
@@ -55,22 +56,22 @@ static FACTS: Facts = Facts {
             LogStore {
                 format: Format::BoltDb,
                 releases: Releases::All,
-                opened: "by Vault, whatever raft_wal says",
+                opened: "by Vault",
                 configure: "no change: `raft.db` overrides `raft_wal`",
             },
             LogStore {
                 format: Format::RaftWal,
                 releases: Releases::From(Release(1, 16, 0)),
-                opened: "by Vault from 1.16 on with raft_wal",
+                opened: "by Vault 1.16 and later with raft_wal",
                 configure: "`raft_wal = \"true\"` in the `storage \"raft\"` block",
             },
         ],
-        why_not_other_formats: "by nobody: Vault has no backend for this format",
-        with_two_logs: "Vault opens raft.db, whatever raft_wal says",
+        why_not_other_formats: "by no server: Vault has no backend for this format",
+        with_two_logs: "Vault opens raft.db, regardless of raft_wal",
         lock_wait_s: Some(1),
         // Only the commands in a log tell OpenBao from Vault, so these phrases cover both.
         beside_other: &[
-            (Format::RaftWal, "Vault opens it only when raft.db is gone; OpenBao never does"),
+            (Format::RaftWal, "Vault opens it only when raft.db is missing; OpenBao never does"),
             (Format::BoltDb, BOTH_OPEN_BOLTDB),
             (Format::RaftFastlog, BOTH_OPEN_BOLTDB),
         ],
@@ -80,7 +81,7 @@ static FACTS: Facts = Facts {
     files: FileFacts {
         peers: Some(PeersFile {
             needs_info: false,
-            refuses_addresses: Some("it needs the ids"),
+            refuses_addresses: Some("the server requires node ids"),
             refuses_nonvoters: Some("only Vault Enterprise accepts non-voting members"),
         }),
         raft_state: &["raft/raft.db", STATE, "node-id"],
@@ -141,7 +142,7 @@ const REMOVED: &[u8] = b"removed";
 /// What a `vault.db` lacks that has data, but does not say how far it reaches.
 const APPLIED_KEY: &str = "the key for the last applied entry";
 
-const BOTH_OPEN_BOLTDB: &str = "Vault and OpenBao open raft.db, whatever the raft_wal setting says";
+const BOTH_OPEN_BOLTDB: &str = "Vault and OpenBao open raft.db, regardless of the raft_wal setting";
 
 pub(super) const STATE_FILE: StateFile = StateFile {
     name: STATE,
@@ -149,7 +150,8 @@ pub(super) const STATE_FILE: StateFile = StateFile {
     log: "raft/raft.db",
     words: "the state machine of Vault or OpenBao",
     format: "vault-state",
-    unchecked_alone: "whether vault.db is an older copy: no log shows how far it should reach",
+    unchecked_alone: "whether vault.db is an older copy: there is no log that shows which entries \
+        it should contain",
     lacks_after_start,
 };
 
@@ -173,7 +175,7 @@ impl Questions for Vault {
             Observation::Directory(site) => {
                 site.exists(&raft_dir(site)?.with_file_name(STATE)).then(|| {
                     let node = node_id(site.fs, site.store, &FACTS);
-                    Claim::of_node("vault.db beside the directory raft", node)
+                    Claim::of_node("vault.db next to the raft directory", node)
                 })
             }
             Observation::Contents(site, by_files, log) => {
@@ -229,8 +231,8 @@ fn lacks_applied_key(finding: &Finding) -> bool {
 }
 
 fn lacks_after_start(finding: &Finding) -> Option<&'static str> {
-    let replays =
-        "It applies its whole log again, so it lacks a secret only if vault.db has further damage";
+    let replays = "The server applies its whole log again, so a secret is missing only if \
+        vault.db has further damage";
     let overlooks = "The secrets, policies or tokens in the damaged part may be missing or unreadable: write those again";
     let replays = lacks_applied_key(finding).then_some(replays);
     replays.or(may_be_overlooked(finding).then_some(overlooks))
@@ -254,8 +256,8 @@ pub(super) fn keep_node_id(problem: &Problem<'_>) -> Option<Remedy> {
     let Remedy::WriteNodeId(_, ids) = &problem.general else { return None };
     let own = problem.description.ownership.as_ref()?.node.as_ref()?;
     let text = [
-        "Leave node-id as it is, because the id among the members is the damaged one",
-        "A peers.json with the true id replaces it at the next start",
+        "Leave node-id as it is, because the damaged id is the one in the membership",
+        "A peers.json with the correct id replaces the damaged id at the next start",
     ];
     ids.iter().any(|id| is_damaged_copy(id, own)).then(|| match ids.len() {
         1 => Procedure::sentences("write-peers", Loss::Nothing, text).into(),
@@ -290,8 +292,8 @@ pub(super) fn lost_state(
     } else {
         let what = if fs.metadata(&path).is_ok() { "is empty" } else { "is missing" };
         let message = format!(
-            "{STATE} {what}, although the log has entries.\nIt holds the keys, so the server cannot be \
-             unsealed (\"not initialized\") and never reads its log"
+            "{STATE} {what}, although the log has entries.\nIt contains the keys, so the server \
+             cannot be unsealed (\"not initialized\") and never reads its log"
         );
         Finding::expecting(Rule::STATE_MISMATCH, message, "the server's state", None)
     };

@@ -14,7 +14,7 @@ static FACTS: Facts = Facts {
     process: Some("weaviate"),
     log: LogFacts { stores: &[LogStore::only(Format::BoltDb, "by Weaviate")], ..Facts::NONE.log },
     startup: StartupFacts {
-        unread: &["its objects and indexes, and its databases beside the directory raft"],
+        unread: &["its objects and indexes, and its databases next to the raft directory"],
         ..Facts::NONE.startup
     },
     operation: OperationFacts {
@@ -42,7 +42,7 @@ impl Questions for Weaviate {
         let Observation::Directory(site) = observed else { return None };
         let raft = raft_dir(site)?;
         let found = DATABASES.into_iter().filter(|name| site.exists(&raft.with_file_name(name)));
-        (found.count() > 1).then(|| Claim::by("Weaviate's databases beside the directory raft"))
+        (found.count() > 1).then(|| Claim::by("Weaviate's databases next to the raft directory"))
     }
 
     fn start(&self, node: &Checkup<'_>) -> Outlook {

@@ -4,7 +4,7 @@
 
 use std::ops::ControlFlow;
 
-use crate::api::StoreError;
+use crate::api::{StoreError, fault_with_expected};
 use crate::containers::bolt::bucket::Bucket;
 use crate::containers::bolt::format::{BRANCH, FIRST_PAGE, LEAF, Meta, PageId};
 use crate::containers::bolt::freelist::{Freelist, NUMBER_BYTES, read_freelist};
@@ -73,6 +73,21 @@ pub struct Survey {
 /// order. The name is empty for the root bucket, and for nested buckets.
 pub type LeafVisitor<'l> = dyn FnMut(&[u8], &Leaf) + 'l;
 
+/// The fault for a file that ends before `end_bytes`, the end of its pages in use.
+pub(crate) fn truncation_fault(pages: &Pages, end_bytes: u64) -> Fault {
+    let size_bytes = pages.size_bytes();
+    // A rounded size could hide a small difference.
+    let (unit, name) = [(1_u64 << 20, "MiB"), (1 << 10, "KiB")]
+        .into_iter()
+        .find(|(unit, _)| size_bytes.is_multiple_of(*unit) && end_bytes.is_multiple_of(*unit))
+        .unwrap_or((1, "bytes"));
+    let (size, end) = (size_bytes / unit, end_bytes / unit);
+    let message = format!("the file is truncated: {size} {name} of {end} {name}");
+    let (expected, found) = (format!("at most {size_bytes}"), Some(end_bytes.to_string()));
+    fault_with_expected(Code::DAMAGED_DATABASE, message, expected, found)
+        .at(pages.place(0, size_bytes))
+}
+
 /// Checks everything that a commit uses. `progress` receives the number of bytes checked so far. If
 /// it returns `Break`, the check stops, and the result is `None`.
 pub fn survey(
@@ -85,8 +100,7 @@ pub fn survey(
     let mut surveyor = Surveyor { pages, reached, found, each_leaf, progress };
     let (value, limit) = (meta.end.0.saturating_mul(meta.page_bytes), pages.size_bytes());
     if value > limit {
-        let kind = FaultKind::Bounds { what: "end of the pages in use", value, limit };
-        surveyor.add(Fault::new(Code::DAMAGED_DATABASE, kind).at(pages.place(0, limit)));
+        surveyor.add(truncation_fault(pages, value));
     }
     if surveyor.check_trees(meta.root)?.is_break() {
         return Ok(None);
@@ -178,7 +192,7 @@ impl Surveyor<'_> {
     /// Counts a leaf. Returns `false` if any of its pages was already marked as used.
     fn count_leaf(&mut self, leaf: &Leaf) -> bool {
         if let Some(n) = leaf.first_gap {
-            let found = format!("there is a gap before element {n}");
+            let found = format!("a page has an unexpected gap before element {n}");
             let place = self.pages.place(leaf.offset_bytes, leaf.used_bytes());
             let fault = Fault::new(Code::DAMAGED_DATABASE, FaultKind::Note { found }).at(place);
             self.add(fault.as_severity(Severity::Warning));
@@ -259,8 +273,10 @@ impl Surveyor<'_> {
                 let [expected, found] = [list.count + count, list.count].map(|it| it.to_string());
                 self.pages.page_fault(page, FaultKind::Field { what: FREE_COUNT, expected, found })
             } else {
-                let found =
-                    format!("pages neither in use nor free: {count}, the first is page {first}");
+                let found = format!(
+                    "pages that are neither in use nor free: {count}, the first is page \
+                        {first}"
+                );
                 self.pages.page_fault(PageId(first), FaultKind::Note { found })
             };
             self.add(fault.as_severity(Severity::Warning));

@@ -132,10 +132,10 @@ impl Meta {
             |what, expected: String, found: String| Err(FaultKind::Field { what, expected, found });
         if !bytes.starts_with(&MAGIC) {
             let found = hex(bytes.get(..4).unwrap_or_default());
-            return field("magic number of a meta", hex(&MAGIC), found);
+            return field("magic number of a meta page", hex(&MAGIC), found);
         }
         if version != VERSION {
-            return field("version of a meta", VERSION.to_string(), version.to_string());
+            return field("version of a meta page", VERSION.to_string(), version.to_string());
         }
         let computed = fnv1a(bytes.get(..META_COVERED_BYTES).unwrap_or_default());
         if stored != 0 && stored != computed {
@@ -144,7 +144,7 @@ impl Meta {
         }
         if !(PAGE_BYTES_MIN..=PAGE_BYTES_MAX).contains(&meta.page_bytes) {
             let expected = format!("{PAGE_BYTES_MIN} to {PAGE_BYTES_MAX}");
-            return field("page size in a meta", expected, meta.page_bytes.to_string());
+            return field("page size in a meta page", expected, meta.page_bytes.to_string());
         }
         Ok(meta)
     }

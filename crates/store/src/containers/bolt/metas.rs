@@ -304,7 +304,7 @@ fn no_meta(first: Slot) -> StoreError {
         SlotState::Broken(kind, _) => format!("the first meta page is damaged ({kind})"),
         SlotState::Sound(_) => "there is only one meta page".to_owned(),
     };
-    let found = format!("{first_page}, and no sound meta page follows at any page size");
+    let found = format!("{first_page}, and no intact meta page follows at any page size");
     first.fault(Code::DAMAGED_DATABASE, FaultKind::Note { found }).into()
 }
 
@@ -321,7 +321,8 @@ fn choose(mut slots: [Slot; 2]) -> Metas {
             && is_checked
             && transaction < used_transaction.saturating_sub(1)
         {
-            let found = format!("it has no checksum, and the outdated transaction {transaction}");
+            let found =
+                format!("it has no checksum, and records the outdated transaction {transaction}");
             slot.state = SlotState::Broken(FaultKind::Note { found }, None);
         }
         if let SlotState::Broken(_, transaction) = &mut slot.state {
@@ -359,8 +360,8 @@ fn unused_meta_fault(used: &Meta, slot: &Slot) -> Option<Fault> {
         SlotState::Sound(newest) if newest.transaction > transaction => {
             let newest = newest.transaction;
             let found = format!(
-                "the newest meta page (transaction {newest}) has no checksum.\nbbolt from 1.3.7 on \
-                 ignores it and uses transaction {transaction}, which raftlog shows; older \
+                "the newest meta page (transaction {newest}) has no checksum.\nbbolt 1.3.7 and \
+                 later ignores it and uses transaction {transaction}, which raftlog shows; older \
                  libraries use transaction {newest}"
             );
             return Some(rule("that both meta pages have a checksum", found));
@@ -369,7 +370,7 @@ fn unused_meta_fault(used: &Meta, slot: &Slot) -> Option<Fault> {
         SlotState::Broken(kind, Some(older)) if *older < transaction => {
             let found = format!(
                 "the older meta page is damaged ({kind}); the newest, of transaction \
-                 {transaction}, is sound"
+                 {transaction}, is intact"
             );
             let fault = slot.fault(Code::DAMAGED_DATABASE, FaultKind::Note { found });
             return Some(fault.as_severity(Severity::Warning));
@@ -380,7 +381,7 @@ fn unused_meta_fault(used: &Meta, slot: &Slot) -> Option<Fault> {
                 None => "one meta page, perhaps the newest,".to_owned(),
             };
             let found = format!("{page} is damaged ({kind}), so transaction {transaction} is used");
-            return Some(rule("that both meta pages are sound", found));
+            return Some(rule("that both meta pages are intact", found));
         }
     };
     let (what, expected, found) = if used.page_bytes != other.page_bytes {
@@ -406,8 +407,8 @@ fn used_meta_faults(
         faults.push(slot.fault(code, kind).as_severity(Severity::Warning));
     };
     if !meta.has_checksum {
-        let found = "a meta page without a checksum, written by a very old library; bbolt refuses \
-                     it from 1.3.7 on";
+        let found = "a meta page has no checksum, because a very old library wrote it; bbolt \
+            1.3.7 and later rejects it";
         add(Code::REFUSED_DATA, FaultKind::Note { found: found.to_owned() });
     }
     let mut field = |what, expected, found| {

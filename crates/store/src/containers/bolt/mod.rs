@@ -24,7 +24,7 @@ mod write;
 
 pub use bucket::{Bucket, buckets, buckets_including};
 pub use check::{Survey, survey};
-pub(crate) use check::{is_overlooked, stops_opening};
+pub(crate) use check::{is_overlooked, stops_opening, truncation_fault};
 pub(crate) use forecast::Forecast;
 pub use format::{ELEMENT_BYTES, HEADER_BYTES, LEAF, PageId};
 pub(crate) use freelist::is_no_freelist;

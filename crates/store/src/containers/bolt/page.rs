@@ -155,7 +155,7 @@ pub fn check_header(header: &PageHeader, id: PageId) -> Result<(), FaultKind> {
         return field("a page is damaged: its number", id.to_string(), header.id.to_string());
     }
     if header.flags == BRANCH && header.count == 0 {
-        return field("child count of a branch", "at least 1".to_owned(), "0".to_owned());
+        return field("child count of a branch page", "at least 1".to_owned(), "0".to_owned());
     }
     Ok(())
 }

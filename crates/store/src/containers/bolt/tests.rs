@@ -257,7 +257,7 @@ fn pages_that_are_both_used_and_free_or_neither_are_reported() {
     }
     std::fs::write(&path, &bytes).expect("file");
     let found = text_of(&faults(&path));
-    assert!(found.contains("pages neither in use nor free: 1,"), "{found}");
+    assert!(found.contains("neither in use nor free: 1,"), "{found}");
 }
 
 /// Builds a page with `count` references to page `child`. Depending on `flags`, it is a branch, or

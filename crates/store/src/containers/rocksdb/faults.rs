@@ -69,7 +69,7 @@ fn describe_damage(stop: &Stop) -> FaultKind {
             "{}; RocksDB reads the log up to here, drops the next {} bytes and reports nothing",
             stop.kind, stop.place.len_bytes
         ),
-        expected: stop.kind.expected().unwrap_or_else(|| "a sound record".to_owned()),
+        expected: stop.kind.expected().unwrap_or_else(|| "an intact record".to_owned()),
         found: stop.kind.found(),
     }
 }
@@ -122,20 +122,21 @@ pub(super) fn missing_writes_fault(
         if first > expected {
             let (count, place) = (first - expected, log.source.place(0, log.used_bytes));
             if logs.iter().any(|log| log.skips_sequences) {
-                let found = "this program also writes without the write-ahead log (disableWAL), \
-                             so raftlog cannot tell whether a log before this one is missing";
+                let found = "this application also writes without the write-ahead log \
+                    (disableWAL), so raftlog cannot determine whether an earlier log file is \
+                    missing";
                 return Some(fault_with_message(Code::UNCHECKED, found).at(place));
             }
             let (or, severity) = match logged {
                 Logged::Always => ("", Severity::Error),
                 Logged::Unknown => (
-                    ", unless the program wrote them without the log (disableWAL)",
+                    ", unless the application wrote them without the log (disableWAL)",
                     Severity::Warning,
                 ),
             };
             let message = format!(
-                "number of missing writes before this log: {count}.\nAnother log is gone, or the \
-                 MANIFEST is older than the tables{or}"
+                "writes are missing before this write-ahead log file ({count} in total).\nAn \
+                 earlier log file is missing, or the MANIFEST is older than the tables{or}"
             );
             let (expected, found) = (expected.to_string(), Some(first.to_string()));
             let fault = fault_with_expected(Code::MISSING_FILES, message, expected, found);
@@ -152,14 +153,14 @@ pub(super) fn missing_logs_fault(manifest: &Manifest, files: &Files) -> Fault {
     let named_dir = files.log_dir.as_ref().filter(|dir| !matches!(dir, LogDir::Used(_)));
     let found = match (named_dir, has_tables) {
         (Some(LogDir::OtherDatabase(dir)), _) => format!(
-            "the write-ahead log is missing: the OPTIONS file says that it is in {}, but that is \
+            "the write-ahead log is missing: the OPTIONS file places it in {}, but that is \
              another database, probably the original of this copy.\nThe newest entries are \
-             missing: the copy lacks the *.log files",
+             missing, because the *.log files were not copied",
             dir.display()
         ),
         (Some(LogDir::Empty(dir)), _) => format!(
-            "the write-ahead log is missing: the OPTIONS file says that it is in {}, but no \
-             log is there.\nThe newest entries are missing",
+            "the write-ahead log is missing: the OPTIONS file places it in {}, but no log is \
+             there.\nThe newest entries are missing",
             dir.display()
         ),
         (_, true) => {
@@ -167,9 +168,9 @@ pub(super) fn missing_logs_fault(manifest: &Manifest, files: &Files) -> Fault {
              otherwise the newest entries are missing"
                 .to_owned()
         }
-        (_, false) => "no write-ahead log (*.log) and no table: all entries are missing.\nIts \
-                       files may be on a disk that is not mounted, or somebody may have deleted them: \
-                       they contain the entries, not diagnostic messages"
+        (_, false) => "no write-ahead log (*.log) and no table: all entries are missing.\nThe \
+            files may be on a disk that is not mounted, or somebody may have deleted them: they \
+            contain the entries, not diagnostic messages"
             .to_owned(),
     };
     let expected = "a write-ahead log".to_owned();
@@ -187,8 +188,8 @@ pub(super) fn missing_logs_fault(manifest: &Manifest, files: &Files) -> Fault {
 pub(super) fn logs_elsewhere_fault(dir: &Path, log_dir: &Path) -> Fault {
     let found = format!(
         "the newest entries are not in {}: raftlog read the write-ahead logs in {}, which the \
-         OPTIONS file names, and cannot check that they belong to this database.\nA copy or backup \
-         needs both directories",
+         OPTIONS file specifies, and cannot check that they belong to this database.\nA copy or \
+         backup needs both directories",
         dir.display(),
         log_dir.display()
     );
@@ -213,8 +214,8 @@ pub(super) fn unsupported_key_order(dir: &Path, family: &Family) -> StoreError {
             family.name.escape_debug(),
             family.comparator.as_deref().unwrap_or_default().escape_debug()
         ),
-        way_out: "raftlog reads only databases whose keys are sorted bytewise. Read \
-                  this one with the program that wrote it"
+        way_out: "raftlog reads only databases whose keys are sorted bytewise. Read this database \
+            with the application that wrote it"
             .to_owned(),
     }
 }
@@ -224,8 +225,8 @@ pub(super) fn unsupported_blob_files(dir: &Path, family: &Family) -> StoreError 
     StoreError::Unsupported {
         path: dir.to_owned(),
         what: format!("the column family {name} keeps values in blob files"),
-        way_out: "raftlog does not read blob files. Read this database with the program that \
-                  wrote it"
+        way_out: "raftlog does not read blob files. Read this database with the application that \
+            wrote it"
             .to_owned(),
     }
 }

@@ -48,7 +48,7 @@ impl Footer {
             return Err(StoreError::Unsupported {
                 path: source.path.to_path_buf(),
                 what: format!("this table is a {name}; raftlog reads only block-based tables"),
-                way_out: "read this database with the program that wrote it".to_owned(),
+                way_out: "read this database with the application that wrote it".to_owned(),
             });
         }
         let wrong =

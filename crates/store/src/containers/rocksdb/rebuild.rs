@@ -72,8 +72,8 @@ pub fn rebuild(
     }
     if !files.logs.is_empty() || !files.tables.is_empty() {
         let mut found = "the column families were rebuilt from the tables and logs in the \
-                         directory; entries that were replaced or deleted may have come back, \
-                         and old deletions may hide newer entries"
+            directory; entries that were replaced or deleted may have reappeared, and old \
+            deletions may hide newer entries"
             .to_owned();
         if !guessed.is_empty() {
             found += &format!(

@@ -348,7 +348,7 @@ fn compressed(path: &Path) -> StoreError {
     StoreError::Unsupported {
         path: path.to_owned(),
         what: "a compressed RocksDB write-ahead log".to_owned(),
-        way_out: "let its program open the database once with wal_compression off, and flush it"
+        way_out: "open the database once in its application with wal_compression off, and flush it"
             .to_owned(),
     }
 }

@@ -82,7 +82,7 @@ fn recognise(start: &FileStart<'_>) -> Result<Option<Content>, StoreError> {
     let meta = match read_metas(file.as_ref(), &name, size_bytes) {
         Ok(metas) => metas.used,
         Err(StoreError::Fault(_)) if is_little_endian.is_some() => {
-            let words = "BoltDB's magic number, but no sound meta page".to_owned();
+            let words = "BoltDB's magic number, but no intact meta page".to_owned();
             return Ok(Some(Content::Store(Format::BoltDb, words)));
         }
         Err(StoreError::Fault(_)) if has_pages(file.as_ref(), path, size_bytes)? => {
@@ -95,7 +95,8 @@ fn recognise(start: &FileStart<'_>) -> Result<Option<Content>, StoreError> {
     let pages = Pages::new(file, name, size_bytes, &meta);
     let (list, faults) = buckets_including(&pages, Root::Page(meta.root), &[LOGS, CONF])?;
     let has = |name: &[u8]| list.iter().any(|bucket| bucket.name == name);
-    let words = format!("BoltDB meta with page size {}, {}", meta.page_bytes, bucket_names(&list));
+    let words =
+        format!("BoltDB meta page with page size {}, {}", meta.page_bytes, bucket_names(&list));
     Ok(Some(if has(b"wal-meta") && has(b"stable") {
         Content::Part(Format::RaftWal, words)
     } else if has_similar_bucket(&list, LOGS) && has_similar_bucket(&list, CONF) {

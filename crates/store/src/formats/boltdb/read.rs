@@ -111,13 +111,13 @@ impl BoltDbStore {
                 None => {
                     format!(
                         "; if the damaged page described the newest commit, then that commit is \
-                         lost.\nIt may have held a vote, or the entries from {next} on"
+                         lost.\nIt may have contained a vote, or the entries from {next} on"
                     )
                 }
                 Some(_) => {
                     format!(
-                        "; the newest commit is lost.\nIt may have held a vote, or the entries from \
-                         {next} on"
+                        "; the newest commit is lost.\nIt may have contained a vote, or the \
+                         entries from {next} on"
                     )
                 }
             };
@@ -147,8 +147,8 @@ impl BoltDbStore {
         mend_metas(&mut mended, path)?;
         let mut store = BoltDbStore::open(mended.fs().as_ref(), path, lock)?;
         store.faults.extend(mended.places().iter().map(|place| {
-            let found = "one byte of a meta page is wrong.\nIts checksum proves the right value, so \
-                         the newest entries are used; a server would use the previous commit";
+            let found = "one byte of a meta page is wrong.\nIts checksum identifies the correct \
+                value, so the newest entries are used; a server would use the previous commit";
             fault_with_message(Code::OLDER_COMMIT, found).at(place.clone())
         }));
         Ok(store)
@@ -368,7 +368,7 @@ impl Store for BoltDbStore {
         let is_new = |fault: &&Fault| !known.has(fault);
         checked.faults.extend(found.faults.iter().filter(is_new).cloned());
         if found.unreported_faults > 0 {
-            let found = format!("{} more faults in the page structure", found.unreported_faults);
+            let found = format!("{} more errors in the page structure", found.unreported_faults);
             let all = self.pages.place(0, self.pages.size_bytes());
             checked
                 .faults

@@ -510,8 +510,8 @@ fn overflow_bytes(pages: &Pages, page: PageId) -> u64 {
 }
 
 fn not_searched(pages: &Pages, page: PageId) -> Fault {
-    let found = "too many pages claim the same space: this one, and perhaps later ones, were not \
-                 searched for entries";
+    let found = "too many pages overlap: this page, and perhaps later pages, were not searched \
+        for entries";
     pages.page_fault(page, FaultKind::Note { found: found.to_owned() })
 }
 

@@ -110,7 +110,7 @@ impl LogSink for BoltDbSink {
             if self.previous.is_some_and(|previous| previous >= entry.index) {
                 return Err(self
                     .partial
-                    .refused(format!("indexes do not ascend at {}", entry.index)));
+                    .refused(format!("indexes are not in ascending order at {}", entry.index)));
             }
             self.put(entry)?;
             self.previous = Some(entry.index);

@@ -50,7 +50,8 @@ impl Driver for DEngineDriver {
             evidence.push("logs/log.data begins with a d-engine entry".to_owned());
         }
         // An empty log, or one whose start is damaged, is recognised by its state file.
-        evidence.extend(state.map(|_| "meta/hard_state.bin holds term and vote".to_owned()));
+        evidence
+            .extend(state.map(|_| "meta/hard_state.bin contains the term and the vote".to_owned()));
         Ok((!evidence.is_empty()).then_some(evidence))
     }
 

@@ -51,8 +51,8 @@ impl Log {
         loop {
             let Some(found) = entries.next_entry()? else {
                 let Some(skipped) = entries.skip_unreadable()? else { break };
-                let message = "this is not an entry as d-engine writes it.\nIf d-engine cannot \
-                               decode it either, it leaves it out and reads on";
+                let message = "the data here is not a valid d-engine entry.\nIf d-engine cannot \
+                    decode it either, d-engine skips it and continues reading";
                 log.add_fault(
                     fault_with_expected(Code::DAMAGE, message, "an entry", None).at(skipped),
                 );
@@ -72,8 +72,8 @@ impl Log {
                     continue;
                 }
                 let found = format!(
-                    "entry {index} comes after later ones, and is no copy of an earlier one.\n\
-                     d-engine uses this one"
+                    "entry {index} is out of order: it follows entries with higher indexes, and \
+                     is not a duplicate of an earlier entry.\nd-engine uses this entry"
                 );
                 let expected = "an index above the previous one".to_owned();
                 let fault =
@@ -137,7 +137,7 @@ impl Log {
             }
             None if !is_incomplete_write(window, end)? => {
                 let message = format!(
-                    "from byte {end} on, the file has neither an entry nor an incomplete write, so \
+                    "the data from byte {end} on is neither an entry nor an incomplete write, so \
                      acknowledged entries may be damaged"
                 );
                 let expected = "an entry, or the end of the file";

@@ -61,8 +61,8 @@ pub(crate) fn old_state_fault(saved: Option<Term>, newest: Term) -> Fault {
     };
     let found = format!(
         "{saved}, but the log is in term {newest}: d-engine saves term and vote only at a clean \
-         stop.\nraftlog uses term {newest}. It is not known whom the node voted for, so the node \
-         may vote twice in that term"
+         shutdown.\nraftlog uses term {newest}. The node's vote is unknown, so the node may vote \
+         twice in that term"
     );
     fault_with_message(Code::LOW_TERM, found).as_severity(Severity::Warning)
 }

@@ -161,8 +161,8 @@ impl DEngineStore {
     fn unverifiable_notes(&self) -> impl Iterator<Item = Fault> {
         let no_checksums = "this format has no checksums: a changed byte in a payload cannot be \
                             detected";
-        let old_state = "term and vote are saved only at a clean stop; after a crash they may be \
-                         too old";
+        let old_state = "term and vote are saved only at a clean shutdown; after a crash they may \
+            be out of date";
         let notes = [no_checksums.to_owned(), old_state.to_owned(), self.writers_note.clone()];
         notes
             .into_iter()
@@ -185,8 +185,8 @@ impl DEngineStore {
             |place: &&Place| self.log.torn_entry_offsets.contains(&place.offset_bytes);
         let fault = |place: &Place| {
             let message = format!(
-                "a crash tore entry {index}, and later entries were written into it.\nIts contents \
-                 are wrong, and those entries are lost"
+                "a crash left entry {index} incomplete, and later entries were written inside \
+                 it.\nIts contents are wrong, and the later entries are lost"
             );
             let fault =
                 fault_with_expected(Code::DAMAGE, message, "one entry", None).at(place.clone());

@@ -34,11 +34,11 @@ impl DgraphStore {
             |message| Finding::expecting(Rule::DAMAGE, message, "the state of the log", None);
         let finding = match has_entries {
             true => lost(
-                "wal.meta is lost: Dgraph creates a new one, and the node forgets its id, its \
-                 vote and its snapshot",
+                "wal.meta is lost: Dgraph creates a new file, and the node loses its id, its vote \
+                 and its snapshot",
             )
             .with_remedy(rebuild_replica()),
-            false => lost("the log is not here").with_remedy(mount_or_rebuild()),
+            false => lost("the log is missing from this directory").with_remedy(mount_or_rebuild()),
         };
         (self.meta_file.is_none() || is_emptied).then(|| finding.at(self.meta_place(0..0)))
     }
@@ -47,7 +47,7 @@ impl DgraphStore {
         let mut faults = Vec::new();
         let size_bytes = self.meta_file.as_ref().map_or(0, |source| source.size_bytes);
         if size_bytes > 0 && !is_meta_size(size_bytes) {
-            let message = format!("wal.meta ends after {size_bytes} bytes: the rest of it is lost");
+            let message = format!("wal.meta is truncated after {size_bytes} bytes");
             let expected = "a size of 1 MiB, 2 MiB, 4 MiB and so on";
             faults.push(
                 fault_with_expected(Code::DAMAGE, message, expected, None)
@@ -55,7 +55,8 @@ impl DgraphStore {
             );
         }
         for InvalidValue { what, place, expected, found } in &self.meta.invalid {
-            let message = format!("{what} in wal.meta: {found}; Dgraph does not start on it");
+            let message =
+                format!("{what} in wal.meta: {found}; Dgraph does not start with this file");
             let (expected, found) = (expected.clone(), Some(found.clone()));
             faults.push(
                 fault_with_expected(Code::IMPOSSIBLE_STATE, message, expected, found)
@@ -101,7 +102,8 @@ impl DgraphStore {
         restores.filter(move |info| info.index >= from).map(move |info| {
             let found = format!(
                 "the next start runs this restore again, because it applies the entries from \
-                 {from} on.\nA restore drops all data first, so its backup must still be there"
+                 {from} on.\nA restore drops all data first, so its backup must still be \
+                 available"
             );
             fault_with_message(Code::HARMFUL_START, found).at_index(LogIndex(info.index))
         })
@@ -115,8 +117,8 @@ impl DgraphStore {
         let newest_first = self.log.entries.iter().rev();
         let first = newest_first.take_while(|info| is_beyond(info.index, info.term)).last()?;
         let found = format!(
-            "the last write is incomplete: the state does not record the term of the entries from \
-             {} on",
+            "the last write is incomplete: the HardState does not record the term of the entries \
+             from {} on",
             first.index
         );
         let fault = fault_with_message(Code::TORN_WRITE, found);
@@ -132,7 +134,7 @@ impl DgraphStore {
             return None;
         }
         let message = format!(
-            "Dgraph does not start on this log.\nIts error is \"state.commit {} is out of range \
+            "Dgraph does not start with this log.\nIts error is \"state.commit {} is out of range \
              [{first}, {last}]\". Entries are lost, for example in a power cut while Dgraph ran \
              without --survive filesystem",
             hard.commit
@@ -166,21 +168,21 @@ impl DgraphStore {
 
     /// Notes about data that cannot be verified, and about data that is not shown.
     pub(super) fn unverifiable_notes(&self) -> Vec<Fault> {
-        let no_checksums = "this format has no checksums: the positions and lengths of the entries \
-                            fit together, but a changed byte in their contents, or an incomplete \
-                            last entry, cannot be detected";
+        let no_checksums = "this format has no checksums: the positions and lengths of the \
+            entries are consistent, but a changed byte in their contents, or an incomplete last \
+            entry, cannot be detected";
         let restores = self.log.entries.iter().filter(|info| info.state == EntryState::Restore);
         let restores = restores.map(|info| {
             let found = format!(
-                "entry {} restores a backup: it holds the credentials for the place where the \
-                 backup is stored.\nThese credentials are neither shown nor copied",
+                "entry {} restores a backup: it contains the credentials for the backup \
+                 location.\nThese credentials are neither shown nor copied",
                 info.index
             );
             (found, Some(LogIndex(info.index)))
         });
         let encrypted = (self.encrypted_entries > 0).then(|| {
             let encrypted = encrypted_contents(self.encrypted_entries);
-            format!("{encrypted}: they are neither shown, compared nor copied")
+            format!("{encrypted}: they are not shown, compared or copied")
         });
         let notes = [no_checksums.to_owned(), self.writers_note.clone()].into_iter();
         let notes = notes.chain(encrypted).map(|found| (found, None));

@@ -51,7 +51,7 @@ impl Driver for DgraphDriver {
             if first.is_some_and(|slot| slot.can_be_first()) {
                 let name = path.file_name().unwrap_or_default().to_string_lossy();
                 let found = format!("the contents of the first entry of {name} start at 1 MiB");
-                let beside = if meta.is_some() { "wal.meta beside it" } else { "no wal.meta" };
+                let beside = if meta.is_some() { "wal.meta next to it" } else { "no wal.meta" };
                 return Ok(Some(vec![found, beside.to_owned()]));
             }
         }

@@ -240,7 +240,7 @@ impl Log {
                 Code::DAMAGE,
                 "a file with the contents of all its entries",
                 format!(
-                    "the contents of entry {index} extend past the end of the file: Dgraph stops \
+                    "the contents of entry {index} extend past the end of the file: Dgraph exits \
                      when it first reads them"
                 ),
             ),
@@ -257,18 +257,18 @@ impl Log {
             EntryState::UnknownKind => rule(
                 Code::DAMAGE,
                 "kind 0, 1 or 2",
-                format!("the kind of entry {index} is damaged"),
+                format!("the type of entry {index} is damaged"),
             ),
             EntryState::Zeroed => rule(
                 Code::DAMAGE,
                 "a Dgraph message",
-                format!("the contents of entry {index} are lost: there are zeros in their place"),
+                format!("the contents of entry {index} are lost: they were replaced by zeros"),
             ),
             EntryState::UndecodableLong => rule(
                 Code::UNDECODABLE,
                 "a Dgraph message",
                 format!(
-                    "the contents of entry {index} are not a Dgraph message: another program \
+                    "the contents of entry {index} are not a Dgraph message: another application \
                      wrote them, or they are damaged"
                 ),
             )
@@ -276,7 +276,7 @@ impl Log {
             EntryState::Undecodable => rule(
                 Code::UNDECODABLE,
                 "a Dgraph message",
-                format!("the contents of entry {index} do not decode, and are not shown"),
+                format!("the contents of entry {index} cannot be decoded, and are not shown"),
             ),
         };
         let source = files.get(info.file as usize).map(|file| &file.source);

@@ -27,7 +27,7 @@ pub struct Diagnosis {
 pub fn batch_fault(spot: &Spot) -> Fault {
     let entries = spot.range().map(IndexRange::words).unwrap_or_default();
     let how = match spot.batch().checksum {
-        Checksum::Flipped(..) => "one bit is flipped, and the checksum shows which",
+        Checksum::Flipped(..) => "one bit is flipped, and the checksum identifies it",
         _ => "its checksum is wrong",
     };
     let fault =
@@ -126,7 +126,8 @@ fn silent_loss(dir: &Directory, layout: &Layout, loaded: &Loaded) -> Option<Faul
     let first = LogIndex(shifted_from.unwrap_or(loaded.last.saturating_add(1)));
     let what = match (shifted_from, IndexRange::new(first, LogIndex(layout.last))) {
         (Some(_), _) => format!(
-            "gives entries of its open segments wrong indexes, from {first} on.\nThat can break the database"
+            "assigns wrong indexes to the entries of its open segments, from {first} on.\nThis \
+             can corrupt the database"
         ),
         _ if layout.is_open_ended => format!("has no entries from {first} on"),
         (_, dropped) => format!("has no entries from {first} on: it drops {}", dropped?.words()),
@@ -135,7 +136,7 @@ fn silent_loss(dir: &Directory, layout: &Layout, loaded: &Loaded) -> Option<Faul
         at_file(
             Code::HARMFUL_START,
             &dir.path,
-            format!("dqlite starts without a message, but {what}"),
+            format!("dqlite starts without an error, but {what}"),
         )
         .as_severity(Severity::Error)
         .at_index(first),
@@ -143,7 +144,7 @@ fn silent_loss(dir: &Directory, layout: &Layout, loaded: &Loaded) -> Option<Faul
 }
 
 const WAIT_FOR_LEADER: Precaution =
-    Precaution::Refrain("start this node before the others have a leader: it may vote twice");
+    Precaution::Refrain("start this node before the other nodes have a leader: it may vote twice");
 
 /// The server silently deletes a metadata file that is too short, although it may be the newer one.
 fn cut_metadata(dir: &Directory) -> Option<Finding> {
@@ -152,7 +153,8 @@ fn cut_metadata(dir: &Directory) -> Option<Finding> {
             && METADATA_FILES.iter().any(|name| file.path.ends_with(name))
     };
     let file = dir.files.iter().find(is_cut).filter(|_| dir.metadata.is_some())?;
-    let found = "this file with term and vote is too short, and may have been the newer of the two";
+    let found = "this metadata file (term and vote) is truncated, and may have been the newer of \
+        the two metadata files";
     let fault = at_file(Code::IMPOSSIBLE_STATE, &file.path, found).as_severity(Severity::Warning);
     Some(match dir.is_alone() {
         Some(true) => fault.into(),
@@ -166,7 +168,7 @@ fn missing_metadata(dir: &Directory) -> Option<Finding> {
     let may_lack_vote = dir.metadata.is_some_and(|it| it.counter > 1 && it.vote == 0);
     let is_missing = |name: &&str| !dir.files.iter().any(|file| file.path.ends_with(name));
     let path = dir.path.join(METADATA_FILES.into_iter().find(is_missing)?);
-    let found = "this file is missing, and may have held the newest vote";
+    let found = "this metadata file is missing, and may have contained the newest vote";
     let fault = at_file(Code::IMPOSSIBLE_STATE, &path, found).as_severity(Severity::Warning);
     (may_lack_vote && dir.is_alone() != Some(true))
         .then(|| Finding::from(fault).with_precaution(WAIT_FOR_LEADER))
@@ -253,14 +255,14 @@ fn check_segments(dir: &Directory, layout: &Layout, found: &mut Found) {
             let fault = at_file(
                 Code::MISSING_FILES,
                 &segment.path,
-                "this segment overlaps a longer or an earlier one",
+                "this segment overlaps a longer or an earlier segment",
             );
             found.add(fault, &Vec::from_iter(is_inside.then(|| segment.path.to_path_buf())));
         } else if layout.torn.as_ref().is_some_and(is) {
             let last = segment.batches.last().filter(|batch| batch.checksum == Checksum::Wrong);
             let fault = fault_with_message(
                 Code::TORN_WRITE,
-                "the last batch is incomplete.\ndqlite cuts it off when it starts",
+                "the last batch is incomplete.\ndqlite removes it when it starts",
             );
             found.add(
                 fault.at(last.map_or(segment.rest(), |batch| segment.place(&batch.bytes))),
@@ -271,13 +273,14 @@ fn check_segments(dir: &Directory, layout: &Layout, found: &mut Found) {
         }
     }
     if dir.has_forgotten_others() {
-        let message = "cluster.yaml lists other nodes, but the entries in which they joined are missing.\n\
-                       This node would lead alone";
+        let message = "cluster.yaml lists other nodes, but the entries that added them to the \
+            cluster are missing.\nThis node would become the leader of a single-node cluster";
         found.add(at_file(Code::MISSING_FILES, &dir.path, message), &[]);
     }
     if dir.has_lost_only_log() {
-        let message = "all segments and snapshots are missing, and cluster.yaml lists no other node.\nIf that list \
-                       is out of date, start the others first: their leader fills this node again";
+        let message = "all segments and snapshots are missing, and cluster.yaml lists no other \
+            node.\nIf that list is out of date, start the other nodes first: their leader sends \
+            the data to this node again";
         found.add(at_file(Code::MISSING_FILES, &dir.path, message), &[]);
     }
     if let Some(why) = layout.lost_before_open {
@@ -288,7 +291,7 @@ fn check_segments(dir: &Directory, layout: &Layout, found: &mut Found) {
     let first = layout.spots.first().filter(|spot| spot.first > 1 && dir.snapshot().is_none());
     if let Some(Spot { first, segment, .. }) = first {
         let message =
-            format!("the log begins at {first}, and no sound snapshot covers the earlier entries");
+            format!("the log begins at {first}, and no intact snapshot covers the earlier entries");
         found.add(at_file(Code::GAP_AFTER_SNAPSHOT, &segment.path, message), &[]);
     }
 }
@@ -312,7 +315,7 @@ fn faults_of(segment: &Segment) -> impl Iterator<Item = Fault> {
             "the header of a batch is damaged.\n{behind} intact entries follow, but their indexes are not known"
         )),
         (_, Some(named)) if named != entries => {
-            Some(format!("it has {entries} entries, but its name says {named}"))
+            Some(format!("the segment has {entries} entries, but its file name indicates {named}"))
         }
         (End::Zeros, Some(_)) => Some("zeros follow the last batch of a closed segment".to_owned()),
         _ => None,
@@ -327,17 +330,19 @@ fn check_aside(dir: &Directory, layout: &Layout, found: &mut Found) {
         let continues = layout.aside.iter().any(|spot| Arc::ptr_eq(&spot.segment, segment));
         let behind = if let End::Garbage(entries) = segment.end { entries } else { 0 };
         let (severity, what) = match continues {
-            true => (Severity::Error, "They continue the log"),
+            true => (Severity::Error, "These entries continue the log"),
             false => (
                 Severity::Warning,
-                "Nothing proves that they still continue the log, so they are not used",
+                "raftlog cannot confirm that these entries still continue the log, so they are \
+                 not used",
             ),
         };
         let entries = segment.entries() + behind;
         let message = format!(
-            "dqlite has put this segment aside with {entries} entries, and never reads it again.\n{what}"
+            "dqlite has renamed this segment with {entries} entries as corrupt, and never reads \
+             it again.\n{what}"
         );
-        let harm = "it would write others in their place";
+        let harm = "it would write other entries in their place";
         let precaution =
             continues.then_some(Precaution::StayStopped { server: "the server", harm });
         let fault = at_file(Code::STRAY_FILES, &segment.path, message).as_severity(severity);

@@ -31,8 +31,10 @@ fn evidence(path: &Path, head: &[u8]) -> Option<&'static str> {
         }
         Some(_) => header
             .filter(|it| it.check() == Checksum::Right)
-            .map(|_| "begins with a batch whose checksum is right"),
-        None => Metadata::read(head).filter(|_| is_metadata(path)).map(|_| "holds term and vote"),
+            .map(|_| "begins with a batch whose checksum is correct"),
+        None => Metadata::read(head)
+            .filter(|_| is_metadata(path))
+            .map(|_| "contains the term and the vote"),
     }
 }
 

@@ -221,5 +221,5 @@ fn lost_before(dir: &Directory, open: &[&Arc<Segment>]) -> Option<&'static str> 
     let mut databases = open.first().filter(|_| next.is_some())?.databases.iter();
     databases
         .any(|(name, growth)| sizes.get(name).is_some_and(|size| growth.needed > *size))
-        .then_some("the first open segment needs pages that its database does not have yet")
+        .then_some("the first open segment needs pages that its database does not contain yet")
 }

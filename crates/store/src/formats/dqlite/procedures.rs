@@ -25,13 +25,18 @@ pub(crate) fn refill<'f>(
         let [file, other] = METADATA_FILES.map(|name| dir.join(name));
         actions.extend([Action::Write { file, bytes }, Action::SetAside(other)]);
     }
-    let away = "If the other nodes have a leader, move the segments and snapshots away";
-    let start = "After moving the segments and snapshots away, start the node: it gets everything again from the leader";
-    let otherwise =
-        "If the others have no leader, leave the files: `raftlog repair` saves what can be proven";
+    let away =
+        "If the other nodes have a leader, move the segments and snapshots out of the directory";
+    let start = "After moving the segments and snapshots, start the node: it receives all data \
+        from the leader again";
+    let otherwise = "If the other nodes have no leader, leave the files in place: `raftlog \
+        repair` saves the entries that can be verified";
     Procedure::new("refill", Loss::OwnCopy)
         .ending(format!(". {away}. {start}. {otherwise}"))
-        .say("A refill takes all entries from this node, which keeps term, vote and the YAML files")
+        .say(
+            "Resynchronizing from the leader removes all entries from this node; its term, vote \
+            and YAML files are kept",
+        )
         .change(away, actions)
         .say(start)
         .say(otherwise)
@@ -47,7 +52,7 @@ pub(crate) fn write_yaml(file: &Path) -> Remedy {
         true => "`ID: NUMBER`, `Address: HOST:PORT` and `Role: 0` of this node",
         false => "`- ID: NUMBER`, `  Address: HOST:PORT` and `  Role: 0` of each member",
     };
-    let write = format!("Write {} anew, with the lines {what}", file.display());
+    let write = format!("Recreate {} with the lines {what}", file.display());
     let sentences = [write.as_str(), "`raftlog inspect` shows the members"];
     let procedure = Procedure::sentences("write-yaml", Loss::Nothing, sentences);
     procedure.local().released_as(Remedy::WriteYaml(file.to_owned()))

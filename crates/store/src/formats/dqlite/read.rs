@@ -62,13 +62,15 @@ impl DqliteStore {
     /// The note that the files of an empty or a killed node cannot prove that none is missing.
     fn open_note(&self) -> Option<Fault> {
         if !self.dir.has_log() && self.dir.metadata.is_some() && !self.dir.has_lost_only_log() {
-            let message = "it has neither entries nor a snapshot.\nThat is right for a spare. Any other node gets \
-                           them from a leader, and only another node can show that there is one";
+            let message = "the node has neither entries nor a snapshot.\nThis is normal for a \
+                spare node. Any other node receives them from a leader, and only another node can \
+                show whether there is a leader";
             let fault = fault_with_message(Code::UNCHECKED, message).at(place_of(&self.dir.path));
             return Some(fault.in_group(&GroupId::Unnamed));
         }
-        let message = "the server was killed, and open segments store no index.\nIf one of them, or \
-                       the closed segment before them, was deleted, only another node can show that";
+        let message = "the server was killed, and open segments store no index.\nIf an open \
+            segment, or the closed segment before the open ones, was deleted, only a comparison \
+            with another node can detect that";
         let fault =
             fault_with_message(Code::UNCHECKED, message).at(place_of(&self.dir.open.first()?.path));
         let first = self.layout.spots.iter().find(|spot| spot.segment.range().is_none());

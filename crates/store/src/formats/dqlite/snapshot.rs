@@ -116,9 +116,9 @@ fn damage_in(
     Ok(match read {
         Ok(()) if has_end => None,
         Err(error) if error.kind() != io::ErrorKind::UnexpectedEof => {
-            Some(format!("it cannot be unpacked ({error})"))
+            Some(format!("it cannot be decompressed ({error})"))
         }
-        _ => Some("it ends too early".to_owned()),
+        _ => Some("it is truncated".to_owned()),
     })
 }
 

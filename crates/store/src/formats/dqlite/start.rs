@@ -36,7 +36,8 @@ impl Start {
         if let Some(State::Damaged(file, _)) = snapshot.map(|snapshot| &snapshot.state) {
             return refuses(
                 file,
-                "it loads only its newest snapshot, and some releases hang there",
+                "it loads only its newest snapshot, which is damaged, and some releases hang \
+                 while loading it",
             );
         }
         let covered = snapshot.map(|snapshot| snapshot.name.index);
@@ -64,7 +65,7 @@ fn load(
         if let Some(first) = run.first().filter(|_| next - 1 > covered) {
             return refuses(
                 &first.path,
-                "this segment continues neither the one before it nor the snapshot",
+                "this segment continues neither the previous segment nor the snapshot",
             );
         }
     }
@@ -84,7 +85,7 @@ fn load(
                 Some((_, earlier)) => load(dir, (earlier, &[]), covered, false),
                 None => refuses(
                     &segment.path,
-                    "it checks every segment, also those that it does not need",
+                    "it checks every segment, including those that it does not need",
                 ),
             };
         }

@@ -74,19 +74,23 @@ pub fn faults(dir: &Path, info: &Yaml, cluster: &Yaml) -> Vec<Fault> {
         let (code, severity, message) = match own {
             Yaml::Nodes(_) => return None,
             Yaml::Missing if *other == Yaml::Missing => return None,
-            Yaml::Missing if name == CLUSTER => refuses("it has info.yaml, but not this file"),
+            Yaml::Missing if name == CLUSTER => {
+                refuses("info.yaml exists, but this file is missing")
+            }
             Yaml::Missing => doubts(
                 Severity::Warning,
-                "a program that writes cluster.yaml does not start without this file",
+                "this file is missing, and an application that writes cluster.yaml does not start \
+                 without it",
             ),
             Yaml::NoText => refuses("this file is not text"),
-            Yaml::Empty if name == INFO => refuses("this file does not say which node it is"),
-            Yaml::Empty => {
-                doubts(Severity::Error, "this file lists no node, so the program finds no leader")
-            }
+            Yaml::Empty if name == INFO => refuses("this file does not identify the node"),
+            Yaml::Empty => doubts(
+                Severity::Error,
+                "this file lists no node, so the application finds no leader",
+            ),
             Yaml::Unusual => doubts(
                 Severity::Warning,
-                "this file does not have ID, Address and Role of each node, a line each",
+                "this file does not list the ID, Address and Role of each node on separate lines",
             ),
         };
         Some(fault_with_message(code, message).as_severity(severity).at(place_of(&dir.join(name))))

@@ -106,7 +106,8 @@ pub(super) fn damage(
         let user = shown(user);
         finding(
             format!(
-                "the password hash of the user \"{user}\" is damaged, and etcd does not notice that"
+                "the password hash of the user \"{user}\" is damaged, and etcd does not detect \
+                 this"
             ),
             remedy,
         )
@@ -137,7 +138,7 @@ fn changed_name(database: &Database) -> Result<Option<String>, StoreError> {
             rows.iter().find(|(key, row)| bytes_in(row, NAME) != Some(key.as_slice()))
         {
             return Ok(Some(format!(
-                "the row \"{}\" of the bucket {bucket} holds another name than its key",
+                "the row \"{}\" of the bucket {bucket} contains a name that differs from its key",
                 shown(key)
             )));
         }

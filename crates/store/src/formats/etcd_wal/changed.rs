@@ -38,10 +38,11 @@ const MARGIN: u64 = 4;
 /// So many conditional puts after the newest row are held against the store. Each may cost a search in it.
 const SWAPS_MAX: usize = 8;
 
-const UNWRITTEN: &str = "has a name or a value that no write in the log has.\nIf the store comes from another cluster, a rebuilt one lacks its keys";
-const NOT_KEPT: &str = "has a new value, although its write in the log keeps the old one";
+const UNWRITTEN: &str = "has a name or a value that matches no write in the log.\nIf the store \
+    comes from another cluster, a rebuilt store will not contain its keys";
+const NOT_KEPT: &str = "has a new value, although its write in the log keeps the old value";
 const OUT_OF_ORDER: &str =
-    "does not fit the order of the writes in the log, so it or a later row has changed";
+    "does not match the order of the writes in the log, so it or a later row has changed";
 
 /// A store, and the entries in the segments that it has applied.
 pub(super) struct ValueCheck<'c> {
@@ -107,7 +108,8 @@ impl<'c> ValueCheck<'c> {
             && let Some((row, place)) = self.find_row(revision, |it| it.key == key)?
             && !changed.iter().any(|(finding, _)| finding.is_error())
         {
-            let what = "replaces or deletes a key that the store never had, so the name of a key has changed";
+            let what = "replaces or deletes a key that never existed in the store, so the name of \
+                a key has changed";
             changed.push((about_row(&row, revision, what).at(place), None));
         }
         if !changed.iter().any(|(finding, _)| finding.is_error()) {
@@ -138,7 +140,7 @@ impl<'c> ValueCheck<'c> {
             let Some(put) = self.successful_put(later)? else { return Ok(None) };
             format!("a write of entry {}", self.index_of(put))
         };
-        let found = format!("the key-value store lacks {what}, and etcd does not notice that");
+        let found = format!("the key-value store is missing {what}, and etcd does not detect this");
         Ok(Some(Finding::note(Rule::CHANGED_VALUE, found).at(place_of(&self.database.path()))))
     }
 
@@ -246,8 +248,8 @@ impl<'c> ValueCheck<'c> {
         };
         let key = shown(&nearest.key);
         let found = format!(
-            "{part} of the key \"{key}\" at revision {revision} differs from its write in the log, and \
-             etcd does not notice that"
+            "{part} of the key \"{key}\" at revision {revision} differs from its write in the \
+             log, and etcd does not detect this"
         );
         let mut finding = harm.finding(found).at(place);
         if harm == Harm::Unknown {

@@ -557,7 +557,7 @@ impl Database {
         faults.extend(found.faults.into_iter().filter(|fault| !self.faults.contains(fault)));
         if found.unreported_faults > 0 {
             let found =
-                format!("{} more faults in the references between pages", found.unreported_faults);
+                format!("{} more errors in the references between pages", found.unreported_faults);
             faults.push(
                 fault_with_message(Code::DAMAGED_DATABASE, found)
                     .at(self.pages.place(0, self.size_bytes())),

@@ -50,8 +50,9 @@ impl Driver for EtcdWalDriver {
                 _ => has_data |= fs.metadata(&path).is_ok_and(|found| found.size_bytes > 0),
             }
         }
-        let evidence =
-            || "the files are named like etcd segments, but none begins like one".to_owned();
+        let evidence = || {
+            "the files are named like etcd segments, but none has a valid segment header".to_owned()
+        };
         Ok(has_data.then(|| vec![evidence()]))
     }
 

@@ -298,7 +298,7 @@ impl EtcdWalFollower {
         }
         let missing = indexes(first, last).map(IndexRange::words).unwrap_or_default();
         let found = format!(
-            "the log lacks {missing}, which a snapshot up to {} covers",
+            "the log is missing {missing}, which a snapshot up to {} covers",
             self.snapshot_index
         );
         fault_with_message(Code::HOLE, found).at_index(LogIndex(first)).as_severity(Severity::Info)

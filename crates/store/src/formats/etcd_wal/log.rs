@@ -147,7 +147,7 @@ impl Log {
             let entry = entry.filter(|found| found.0 != term);
             let contradiction = match (other, entry) {
                 (_, Some(found)) => format!("the entry has term {found}"),
-                (Some(other), None) => format!("another marker says term {}", other.term),
+                (Some(other), None) => format!("another marker records term {}", other.term),
                 (None, None) => continue,
             };
             let message = format!(
@@ -198,7 +198,7 @@ impl Log {
 /// The fault for missing entries that no snapshot covers.
 pub fn missing_entries_fault(first: u64, last: u64) -> Fault {
     let missing = indexes(first, last).map(IndexRange::words).unwrap_or_default();
-    let message = format!("the log lacks {missing}, and no marker names a snapshot up to {last}");
+    let message = format!("the log is missing {missing}, and records no snapshot up to {last}");
     let expected = format!("entry {first}, or the marker of a snapshot up to {last}");
     let found = format!("entry {}", last.saturating_add(1));
     fault_with_expected(Code::DAMAGE, message, expected, Some(found)).at_index(LogIndex(first))

@@ -211,8 +211,8 @@ pub fn reads_snap_files(fs: &dyn Fs, snap: &Path) -> Result<bool, StoreError> {
 
 /// The note for the log of an etcd server that lies apart from its data directory.
 fn log_alone_note(dir: &Path) -> Finding {
-    let found = "this log needs a key-value store, and no directory snap lies beside it.\nIf etcd runs \
-                 with --wal-dir, raftlog takes its data directory and the same flag";
+    let found = "this log needs a key-value store, but there is no snap directory next to it.\nIf \
+        etcd runs with --wal-dir, give raftlog the data directory and the same flag";
     Finding::note(Rule::UNSEEN_SNAPSHOT, found).at(place_of(dir))
 }
 
@@ -240,8 +240,8 @@ fn refuses(release: Release, trouble: Trouble) -> bool {
 /// can be: `raftlog repair` leaves a short segment too, and no copy beside it.
 pub fn cut_segment(torn: &Finding) -> Finding {
     let found = format!(
-        "{}.\nA server reserves the space of a segment, so unless a repair has shortened this file, \
-         it was probably cut, and may have lost acknowledged entries",
+        "{}.\netcd preallocates each segment, so unless a repair has shortened this file, it was \
+         probably truncated, and may have lost acknowledged entries",
         torn.facts
     );
     let mut cut = torn.clone().with_remedy(Remedy::Repair(RepairEffect::Saves));
@@ -277,8 +277,8 @@ pub fn torn_record_warning(
     let effect = if log.was_cut() { RepairEffect::Saves } else { RepairEffect::DropsRecord };
     Ok(REFUSALS.iter().find(|refusal| refusal.trouble == trouble).map(|refusal| {
         let found = format!(
-            "etcd {}, and programs that embed it, {} on such a last record; other releases remove \
-             the record when they start",
+            "etcd {}, and applications that embed it, {} on such a last record; other releases \
+             remove the record when they start",
             refusal.releases, refusal.effect
         );
         Finding::note(Rule::REFUSED_DATA, found)
@@ -397,16 +397,18 @@ impl Member<'_> {
             {
                 (
                     format!(
-                        "etcd reads entry {at} again, which sets the cluster's version to {version}.\nThe cluster was \
-                     downgraded since, so etcd may die with \"invalid downgrade\""
+                        "etcd reads entry {at} again, which sets the cluster's version to \
+                         {version}.\nThe cluster was downgraded later, so etcd may exit with \
+                         \"invalid downgrade\""
                     ),
                     Severity::Warning,
                 )
             }
             (Some((at, version)), _) => (
                 format!(
-                    "etcd must apply entry {at} again, which sets the cluster's version to {version}.\n\
-                     The cluster was downgraded since, so etcd dies with \"invalid downgrade\""
+                    "etcd must apply entry {at} again, which sets the cluster's version to \
+                     {version}.\nThe cluster was downgraded later, so etcd exits with \"invalid \
+                     downgrade\""
                 ),
                 Severity::Error,
             ),
@@ -418,14 +420,14 @@ impl Member<'_> {
                 match contradicts(database, entries.map(|it| Ok(it?.entry)))? {
                     true => (
                         format!(
-                            "{begin}.\nThe snapshot is of the cluster before that, so etcd skips \
+                            "{begin}.\nThe snapshot was taken before that restore, so etcd skips \
                              the entries up to {applied} of the new log"
                         ),
                         Severity::Error,
                     ),
                     false => (
                         format!(
-                            "{begin}.\nIf the snapshot is of the cluster before that, etcd skips \
+                            "{begin}.\nIf the snapshot was taken before that restore, etcd skips \
                              the entries up to {applied} of the new log"
                         ),
                         Severity::Warning,
@@ -493,7 +495,7 @@ impl Member<'_> {
             (true, true) => None,
             (true, false) => self.snap_file_fault(start)?,
             (false, true) if !self.uses_markers => {
-                Some(self.outdated_store_fault(" from 3.7 on")?.as_severity(Severity::Info))
+                Some(self.outdated_store_fault(" 3.7 or later")?.as_severity(Severity::Info))
             }
             (false, _) => Some(self.outdated_store_fault("")?.with_remedy(self.remedy(start)?)),
         })
@@ -504,7 +506,7 @@ impl Member<'_> {
         let path = self.snap.join(db::NAME);
         let message = format!("the key-value store {} is damaged", path.display());
         let fault =
-            Finding::expecting(Rule::STATE_MISMATCH, message, "a sound store, or none", None);
+            Finding::expecting(Rule::STATE_MISMATCH, message, "an intact store, or none", None);
         fault.at(place_of(&path)).with_remedy(Remedy::MoveAway(Obstacle::EtcdStore, vec![path]))
     }
 
@@ -528,8 +530,8 @@ impl Member<'_> {
         };
         let newest = self.newest_marker();
         let message = format!(
-            "{what}, but the newest snapshot that the log names ends at {newest}: etcd{releases} \
-             does not start with such a store (\"{STATE_TOO_OLD}\")"
+            "{what}, but the newest snapshot that the log records ends at {newest}: \
+             etcd{releases} does not start with such a store (\"{STATE_TOO_OLD}\")"
         );
         let fault =
             Finding::expecting(Rule::STATE_MISMATCH, message, format!("{newest} or more"), found);
@@ -620,8 +622,8 @@ impl Member<'_> {
         let (words, severity) = match self.uses_markers || self.database.is_none() {
             true if damaged.is_some() => return Ok(None),
             true => {
-                let words = "etcd needs this file only through 3.6, and those releases do not \
-                             start without it";
+                let words = "only etcd 3.6 and earlier need this file, and those releases do not \
+                    start without it";
                 (words.to_owned(), Severity::Info)
             }
             false => {
@@ -633,7 +635,7 @@ impl Member<'_> {
                     false => "",
                 };
                 let words = format!(
-                    "etcd through 3.6 does not start without it{error}, but newer releases do"
+                    "etcd 3.6 and earlier do not start without it{error}, but later releases do"
                 );
                 (words, Severity::Error)
             }

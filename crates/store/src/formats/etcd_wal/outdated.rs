@@ -66,8 +66,9 @@ pub fn log_from_before_restore(
     }
     let wal = parent_of(&segment.source.path);
     let found = format!(
-        "the key-value store was restored from a snapshot at revision {}, but the log in {} is from before \
-         the restore, so etcd would either apply its {} to the restored keys, deletions too, or not start",
+        "the key-value store was restored from a snapshot at revision {}, but the log in {} is \
+         from before the restore, so etcd would either apply its {} to the restored keys, \
+         including deletions, or fail to start",
         database.newest_revision()?,
         wal.display(),
         replayed.words()
@@ -233,7 +234,8 @@ pub fn snapshots_beyond_log(
         false => ("may have", Severity::Warning),
     };
     let message = format!(
-        "a snapshot reaches entry {}, but the log ends at {last}, so this member {verb} lost {}",
+        "a snapshot extends to entry {}, but the log ends at {last}, so this member {verb} lost \
+         {}",
         newest.index,
         lost.words()
     );
@@ -241,7 +243,7 @@ pub fn snapshots_beyond_log(
         true => restore_or_continue(lost, beyond.iter().map(|file| file.path.as_path())).into(),
         false => Remedy::Rejoin(Rejoin::default()),
     };
-    let expected = format!("a log that reaches {}", newest.index);
+    let expected = format!("a log that extends to {}", newest.index);
     let finding =
         Finding::expecting(Rule::STATE_MISMATCH, message, expected, Some(last.to_string()));
     let finding = finding.at(place_of(&newest.path)).at_index(LogIndex(newest.index));

@@ -17,21 +17,22 @@ const RESTORE_AGAIN: &str =
 pub(super) fn from_backup_and_log(store: &Path, enough: IndexRange, loses: Loss) -> Procedure {
     let member = parent_of(parent_of(store));
     let (node, first) = (parent_of(member), enough.first());
-    let mut sentences = vec!["This is the only member, so no other node has the data".to_owned()];
+    let mut sentences =
+        vec!["This is a single-node cluster, so no other node has the data".to_owned()];
     let base = if first.0 == 0 { "" } else { " --base BACKUP" };
     if first.0 == 0 {
         sentences.push("But the log has every entry, so nothing is lost".to_owned());
     } else {
         sentences.push(format!(
-            "But the log has every entry after {first}, so with a backup or a saved snapshot of this cluster that \
-             reaches entry {first}, nothing is lost"
+            "But the log has every entry after {first}, so with a backup or a saved snapshot of \
+             this cluster that includes entry {first}, nothing is lost"
         ));
         let older: &[&str] = match loses {
-            Loss::Nothing => &["An older one is refused"],
+            Loss::Nothing => &["An older backup is refused"],
             _ => &[
                 "It must have been taken after this cluster was restored or downgraded",
-                "An older one is refused, also the one that it was restored from, and to restore that instead loses \
-                 every later write",
+                "An older backup is refused, including the one that this cluster was restored \
+                 from, and restoring that backup instead loses every later write",
             ],
         };
         sentences.extend(older.iter().copied().map(str::to_owned));
@@ -50,7 +51,8 @@ pub(super) struct Patch {
 /// Puts the true bytes of changed values back. Unlike a new put, that keeps their revisions.
 pub(super) fn copy_from_log(store: &Path, patches: Vec<Patch>) -> Procedure {
     let patch = |Patch { bytes, offset }| Action::Patch { file: store.to_owned(), offset, bytes };
-    let say = "with etcd stopped, overwrite the changed bytes of the store with those in the log";
+    let say = "with etcd stopped, overwrite the changed bytes of the store with the original \
+        bytes from the log";
     Procedure::new("copy-from-log", Loss::Nothing)
         .change(say, patches.into_iter().map(patch))
         .local()
@@ -58,10 +60,10 @@ pub(super) fn copy_from_log(store: &Path, patches: Vec<Patch>) -> Procedure {
 
 /// Moves a restored store and the `.snap` files away, so that etcd applies its whole log again.
 pub(super) fn rebuild_from_log(files: &[PathBuf]) -> Procedure {
-    let keep =
-        "To keep them, move the store and the .snap files away, and etcd builds its store again";
+    let keep = "To keep them, move the store and the .snap files out of the directory, and etcd \
+        rebuilds its store";
     Procedure::new("move-away", Loss::Nothing)
-        .say("the log has every entry, also the writes and deletions after the snapshot")
+        .say("the log has every entry, including the writes and deletions after the snapshot")
         .change(keep, files.iter().cloned().map(Action::SetAside))
         .local()
 }
@@ -69,25 +71,26 @@ pub(super) fn rebuild_from_log(files: &[PathBuf]) -> Procedure {
 /// Adds the other way to a procedure that undoes a restore.
 pub(super) fn unless_restore_was_meant(keeping: Procedure) -> Procedure {
     keeping
-        .say("going back to the snapshot instead loses every later write")
-        .say(&format!("If you want that, {RESTORE_AGAIN}"))
+        .say("rolling back to the snapshot instead loses every later write")
+        .say(&format!("To roll back anyway, {RESTORE_AGAIN}"))
 }
 
 /// Only the snapshot's own file still records whether the log reaches it.
 pub(super) fn with_snapshot_as_base(keeping: Procedure) -> Procedure {
-    let text = "as BACKUP, take the snapshot that was just restored, because it may have writes that the log lacks";
+    let text = "as BACKUP, use the snapshot that was just restored, because it may contain writes \
+        that are not in the log";
     keeping.step(text, [])
 }
 
 /// For a restored store beside a log of which only the operator knows the age.
 pub(super) fn start_or_restore_again() -> Procedure {
-    let start =
-        "if etcd has run on this store since the last restore, the log is its own: start etcd";
+    let start = "if etcd has run on this store since the last restore, the log belongs to the store: \
+         start etcd";
     Procedure::new("use-restored-log", Loss::LaterWrites)
         .say(start)
-        .say("otherwise a start applies the old writes and deletions to the restored keys")
-        .say("Going back to the snapshot loses these writes")
-        .say(&format!("To go back, {RESTORE_AGAIN}"))
+        .say("otherwise starting etcd applies the old writes and deletions to the restored keys")
+        .say("Rolling back to the snapshot loses these writes")
+        .say(&format!("To roll back, {RESTORE_AGAIN}"))
         .local()
 }
 
@@ -97,35 +100,44 @@ pub(super) fn use_restored_log(member: &Path, wal: &Path, last: u64) -> Procedur
     let wal_dir =
         if wal == restored { String::new() } else { format!(" --wal-dir {}", quoted_path(wal)) };
     let keep = format!(
-        "If only the old log has them, `raftlog rewind {}{wal_dir} --before {} --base SNAPSHOT --out NEW` keeps them",
+        "If only the old log has these writes, `raftlog rewind {}{wal_dir} --before {} --base \
+         SNAPSHOT --out NEW` keeps them",
         quoted_path(node),
         last.saturating_add(1)
     );
     let procedure = Procedure::new("use-restored-log", Loss::LaterWrites)
-        .say("going back to the snapshot loses every later write")
-        .say("If other members still run with these writes, remove this one and add it again instead")
+        .say("rolling back to the snapshot loses every later write")
+        .say(
+            "If other members still run with these writes, remove this member and add it again \
+            instead",
+        )
         .say(&keep)
         .local();
     if wal == restored {
-        return procedure.say(&format!("to go back, {RESTORE_AGAIN}"));
+        return procedure.say(&format!("to roll back, {RESTORE_AGAIN}"));
     }
     let new = quoted_path(&restored);
     // The path of the log names it without `--wal-dir`, which would hide the restored one.
     let apply = Word::Apply { result: restored, suffix: None, node: wal.to_owned() };
     procedure
-        .step(&format!("to go back, replace the old log with the restored one from {new}"), [apply])
+        .step(
+            &format!("to roll back, replace the old log with the restored log from {new}"),
+            [apply],
+        )
         .say(&format!("if {new} had no log, {RESTORE_AGAIN}"))
 }
 
 /// For the removed member `id`.
 pub(super) fn join_after_removal(id: u64) -> Procedure {
     let check = format!(
-        "check with `etcdctl member list` that the other members run, and do not list {id:x}"
+        "check with `etcdctl member list` that the other members are running, and that {id:x} is \
+         not listed"
     );
-    let join = "then move this directory away, run `etcdctl member add`, and start etcd with an empty \
-                directory and --initial-cluster-state existing";
-    let alone = "if the other members are lost, `etcdutl snapshot restore member/snap/db --skip-hash-check` \
-                 makes a new cluster, without the writes that this store has not applied";
+    let join = "then move this directory aside, run `etcdctl member add`, and start etcd with an \
+        empty directory and --initial-cluster-state existing";
+    let alone = "if the other members are lost, `etcdutl snapshot restore member/snap/db \
+        --skip-hash-check` creates a new cluster, without the writes that this store has not \
+        applied";
     Procedure::new("add-member-again", Loss::OwnCopyOrLaterWrites)
         .step(&check, [])
         .step(join, [])
@@ -140,11 +152,15 @@ pub(super) fn restore_or_continue<'p>(
     let first = lost.first();
     let files = snapshots.map(|file| Action::SetAside(file.to_owned()));
     Procedure::new("restore-or-continue", Loss::LaterWrites)
-        .say(&format!("if a backup or a saved snapshot reaches entry {first}, restore it"))
+        .say(&format!("if a backup or a saved snapshot includes entry {first}, restore it"))
         .say(&format!(
-            "otherwise the writes from entry {first} on are lost, because .snap files hold no keys"
+            "otherwise the writes from entry {first} on are lost, because .snap files contain no \
+             keys"
         ))
-        .change("To go on without them, move the newer .snap files away", files)
+        .change(
+            "To continue without these writes, move the newer .snap files out of the directory",
+            files,
+        )
         .losing(Lost::After(lost.first().previous().unwrap_or_default()))
         .local()
 }

@@ -429,9 +429,9 @@ impl EtcdWalStore {
         if !is_full || self.end().offset_bytes != size_bytes {
             return None;
         }
-        let found = "the newest segment is full, and etcd begins a new segment whenever one is \
-                     full.\nSo a newer segment, with later entries and perhaps another vote, may \
-                     have been removed";
+        let found = "the newest segment is full, so a newer segment may be missing.\netcd starts \
+            a new segment whenever one is full. A removed segment would have contained later \
+            entries and perhaps another vote";
         let fault =
             fault_with_message(Code::MISSING_FILES, found).at(newest.source.place(size_bytes, 0));
         Some(fault.in_group(&GroupId::Unnamed).as_severity(Severity::Warning))
@@ -529,8 +529,9 @@ fn mention_snapshot(fault: &mut Fault, covered: &[Segment]) {
     let file = fault.place.as_ref().map(|place| &place.file);
     if covered.iter().any(|segment| Some(&segment.source.path) == file) {
         let message = format!(
-            "{}; a snapshot holds all entries of this segment, but from 3.4.8 on etcd reads every \
-             segment when it starts, and fails with \"crc mismatch\" while this segment is there",
+            "{}; a snapshot covers all entries of this segment, but etcd 3.4.8 and later reads \
+             every segment when it starts, and fails with \"crc mismatch\" while this segment is \
+             present",
             fault.kind
         );
         let expected = fault.kind.expected().unwrap_or_default();

@@ -29,11 +29,12 @@ pub fn removal(database: &Database, log: &Log) -> Result<Option<Finding>, StoreE
         entry.index <= LogIndex(log.commit_index()) || database.has_removed(own.node);
     let (found, severity) = match is_committed {
         true => (
-            "the cluster has removed this member, so etcd stops, or serves no request",
+            "the cluster has removed this member, so etcd exits, or serves no requests",
             Severity::Error,
         ),
         false => (
-            "this entry removes the member from its cluster, and only the others know whether it was committed",
+            "this entry removes the member from its cluster, and only the other members can show \
+             whether it was committed",
             Severity::Warning,
         ),
     };

@@ -467,8 +467,8 @@ impl Replayer<'_> {
     fn process_checksum(&mut self, frame: &Frame, place: impl Fn() -> raftlog_model::Place) {
         // Like etcd, accept any value while the checksum is still 0.
         if let Some(found) = self.checksum.filter(|found| *found != 0 && *found != frame.crc) {
-            let message = "this segment does not continue the one before it: one of them belongs \
-                           to another log, or a segment between them is missing";
+            let message = "this segment does not continue the previous segment: one of them \
+                belongs to another log, or a segment between them is missing";
             let kind = FaultKind::Broken {
                 message: message.to_owned(),
                 expected: format!("crc32c {:08x}", frame.crc),
@@ -519,8 +519,8 @@ impl Replayer<'_> {
                 let known_term = self.replay.state.map_or(0, |known| known.term);
                 if state.term < known_term {
                     return Err(FaultKind::Field {
-                        what: "term of a state",
-                        expected: format!("{known_term} or more: terms only grow"),
+                        what: "term of a HardState record",
+                        expected: format!("{known_term} or more: terms never decrease"),
                         found: state.term.to_string(),
                     });
                 }
@@ -645,9 +645,9 @@ impl Replayer<'_> {
     /// opens such a log, but never produces one, because it gives a new segment its final file name
     /// only after it has synced the segment's checksum, metadata and newest state.
     fn report_empty(&mut self, segment: &Segment, at: u64) {
-        let found = "the newest segment lacks the records with which every segment begins.\netcd \
-                     never leaves a segment like this, so its records are lost: entries, perhaps a \
-                     vote. etcd would open the log and continue without them";
+        let found = "the newest segment is missing the records with which every segment \
+            begins.\netcd never leaves a segment in this state, so its records are lost: entries, \
+            and perhaps a vote. etcd would open the log and continue without them";
         let fault = fault_with_message(Code::MISSING_FILES, found).at(segment.source.rest(at));
         self.add_fault(fault.as_severity(Severity::Warning));
     }
@@ -678,7 +678,7 @@ fn too_many_pieces(path: &Path) -> StoreError {
         path: path.to_owned(),
         what: format!(
             "the entries are scattered over more than {PIECES_MAX} ranges, and an index of them \
-             would take too much memory"
+             would need too much memory"
         ),
         way_out: "use the log of another member".to_owned(),
     }
@@ -705,7 +705,8 @@ fn contradiction(before: &State, now: &State) -> Option<FaultKind> {
         });
     }
     (now.commit < before.commit).then(|| FaultKind::Broken {
-        message: "the commit index goes down from one state to the next; it can only grow"
+        message: "the commit index decreases from one HardState record to the next; it must never \
+            decrease"
             .to_owned(),
         expected: format!("{} or more", before.commit),
         found: Some(now.commit.to_string()),

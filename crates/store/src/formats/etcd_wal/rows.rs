@@ -40,7 +40,10 @@ impl Database {
     ) -> Result<Scanned, StoreError> {
         let mut scanned = Scanned::default();
         let Some((pages, root)) = self.tree_of(b"key") else {
-            return Ok(Scanned { damage: Some("it has no bucket key".to_owned()), ..scanned });
+            return Ok(Scanned {
+                damage: Some("the bucket \"key\" is missing".to_owned()),
+                ..scanned
+            });
         };
         let finished = self.number("meta", "finishedCompactRev")?.unwrap_or_default();
         let mut gaps = Gaps::above(self.compacted_revision()?.max(finished));
@@ -59,7 +62,7 @@ impl Database {
                 if let Some(missing) = revision.and_then(|it| gaps.see(it, row.key))
                     && missing <= last
                 {
-                    let lost = || format!("it lacks a write of revision {missing}");
+                    let lost = || format!("a write of revision {missing} is missing");
                     scanned.damage.get_or_insert_with(lost);
                 }
                 if revision > Some(last) {
@@ -77,7 +80,7 @@ impl Database {
                     }
                     _ => {
                         let broken =
-                            || format!("the row at offset {} does not decode", row.offset_bytes);
+                            || format!("the row at offset {} cannot be decoded", row.offset_bytes);
                         scanned.damage.get_or_insert_with(broken);
                     }
                 }

@@ -239,7 +239,8 @@ impl AfterSnapshot {
         let found = format!(
             "{segments} {are} not copied, because the snapshot up to {} covers all entries in \
              {them}.\nReplace the whole directory with the copy: etcd 3.4.8 and newer reads every \
-             segment when it starts, and fails with \"crc mismatch\" while a damaged one is there",
+             segment when it starts, and fails with \"crc mismatch\" while a damaged segment is \
+             present",
             self.start
         );
         let fault = fault_with_message(Code::STRAY_FILES, found).at(Place {
@@ -368,8 +369,8 @@ impl Reader<'_, '_> {
         }
         if let Some(start) = unusable {
             let found = format!(
-                "the snapshot up to {start} does not help: etcd only starts from a snapshot that \
-                 the log names, and the log is damaged before the record that names this one"
+                "the snapshot up to {start} cannot be used: etcd only starts from a snapshot that \
+                 the log records, and the log is damaged before the record of this snapshot"
             );
             self.salvaged.add_dropped(fault_with_message(Code::DAMAGE, found));
         }
@@ -487,7 +488,7 @@ pub(crate) struct LoneStore {
     pub store: DatabaseAheadOfLog,
     pub applied: LogIndex,
     pub release: Option<Release>,
-    /// This member, if it is the only voter.
+    /// This member, if it is the sole voter.
     pub only_voter: Option<Server>,
 }
 

@@ -128,7 +128,7 @@ fn foreign_segment_fault(segment: &Segment, owner: Metadata, own: Metadata) -> F
         false => "another cluster",
     };
     let message = format!(
-        "{} belongs to {origin} and was left out.\netcd does not start while it is there",
+        "{} belongs to {origin} and was left out.\netcd does not start while this file is present",
         segment.source.path.display()
     );
     let words =
@@ -155,7 +155,7 @@ pub fn number_faults(segments: &[Segment], ends: &[SegmentEnd]) -> Vec<Fault> {
                 let last = next.name.index.checked_sub(1);
                 let lost = first.zip(last).and_then(|(first, last)| indexes(first, last));
                 let lost = lost.map_or(String::new(), |lost| format!(", with {}", lost.words()));
-                format!("the segments between {number:016x} and this one are missing{lost}")
+                format!("the segments between {number:016x} and this segment are missing{lost}")
             }
         };
         let words = |number: u64| format!("segment {number:016x}");
@@ -186,16 +186,16 @@ pub fn index_faults(segments: &[Segment], ends: &[SegmentEnd]) -> Vec<Fault> {
         }
         let harm = match named < first {
             true => format!(
-                "after a snapshot up to {named} or later, etcd begins to read in this segment and \
-                 refuses the log, because entries are missing"
+                "after a snapshot up to {named} or later, etcd starts reading at this segment and \
+                 rejects the log, because entries are missing"
             ),
             false => "etcd keeps older segments that it could remove, and does not find this \
-                      segment once they are gone"
+                segment once they are removed"
                 .to_owned(),
         };
         let message = format!(
-            "the segment's name says that it begins with {named}, but the records before it say \
-             {first}: {harm}"
+            "the segment's file name gives {named} as its first index, but the preceding records \
+             indicate {first}: {harm}"
         );
         let expected = format!("{:016x}-{first:016x}{SEGMENT_SUFFIX}", segment.name.sequence);
         let fault = fault_with_expected(Code::REFUSED_DATA, message, expected, None);
@@ -240,9 +240,9 @@ fn leftovers_in(
 /// the name is not recognised.
 fn describe_log_dir_file(name: &str) -> Option<(String, Severity)> {
     let (words, severity) = if name.ends_with(".wal.broken") {
-        ("the copy that etcd's repair made before it cut the segment", Severity::Info)
+        ("the copy that etcd's repair made before it truncated the segment", Severity::Info)
     } else if name.ends_with(".tmp") {
-        ("a segment that etcd has prepared but not yet used", Severity::Info)
+        ("a segment that etcd has preallocated but not yet used", Severity::Info)
     } else if SegmentName::read(name).is_some() {
         return None;
     } else if let Some(needed) = find_segment_name(name) {

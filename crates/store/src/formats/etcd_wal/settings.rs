@@ -199,7 +199,7 @@ fn changed_members(database: &Database, log: &Log) -> Result<Vec<Damage>, StoreE
     for bucket in ["members", "members_removed"] {
         if let Some((key, _)) = database.rows_of(bucket)?.iter().find(|it| id_in(&it.0).is_none()) {
             let text =
-                format!("the key \"{}\" in the bucket {bucket} is no member's id", shown(key));
+                format!("the key \"{}\" in the bucket {bucket} is not a member id", shown(key));
             changed.push((harm, text));
         }
     }
@@ -210,9 +210,9 @@ fn changed_members(database: &Database, log: &Log) -> Result<Vec<Damage>, StoreE
     for (key, row) in database.rows_of("members")? {
         let (harm, what) = match db::member(&row) {
             // Where that matters, the check of all values has said so.
-            None => (harm, "does not decode, and etcd reads it from 3.6 on"),
+            None => (harm, "cannot be decoded, and etcd 3.6 and later reads it"),
             Some(it) if id_in(it.id.as_bytes()) != id_in(&key) => {
-                (harm.min(Harm::Unknown), "holds another id than its key")
+                (harm.min(Harm::Unknown), "contains an id that differs from its key")
             }
             Some(it) if id_in(&key) != own && !is_url(&it.address) => {
                 (harm.min(Harm::Unknown), "has no URL at which it can be reached")
@@ -228,7 +228,7 @@ fn changed_members(database: &Database, log: &Log) -> Result<Vec<Damage>, StoreE
 fn changed_lease(database: &Database) -> Result<Option<Damage>, StoreError> {
     let rows = database.rows_of("lease")?;
     let has_changed = rows.iter().any(|(key, lease)| *key != number_in(lease, 1).to_be_bytes());
-    let text = "a row of the bucket lease holds another id than its key";
+    let text = "a row of the bucket lease contains an id that differs from its key";
     Ok(has_changed.then(|| (Harm::Unknown, text.to_owned())))
 }
 
@@ -250,8 +250,8 @@ fn changed_compaction(database: &Database, log: &Log) -> Result<Option<Damage>, 
         }
     }
     let text = format!(
-        "the store has begun a compaction up to revision {begun} and finished one up to {finished}, \
-         and one of these numbers has changed"
+        "the store records a compaction scheduled up to revision {begun} and one finished up to \
+         {finished}, and one of these numbers has changed"
     );
     Ok(has_changed.then_some((Harm::Unknown, text)))
 }
@@ -265,7 +265,7 @@ fn changed_version(
     let stored = database.value("cluster", "clusterVersion")?.and_then(|it| db::parse_release(&it));
     Ok(stored.filter(|it| log.replay.past.contradicts_version(*it, applied)).map(|stored| {
         let text =
-            format!("the store has {stored} as the cluster's version, which no entry has set");
+            format!("the store records the cluster version {stored}, which no entry has set");
         (Harm::Unknown, text)
     }))
 }

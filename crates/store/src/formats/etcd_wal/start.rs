@@ -54,7 +54,7 @@ impl Start {
     pub fn unseen_snapshot_fault(&self) -> Fault {
         let found = format!(
             "the log begins after a snapshot up to {}; raftlog read neither its .snap file, which \
-             etcd through 3.6 needs, nor a key-value store",
+             etcd 3.6 and earlier need, nor a key-value store",
             self.index()
         );
         fault_with_message(Code::REFUSED_DATA, found)
@@ -96,7 +96,7 @@ pub fn find_start(
             let Some((marker, contents)) = valid_snap_file(fs, &file, log)? else { continue };
             let store = if contents.is_v2_store { ", with a v2 store inside" } else { "" };
             let evidence = format!(
-                "begins after {}, the newest snapshot that a marker names{store}",
+                "begins after {}, the newest snapshot that the log records{store}",
                 file.name
             );
             let members = match contents.members.is_empty() {
@@ -121,7 +121,7 @@ pub fn find_start(
             });
         }
         None if has_missing_entries => {
-            "entries are missing, and no marker says that a snapshot covers them"
+            "entries are missing, and the log records no snapshot that covers them"
         }
         None => "begins with index 1: no snapshot is in use",
     };

@@ -199,7 +199,7 @@ fn incomplete_end(
     let kind = match stop {
         Stop::Zero | Stop::End => {
             let found = format!(
-                "non-zero bytes from {} on, after the last record; they hold no complete \
+                "non-zero bytes from {} on, after the last record; they contain no complete \
                  record, and etcd erases them",
                 nonzero_at.unwrap_or(at)
             );
@@ -277,9 +277,9 @@ fn record_with_wrong_length(
 fn describe_record(kind: u64, data: &[u8]) -> String {
     match (kind, EntryParts::read(data), State::read(data)) {
         (ENTRY, Ok(entry), _) => format!("entry {} of term {}", entry.index, entry.term),
-        (STATE, _, Ok(State { term, vote: 0, .. })) => format!("a state of term {term}"),
+        (STATE, _, Ok(State { term, vote: 0, .. })) => format!("a HardState of term {term}"),
         (STATE, _, Ok(State { term, vote, .. })) => {
-            format!("a state of term {term} with the vote for {vote:x}")
+            format!("a HardState of term {term} with the vote for {vote:x}")
         }
         (SNAPSHOT, ..) => "a snapshot marker".to_owned(),
         _ => "a record".to_owned(),

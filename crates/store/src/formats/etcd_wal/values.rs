@@ -73,8 +73,8 @@ impl<'p> Values<'p> {
                 // A page loses rows at its end. Inside it, the number of a row within its revision has more
                 // likely changed, and that number only orders the rows.
                 let (verb, severity) = match missing == revision && position > 0 {
-                    true => ("may lack", Severity::Warning),
-                    false => ("lacks", Severity::Error),
+                    true => ("may be missing", Severity::Warning),
+                    false => ("is missing", Severity::Error),
                 };
                 let message = format!(
                     "the key-value store {verb} a write of revision {missing}, which no compaction has removed"
@@ -85,7 +85,8 @@ impl<'p> Values<'p> {
             }
             if !decodes && self.faults.len() < FAULTS_MAX {
                 let message = format!(
-                    "a value in the bucket {} does not decode.\netcd reads every value when it starts",
+                    "a value in the bucket {} cannot be decoded.\netcd reads every value when it \
+                     starts",
                     bucket.escape_ascii()
                 );
                 let fault = fault_with_expected(Code::DAMAGED_DATABASE, message, expected, None);

@@ -387,8 +387,8 @@ pub fn unreadable(
         let range = IndexRange::new(LogIndex(first), LogIndex(last));
         let entries = range.map(IndexRange::words).unwrap_or_default();
         let message = format!(
-            "{entries} cannot be read: {}.\nThe server starts on this log, but stops with \"broken \
-             entry\" when it reads this part",
+            "{entries} cannot be read: {}.\nThe server starts with this log, but exits with \
+             \"broken entry\" when it reads this part",
             fault.kind
         );
         let expected = fault.kind.expected().unwrap_or_default();

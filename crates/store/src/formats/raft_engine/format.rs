@@ -121,7 +121,7 @@ impl Header {
             (Some(version), _) if version != 2 => {
                 invalid(VERSION_FIELD_NAME, "1 or 2", version.to_string())
             }
-            _ => invalid("header of the file", "version and alignment", "cut off".to_owned()),
+            _ => invalid("header of the file", "version and alignment", "truncated".to_owned()),
         }
     }
 
@@ -345,7 +345,7 @@ pub fn unpack(stored: &[u8]) -> Result<Vec<u8>, FaultKind> {
         FaultKind::Field { what: "block of entries", expected, found }
     };
     let (len, block) =
-        stored.split_first_chunk::<4>().ok_or_else(|| invalid("cut off".to_owned()))?;
+        stored.split_first_chunk::<4>().ok_or_else(|| invalid("truncated".to_owned()))?;
     let len = u64::from(u32::from_le_bytes(*len));
     let max = (block.len() as u64).saturating_mul(LZ4_RATIO_MAX).min(BLOCK_BYTES_MAX);
     if len > max {

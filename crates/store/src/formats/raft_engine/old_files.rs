@@ -37,8 +37,8 @@ impl RaftEngineStore {
         let later = count.saturating_sub(oldest.saturating_sub(first_appended) as usize + 1);
         let (who, has) = if keepers.len() == 1 { ("region", "has") } else { ("regions", "have") };
         let found = format!(
-            "{who} {} still {has} entries in the oldest file that is in use, so neither it nor the \
-             {later} files after it can go",
+            "{who} {} still {has} entries in the oldest file that is in use, so neither that file \
+             nor the {later} files after it can be deleted",
             names.join(", ")
         );
         (later + 1 >= FILES_MIN)

@@ -344,8 +344,8 @@ pub(super) fn tikv_expects_log_in(fs: &dyn Fs, dir: &Path) -> bool {
 
 /// The fault for a TiKV node whose log is missing from `dir` (R118).
 pub(crate) fn missing_log(dir: &Path) -> Fault {
-    let message = "this TiKV's log is missing, and TiKV does not start without it (\"Cannot \
-                       find raft data set\")";
+    let message = "the Raft log of this TiKV store is missing, and TiKV does not start without it \
+        (\"Cannot find raft data set\")";
     let fault = fault_with_expected(Code::STATE_MISMATCH, message, "files of raft-engine", None);
     fault.at(place_of(dir))
 }
@@ -388,8 +388,8 @@ fn refuse_unsupported_files(fs: &dyn Fs, dir: &Path, files: &[LogFile]) -> Resul
         return Err(unsupported(
             dir,
             &format!("these files have version {version} of raft-engine's format"),
-            "raftlog knows only versions 1 and 2. Read the files with `tikv-ctl` of the release \
-             that wrote them",
+            "raftlog supports only versions 1 and 2. Read the files with `tikv-ctl` of the \
+             release that wrote them",
         ));
     }
     let encrypted = Encrypted::beside(fs, dir);

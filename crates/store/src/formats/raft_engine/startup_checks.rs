@@ -209,9 +209,9 @@ pub fn startup_fault(
     let hard =
         HardState { term: Some(begin.term), commit: Some(begin.index), ..HardState::default() };
     if *is_installing && metadata.installed.is_none() {
-        let message = "this region stops TiKV from starting: it was installing a snapshot, but the \
-                       state of that snapshot is missing (\"failed to get raftstate from kv engine, \
-                       when recover from applying state\")";
+        let message = "this region prevents TiKV from starting: it was installing a snapshot, but \
+            the state of that snapshot is missing (\"failed to get raftstate from kv engine, when \
+            recover from applying state\")";
         let fault =
             fault_with_expected(Code::STATE_MISMATCH, message, "the state of a snapshot", None);
         return Ok(Some(fault.in_group(group)));
@@ -221,8 +221,8 @@ pub fn startup_fault(
     let local = local.unwrap_or(LocalState { hard, last: INITIAL_INDEX_AND_TERM });
     let Some((index, why)) = failed_check(&local, &apply, look_up)? else {
         let found = format!(
-            "TiKV was stopped while it installed the snapshot up to {}.\nAt its next start, that \
-             snapshot replaces this log, so raftlog has not compared the log with it",
+            "TiKV was stopped while it was installing the snapshot up to {}.\nAt its next start, \
+             that snapshot replaces this log, so raftlog has not compared the log with it",
             local.last
         );
         return Ok(replacement.map(|_| fault_with_message(Code::UNCHECKED, found).in_group(group)));
@@ -231,7 +231,7 @@ pub fn startup_fault(
         Some(last) => format!("the log ends at {last}"),
         None => "the log is empty".to_owned(),
     };
-    let message = format!("this region stops TiKV from starting: {why}; {ends}");
+    let message = format!("this region prevents TiKV from starting: {why}; {ends}");
     let fault =
         fault_with_expected(Code::STATE_MISMATCH, message, format!("entry {index}"), Some(ends));
     Ok(Some(fault.in_group(group).at_index(LogIndex(index))))
@@ -309,7 +309,7 @@ pub fn wrong_last_entry(group: &GroupId, last: Option<u64>, recorded: u64) -> Op
     let missing = last.checked_add(1).map(LogIndex);
     let missing = missing.and_then(|first| IndexRange::new(first, LogIndex(recorded)));
     let differs =
-        format!("the log ends at {last}, but its state names {recorded} as the last entry");
+        format!("the log ends at {last}, but its state records {recorded} as the last entry");
     let message = match missing {
         Some(missing) => {
             let are = if missing.count() == 1 { "is" } else { "are" };

@@ -30,7 +30,7 @@ pub fn end_fault(file: &LogFile, stop: &Stop, is_newest: bool) -> Result<Fault, 
     let source = &file.source;
     let place = source.rest(stop.at);
     let fault = |code, message: String| {
-        let expected = stop.kind.expected().unwrap_or_else(|| "a whole batch".to_owned());
+        let expected = stop.kind.expected().unwrap_or_else(|| "a complete batch".to_owned());
         fault_with_expected(code, message, expected, stop.kind.found()).at(place.clone())
     };
     let kind = &stop.kind;
@@ -42,8 +42,9 @@ pub fn end_fault(file: &LogFile, stop: &Stop, is_newest: bool) -> Result<Fault, 
                 Severity::Info,
             ),
             (_, 0) => (
-                "the newest file has only zeros: the power failed just after its creation, or its \
-                 batches are lost.\nOnly the other nodes can show which",
+                "the newest file contains only zeros: the power failed just after its creation, \
+                 or its batches are lost.\nOnly a comparison with the other nodes can show which \
+                 is the case",
                 Severity::Warning,
             ),
             _ => (
@@ -67,8 +68,8 @@ pub fn end_fault(file: &LogFile, stop: &Stop, is_newest: bool) -> Result<Fault, 
     Ok(match next {
         Some(next) => {
             let message = format!(
-                "{kind}, and valid batches follow at byte {next}: damage.\nThe server would cut the \
-                 file here when it starts, and lose them"
+                "{kind}, and valid batches follow at byte {next}, so the file is damaged.\nThe \
+                 server would truncate the file here when it starts, and lose those batches"
             );
             fault(Code::DAMAGE, message)
         }
@@ -83,8 +84,8 @@ pub fn end_fault(file: &LogFile, stop: &Stop, is_newest: bool) -> Result<Fault, 
         }
         None => {
             let message = format!(
-                "{kind}: an incomplete write, or old data in a reused file.\nThe server cuts the \
-                 file here when it starts"
+                "{kind}: an incomplete write, or old data in a reused file.\nThe server truncates \
+                 the file here when it starts"
             );
             fault(Code::TORN_WRITE, message)
         }

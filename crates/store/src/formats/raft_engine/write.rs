@@ -218,7 +218,7 @@ impl LogSink for RaftEngineSink {
     fn begin_group(&mut self, group: &GroupId, state: &LogState) -> Result<(), StoreError> {
         let before = self.group.as_ref().map(|before| before.id.clone());
         if before.as_ref().is_some_and(|before| before >= group) {
-            return Err(self.partial.refused("groups do not ascend".to_owned()));
+            return Err(self.partial.refused("groups are not in ascending order".to_owned()));
         }
         let Some(number) = region_number(group) else {
             return Err(self.partial.refused(refused_group(group).unwrap_or_default()));
@@ -242,7 +242,8 @@ impl LogSink for RaftEngineSink {
         for entry in batch {
             if group.last.is_some_and(|last| last.next() != Some(entry.index)) {
                 let what = format!(
-                    "index {} does not follow the last one, and raft-engine stores no holes",
+                    "index {} does not follow the previous index, and raft-engine cannot store \
+                     holes",
                     entry.index
                 );
                 return Err(self.partial.refused(what));

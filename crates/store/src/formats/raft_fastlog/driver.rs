@@ -55,7 +55,7 @@ impl Driver for RaftFastlogDriver {
 
     fn target_notes(&self, _options: &SinkOptions) -> Vec<String> {
         vec![
-            "tidwall/raft-fastlog 0.1.0 opens the new log; no deleted entries come back".to_owned(),
+            "tidwall/raft-fastlog 0.1.0 opens the new log; no deleted entries reappear".to_owned(),
             "the server keeps the whole log in memory; if the file is larger than 64 MiB, the \
              server rewrites it, and needs enough free space for a second file of that size"
                 .to_owned(),

@@ -97,6 +97,6 @@ fn consequence(
     let last_ghost = ghosts.bounds().map_or(index, IndexRange::last);
     format!(
         "a server that opens this file uses {last_ghost} as the last index, finds {missing} \
-         missing, and stops (\"panic: log not found\"); the real log ends at {last}"
+         missing, and exits (\"panic: log not found\"); the real log ends at {last}"
     )
 }

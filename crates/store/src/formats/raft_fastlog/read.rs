@@ -123,7 +123,7 @@ impl RaftFastlogStore {
                 format!("reading: {}; a server sees the same entries", reading.as_str())
             }
             (Reading::Meant, _) => {
-                format!("reading: meant; a server would bring {ghosts} deleted entries back")
+                format!("reading: meant; a server would resurrect {ghosts} deleted entries")
             }
             (Reading::Loader, _) => {
                 format!("reading: loader, with {ghosts} entries that had been deleted")

@@ -53,7 +53,7 @@ pub(super) fn recognise(source: &Source) -> Result<Option<String>, StoreError> {
     Ok(is_typical.then(|| match stop {
         Some(Stop::End) => format!("{found} from the first byte to the last"),
         Some(Stop::Short { .. }) => format!("begins with {found}, and ends inside a record"),
-        Some(_) => format!("begins with {found}, then something else"),
+        Some(_) => format!("begins with {found}, followed by other data"),
         None => format!("begins with {found}"),
     }))
 }

@@ -274,8 +274,8 @@ fn keep_complete_entries(
     let count = incomplete.entries.map_or(kept, |(_, count)| count);
     let found = format!(
         "the last record is torn: {kept} of its {count} entries are kept.\nIf a power cut \
-         interrupted the server, no acknowledged entry is missing. If this is a copy that was cut \
-         off, more entries are missing: take another copy"
+         interrupted the server, no acknowledged entry is missing. If this is a truncated copy, \
+         more entries are missing: take another copy"
     );
     Ok(Some(
         fault_with_message(Code::TORN_WRITE, found)

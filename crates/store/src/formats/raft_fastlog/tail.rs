@@ -15,7 +15,7 @@ use crate::formats::raft_fastlog::search::{Next, find_next};
 use crate::io::window::Source;
 use raftlog_model::{Code, Fault, FaultKind, GroupId, Severity};
 
-const REFUSED: &str = "the server refuses such a file and does not start";
+const REFUSED: &str = "the server rejects such a file and does not start";
 
 /// The fault for the data after the last complete record: an interrupted write (R114) or damage
 /// (R115). `None` if the file ends with a complete record. `progress` is called with the number of

@@ -94,7 +94,7 @@ impl RaftFastlogSink {
             if self.last_index.is_some_and(|last| last >= entry.index) {
                 return Err(self
                     .partial
-                    .refused(format!("indexes do not ascend at {}", entry.index)));
+                    .refused(format!("indexes are not in ascending order at {}", entry.index)));
             }
             self.last_index = Some(entry.index);
         }

@@ -38,7 +38,9 @@ pub(super) fn list_faults(state: &SegmentList, place: Option<&Place>) -> Vec<Fau
         let words = format!("{} is sealed without an entry", name(info));
         found.push((
             Code::MISSING_FILES,
-            format!("{words}: the list says that its first index is {min} and its last one {max}"),
+            format!(
+                "{words}: the segment list records {min} as its first index and {max} as its last"
+            ),
         ));
     }
     for info in sealed().filter(|info| info.index_start == 0) {
@@ -46,15 +48,15 @@ pub(super) fn list_faults(state: &SegmentList, place: Option<&Place>) -> Vec<Fau
         let Some(entries) = indexes(first, info.max_index) else { continue };
         let words = format!(
             "{} is sealed without an index (raft-wal up to 0.4.0 does this after deleting entries \
-             at the end): raft-wal refuses to read {}, raftlog reads them",
+             at the end): raft-wal refuses to read {}, but raftlog can read them",
             name(info),
             entries.words()
         );
         found.push((Code::REFUSED_DATA, words));
     }
     if infos.last().is_some_and(SegmentInfo::is_sealed) {
-        let words = "every segment is sealed: raft-wal begins a new segment at index 1, which \
-                     overwrites the existing segment that begins at that index";
+        let words = "every segment is sealed: raft-wal creates a new segment at index 1, which \
+            overwrites the existing segment that begins at that index";
         found.push((Code::REFUSED_DATA, words.to_owned()));
     }
     let next = state.next_segment_id;

@@ -249,7 +249,7 @@ impl MetaDb {
         }
         let place = self.list_at.clone().unwrap_or_else(|| self.place());
         self.list_corrections.extend(wrong.into_iter().map(|wrong| {
-            let found = format!("the segment list is damaged: it says that {wrong}");
+            let found = format!("the segment list is damaged: it records that {wrong}");
             fault_with_message(Code::MISSING_FILES, found).at(place.clone())
         }));
         self.segment_list.segments = Some(infos);

@@ -131,8 +131,9 @@ impl RaftWalStore {
         if let Some(info) = infos.iter().find(|info| info.codec != CODEC) {
             return Err(StoreError::Unsupported {
                 path: dir.to_owned(),
-                what: format!("the entries of segment {} are in codec {}", info.id, info.codec),
-                way_out: "raftlog knows only codec 1; read the log with the program that wrote it"
+                what: format!("the entries of segment {} use codec {}", info.id, info.codec),
+                way_out: "raftlog supports only codec 1; read the log with the application that \
+                    wrote it"
                     .to_owned(),
             });
         }

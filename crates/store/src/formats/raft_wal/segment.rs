@@ -128,9 +128,9 @@ impl Segment {
             }
             (None, false) => {
                 let found = format!(
-                    "the last segment {name} is missing or empty.\nThe log has lost its entries from {first} \
-                     on, unless the server crashed just before it created the file. raft-wal \
-                     would begin an empty segment and report nothing"
+                    "the last segment {name} is missing or empty.\nThe log has lost its entries \
+                     from {first} on, unless the server crashed just before it created the file. \
+                     raft-wal would create an empty segment and report nothing"
                 );
                 fault_with_message(Code::MISSING_FILES, found)
             }
@@ -184,7 +184,7 @@ impl Segment {
                 format!("its file ends with entry {last}")
             });
             let found = format!(
-                "the last segment held entries from {first} on, but {left}.\nraft-wal would \
+                "the last segment contained entries from {first} on, but {left}.\nraft-wal would \
                  continue from there and report nothing"
             );
             (found, Severity::Error)
@@ -233,8 +233,8 @@ impl Segment {
                     return Err(StoreError::Unsupported {
                         path: self.path.to_path_buf(),
                         what: format!("a raft-wal segment in format version {version}"),
-                        way_out: "raftlog knows only version 0; read the log with the server that \
-                                  wrote it"
+                        way_out: "raftlog supports only version 0; read the log with the server \
+                            that wrote it"
                             .to_owned(),
                     });
                 }

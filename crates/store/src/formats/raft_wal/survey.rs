@@ -338,7 +338,7 @@ impl Surveyor<'_> {
         let real =
             index.map_or("there is none".to_owned(), |index| format!("it begins at {}", index.at));
         let found = format!(
-            "the metadata says that the segment's index begins at {start}, but {real}: raft-wal \
+            "the metadata places the segment's index at offset {start}, but {real}: raft-wal \
              reads wrong entries, or none"
         );
         self.add_misread(found, start, 0);
@@ -437,13 +437,13 @@ impl Surveyor<'_> {
         if has_index || end.has_index {
             let found = match is_kept && has_index {
                 true => {
-                    "the last segment is sealed, but the metadata says that it is not (a crash \
-                     came before the metadata was updated): raft-wal reads the segment and refuses \
-                     every append"
+                    "the last segment is sealed, but the metadata lists it as unsealed (a crash \
+                     occurred before the metadata was updated): raft-wal reads the segment and \
+                     rejects every append"
                 }
                 false => {
                     "a crash interrupted the sealing of the last segment: raft-wal removes the \
-                     unfinished part, and still refuses every append"
+                     unfinished part, and still rejects every append"
                 }
             };
             self.add_misread(found.to_owned(), self.found.end, 0);

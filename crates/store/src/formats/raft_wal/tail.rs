@@ -138,9 +138,9 @@ pub fn torn_end_fault(
             }
             (None, Stop::PastEnd(bytes)) => {
                 let at = end.at;
-                format!("a frame of {bytes} bytes at {at} would end after the end of the file")
+                format!("a frame of {bytes} bytes at {at} would extend past the end of the file")
             }
-            (None, Stop::Unwritten) => "the last batch has no commit".to_owned(),
+            (None, Stop::Unwritten) => "the last batch has no commit frame".to_owned(),
         };
         let count = cut_batch.map_or(end.entries, |batch| batch.entries);
         let last = next.saturating_add(count).checked_sub(1);

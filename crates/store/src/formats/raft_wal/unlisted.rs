@@ -42,18 +42,18 @@ pub fn lost_list_fault(
     }
     let contents = match segments_with_data(fs, dir, FIRST_ID)?.len() {
         0 => return Ok(meta.list_fault.clone().map(Finding::from)),
-        1 => "the directory holds a segment with entries".to_owned(),
-        count => format!("the directory holds {count} segments with entries"),
+        1 => "the directory contains a segment with entries".to_owned(),
+        count => format!("the directory contains {count} segments with entries"),
     };
     let why = match &meta.list_fault {
-        Some(Fault { kind: FaultKind::Missing { .. }, .. }) => "is gone".to_owned(),
+        Some(Fault { kind: FaultKind::Missing { .. }, .. }) => "is missing".to_owned(),
         Some(fault) => format!("is damaged ({})", fault.kind),
         None => "is empty".to_owned(),
     };
     let found = format!("the segment list in {META_FILE} {why}, but {contents}");
     let place = meta.list_fault.as_ref().and_then(|fault| fault.place.clone());
     let place = place.or_else(|| meta.list_at.clone()).unwrap_or_else(|| meta.place());
-    let harm = "raft-wal may begin an empty log and delete all entries";
+    let harm = "raft-wal may create an empty log and delete all entries";
     let finding = Finding::note(Rule::DAMAGED_DATABASE, found)
         .with_precaution(Precaution::StayStopped { server: "the server", harm });
     Ok(Some(finding.at(place).with_remedy(Remedy::Repair(RepairEffect::RebuildsList(META_FILE)))))

@@ -298,10 +298,11 @@ impl LogSink for RaftWalSink {
                 let what = match self.last {
                     Some(last) => {
                         format!(
-                            "index {index} does not follow {last}, and raft-wal stores no holes"
+                            "index {index} does not follow {last}, and raft-wal cannot store \
+                             holes"
                         )
                     }
-                    None => format!("raft-wal stores no entry with index {index}"),
+                    None => format!("raft-wal cannot store an entry with index {index}"),
                 };
                 return Err(self.partial.refused(what));
             }

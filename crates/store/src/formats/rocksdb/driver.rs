@@ -123,7 +123,7 @@ impl Driver for RocksDbDriver {
             is_numbered && file.path.extension().is_some_and(|end| end == "log" || end == "sst");
         let current = file.path.with_file_name(CURRENT);
         let evidence = match (is_current, is_part) {
-            (true, _) => "names the MANIFEST of a RocksDB database",
+            (true, _) => "refers to the MANIFEST of a RocksDB database",
             (_, true) if has_bytes_at(file.fs, &current, 0, MANIFEST.as_bytes())? => {
                 "data next to RocksDB's CURRENT file"
             }

@@ -11,7 +11,7 @@ pub(crate) fn write_current(manifest: &Path) -> Remedy {
     let bytes = [manifest.file_name().unwrap_or_default().as_encoded_bytes(), b"\n"].concat();
     let write = Action::Write { file: manifest.with_file_name(CURRENT), bytes };
     Procedure::new("write-current", Loss::Nothing)
-        .change("name the only MANIFEST in CURRENT", [write])
+        .change("write the name of the only MANIFEST into CURRENT", [write])
         .local()
         .released_as(Remedy::WriteCurrent(manifest.to_owned()))
 }
@@ -27,8 +27,12 @@ pub(crate) fn delete_text_logs(dir: &Path, files: impl IntoIterator<Item = PathB
     let discard = [Word::shell("raftlog discard "), Word::Node(dir.to_owned())];
     Procedure::new("delete-text-logs", Loss::Nothing)
         .ending(": stop the server, and delete it")
-        .change("stop the server, and set RocksDB's diagnostic messages aside", text_logs)
-        .step("to free the space, destroy them and all other files that raftlog has kept for `revert`", discard)
+        .change("stop the server, and move RocksDB's diagnostic log files aside", text_logs)
+        .step(
+            "to free the space, permanently delete them and all other files that raftlog has \
+            kept for `revert`",
+            discard,
+        )
         .released_as(Remedy::DeleteTextLogs(dir.to_owned()))
 }
 
@@ -36,8 +40,8 @@ pub(crate) fn delete_text_logs(dir: &Path, files: impl IntoIterator<Item = PathB
 pub(crate) fn restore_snapshot() -> Remedy {
     let sentences = [
         "Copy the directory \"snapshot\" back from the newest backup of this member",
-        "Without a backup, wait until the other members have a leader, move the directory of this group \
-         away, and start this member: it fetches everything from the leader",
+        "Without a backup, wait until the other members have a leader, move the directory of this \
+         group aside, and start this member: it fetches everything from the leader",
     ];
     Procedure::sentences("restore-snapshot", Loss::OwnCopyOrLaterWrites, sentences).into()
 }

@@ -200,7 +200,7 @@ impl RocksDbStore {
         let state = &self.groups.get(&GroupId::Unnamed)?.state;
         let behaviour = match (self.database.is_refused(), self.database.is_gone()) {
             _ if self.codec != ValueCodec::Sofa => return None,
-            (true, _) => "says \"Fail to init RocksDBLogStorage\" and does not start",
+            (true, _) => "reports \"Fail to init RocksDBLogStorage\" and does not start",
             (_, true) => "starts with an empty log here",
             _ => return None,
         };
@@ -211,7 +211,7 @@ impl RocksDbStore {
         let lost: Vec<String> = entries.into_iter().chain(snapshot).collect();
         if lost.is_empty() && !self.database.is_refused() {
             let found = format!("a SOFAJRaft server, such as Nacos, {behaviour}");
-            let wait = "it or delete anything before you know that the log is lost for good";
+            let wait = "it or delete anything before you know that the log is permanently lost";
             let precaution = Precaution::StayStopped { server: wait, harm: "" };
             return Some(
                 Finding::note(Rule::REFUSED_DATA, found)
@@ -224,9 +224,9 @@ impl RocksDbStore {
             false => lost.join(" and "),
         };
         let found = format!(
-            "a SOFAJRaft server, such as Nacos, {behaviour}.\nDeleting the directory, as is \
-             often advised, loses {lost}. If the folder meta-data is deleted with it, the node \
-             also forgets its vote and may vote twice"
+            "a SOFAJRaft server, such as Nacos, {behaviour}.\nDeleting the directory, as is often \
+             advised, loses {lost}. If the folder meta-data is deleted with it, the node also \
+             loses its vote and may vote twice"
         );
         let finding =
             Finding::note(Rule::REFUSED_DATA, found).with_precaution(Precaution::BackUpFirst);
@@ -538,7 +538,7 @@ fn refuse_hybrid_storage(fs: &dyn Fs, dir: &Path) -> Result<(), StoreError> {
             "SOFAJRaft's HybridLogStorage keeps its newer entries outside RocksDB, in files that \
                raftlog does not read"
                 .to_owned(),
-        way_out: "read this log with the program that wrote it".to_owned(),
+        way_out: "read this log with the application that wrote it".to_owned(),
     })
 }
 

@@ -32,8 +32,8 @@ pub(super) fn destroyed_original(
         |file: &&OtherFile| logs.iter().all(|log| is_copy_of(fs.as_ref(), dir, log, file));
     let original = others.iter().find(is_original)?;
     let copy = format!(
-        ".\nraftlog found {}, a copy from an earlier time, and reads it only if you name it. \
-         For an only voter that copy counts as a backup",
+        ".\nraftlog found {}, an earlier copy, and reads it only if you specify its path. For a \
+         single-node cluster that copy counts as a backup",
         first.display()
     );
     let damage = missing_log_fault(fs, &original.path).and(&copy);
@@ -90,13 +90,15 @@ pub(super) fn doubts(
         leftover(&file.path, file.size_bytes, &found)
     });
     let replaced = original_of(&log.path).map(|original| {
-        let found = format!("no log is here, and {shown} is named like a copy that was set aside");
+        let found =
+            format!("there is no log at this path, and {shown} is named like a renamed copy");
         // A directory without that name may be just a place for copies.
         let is_there = fs.symlink_metadata(&original).is_ok();
         let severity = if is_there { Severity::Error } else { Severity::Warning };
         leftover(&original, 0, &found).as_severity(severity)
     });
-    let text = "Before the program starts, look up which log it opens, and verify that by its name";
+    let text = "Before the application starts, find out which log it opens, and verify that log \
+        by its path";
     let remedy = Remedy::from(Procedure::sentence("find-log", Loss::Nothing, text));
     destroyed.chain(replaced).map(|finding| finding.with_remedy(remedy.clone())).collect()
 }

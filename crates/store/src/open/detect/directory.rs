@@ -282,13 +282,13 @@ fn ambiguous_error(
         Err(error) => return error.into(),
     };
     let what = match &by {
-        _ if is_same_node => "this data directory holds two logs; name the one you want",
+        _ if is_same_node => "this data directory contains two logs; specify the one you want",
         Choice::Files(_) => {
-            "there is more than one Raft log here; name the one you want, or use \
+            "there is more than one Raft log here; specify the one you want, or use \
              --redb-file-pattern if each file is a group"
         }
         Choice::Path | Choice::Table => {
-            "there is more than one Raft log here; name the one you want"
+            "there is more than one Raft log here; specify the one you want"
         }
     };
     let line = |candidate: &Candidate| {
@@ -329,7 +329,7 @@ fn no_log_error(
             Owner::of(Observation::UnreadLog(fs, path))
         {
             let what = format!("a log of {format}; raftlog does not read this format");
-            let way_out = "nothing is wrong with it as far as raftlog knows: leave it".to_owned();
+            let way_out = "raftlog found no sign of damage: leave the log as it is".to_owned();
             return StoreError::Unsupported { path: path.clone(), what, way_out }.into();
         }
     }

@@ -21,7 +21,7 @@ use raftlog_model::remedy::{Disorder, FileChange, Obstacle, Precaution, Remedy, 
 use raftlog_model::{FaultKind, Finding, Place, Rule, Severity};
 use raftlog_vfs::{FileKind, Fs, parent_of};
 
-const FORGETS_VOTE: &str = "it would begin an empty log and forget its vote";
+const FORGETS_VOTE: &str = "it would create an empty log and lose its vote";
 
 /// The fault for a path at which a server finds no usable log.
 pub(super) fn no_log_fault(log: &Path, found: String) -> Finding {
@@ -48,7 +48,7 @@ pub(super) fn missing_log_fault(fs: &Arc<dyn Fs>, log: &Path) -> Finding {
     let has_only_wal = fs.metadata(log).is_err() && fs.metadata(&wal).is_ok();
     let log = if has_only_wal { wal.as_path() } else { log };
     if let Some(format) = format_of_remains(fs, log) {
-        let found = format!("the beginning of the file is damaged, but entries of {format} follow");
+        let found = format!("the beginning of the file is damaged, but {format} entries follow");
         return no_log_fault(log, found).with_remedy(Remedy::Repair(RepairEffect::Saves));
     }
     let finding = in_place_of_log(fs.as_ref(), log);
@@ -61,17 +61,17 @@ pub(super) fn missing_log_fault(fs: &Arc<dyn Fs>, log: &Path) -> Finding {
     // The files that are left, so that nobody deletes them.
     let survivor = match (state_file, &newest) {
         (Some(file), Some(it)) => {
-            Some(format!("{file} next to it holds the state up to entry {}", it.index))
+            Some(format!("{file} next to it contains the state up to entry {}", it.index))
         }
-        (Some(file), None) => Some(format!("{file} next to it holds the server's state")),
-        (None, newest) => {
-            newest.as_ref().map(|it| format!("the snapshots next to it reach index {}", it.index))
-        }
+        (Some(file), None) => Some(format!("{file} next to it contains the server's state")),
+        (None, newest) => newest
+            .as_ref()
+            .map(|it| format!("the snapshots next to it extend to index {}", it.index)),
     };
     // Anything else in its place would keep the server from beginning a new log.
     let in_place = fs.symlink_metadata(log).ok().map(|found| (found.kind, found.size_bytes));
     let is_free = matches!(in_place, None | Some((FileKind::File, 0)));
-    let alone = |survivor| format!(" {survivor}, where this node is the only voter");
+    let alone = |survivor| format!(" {survivor}, where this node is the sole voter");
     match (newest.filter(|it| it.servers.len() == 1 && server.is_some()), survivor) {
         (Some(newest), Some(survivor)) if matches!(in_place, Some((FileKind::File, 1..))) => {
             let remedy = Remedy::StartOnSnapshot(log.to_owned(), newest.index);
@@ -96,7 +96,7 @@ pub(super) fn missing_log_fault(fs: &Arc<dyn Fs>, log: &Path) -> Finding {
 fn in_place_of_log(fs: &dyn Fs, log: &Path) -> Finding {
     let folder = parent_of(log);
     let is_broken = |path: &Path| fs.symlink_metadata(path).is_ok() && fs.metadata(path).is_err();
-    let own_disk = Some("; if the log has a disk of its own");
+    let own_disk = Some("; if the log is on a separate disk");
     let (reason, disk) = match fs.metadata(log).map(|found| (found.kind, found.size_bytes)) {
         Ok((FileKind::Dir, _)) if fs.list(log).is_ok_and(|names| !names.is_empty()) => {
             ("the directory has other files, but no log", own_disk)
@@ -117,7 +117,7 @@ fn in_place_of_log(fs: &dyn Fs, log: &Path) -> Finding {
         Err(_) if fs.list(folder).is_ok_and(|names| !names.is_empty()) => {
             ("the log is missing", None)
         }
-        Err(_) => ("the log is missing", Some("; if it has a disk of its own")),
+        Err(_) => ("the log is missing", Some("; if it is on a separate disk")),
     };
     no_log_fault(log, reason.to_owned()).with_precaution(disk.map(Precaution::Mount))
 }
@@ -180,7 +180,7 @@ fn deleted_log(fs: &dyn Fs, log: &Path) -> Option<Finding> {
     let (pid, name) = (holder.pid?, holder.name.unwrap_or_else(|| "a process".to_owned()));
     let found = format!(
         "the log was deleted, but {name} (pid {pid}) still has it open.\nThe log is lost when \
-         this process ends"
+         this process exits"
     );
     let file = is_named_like_log(log).then(|| (open, log.to_owned()));
     Some(
@@ -264,7 +264,7 @@ pub(super) fn misplaced_log_fault(
             .with_remedy(Remedy::Rearrange(Disorder::Moved, changes.clone())),
         None => stray
             .followed_by(missing_log_fault(shared, &place))
-            .and(&format!(".\nraftlog found {found}, a copy from an earlier time"))
+            .and(&format!(".\nraftlog found {found}, an earlier copy"))
             .with_precaution(Precaution::OldCopy),
     };
     Some((finding, changes))
@@ -318,8 +318,8 @@ pub(super) fn nested_folder_fault(fs: &dyn Fs, path: &Path, log: &Candidate) -> 
         return None;
     }
     let explanation = format!(
-        "it holds only a folder of the same name.\nIf {} is the data directory, the server does not \
-         find its log and begins an empty one",
+        "it contains only a subdirectory of the same name.\nIf {} is the data directory, the \
+         server does not find its log and creates an empty one",
         path.display()
     );
     let changes = way_up(fs, &folder.join(name), &folder);

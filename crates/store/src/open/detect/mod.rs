@@ -142,7 +142,7 @@ fn detect_file(
             path: path.to_owned(),
             format,
             evidence: vec![format!(
-                "read as {format}, because --from says so; its content looks like this: {}",
+                "read as {format}, as requested by --from; its content looks like this: {}",
                 found.describe()
             )],
             files: vec![StoreFile { path: path.to_owned(), size_bytes }],
@@ -171,7 +171,7 @@ fn other_file(fs: &dyn Fs, path: &Path, found: Content) -> Result<Found, OpenErr
             let store = path.ancestors().skip(1).take(2).find(is_store);
             let dir = store.or(path.parent()).unwrap_or(path);
             let reason =
-                format!("this file is part of a {format} directory; name the directory instead");
+                format!("this file is part of a {format} directory; specify the directory instead");
             let remedy = Remedy::NameDirectory(dir.to_owned());
             Err(not_found(path, &reason, vec![dir.display().to_string()]).with_remedy(remedy))
         }

@@ -137,8 +137,9 @@ pub(super) fn note_stale_logs(shared: &Arc<dyn Fs>, store: &mut Recognised) {
         store.findings.retain(|it| !(is_stray(it) && it.file().is_some_and(is_stale)));
         store.other_logs.retain(|path| !is_stale(path));
         if is_stale(&store.store) {
-            let explanation = "this log is retired.\nIts program has imported it into FastLog, which \
-                               has all later entries and votes. The state machine still uses this file";
+            let explanation = "this log is no longer in use.\nThe application has imported it \
+                into FastLog, which has all later entries and votes. The state machine still uses \
+                this file";
             store.findings.push(leftover(&store.store, 0, explanation));
         }
     }
@@ -161,8 +162,8 @@ pub(super) fn export_number(log: &Candidate) -> Option<u64> {
 
 /// The warning for a command that reads `log`, if an export has retired that.
 pub(super) fn retired_fault(log: &Candidate) -> Option<Finding> {
-    let explanation = "this log is retired.\nIts program has exported it to another store, which has \
-                       all later entries and votes";
+    let explanation = "this log is no longer in use.\nThe application has exported it to another \
+        store, which has all later entries and votes";
     export_number(log).map(|_| leftover(&log.path, 0, explanation))
 }
 
@@ -172,7 +173,7 @@ pub(super) fn error(fs: &dyn Fs, placeholder: &Path, fastlog: &Path) -> OpenErro
     let is_missing = fs.list(fastlog).is_err_and(|error| error.kind() != PermissionDenied);
     if !is_missing && !matches!(directory_store(fs, fastlog), Ok(None)) {
         let reason =
-            format!("this log has moved to the FastLog {shown}; name the directory instead");
+            format!("this log has moved to the FastLog {shown}; specify the directory instead");
         let remedy = Remedy::NameDirectory(fastlog.to_owned());
         return not_found(placeholder, &reason, vec![shown.to_string()]).with_remedy(remedy);
     }
@@ -182,11 +183,11 @@ pub(super) fn error(fs: &dyn Fs, placeholder: &Path, fastlog: &Path) -> OpenErro
         Err(_) => Remedy::KeepAndRejoin { survivor: None },
     };
     let found =
-        format!("the log is missing: {} says that it has moved here", placeholder.display());
+        format!("the log is missing: {} records that it has moved here", placeholder.display());
     no_log_fault(fastlog, found)
-        .with_precaution(Precaution::Mount(". If it has a disk of its own"))
+        .with_precaution(Precaution::Mount(". If it is on a separate disk"))
         .with_precaution(Precaution::Refrain(
-            "put the old redb file back: it lacks every later entry and vote",
+            "put the old redb file back: it is missing every later entry and vote",
         ))
         .with_remedy(remedy)
         .into()

@@ -13,7 +13,7 @@ pub(super) fn search_as_redb(log: &Path) -> Remedy {
     let flags = Word::shell(" --from redb --in-place");
     let command = [Word::shell("raftlog repair "), Word::Node(log.to_owned()), flags];
     let procedure = Procedure::new("repair", Loss::UnprovenEntries);
-    procedure.step("save what can be proven", command).local().into()
+    procedure.step("save the entries that can be verified", command).local().into()
 }
 
 /// Gives each segment in `names` the name that it is listed with. No two of these are equal.

@@ -11,8 +11,9 @@ use raftlog_vfs::Fs;
 pub(super) const FILE: &str = "server_metadata.json";
 /// The default of `server_rejoin_age_max`.
 const PAUSE_MAX_S: u64 = 7 * 24 * 3600;
-pub(super) const WHEN_EXPIRED: &str = "by server_metadata.json it last ran more than 7 days ago, so it starts \
-    only with a higher server_rejoin_age_max, or without that file";
+pub(super) const WHEN_EXPIRED: &str = "according to server_metadata.json, the server last ran \
+    more than 7 days ago, so it starts only with a higher server_rejoin_age_max, or without that \
+    file";
 
 #[derive(Deserialize)]
 struct Metadata {
@@ -33,7 +34,7 @@ pub(super) fn refused_file(
         &file,
         &format!("{FILE} is not JSON with the time of the last run, so Consul does not start"),
     );
-    Some(finding.with_remedy(do_without(&[file], &["Consul writes the file anew"])))
+    Some(finding.with_remedy(do_without(&[file], &["Consul recreates the file"])))
 }
 
 pub(super) fn valid_until(fs: &dyn Fs, node: &Recognised) -> Option<u64> {

@@ -8,8 +8,9 @@ pub(super) static UNDO: Undo = Undo {
     keyrings: &["serf/local.keyring", "serf/remote.keyring"],
     isolate: GOSSIP_APART,
     warning_about_copy: Some(
-        "As soon as the copy leads, it deregisters every node that it cannot see, with its services and checks. That \
-         ends their sessions, frees their locks, and deletes the keys of sessions with the behavior delete",
+        "As soon as the copy becomes leader, it deregisters every node that it cannot reach, with \
+         its services and checks. That ends their sessions, releases their locks, and deletes the \
+         keys of sessions with the behavior delete",
     ),
     take_back: || steps(&TAKE_BACK),
     independent_of: super::skip::independent_of,
@@ -20,8 +21,8 @@ pub(super) static UNDO: Undo = Undo {
 };
 
 const TAKE_BACK: [(&str, &str); 1] = [(
-    "to take the whole cluster back instead, restore the copy's state. This destroys every later write. It also ends \
-         the sessions and locks of the other nodes for good, and their services are gone until their agents register \
-         them again",
+    "to roll back the whole cluster instead, restore the copy's state. This destroys every later \
+     write. It also permanently ends the sessions and locks of the other nodes, and their \
+     services are missing until their agents register them again",
     r#"consul snapshot save -http-addr="${COPY:?}" back.snap && consul snapshot restore -http-addr="${CLUSTER:?}" back.snap"#,
 )];

@@ -185,9 +185,9 @@ pub(super) static NOMAD: Decoder = Decoder {
     )
 };
 
-const KEYS_OF_VAULT: &str = "the log has the paths of the storage. Give a secret of KV version 1 without its mount: a1, \
-    not kv/a1. KV version 2 encrypts its paths, so no name can match: search with --grep delete, or by time with \
-    --since and --until";
+const KEYS_OF_VAULT: &str = "the log contains Vault's storage paths. Specify a secret of KV \
+    version 1 without its mount: a1, not kv/a1. KV version 2 encrypts its paths, so no name can \
+    match: search with --grep delete, or by time with --since and --until";
 
 /// Protobuf operations, whose values are encrypted.
 pub(super) static VAULT: Decoder = Decoder {

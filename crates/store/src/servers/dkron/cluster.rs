@@ -100,8 +100,11 @@ pub(super) fn objections(peers: &Peers<'_>) -> Vec<Objection> {
             let more = names.split_off(names.len().min(NAMES_SHOWN)).len();
             let more = if more > 0 { format!(" and {more} more") } else { String::new() };
             let found = format!(
-                "{} has jobs that {} has deleted or never had: {}{more}.\nThey run whenever this node leads",
-                node.path, other.path, names.join(", ")
+                "{} has jobs that {} has deleted or never had: {}{more}.\nThey run whenever this \
+                 node is the leader",
+                node.path,
+                other.path,
+                names.join(", ")
             );
             let mut finding = Finding::note(Rule::STATES_DIFFER, found);
             let rejoin = Remedy::Rejoin(Rejoin::new(Some(false), &[]));
@@ -110,7 +113,8 @@ pub(super) fn objections(peers: &Peers<'_>) -> Vec<Objection> {
         }));
     }
     if !is_complete {
-        let found = "the names of the jobs were not compared on all nodes: some are summaries, damaged, or too far behind";
+        let found = "the job names were not compared on all nodes: some nodes were given as \
+            summaries, are damaged, or are too far behind";
         findings.push(Objection::of(Finding::note(Rule::UNCHECKED, found)));
     }
     findings

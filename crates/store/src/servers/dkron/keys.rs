@@ -63,7 +63,7 @@ fn load(
             progress(at)
         })?;
         if !is_whole {
-            keys.doubt_all(format!("{} is damaged: a job does not decode", file.path.display()));
+            keys.doubt_all(format!("{} is damaged: a job cannot be decoded", file.path.display()));
         }
         scheduler.find_overtaken(file, start);
     }

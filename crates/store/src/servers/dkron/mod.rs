@@ -47,17 +47,18 @@ static FACTS: Facts = Facts {
                             an empty directory first and check where it keeps the file",
             },
         ],
-        why_not_other_formats: "by nobody: Dkron opens only raft.db, and would start with an empty one",
-        with_two_logs: "Dkron opens raft.db; it has no raft-wal",
+        why_not_other_formats: "by no server: Dkron opens only raft.db, and would start with an \
+            empty one",
+        with_two_logs: "Dkron opens raft.db; it does not support raft-wal",
         may_be_changed: true,
         not_fastlog: Some(NOT_FASTLOG),
-        beside_other: &[(Format::RaftWal, "no server opens it: Dkron has no raft-wal")],
+        beside_other: &[(Format::RaftWal, "no server opens it: Dkron does not support raft-wal")],
         ..Facts::NONE.log
     },
     files: FileFacts {
         peers: Some(PeersFile {
             needs_info: false,
-            refuses_addresses: Some("it needs the ids"),
+            refuses_addresses: Some("the server requires node ids"),
             refuses_nonvoters: None,
         }),
         // Its API returns its jobs in this form, and `/v1/restore` accepts them.
@@ -127,7 +128,7 @@ impl Questions for Dkron {
     fn start(&self, node: &Checkup<'_>) -> Outlook {
         let is_of_pro = node.description.format != Format::BoltDb;
         let unread =
-            is_of_pro.then_some("whether it is started with --fast: only Dkron Pro has that");
+            is_of_pro.then_some("whether it is started with --fast: only Dkron Pro has that flag");
         Outlook { unread, ..node.outlook(effect) }
     }
 

@@ -5,7 +5,7 @@ use crate::servers::questions::{Objection, Parting, Peer, Peers};
 use raftlog_model::remedy::{Loss, Procedure, Remedy};
 use raftlog_model::{Finding, LogIndex, Rule, Severity, Term};
 
-const FILL_FIRST: &str = "Do not start it before it is filled again";
+const FILL_FIRST: &str = "Do not start the node before its data has been replaced";
 
 pub(super) fn objections(nodes: &Peers<'_>) -> Vec<Objection> {
     let mut objections = Vec::from_iter(nodes.shift());
@@ -41,8 +41,8 @@ impl Peers<'_> {
         });
         let [(_, suspect)] = suspects.collect::<Vec<_>>()[..] else { return None };
         let found = format!(
-            "the entries of {} differ from the first one in its open segments on, so they have probably \
-             shifted: the closed segment before them is lost",
+            "the entries of {} differ starting with the first entry of its open segments, so \
+             their indexes have probably shifted: the closed segment before them is lost",
             suspect.path
         );
         let finding = error(Rule::MISSING_FILES, found, suspect.open_from()?).with_remedy(refill());
@@ -85,8 +85,8 @@ impl Peers<'_> {
         };
         let other = self.nodes.iter().find(knows_more)?;
         let found = format!(
-            "{} has lost the entries in which the others joined, which {} has.\nIt would lead alone, on an \
-             old database",
+            "{} has lost the entries that added the other nodes, which {} has.\nIt would become \
+             the leader of a single-node cluster, with an old database",
             peer.path, other.path
         );
         let finding = error(Rule::MISSING_FILES, found, last.index.next().unwrap_or(last.index))
@@ -125,12 +125,12 @@ impl Peers<'_> {
             Some(Peer { path: later, log, .. }) => {
                 let last = log.recency().unwrap_or_default().1;
                 let found = format!(
-                    "{path} was reconfigured, but {later} is newer: its log reaches entry {last}, and what {path} \
-                     lacks may be committed"
+                    "{path} was reconfigured, but {later} is newer: its log extends to entry \
+                     {last}, and the entries that {path} is missing may be committed"
                 );
                 let text = format!(
-                    "Start no node yet, and do not copy the files of {path}: reconfigure {later} instead, and \
-                     give its files to the others"
+                    "Do not start any node yet, and do not copy the files of {path}: reconfigure \
+                     {later} instead, and copy its files to the other nodes"
                 );
                 let remedy =
                     Remedy::from(Procedure::sentence("reconfigure-newest", Loss::Nothing, &text));
@@ -155,11 +155,12 @@ fn stale_peer(path: &str, stale: &str, is_member: bool, index: LogIndex) -> Find
     let (found, text) = match is_member {
         true => (
             format!(
-                "{path} was reconfigured, but {stale} did not get its files and would win the election.\nThe entries \
-                 that only {path} has would be lost, and the old members would be back"
+                "{path} was reconfigured, but {stale} did not receive its files and would win the \
+                 election.\nThe entries that only {path} has would be lost, and the old \
+                 membership would return"
             ),
             vec![
-                "Start no node yet".to_owned(),
+                "Do not start any node yet".to_owned(),
                 format!("The next steps destroy the log and the vote of {stale}"),
                 format!("Replace the segments and snapshots of {stale} with those of {path}"),
                 "Then remove its metadata files".to_owned(),
@@ -167,8 +168,8 @@ fn stale_peer(path: &str, stale: &str, is_member: bool, index: LogIndex) -> Find
         ),
         false => (
             format!(
-                "{path} was reconfigured without {stale}, which still has the old members and can form a second \
-                 cluster with them"
+                "{path} was reconfigured without {stale}, which still has the old membership and \
+                 can form a second cluster with the old members"
             ),
             vec![format!("Start {path} alone, and let {stale} join only with an empty directory")],
         ),

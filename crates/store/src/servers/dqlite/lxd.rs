@@ -24,8 +24,8 @@ pub(super) fn certificate(
         |file: &&std::path::PathBuf| read(fs, file).is_some_and(|it| Pem::read(&it).is_none());
     // It makes a new pair if one of the two is missing.
     let damaged = pair.iter().find(is_damaged).filter(|_| pair.len() == 2)?;
-    let then =
-        "Without the pair, LXD makes a new one, which its clients and its cluster must trust anew";
+    let then = "Without the key and the certificate, LXD generates new ones, which its clients \
+        and its cluster must be told to trust";
     let finding = refused(damaged, "this file is empty or damaged, so LXD exits");
     Some(finding.with_remedy(do_without(&pair, &[then])))
 }

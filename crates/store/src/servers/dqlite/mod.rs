@@ -31,12 +31,12 @@ const FAMILY: Facts = Facts {
         ..Facts::NONE.log
     },
     files: FileFacts {
-        state_copy: Some(("db.bin", "a SQLite copy of the database from the last clean stop")),
+        state_copy: Some(("db.bin", "a SQLite copy of the database from the last clean shutdown")),
         ..Facts::NONE.files
     },
     startup: StartupFacts {
-        unread: &["what this program needs besides dqlite's directory"],
-        harmless: &["the SQLite databases that the entries build"],
+        unread: &["what this application needs besides dqlite's directory"],
+        harmless: &["the SQLite databases that are built from the entries"],
         ..Facts::NONE.startup
     },
     members: MemberFacts { id_source: INFO, has_decimal_ids: true, ..Facts::NONE.members },
@@ -50,7 +50,7 @@ static ANY: Facts = Facts {
     source: "dqlite 1.11.1 and 1.18.6 were run",
     position_in_lists: Some(8),
     log: LogFacts {
-        stores: &[LogStore::only(Format::Dqlite, "by programs on dqlite or cowsql")],
+        stores: &[LogStore::only(Format::Dqlite, "by applications that use dqlite or cowsql")],
         ..FAMILY.log
     },
     startup: StartupFacts { unread: &[], ..FAMILY.startup },
@@ -69,12 +69,15 @@ static LXD: Facts = Facts {
             "cluster.crt",
             "what a member of a cluster needs besides dqlite's directory",
         )],
-        harmless: &["the SQLite databases that the entries build", "the pages of local.db"],
+        harmless: &[
+            "the SQLite databases that are built from the entries",
+            "the pages of local.db",
+        ],
         ..FAMILY.startup
     },
     operation: OperationFacts {
         new_address: Some(
-            "LXD has its own way: stop all members, and run `lxd cluster edit` on each",
+            "LXD has its own procedure: stop all members, and run `lxd cluster edit` on each",
         ),
         ..FAMILY.operation
     },
@@ -88,7 +91,8 @@ static INCUS: Facts = Facts {
     log: LogFacts { stores: &[LogStore::only(Format::Dqlite, "by Incus")], ..FAMILY.log },
     operation: OperationFacts {
         new_address: Some(
-            "Incus has its own way: stop all members, and run `incus admin cluster edit` on each",
+            "Incus has its own procedure: stop all members, and run `incus admin cluster edit` on \
+             each",
         ),
         ..FAMILY.operation
     },
@@ -179,7 +183,8 @@ impl Questions for Dqlite {
     fn recovery(&self, kept: &Kept<'_>) -> Option<RecoverySteps> {
         let wrapped = |command: &str, remove: &str| {
             let rejoin = format!(
-                "remove each other member with `{remove} --force NAME`. It can then join as a new one"
+                "remove each other member with `{remove} --force NAME`. It can then join as a new \
+                 member"
             );
             [format!("run `{command} recover-from-quorum-loss`"), rejoin]
         };
@@ -240,12 +245,12 @@ fn unprovable(finding: &Finding) -> Option<&'static str> {
     let name = finding.file()?.file_name().unwrap_or_default();
     match finding.code {
         Rule::STRAY_FILES if name.as_encoded_bytes().starts_with(b"corrupt-") => {
-            Some("it has put entries aside at an earlier start")
+            Some("it renamed segments as corrupt at an earlier start")
         }
         Rule::UNCHECKED if name.as_encoded_bytes().starts_with(b"open-") => {
-            Some("it was killed, and a deleted segment at the end of its log would not show")
+            Some("it was killed, and a deleted segment at the end of its log cannot be detected")
         }
-        Rule::UNCHECKED => Some("it has no log, and gets one only from a leader"),
+        Rule::UNCHECKED => Some("it has no log, and can receive one only from a leader"),
         _ => None,
     }
 }

@@ -13,9 +13,9 @@ use raftlog_model::change::Action;
 use raftlog_model::remedy::{Loss, Procedure, Remedy, Word};
 use raftlog_model::{Server, Suffrage, Term};
 
-const OTHERS_JOIN: &str = "never start another node on its old files: it could win the election with an older log. \
-    Let it join with an empty directory. To keep it as a member instead, run recover with its directory and an \
-    --address for every member";
+const OTHERS_JOIN: &str = "never start another node with its old files: it could win the election \
+    with an older log. Let it join with an empty directory. To keep it as a member instead, run \
+    recover with its directory and an --address for every member";
 
 /// The file in `dir` that lists `members`, with its text.
 fn member_list(dir: &Path, members: &[Server]) -> (PathBuf, String) {
@@ -33,12 +33,13 @@ fn reconfigure(dir: &Path, own: &Server) -> String {
 
 /// Brings the new address of a node into its log.
 pub(super) fn new_address(dir: &Path, moved: &Server, members: &[Server]) -> Remedy {
-    let back = "Put the old address back, or bring the new one into the log with .reconfigure";
+    let back = "Restore the old address, or write the new address to the log with .reconfigure";
     let procedure = Procedure::sentence("reconfigure", Loss::Nothing, back).local();
     if members.len() > 1 {
         let Server { id, address, .. } = moved;
         let recover = format!(
-            "Stop all nodes; `raftlog recover NODE... --address {id}={address}` then has the steps"
+            "Stop all nodes; `raftlog recover NODE... --address {id}={address}` then prints the \
+             steps"
         );
         return procedure.say(&recover).into();
     }
@@ -48,7 +49,7 @@ pub(super) fn new_address(dir: &Path, moved: &Server, members: &[Server]) -> Rem
             "to use the new address, list it in cluster.yaml",
             [Action::Write { file, bytes: text.into() }],
         )
-        .step("then bring that list into the log", [Word::Shell(reconfigure(dir, moved))])
+        .step("then write that list to the log", [Word::Shell(reconfigure(dir, moved))])
         .into()
 }
 
@@ -70,21 +71,23 @@ pub(super) fn recovery(kept: &Kept<'_>) -> Option<RecoverySteps> {
         .extend(kept.others.iter().zip(others).map(|(node, member)| identity(&node.store, member)));
     let mut then = vec![
         RecoveryStep::new(
-            "put ids and addresses into info.yaml, and the members into cluster.yaml",
+            "write the ids and addresses to info.yaml, and the members to cluster.yaml",
             Means::Write(files),
         ),
-        RecoveryStep::new("bring the members into its log", Means::Command(reconfigure(dir, own))),
+        RecoveryStep::new("write the members to its log", Means::Command(reconfigure(dir, own))),
     ];
     // Only one log gets the new entry, and those of the others become copies of it.
-    let copy = "the next command replaces the log, the snapshots and the vote of the other nodes with copies from this one";
+    let copy = "the next command replaces the log, the snapshots and the vote of the other nodes \
+        with copies from this node";
     if !kept.others.is_empty() {
         let dirs = [dir].into_iter().chain(kept.others.iter().map(|node| &node.store));
         then.push(RecoveryStep::new(copy, Means::CopyLog(dirs.cloned().collect())));
     }
     if kept.others.len() < others.len() {
         let elsewhere = format!(
-            "on the machine of each other node, run recover on that node with the same addresses and --write, and \
-             none of its other steps. Then bring a COPY of this directory there: {copy}"
+            "on the machine of each other node, run recover on that node with the same addresses \
+             and --write, and none of its other steps. Then transfer a COPY of this directory to \
+             that machine: {copy}"
         );
         then.push(RecoveryStep::new(elsewhere, Means::CopyLog(vec!["COPY".into(), "NODE".into()])));
     }
@@ -92,7 +95,7 @@ pub(super) fn recovery(kept: &Kept<'_>) -> Option<RecoverySteps> {
         "stop every node, and run the next commands before you start {}. Stop if one fails",
         kept.place
     );
-    let join = if others.is_empty() { OTHERS_JOIN } else { "start them all" };
+    let join = if others.is_empty() { OTHERS_JOIN } else { "start all nodes" };
     Some(RecoverySteps { then, ..RecoverySteps::new(start, join) })
 }
 

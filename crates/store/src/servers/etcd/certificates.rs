@@ -36,7 +36,7 @@ pub(super) fn refused_pair(
     let (findings, folders): (Vec<Finding>, Vec<PathBuf>) = broken.unzip();
     let worst = findings.into_iter().max_by_key(|finding| finding.severity)?;
     let then = [
-        "etcd then makes a new key and certificate",
+        "etcd then generates a new key and certificate",
         "A client that trusts the old certificate needs the new one",
     ];
     let remedy = (worst.code == Rule::REFUSED_DATA).then(|| do_without(&folders, &then));
@@ -53,7 +53,8 @@ fn check_pair(fs: &dyn Fs, folder: &Path, flag: &str) -> Option<Finding> {
         let Some(bytes) = read(fs, file) else { return unreadable(fs, file) };
         let Some(block) = pem_block(&String::from_utf8_lossy(&bytes), label) else {
             let found = format!(
-                "the file has no whole PEM block of its kind, so etcd does not start with {flag}"
+                "the file has no complete PEM block of the expected type, so etcd does not start \
+                 with {flag}"
             );
             return Some(refused(file, &found));
         };

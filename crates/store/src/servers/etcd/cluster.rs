@@ -49,8 +49,8 @@ pub(super) fn objections(peers: &Peers<'_>) -> Vec<Objection> {
         let found = match (unread.collect::<Vec<_>>().as_slice(), depth) {
             ([], Depth::Contents) => None,
             ([], Depth::Revisions) => Some(
-                "the key-value stores are at different points of the log.\nTheir revisions fit \
-                 together, but not all their contents could be compared"
+                "the key-value stores are at different points of the log.\nTheir revisions are \
+                 consistent, but not all their contents could be compared"
                     .to_owned(),
             ),
             (paths, _) => {
@@ -79,7 +79,9 @@ fn grants_of(peer: &Peer<'_>) -> Option<Grants> {
 
 fn compare_grants(one: Option<Grants>, other: Option<Grants>) -> Result<(), String> {
     match one.zip(other).is_some_and(|(one, other)| one.contradict(other)) {
-        true => Err("both have applied the same entries, but have other users or roles".to_owned()),
+        true => {
+            Err("both have applied the same entries, but have different users or roles".to_owned())
+        }
         false => Ok(()),
     }
 }
@@ -96,9 +98,10 @@ fn compare(one: StateMark, other: StateMark) -> Result<Depth, String> {
     }
     match (steps, one.contents.zip(other.contents)) {
         (Some(0), Some((one, other))) if one == other => Ok(Depth::Contents),
-        (Some(0), Some(((one, _), (other, _)))) if one == other => {
-            Err(format!("both are at revision {}, but have other keys or values", late.revision))
-        }
+        (Some(0), Some(((one, _), (other, _)))) if one == other => Err(format!(
+            "both are at revision {}, but have different keys or values",
+            late.revision
+        )),
         _ => Ok(Depth::Revisions),
     }
 }

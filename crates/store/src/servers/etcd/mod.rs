@@ -50,7 +50,7 @@ static FACTS: Facts = Facts {
     process: Some("etcd"),
     log: LogFacts {
         stores: &[LogStore::only(Format::EtcdWal, "by etcd")],
-        why_not_other_formats: "by nobody: etcd would begin an empty log, as a new member",
+        why_not_other_formats: "by no server: etcd would create an empty log, as a new member",
         opens: &[Spot::of(Format::EtcdWal, "wal")],
         homes: &[Spot::any(LOG)],
         expects: &[Expected { dir: Some("member"), has: &[&["snap"]], log: "wal" }],
@@ -71,7 +71,7 @@ static FACTS: Facts = Facts {
         harmless: &[
             "the values in db, which have no checksums, except those that raftlog could trace to one of the last million writes in the log",
             "whether its users, passwords, roles, leases, alarms, members' addresses, TLS keys and certificates are unchanged",
-            "the counters and switches in db that the log does not confirm",
+            "the counters and flags in db that the log does not confirm",
         ],
         ..Facts::NONE.startup
     },
@@ -90,15 +90,17 @@ static FACTS: Facts = Facts {
         undo: Some(&undo::UNDO),
         keys: Some(&keys::READER),
         new_address: Some(
-            "etcd has its own way. While the cluster has a quorum, run `etcdctl member update ID \
-             --peer-urls=http://HOST:PORT`, and start that member on its new address. Without a quorum, start one member \
-             with --force-new-cluster, update it in the same way, and add the others again",
+            "etcd has its own procedure. While the cluster has a quorum, run `etcdctl member \
+             update ID --peer-urls=http://HOST:PORT`, and start that member on its new address. \
+             Without a quorum, start one member with --force-new-cluster, update it in the same \
+             way, and add the other members again",
         ),
         without_voter: Some(
-            "it is a learner, and etcd panics with \"removed all voters\" if one starts with \
-             --force-new-cluster. Make a new cluster from its store instead, which loses the entries \
-             that the store has not applied, and any keys of the v2 API: etcdutl snapshot restore \
-             member/snap/db --skip-hash-check --bump-revision 1000000000 --mark-compacted --data-dir NEW",
+            "it is a learner, and etcd panics with \"removed all voters\" if a learner starts \
+             with --force-new-cluster. Create a new cluster from its store instead, which loses \
+             the entries that the store has not applied, and any keys of the v2 API: etcdutl \
+             snapshot restore member/snap/db --skip-hash-check --bump-revision 1000000000 \
+             --mark-compacted --data-dir NEW",
         ),
         snapshot_command: Some("etcdctl snapshot save backup.snap"),
         saved: Some(Saved {
@@ -112,8 +114,9 @@ static FACTS: Facts = Facts {
 };
 
 const LOG: &str = "member/wal";
-const MISPLACED: &str = "whether its release stops at a page of db whose keys are out of order, and \
-                         whether that page has replaced other rows: older releases read it as it is";
+const MISPLACED: &str = "whether this etcd release exits at a page of db whose keys are out of \
+    order, and whether that page has replaced other rows: older releases read such a page without \
+    an error";
 
 /// From the fields of `InternalRaftRequest` in `api/etcdserverpb/raft_internal.proto`, where each
 /// field is annotated with its release.
@@ -158,7 +161,7 @@ impl Questions for Etcd {
         let Recognised { format, store, path, .. } = node.description;
         let is_in_doubt = *format == Format::EtcdWal && !store.ends_with(LOG) && store != path;
         let unread =
-            is_in_doubt.then_some("whether it is etcd at all: other programs use its format");
+            is_in_doubt.then_some("whether it is etcd at all: other applications use its format");
         let misplaced = misplaced(node).unwrap_or_default();
         let unread = unread.or((!misplaced.is_empty()).then_some(MISPLACED));
         let is_misplaced = |case: Case<'_>| {
@@ -209,19 +212,21 @@ impl Questions for Etcd {
         // replay the log, would then have other data.
         let start = match kept.is_state_ahead {
             true => format!(
-                "the store of {place} is ahead of its commit index, so --force-new-cluster could leave the members \
-                 with different data. Make a new member from the store instead. In that directory, run `etcdutl snapshot \
-                 restore member/snap/db --skip-hash-check --data-dir NEW` (etcd 3.4: etcdctl), with the member's --name \
-                 and --initial-advertise-peer-urls, and with only itself in --initial-cluster. Then start etcd on NEW. {}",
+                "the store of {place} is ahead of its commit index, so --force-new-cluster could \
+                 leave the members with different data. Create a new member from the store \
+                 instead. In that directory, run `etcdutl snapshot restore member/snap/db \
+                 --skip-hash-check --data-dir NEW` (etcd 3.4: etcdctl), with the member's --name \
+                 and --initial-advertise-peer-urls, and with only itself in --initial-cluster. \
+                 Then start etcd on NEW. {}",
                 v2_keys::NOT_IN_STORE
             ),
             false => format!(
-                "start etcd on {place} with its usual flags and --force-new-cluster; when it answers, restart it \
-                 without that flag"
+                "start etcd on {place} with its usual flags and --force-new-cluster; when it \
+                 responds, restart it without that flag"
             ),
         };
-        let join = "for each other node: run etcdctl member add, move its data directory away, and start \
-                    it with --initial-cluster-state existing";
+        let join = "for each other node: run etcdctl member add, move its data directory aside, \
+            and start it with --initial-cluster-state existing";
         // A leader may have acknowledged what it discards.
         Some(RecoverySteps { drops_uncommitted: true, ..RecoverySteps::new(start, join) })
     }
@@ -296,7 +301,7 @@ fn alarm(fs: &dyn Fs, node: &Recognised, _: Option<Commands<'_>>) -> Option<Find
         ),
         Alarm::Corrupt(member) => format!(
             "the alarm CORRUPT is set, because the store of member {member:x} differs from the \
-             others: etcd refuses reads and writes"
+             other stores: etcd refuses reads and writes"
         ),
     };
     Some(Finding::note(Rule::ALARM, found).at(place_of(&snap.join("db"))).with_remedy(clear(worst)))
@@ -312,14 +317,15 @@ fn remains(fs: &dyn Fs, path: &Path) -> Option<Remains> {
             search: None,
         });
     };
-    let elsewhere = "the log may be on a disk that is not mounted, or in the directory set by etcd's \
-                     --wal-dir: look there before you follow a hint. raftlog takes the same flag";
+    let elsewhere = "the log may be on a disk that is not mounted, or in the directory set by \
+        etcd's --wal-dir: look there before you take any other step. raftlog accepts the same \
+        flag";
     let steps = lone_store(fs, path).ok().flatten().map(|store| match &of_only_member {
         Some(Remedy::Procedure(procedure)) => procedure.steps.clone(),
         _ => without_log(&store).steps,
     });
     Some(Remains {
-        reason: "its log is not here, unless --wal-dir names another place",
+        reason: "its log is not here, unless --wal-dir specifies another directory",
         remedy: of_only_member.unwrap_or_else(add_member_again),
         search: steps.map(|steps| (elsewhere, steps)),
     })

@@ -22,9 +22,9 @@ pub(super) static LAYOUT: OwnLayout = OwnLayout {
 
 /// A restore rewrites the members and the index in the store, and may raise its revision by an amount that no
 /// entry records. The same flags give the same ids.
-const RESTORE_AGAIN: &str = "if this member was restored from exactly that file, which raftlog cannot check, run the same \
-    `etcdutl snapshot restore` again (etcd 3.4: etcdctl), with all its flags but a new --data-dir. Start no server \
-    there, and give that directory as --base";
+const RESTORE_AGAIN: &str = "if this member was restored from exactly that file, which raftlog \
+    cannot check, run the same `etcdutl snapshot restore` again (etcd 3.4: etcdctl), with all its \
+    flags but a new --data-dir. Start no server on the new directory, and pass it as --base";
 
 struct Member {
     metadata: Metadata,

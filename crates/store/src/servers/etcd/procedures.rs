@@ -18,12 +18,14 @@ pub(super) const MOVE_AWAY: &str = "move-away";
 const ADD_MEMBER: &str = "remove this member and add it again with an empty directory";
 const STORE_IS_AHEAD: &str = "etcd's key-value store has applied more entries, and etcd would drop new \
                               writes until the log catches up";
-const FROM_STORE: &str = "The store records more entries than the log has, and this is the only member: \
-                          create a new member from it";
+const FROM_STORE: &str = "The store records more entries than the log has, and this is a \
+    single-node cluster: create a new member from the store";
 
 pub(crate) fn add_member_again() -> Remedy {
-    let text =
-        format!("if the other members have a leader, {ADD_MEMBER}; a single member needs a backup");
+    let text = format!(
+        "if the other members have a leader, {ADD_MEMBER}; a single-node cluster needs a \
+            backup"
+    );
     let procedure = Procedure::sentence("add-member-again", Loss::OwnCopyOrLaterWrites, &text);
     procedure.released_as(Remedy::AddMemberAgain)
 }
@@ -48,8 +50,8 @@ pub(crate) fn new_member(is_only_member: bool) -> Remedy {
 /// For an only member whose log and key-value store are both of no use.
 fn restore_backup() -> Remedy {
     let sentences = [
-        "This member's key-value store is damaged too, and it is the only member",
-        "A backup lacks every later write",
+        "This member's key-value store is damaged too, and the cluster has no other member",
+        "Restoring a backup loses every later write",
         "Keep this directory, and restore a backup",
     ];
     Procedure::sentences("restore-backup", Loss::LaterWrites, sentences)
@@ -101,11 +103,13 @@ pub(crate) fn only_member(
     let mut sentences = vec![
         FROM_STORE,
         &loss,
-        "No checksum covers that number, so keep what is left of the log: it may have earlier writes that the store lacks",
+        "No checksum covers that number, so keep the remaining log: it may contain earlier writes \
+         that are missing from the store",
     ];
     sentences.extend((release < Some(Release(3, 6, 0))).then_some(NOT_IN_STORE));
     sentences.extend((!bump.is_empty()).then_some(
-        "Revisions jump ahead so that none is given out twice, and earlier ones can no longer be read",
+        "The revision is increased so that no revision is used twice, and earlier revisions can \
+         no longer be read",
     ));
     let new = Word::Unused(node.to_owned(), SUFFIX);
     let apply =
@@ -114,7 +118,7 @@ pub(crate) fn only_member(
     Procedure::sentences("new-member", Loss::LaterWrites, sentences)
         .step(if_older, [Word::Shell(begin), new, Word::Shell(urls)])
         .step(
-            "check the new member, and put it in the place of the old one, which is kept",
+            "check the new member, and replace the old member with it; the old member is kept",
             [apply],
         )
         // The new member belongs to a new cluster.
@@ -132,8 +136,8 @@ pub(super) fn without_log(LoneStore { store, release, .. }: &LoneStore) -> Proce
     let procedure = Procedure::sentences("add-member-again", Loss::OwnCopyOrLaterWrites, sentences);
     let Some(restore) = store.restore else { return procedure };
     let otherwise = format!(
-        "if the other members have no leader, `{restore} {} --skip-hash-check{}` makes a new cluster; use \
-         the store of the member that applied the most entries",
+        "if the other members have no leader, `{restore} {} --skip-hash-check{}` creates a new \
+         cluster; use the store of the member that applied the most entries",
         quoted_path(&store.database),
         bump_flags(*release)
     );
@@ -145,8 +149,8 @@ pub(super) fn without_log(LoneStore { store, release, .. }: &LoneStore) -> Proce
 pub(crate) fn moving_away(obstacle: Obstacle, paths: &[PathBuf]) -> Option<Remedy> {
     let why = match obstacle {
         Obstacle::EtcdStore => vec![
-            "The log holds all entries from 1 on: move this file out of the directory, and etcd applies these \
-             entries again"
+            "The log contains all entries from 1 on: move this file out of the directory, and \
+             etcd applies these entries again"
                 .to_owned(),
         ],
         Obstacle::EtcdSnapshots { from, are_newer } => {
@@ -158,8 +162,8 @@ pub(crate) fn moving_away(obstacle: Obstacle, paths: &[PathBuf]) -> Option<Remed
                 names.splice(NAMES_MAX.., [format!("and {more} more").into()]);
             }
             let why = format!(
-                "the log holds all entries from {from} on: move {store}the {}.snap files out of the \
-                 directory, and etcd applies these entries again",
+                "the log contains all entries from {from} on: move {store}the {}.snap files out \
+                 of the directory, and etcd applies these entries again",
                 if are_newer { "newer " } else { "" },
             );
             vec![why, format!("The .snap files to move are {}", names.join(", "))]
@@ -169,7 +173,10 @@ pub(crate) fn moving_away(obstacle: Obstacle, paths: &[PathBuf]) -> Option<Remed
     let joint = if matches!(obstacle, Obstacle::EtcdStore) { ". " } else { "; " };
     let procedure = Procedure::sentences(MOVE_AWAY, Loss::Nothing, &why)
         .ending(format!("{joint}{}", why.join(". ")))
-        .change("Move these out of the data directory", paths.iter().cloned().map(Action::SetAside))
+        .change(
+            "Move these files out of the data directory",
+            paths.iter().cloned().map(Action::SetAside),
+        )
         .local();
     Some(procedure.released_as(Remedy::MoveAway(obstacle, paths.to_vec())))
 }
@@ -179,9 +186,9 @@ pub(super) fn clear(alarm: Alarm) -> Remedy {
         Alarm::NoSpace(_) => (
             Loss::Nothing,
             &[
-                "Start etcd with a higher --quota-backend-bytes, or make room",
+                "Start etcd with a higher --quota-backend-bytes, or free space",
                 "A compaction destroys the history of all keys before REVISION",
-                "To make room, run `etcdctl compact REVISION`",
+                "To free space, run `etcdctl compact REVISION`",
                 "Then run `etcdctl defrag`",
             ],
         ),
@@ -206,8 +213,8 @@ pub(super) fn replace_odd_member(odd: Option<&str>) -> Remedy {
             format!("Back it up, {ADD_MEMBER}"),
         ],
         None => [
-            "Back up all members, and find out which has the right data".to_owned(),
-            format!("On each other one, {ADD_MEMBER}"),
+            "Back up all members, and find out which member has the correct data".to_owned(),
+            format!("On each of the other members, {ADD_MEMBER}"),
         ],
     };
     Procedure::sentences("add-member-again", Loss::OwnCopyOrLaterWrites, sentences).into()

@@ -10,12 +10,13 @@ use raftlog_vfs::{FileKind, Fs};
 pub(super) const SPACE: SpaceFacts = SpaceFacts {
     database: Some(|fs, node| KeyValueFile::beside(fs, &node.store)),
     shrink: &[(
-        "to free the unused pages of member/snap/db while etcd runs (it needs room for a copy)",
+        "to free the unused pages of member/snap/db while etcd runs (it needs space for a copy)",
         Some("etcdctl defrag"),
     )],
     drop_history: &[
-        "a compaction destroys the old revisions, and with them deleted values. To free them, give \
-         `etcdctl compact` the revision that `etcdctl endpoint status -w json` shows, and then run `etcdctl defrag`",
+        "a compaction destroys the old revisions, and with them deleted values. To free their \
+         space, run `etcdctl compact` with the revision that `etcdctl endpoint status -w json` \
+         shows, and then run `etcdctl defrag`",
     ],
     unfinished: Some(unfinished),
     retention: Some(Retention {

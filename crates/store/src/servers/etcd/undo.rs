@@ -7,16 +7,18 @@ pub(super) static UNDO: Undo = Undo {
     carried: &[],
     peer_lists: &[],
     keyrings: &[],
-    isolate: "The copy has a new cluster id, so it cannot join the cluster. But what a client writes to it by mistake is \
-              lost to the cluster, so give it other ports, on this machine only: --listen-client-urls \
-              http://127.0.0.1:23790 --advertise-client-urls http://127.0.0.1:23790 --listen-peer-urls http://127.0.0.1:23800",
-    warning_about_copy: Some("Leases run out on the copy, and take their keys with them"),
+    isolate: "The copy has a new cluster id, so it cannot join the cluster. But anything that a \
+        client writes to the copy by mistake never reaches the cluster, so give the copy \
+        different ports, on this machine only: --listen-client-urls http://127.0.0.1:23790 \
+        --advertise-client-urls http://127.0.0.1:23790 --listen-peer-urls http://127.0.0.1:23800",
+    warning_about_copy: Some("Leases expire on the copy, and their keys are then deleted"),
     take_back: || steps(&WHOLE_CLUSTER),
     independent_of: skip::independent_of,
     warning_about_skip: Some(
-        "If the skipped request wrote a key, every later revision falls by one. A client that remembers a revision can \
-         then overwrite a newer value in a transaction, or miss a change in a watch. So stop every client, also each \
-         kube-apiserver, before a member starts, and start them anew afterwards",
+        "If the skipped request wrote a key, every later revision decreases by one. A client that \
+         remembers a revision can then overwrite a newer value in a transaction, or miss a change \
+         in a watch. So stop every client, including each kube-apiserver, before a member starts, \
+         and restart the clients afterwards",
     ),
     deletions: Some(kubernetes::deletions),
     has_loose_snapshots: false,
@@ -25,13 +27,14 @@ pub(super) static UNDO: Undo = Undo {
 
 const WHOLE_CLUSTER: [(&str, &str); 2] = [
     (
-        "to take the whole cluster back instead, save the copy's state",
+        "to roll back the whole cluster instead, save the copy's state",
         r#"ETCDCTL_ENDPOINTS="${COPY:?}" etcdctl snapshot save back.snap"#,
     ),
     (
-        "then restore it. This destroys every later write and lease. With all members stopped, run on each `etcdutl \
-         snapshot restore back.snap --bump-revision 1000000000 --mark-compacted` with its own flags. These two flags, \
-         which etcdutl has from 3.5.10 on, keep revisions from going back for clients",
+        "then restore it. This destroys every later write and lease. With all members stopped, \
+         run `etcdutl snapshot restore back.snap --bump-revision 1000000000 --mark-compacted` on \
+         each member, with that member's own flags. The two flags shown, available since etcdutl \
+         3.5.10, keep clients from seeing the revision decrease",
         "",
     ),
 ];

@@ -49,7 +49,9 @@ impl fmt::Display for Doubt {
             Cause::Damaged => "is missing, or may be damaged",
             Cause::UnknownRequest => "is a request that raftlog cannot evaluate",
             Cause::Release => "succeeds only on some releases or members of the server",
-            Cause::Unrecorded => "depends on a part of the server's state that raftlog lacks",
+            Cause::Unrecorded => {
+                "depends on a part of the server's state that raftlog does not have"
+            }
         };
         write!(out, "entry {} {why}", self.entry)
     }

@@ -56,7 +56,8 @@ pub(super) fn missing_id(
     let is_missing = fs.metadata(&file).is_err_and(|error| error.kind() == ErrorKind::NotFound);
     let is_whole = fs.metadata(&own_file(node, "serf/snapshot")?).is_ok();
     let has_ids = read(fs, &own_file(node, "raft/version")?)?.trim_ascii() == b"3";
-    let found = "node-id is missing, so Nomad takes a new id, which is not a member";
+    let found =
+        "node-id is missing, so Nomad generates a new id, which is not a member of the cluster";
     (is_missing && is_whole && has_ids)
         .then(|| Finding::note(Rule::REFUSED_DATA, found).at(place_of(&file)))
 }
@@ -70,7 +71,10 @@ pub(super) fn refused_version(
     let file = own_file(node, "raft/version")?;
     let version: u32 = String::from_utf8(read(fs, &file)?).ok()?.trim().parse().ok()?;
     (version > PROTOCOL_MAX).then(|| {
-        let found = format!("the file names Raft protocol {version}, but the newest is {PROTOCOL_MAX}, so Nomad does not start");
-        refused(&file, &found).with_remedy(do_without(&[file], &["Nomad writes the file anew"]))
+        let found = format!(
+            "the file specifies Raft protocol {version}, but the newest is \
+            {PROTOCOL_MAX}, so Nomad does not start"
+        );
+        refused(&file, &found).with_remedy(do_without(&[file], &["Nomad recreates the file"]))
     })
 }

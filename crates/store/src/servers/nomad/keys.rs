@@ -67,7 +67,7 @@ fn load(
         if let Some(offset) = unread {
             let path = file.path.display();
             keys.doubt_all(format!(
-                "{path} is damaged: the record at offset {offset} does not decode"
+                "{path} is damaged: the record at offset {offset} cannot be decoded"
             ));
         }
     }

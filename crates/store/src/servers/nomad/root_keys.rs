@@ -45,8 +45,8 @@ impl KeyUses {
         // A later request may replace the variable, so this proves no loss.
         let finding = || {
             let found = format!(
-                "the variable names the root key {}, which neither the snapshot nor a later entry \
-                 has, so Nomad cannot decrypt this version of it",
+                "the variable refers to the root key {}, which is in neither the snapshot nor a \
+                 later entry, so Nomad cannot decrypt this version of it",
                 id.escape_ascii()
             );
             (warning(located, found), true)

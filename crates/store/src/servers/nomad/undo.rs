@@ -8,8 +8,8 @@ pub(super) static UNDO: Undo = Undo {
     keyrings: &["serf.keyring"],
     isolate: GOSSIP_APART,
     warning_about_copy: Some(
-        "The copy begins to schedule its jobs at once: let no client reach it, switch off its own client, and keep it \
-         from advertising itself in Consul",
+        "The copy starts scheduling its jobs immediately: let no client reach it, disable its own \
+         client, and prevent it from advertising itself in Consul",
     ),
     take_back: || steps(&TAKE_BACK),
     independent_of: super::skip::independent_of,
@@ -22,22 +22,26 @@ pub(super) static UNDO: Undo = Undo {
 /// Nomad takes the name of a job or a namespace for a prefix, so the steps first check what it finds.
 const TAKE_BACK: [(&str, &str); 4] = [
     (
-        "to take a namespace back, which its jobs and variables need first, export NOMAD_NAMESPACE. This overwrites its \
-         present settings. Unless the copy has exactly this name, the step ends with exit code 1",
+        "to restore a namespace, which must exist before its jobs and variables are restored, \
+         export NOMAD_NAMESPACE. This overwrites its current settings. Unless the copy has a \
+         namespace with exactly this name, the step exits with code 1",
         r#"nomad namespace status -address="${COPY:?}" -t '{{.Name}}' "${NOMAD_NAMESPACE:?}" | grep -xF -- "$NOMAD_NAMESPACE" && nomad namespace status -address="${COPY:?}" -json "${NOMAD_NAMESPACE:?}" > back-namespace.json && nomad namespace apply -address="${CLUSTER:?}" -json back-namespace.json"#,
     ),
     (
-        "to take single keys back, set VARIABLE to the path of one. This overwrites its present value",
+        "to restore a single variable, set VARIABLE to its path. This overwrites its current \
+         value",
         r#"nomad var get -address="${COPY:?}" -out=json "${VARIABLE:?}" | nomad var put -address="${CLUSTER:?}" -in=json -out=none -force -"#,
     ),
     (
-        "to take a job back, set JOB. This replaces its present version, and runs it. A job that was dispatched \
-         would come back as a parameterized template: dispatch it again instead. Unless the copy has exactly this id, the step ends with exit code 1",
+        "to restore a job, set JOB. This replaces its current version, and runs the job. A \
+         dispatched job would be restored as a parameterized template: dispatch it again instead. \
+         Unless the copy has a job with exactly this id, the step exits with code 1",
         r#"nomad job inspect -address="${COPY:?}" -t '{{.ID}}' "${JOB:?}" | grep -xF -- "$JOB" && nomad job inspect -address="${COPY:?}" "${JOB:?}" | nomad job run -address="${CLUSTER:?}" -detach -json -"#,
     ),
     (
-        "to take the whole cluster back instead, restore the copy's state at once, before it takes the silent clients for \
-         lost. This destroys every later write, with the jobs, allocations and tokens made since",
+        "to roll back the whole cluster instead, restore the copy's state immediately, before the \
+         copy marks the unreachable clients as lost. This destroys every later write, including \
+         the jobs, allocations and tokens created since",
         r#"nomad operator snapshot save -address="${COPY:?}" back.snap && nomad operator snapshot restore -address="${CLUSTER:?}" back.snap"#,
     ),
 ];

@@ -161,7 +161,8 @@ impl Correction {
         let Correction { found, right, .. } = self;
         if (found.term, found.index) != (right.term, right.index) {
             let words = format!(
-                "{META} says that the snapshot ends at entry {} of term {}, but it was taken at entry {} of term {}",
+                "{META} records that the snapshot ends at entry {} of term {}, but it was taken \
+                 at entry {} of term {}",
                 found.index, found.term, right.index, right.term
             );
             let mut finding = Finding::note(Rule::BROKEN_SNAPSHOT, words);
@@ -177,7 +178,8 @@ impl Correction {
             format!("the members in {META} have changed since the snapshot was taken")
         } else {
             format!(
-                "{META} gives the size {}, but the state is intact with {} bytes, so no other node can receive it",
+                "{META} records the size {}, but the state is intact with {} bytes, so no other \
+                 node can receive it",
                 found.size_bytes, right.size_bytes
             )
         };

@@ -73,7 +73,8 @@ impl Snapshots {
             }
         };
         if meta.id != name {
-            let found = format!("a server finds this snapshot only in a folder named {}", meta.id);
+            let found =
+                format!("a server finds this snapshot only in a directory named {}", meta.id);
             let finding = Finding::note(Rule::STRAY_FILES, found).at(place_of(folder));
             self.faults.push(finding.as_severity(Severity::Info));
         }

@@ -39,10 +39,10 @@ pub(super) fn voters(servers: &[Server]) -> BTreeSet<&str> {
 /// other voter can lead.
 pub(super) fn changed(file: &str, right: &[Server]) -> Finding {
     let (effect, severity) = match voters(right).len() {
-        1 => ("the only voter is never elected", Severity::Error),
+        1 => ("the sole voter is never elected", Severity::Error),
         _ => ("this node may never be elected", Severity::Warning),
     };
-    let found = format!("the record of the members in {file} is damaged, so {effect}");
+    let found = format!("the membership in {file} is damaged, so {effect}");
     Finding::note(Rule::DOUBTFUL_MEMBERS, found).as_severity(severity)
 }
 
@@ -82,11 +82,14 @@ pub(super) fn disputed(
         return None;
     };
     let is_confirmed = stored.id == logged.id || own_id == Some(stored.id.as_str());
-    (!is_confirmed && stored.address == logged.address && are_in_force(all, snapshot, log)).then(|| {
-        let found = format!(
-            "the only member is {:?} in the log but {:?} in {}, and the server is elected only under the second id",
-            logged.id, stored.id, snapshot.id
-        );
-        Finding::note(Rule::DOUBTFUL_MEMBERS, found).at(place_of(&all.path_of(snapshot)))
-    })
+    (!is_confirmed && stored.address == logged.address && are_in_force(all, snapshot, log)).then(
+        || {
+            let found = format!(
+                "the sole member has the id {:?} in the log but {:?} in {}, and the server can be \
+             elected only with the second id",
+                logged.id, stored.id, snapshot.id
+            );
+            Finding::note(Rule::DOUBTFUL_MEMBERS, found).at(place_of(&all.path_of(snapshot)))
+        },
+    )
 }

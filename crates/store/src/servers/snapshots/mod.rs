@@ -373,7 +373,8 @@ impl Snapshots {
             let id = fault.place.as_ref().and_then(|place| etcd::id_in_name(&place.file));
             if id.is_some_and(|id| !known(id)) {
                 let found = format!(
-                    "{}.\nThe log does not record this snapshot, so etcd sets the file aside and starts",
+                    "{}.\nThe log does not record this snapshot, so etcd renames the file and \
+                     starts",
                     fault.facts
                 );
                 (fault.facts, fault.severity) = (FaultKind::Note { found }, Severity::Warning);

@@ -84,8 +84,7 @@ impl Snapshots {
         let (file, which, remedy) = if has_node(&snapshot.servers) {
             (node.store.clone(), "the log belongs to another cluster", own_log(snapshot.index))
         } else if has_node(&logged.servers) {
-            let steps =
-                "Put this node's own snapshot or state back in the place of the foreign one";
+            let steps = "Replace the other cluster's snapshot or state with this node's own";
             // Vault and rqlite keep their state in a database, which the log does not replace.
             let is_plain = matches!(snapshot.verify_method, Some(VerifyMethod::State(_)));
             let has_all = |last: &LogIndex| self.are_foreign_beyond(*last, &logged.servers);
@@ -94,11 +93,16 @@ impl Snapshots {
                 last.map_or_else(|| keep_one(&[steps]), |last| without_snapshots(&self.dir, last));
             (self.path_of(snapshot), "the snapshot belongs to another cluster", remedy)
         } else {
-            let steps = "Find out by the members which of the two belongs here, and replace the other with this node's own";
-            (node.store.clone(), "log and snapshot belong to two clusters", keep_one(&[steps]))
+            let steps = "Use the member lists to find out whether the log or the snapshot belongs \
+                to this node, and replace the other one with this node's own";
+            (
+                node.store.clone(),
+                "the log and the snapshot belong to different clusters",
+                keep_one(&[steps]),
+            )
         };
         let found = format!(
-            "{which}: entry {} names {}, but {} names {} since entry {}, and no member is in both",
+            "{which}: entry {} lists {}, but {} lists {} since entry {}, and no member is in both",
             logged.since.index,
             ids(&logged.servers),
             snapshot.id,

@@ -109,7 +109,7 @@ pub(super) fn pending_recovery(
     };
     let found = match known {
         Some(_) => found,
-        None => format!("if this program reads peers.json at all, {found}"),
+        None => format!("if this application reads peers.json at all, {found}"),
     };
     let fault = Finding::note(Rule::DOUBTFUL_MEMBERS, found).at(place).as_severity(severity);
     let remedy = (is_refused && known.is_some()).then(|| rewrite_or_move(&raft.join(PEERS)));
@@ -119,7 +119,8 @@ pub(super) fn pending_recovery(
 /// The remedy for a `file` with which the server does not start.
 fn rewrite_or_move(file: &Path) -> Remedy {
     let rewrite = r#"To change the members, write [{"id": "...", "address": "..."}] into the file, the same on every node"#;
-    let keep = "To keep the members of the log instead, if no other node has started with such a file, move it away";
+    let keep = "To keep the members of the log instead, if no other node has started with such a \
+        file, move the file out of the directory";
     Procedure::sentence("move-away", Loss::Nothing, rewrite)
         .change(keep, [Action::SetAside(file.to_owned())])
         .local()
@@ -164,9 +165,9 @@ pub fn undialable(address: &str) -> Option<&'static str> {
     } else if in_brackets.is_none() && host.contains(':') {
         Some("it has too many colons; an IPv6 address needs brackets, as in [::1]:8300")
     } else if ip.is_some_and(|ip| ip.is_unspecified()) {
-        Some("a server can listen on that host, but the others need its real address")
+        Some("a server can listen on that host, but the other nodes need its real address")
     } else if ip.is_some_and(is_group) {
-        Some("its host is the address of many machines, which TCP cannot dial")
+        Some("its host is a multicast or broadcast address, to which TCP cannot connect")
     } else if ip.is_none() && !is_name {
         Some("its host is neither a name nor an IP address")
     } else {

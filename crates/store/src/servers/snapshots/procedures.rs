@@ -13,26 +13,28 @@ pub(super) const CORRECT_STATE: &str = "correct-state";
 pub(super) const CORRECT_CHECKSUM: &str = "correct-checksum";
 const KEEP_ONE: &str = "keep-one";
 
-/// What an only voter on hashicorp/raft must do if it starts on its snapshot alone.
+/// What a sole voter on hashicorp/raft must do if it starts on its snapshot alone.
 pub const NEW_TERM_STEPS: [&str; 2] = [
-    "Without its log it begins again in term 1, and CAN LOSE NEW WRITES at its next snapshot",
-    "So keep clients away from such a start, stop the server once it leads, and run `raftlog repair` on its \
-     directory and the steps that it prints: that raises the term",
+    "Without its log the server restarts in term 1, and CAN LOSE NEW WRITES at its next snapshot",
+    "So keep clients away from the server, stop it once it is the leader, then run `raftlog \
+     repair` on its directory and follow the steps that it prints: that raises the term",
 ];
 const VERIFY_AGAIN: &str = "then run `raftlog verify` on the data directory again";
 const REJOIN: &str =
-    "If other voters have a leader, let this node join again with an empty directory";
+    "If other voters have a leader, let this node rejoin the cluster with an empty directory";
 
 /// How such a voter, whose snapshot reaches the entry `last`, gets a log again.
 pub(crate) fn start_without_log(last: LogIndex) -> Remedy {
     let sentences = [
         "Delete nothing",
-        &format!("If a backup reaches beyond entry {last}, restore it"),
+        &format!("If a backup extends beyond entry {last}, restore it"),
         &format!(
-            "If not, and if no other server has joined since, go on from the snapshot: only entries after {last} are lost"
+            "If not, and if no other server has joined since, continue from the snapshot: only \
+             entries after {last} are lost"
         ),
-        "Without its log the server begins again in term 1, and CAN LOSE NEW WRITES until a repair raises the term",
-        "So keep clients away, start the server, and stop it once it leads",
+        "Without its log the server restarts in term 1, and CAN LOSE NEW WRITES until a repair \
+         raises the term",
+        "So keep clients away, start the server, and stop it once it is the leader",
         "Run `raftlog repair` with --in-place on its directory",
         "Only then start it for clients",
     ];
@@ -45,9 +47,11 @@ pub(crate) fn start_without_log(last: LogIndex) -> Remedy {
 pub(super) fn copy_database() -> Remedy {
     let sentences = [
         REJOIN,
-        "Do not start an only voter, because that may delete db.sqlite, which is usually newer than any backup",
+        "Do not start a single-node cluster, because that may delete db.sqlite, which is usually \
+         newer than any backup",
         "Copy db.sqlite and db.sqlite-wal elsewhere, and run `PRAGMA integrity_check` on the copy with sqlite3",
-        "If that prints ok, load the copy into a new node with `.boot` in rqlite's shell; it may lack the last writes",
+        "If that prints ok, load the copy into a new node with `.boot` in rqlite's shell; the \
+         copy may be missing the last writes",
         "Otherwise restore a backup, which loses every write since then",
     ];
     Procedure::sentences(COPY_DATABASE, Loss::OwnCopyOrLaterWrites, sentences).after_backup().into()
@@ -55,8 +59,8 @@ pub(super) fn copy_database() -> Remedy {
 
 /// For one that may still start, and fails when it next reads its snapshots.
 pub(super) fn save_database() -> Remedy {
-    let save = "An only voter may still start on db.sqlite: save its data at once with `.backup` in rqlite's shell, \
-                and load that into a new node with `.boot`";
+    let save = "A single-node cluster may still start with db.sqlite: save its data immediately \
+        with `.backup` in rqlite's shell, and load that into a new node with `.boot`";
     Procedure::sentences("save-database", Loss::OwnCopyOrLaterWrites, [REJOIN, save])
         .after_backup()
         .into()
@@ -89,16 +93,19 @@ pub(super) fn write_peers(dir: &Path, id: &str, address: &str) -> Remedy {
     let bytes = json!([{"id": id, "address": address}]).to_string().into_bytes();
     let write = Action::Write { file: dir.join("raft/peers.json"), bytes };
     let procedure = Procedure::new("write-peers", Loss::Nothing).after_backup().local();
-    procedure.change("name the only member for the next start", [write]).into()
+    procedure
+        .change("write a peers.json that lists the sole member for the next start", [write])
+        .into()
 }
 
 /// For a node whose log is another cluster's, and whose own snapshot reaches the entry `snapshot`.
 pub(super) fn own_log(snapshot: LogIndex) -> Remedy {
     keep_one(&[
-        "Put this node's own log back in the place of the foreign one",
+        "Replace the other cluster's log with this node's own log",
         &format!(
-            "If an only voter has neither that log nor a backup that reaches beyond entry {snapshot}, move the \
-             foreign log out of the directory and verify again: the writes after that entry are lost"
+            "If a single-node cluster has neither its own log nor a backup that extends beyond \
+             entry {snapshot}, move the other cluster's log out of the directory and verify \
+             again: the writes after that entry are lost"
         ),
     ])
 }
@@ -106,9 +113,13 @@ pub(super) fn own_log(snapshot: LogIndex) -> Remedy {
 /// For a node whose own log has every entry from 1 to `last`, and so needs none of the snapshots in
 /// `dir`. All of them go, because the server would fall back on an older one, which may be foreign too.
 pub(super) fn without_snapshots(dir: &Path, last: LogIndex) -> Remedy {
-    let away = "Move all snapshots out of the directory, because older ones may be foreign too";
+    let away = "Move all snapshots out of the directory, because older ones may also be from \
+        another cluster";
     Procedure::new(KEEP_ONE, Loss::Nothing)
-        .ending(". Do not start the server before the foreign snapshots are moved away")
+        .ending(
+            ". Do not start the server before the other cluster's snapshots are moved out of \
+            the directory",
+        )
         .step("Do not start the server yet: it would load the data of another cluster", [])
         .say(&format!(
             "This node's own log has every entry from 1 to {last}, so it needs no snapshot"
@@ -127,16 +138,21 @@ pub fn ends_mix_up(remedy: &Remedy) -> bool {
 /// For a log and a snapshot from two clusters.
 pub(super) fn keep_one(steps: &[&str]) -> Remedy {
     let procedure = Procedure::new(KEEP_ONE, Loss::OwnCopyOrLaterWrites)
-        .ending(". Do not start the server before both are this node's own")
+        .ending(
+            ". Do not start the server before both the log and the snapshot belong to this node",
+        )
         .say("Do not start the server: it would mix the data of two clusters");
     steps
         .iter()
         .fold(procedure, |procedure, step| procedure.say(step))
         .say(
-            "Without the right file, wait until the other voters have a leader, then move the data directory away \
-             and let the node join again",
+            "Without the correct file, wait until the other voters have a leader, then move the \
+             data directory aside and let the node rejoin the cluster",
         )
-        .say("An only voter restores a backup, which loses every write since then")
+        .say(
+            "For a single-node cluster, restore a backup, which loses every write since the \
+            backup",
+        )
         .after_backup()
         .into()
 }
@@ -144,7 +160,7 @@ pub(super) fn keep_one(steps: &[&str]) -> Remedy {
 /// For an only voter in `dir` that may start on its damaged state file, and whose log ends at `last`.
 /// `lacks` says what may then be missing.
 pub(crate) fn start_on_damaged_state(dir: &Path, last: LogIndex, lacks: &str) -> Remedy {
-    let start = ["This node is the only voter, so try to start and unseal it as it is", lacks];
+    let start = ["This node is the sole voter, so try to start and unseal it as it is", lacks];
     let rebuild = format!(
         "if it does not become active, stop it, and rebuild its state from a BACKUP and the entries up to {last}"
     );

@@ -149,7 +149,7 @@ fn recorded_crc(fs: &dyn Fs, path: &Path) -> Result<Result<Option<u32>, Box<Find
     match bytes_at(fs, path, 0, magic.len())? {
         None => return refuse(path, "a data file of the snapshot is missing"),
         Some(head) if head != magic => {
-            return refuse(path, "a data file of the snapshot lacks SQLite's header");
+            return refuse(path, "a data file of the snapshot has no SQLite header");
         }
         Some(_) => {}
     }

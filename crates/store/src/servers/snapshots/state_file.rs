@@ -36,9 +36,9 @@ pub fn rows(state: &mut dyn BufRead, visit: &mut Visit<'_>) -> io::Result<()> {
         let len = len.ok_or_else(|| invalid("a row of an impossible length"))?;
         row.clear();
         if state.take(len).read_to_end(&mut row)? as u64 != len {
-            return Err(invalid("a row that is cut short"));
+            return Err(invalid("a truncated row"));
         }
-        let (key, value) = pair(&row, 1).ok_or_else(|| invalid("a row that does not decode"))?;
+        let (key, value) = pair(&row, 1).ok_or_else(|| invalid("a row that cannot be decoded"))?;
         visit(key, value)?;
     }
     Ok(())

@@ -17,7 +17,8 @@ const SEARCHED_BYTES_MAX: usize = 2048;
 /// Whichever byte is wrong, one of these in its place makes the text decode.
 const STAND_INS: &[u8] = b"{}[]\":,=1";
 const KEEP_STATE: Precaution = Precaution::Refrain(
-    "delete the snapshot whose meta.json is unreadable: its state.bin may be intact, and hold what the steps below give up",
+    "delete the snapshot whose meta.json is unreadable: its state.bin may be intact, and contain \
+     data that the steps below would lose",
 );
 
 impl Snapshots {

@@ -14,6 +14,7 @@ use std::sync::Arc;
 use crate::api::{Level, StoreError, fault_with_message, io_error, place_of};
 use crate::containers::bolt::{
     Leaf, Metas, Pages, Root, Visit, Walk, buckets, read_metas, stops_opening, survey,
+    truncation_fault,
 };
 use crate::servers::Log;
 use crate::servers::beside::read;
@@ -100,9 +101,7 @@ pub(crate) fn open(fs: &dyn Fs, path: &Path) -> Result<(Pages, Metas), StoreErro
             survey(&pages, &metas.used, &mut |_, _| {}, &mut |_| ControlFlow::Continue(()))?
         && found.faults.iter().any(|it| it.severity == Severity::Error)
     {
-        let what = "end of the pages in use";
-        let kind = FaultKind::Bounds { what, value: end_bytes, limit: size_bytes };
-        let cut = Fault::new(Code::DAMAGED_DATABASE, kind).at(pages.place(0, size_bytes));
+        let cut = truncation_fault(&pages, end_bytes);
         let is_refused = found.faults.iter().any(|it| stops_opening(&pages, &metas.used, it));
         return Err(unreadable(path, &cut, is_refused).into());
     }
@@ -124,7 +123,7 @@ pub(super) fn check(
     let mut gap = None;
     let mut note_gap = |_: &[u8], leaf: &Leaf| {
         if let Some(n) = leaf.first_gap.filter(|_| gap.is_none()) {
-            let found = format!("there is a gap before element {n}");
+            let found = format!("a page has an unexpected gap before element {n}");
             let place = pages.place(leaf.offset_bytes, leaf.used_bytes());
             gap = Some(fault_with_message(Code::DAMAGED_DATABASE, found).at(place));
         }
@@ -167,7 +166,7 @@ fn unreadable(path: &Path, fault: &Fault, is_refused: bool) -> Fault {
         let found = format!("the server's state cannot be read: {fault}");
         fault_with_message(Code::BROKEN_SNAPSHOT, found)
     } else {
-        let expected = fault.kind.expected().unwrap_or_else(|| "a sound page".to_owned());
+        let expected = fault.kind.expected().unwrap_or_else(|| "an intact page".to_owned());
         let kind = FaultKind::field(PART_OF_STATE, expected, format!("unreadable: {fault}"));
         Fault::new(Code::BROKEN_SNAPSHOT, kind)
     };

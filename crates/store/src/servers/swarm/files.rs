@@ -46,7 +46,7 @@ pub(super) fn states(fs: &dyn Fs, node: &Recognised, _: Option<Commands<'_>>) ->
     };
     let remedy = match name {
         DAEMON_STATE => write_state(fs, top),
-        _ => do_without(&[top.join(name)], &["Without it, Docker writes it anew"]),
+        _ => do_without(&[top.join(name)], &["Docker then recreates the file"]),
     };
     Some(refused(&top.join(name), &format!("{name} {found}")).with_remedy(remedy))
 }
@@ -65,8 +65,9 @@ fn write_state(fs: &dyn Fs, top: &Path) -> Remedy {
     let own = lone_peer(fs, top);
     let address = own.clone().unwrap_or("HOST:PORT".into());
     let state = serde_json::json!({ "ListenAddr": address, "AdvertiseAddr": address }).to_string();
-    let text =
-        format!("Take it from a backup, or write it anew with this manager's address: {state}");
+    let text = format!(
+        "Restore the file from a backup, or recreate it with this manager's address: {state}"
+    );
     let procedure =
         Procedure::new("write-state", Loss::Nothing).ending(format!(". {text}")).local();
     let write = Action::Write { file: top.join(DAEMON_STATE), bytes: state.into() };
@@ -77,7 +78,7 @@ fn write_state(fs: &dyn Fs, top: &Path) -> Remedy {
 pub(super) fn tasks(fs: &dyn Fs, node: &Recognised, _: Option<Commands<'_>>) -> Option<Finding> {
     let file = Some(top(node)?.join(TASKS)).filter(|file| is_damaged_boltdb(fs, file))?;
     let finding = refused(&file, "the database of this machine's tasks is damaged");
-    Some(finding.with_remedy(do_without(&[file], &["Without it, Docker gets its tasks anew"])))
+    Some(finding.with_remedy(do_without(&[file], &["Without it, Docker fetches its tasks again"])))
 }
 
 /// The error for a snapshot beyond the log. Unlike etcd, Swarm takes its newest snapshot even if the
@@ -95,7 +96,8 @@ pub(super) fn snapshot_ahead(
     let files = etcd_snap::list(fs, &snap_dir(fs, &node.store)?).ok()?;
     let newest = files.iter().take_while(|file| file.index > commit).find(is_intact)?;
     let found = format!(
-        "this snapshot reaches entry {}, but the log is committed only up to {commit}, so Docker panics",
+        "this snapshot extends to entry {}, but the log is committed only up to {commit}, so \
+         Docker panics",
         newest.index
     );
     Some(refused(&newest.path, &found).with_remedy(rejoin()))
@@ -134,7 +136,7 @@ pub(super) fn keys(fs: &dyn Fs, node: &Recognised, log: Option<Commands<'_>>) ->
     let top = top(node)?;
     let mut blocks = Vec::new();
     for name in [KEY, CERTIFICATE, ROOT] {
-        let what = if name == KEY { "the key to the log" } else { "a certificate" };
+        let what = if name == KEY { "the encryption key of the log" } else { "a certificate" };
         let finding = match read(fs, &top.join(name)).map(|file| Pem::read(&file)) {
             Some(Some(block)) => {
                 blocks.push(block);
@@ -143,7 +145,7 @@ pub(super) fn keys(fs: &dyn Fs, node: &Recognised, log: Option<Commands<'_>>) ->
             Some(None) => refused(&top.join(name), &format!("{what} is empty or damaged")),
             None => refused(&top.join(name), &format!("{what} is missing")),
         };
-        let harm = "it may leave the swarm and empty this directory, the log too";
+        let harm = "it may leave the swarm and empty this directory, including the log";
         let finding = finding.with_precaution(Precaution::StayStopped { server: "Docker", harm });
         return Some(finding.with_remedy(rejoin()));
     }
@@ -154,10 +156,12 @@ pub(super) fn keys(fs: &dyn Fs, node: &Recognised, log: Option<Commands<'_>>) ->
     let newest = log?.newest()?;
     let entry = Record::read(newest.payload_bytes()).filter(|it| it.algorithm == Record::SECRETBOX);
     let Some(entry) = entry.filter(|_| keys.iter().all(|it| it.algorithm == Record::PLAIN)) else {
-        let found = "the swarm is locked, or uses FIPS, so raftlog cannot try the key on the log";
+        let found = "the swarm is locked, or uses FIPS, so raftlog cannot test whether the key \
+            decrypts the log";
         return Some(Finding::note(Rule::UNCHECKED, found).at(place_of(&top.join(KEY))));
     };
-    let found = "this key does not open the log: one of them belongs to another manager, or to another time";
+    let found = "this key does not decrypt the log: the key or the log is from another manager, \
+        or from a different time";
     (!keys.iter().any(|key| entry.opens_with(key.data)))
         .then(|| refused(&top.join(KEY), found).with_remedy(rejoin()))
 }

@@ -53,9 +53,10 @@ static FACTS: Facts = Facts {
     entries: EntryFacts { encrypts_entries: true, ..Facts::NONE.entries },
     operation: OperationFacts {
         recovers: Recovers::OwnWay(
-            "Docker Swarm has its own way. First back up the managers. The next command removes all other managers, \
-             and drops the entries above the commit index. On the manager with the newest log, run \
-             `docker swarm init --force-new-cluster --advertise-addr ADDRESS`, after which the others leave and join again",
+            "Docker Swarm has its own procedure. First back up the managers. The next command \
+             removes all other managers, and drops the entries above the commit index. On the \
+             manager with the newest log, run `docker swarm init --force-new-cluster \
+             --advertise-addr ADDRESS`, after which the other managers must leave and rejoin",
         ),
         ..Facts::NONE.operation
     },
@@ -124,7 +125,7 @@ fn effect(case: Case<'_>) -> Effect {
 }
 
 fn missing_log(log: &Path) -> Finding {
-    let harm = "it would ignore the snapshots, and found an empty swarm";
+    let harm = "it would ignore the snapshots, and create an empty swarm";
     Finding::expecting(Rule::DAMAGED_DATABASE, "the log is missing", "a Raft log", None)
         .with_precaution(Precaution::StayStopped { server: "Docker", harm })
         .at(place_of(log))
@@ -137,8 +138,9 @@ pub(crate) fn rejoin() -> Remedy {
         "Then run `docker node rm NODE` there",
         "The next step deletes this node's copy of the swarm with its keys, and stops its tasks",
         "Only if the other managers have a leader, run `docker swarm leave --force` here",
-        "Then join again with `docker swarm join`",
-        "An only manager needs a backup of its directory instead, which loses every change since that backup",
+        "Then rejoin with `docker swarm join`",
+        "A swarm with a single manager needs a backup of its directory instead, which loses every \
+         change since that backup",
         "On the restored manager, run `docker swarm init --force-new-cluster`",
     ];
     Procedure::sentences("rejoin-swarm", Loss::OwnCopyOrLaterWrites, sentences)

@@ -137,7 +137,7 @@ impl Scan {
             SEAL_CONFIG | RECOVERY_CONFIG => self.add_config(key, value, place()),
             STORED_KEYS => self.broken_stored_keys = is_broken_blob(value).then(place),
             RECOVERY_KEY if is_broken_blob(value) => {
-                self.note(key, Harm::Unknown, Some("does not decode"), Some(place()));
+                self.note(key, Harm::Unknown, Some("cannot be decoded"), Some(place()));
             }
             _ if let Some(header) = header => self.add_header(key, header, place),
             _ => {}
@@ -167,7 +167,7 @@ impl Scan {
 
     fn add_config(&mut self, key: &[u8], value: &[u8], place: Place) {
         match Config::read(value) {
-            Some(Err(_)) => self.changed(key, "is broken JSON", place),
+            Some(Err(_)) => self.changed(key, "is not valid JSON", place),
             Some(Ok(config)) if key == SEAL_CONFIG => {
                 self.needs_stored_keys = config.has_stored_keys();
                 self.denies_stored_keys = config.denies_stored_keys().then(|| place.clone());
@@ -216,7 +216,7 @@ impl Scan {
     /// The worst flaw, and the number of all.
     pub fn finish(mut self) -> Option<(Flaw, u64)> {
         if let Some(place) = self.broken_stored_keys.take().filter(|_| !self.has_old_hsm) {
-            self.changed(STORED_KEYS, "does not decode", place);
+            self.changed(STORED_KEYS, "cannot be decoded", place);
         }
         if let Some(place) = self.denies_stored_keys.take().filter(|_| self.has_shamir_key) {
             let what = "has no stored share, although the seal has one";

@@ -86,7 +86,7 @@ fn stored_rows(file: &StateFile, visit: &mut VisitRow<'_>) -> Result<Option<Stri
     let (all, faults) = buckets(&pages, Root::Page(metas.used.root))?;
     let mut damage = faults.iter().chain(&metas.faults).next().map(ToString::to_string);
     let Some(data) = all.into_iter().find(|bucket| bucket.name == DATA) else {
-        return Ok(damage.or(Some("it has no bucket data".to_owned())));
+        return Ok(damage.or(Some("the bucket \"data\" is missing".to_owned())));
     };
     let mut walk = Walk::new(Skim(&pages), data.root);
     while let Some(visited) = walk.step() {

@@ -63,7 +63,7 @@ impl Config {
         match (number("secret_shares"), number("secret_threshold")) {
             (1, 1) => {}
             (shares @ 2..=255, threshold) if (2..=shares).contains(&threshold) => {}
-            _ => return Some("has no possible number of shares and threshold"),
+            _ => return Some("has an invalid number of shares or an invalid threshold"),
         }
         differ_in_one_byte(self.seal_type(), SHAMIR).then_some("has a changed type")
     }

@@ -9,12 +9,14 @@ pub(super) const UNDO: Undo = Undo {
     carried: &["node-id"],
     peer_lists: &[],
     keyrings: &[],
-    isolate: "THE CLUSTER CAN LOSE DATA if the copy answers at the address of a member, because it has the cluster's keys. \
-              No file can prevent that. Give the copy a listener, an api_addr and a cluster_addr of its own, and no \
-              service_registration. It dials no other node",
+    isolate: "THE CLUSTER CAN LOSE DATA if the copy listens on the address of a member, because \
+        the copy has the cluster's keys. No file in the copy can prevent that. Give the copy its \
+        own listener, api_addr and cluster_addr, and no service_registration. The copy does not \
+        connect to any other node",
     warning_about_copy: Some(
-        "Unseal the copy with the keys of that time. It then revokes expired leases and rotates credentials, so keep it \
-         away from databases and clouds too",
+        "Unseal the copy with the keys that were valid at the rewind point. The copy then revokes \
+         expired leases and rotates credentials, so also block its access to databases and cloud \
+         providers",
     ),
     take_back: || take_back("vault"),
     independent_of,
@@ -37,18 +39,20 @@ fn take_back(program: &str) -> Vec<ProcedureStep> {
     );
     steps(&[
         (
-            "to take single keys back, set SECRET to the path of one, and enable its mount if that is gone. A secret with a \
-             field that is called data is refused, and must be copied by hand. This overwrites its present value",
+            "to restore a single secret, set SECRET to its path, and enable its mount if the \
+             mount no longer exists. A secret with a field named data is refused, and must be \
+             copied by hand. This overwrites the secret's current value",
             &secret,
         ),
         (
-            "to take the whole cluster back instead, save the copy's state",
+            "to roll back the whole cluster instead, save the copy's state",
             &format!("{program} operator raft snapshot save {copy} back.snap"),
         ),
         ("then stop the copy, or the standbys leave the cluster", ""),
         (
-            "then restore that state. After a later rekey, add -force, and unseal with the keys of that time. This destroys \
-             every later write, token and lease, and brings back those that were revoked since",
+            "then restore that state. After a later rekey, add -force, and unseal with the keys \
+             that were valid at the rewind point. This destroys every later write, token and \
+             lease, and brings back those that were revoked since",
             &format!("{program} operator raft snapshot restore {cluster} back.snap"),
         ),
     ])

@@ -97,9 +97,10 @@ fn of_flaw(log: &Log, flaw: &Flaw, count: u64, write: Option<&Write>) -> Finding
     let key = shown(&flaw.key);
     let what = match &flaw.what {
         Some(what) => format!("the value of {key} in {STATE} {what}"),
-        None => format!("{STATE} lacks the key {key}"),
+        None => format!("{STATE} is missing the key {key}"),
     };
-    let all = if count > 1 { format!(" ({count} keys are damaged in all)") } else { String::new() };
+    let all =
+        if count > 1 { format!(" ({count} keys are damaged in total)") } else { String::new() };
     let rejoin = Remedy::Rejoin(Rejoin::new(log.is_only_voter(), &[]));
     // The log is applied only after the server is unsealed.
     if flaw.harm == Harm::Seal {
@@ -131,8 +132,8 @@ fn zeros_in_log(log: &Log, writes: &Writes) -> Option<Finding> {
         shown(key)
     );
     let text = [
-        "This node is the only voter, so start it as it is, and write the secret again",
-        "Until then, a rewind or a new node may take the damaged copy",
+        "This node is the sole voter, so start it as it is, and write the secret again",
+        "Until then, a rewind or a new node may use the damaged copy",
     ];
     let remedy = match log.is_only_voter() {
         Some(true) if write.is_pending => write_again().into(),
@@ -211,10 +212,10 @@ fn message(first: &Difference<'_>, count: usize, format: Format) -> String {
     let key = shown(first.key);
     let what = match (first.write.digest, &first.stored_at) {
         (None, _) => format!("still has the key {key}, which this entry deleted"),
-        (_, None) => format!("lacks the key {key}, which this entry wrote"),
-        _ => format!("has another value for the key {key} than this entry wrote"),
+        (_, None) => format!("is missing the key {key}, which this entry wrote"),
+        _ => format!("has a different value for the key {key} than this entry wrote"),
     };
-    let all = if count > 1 { format!(" ({count} keys differ in all)") } else { String::new() };
+    let all = if count > 1 { format!(" ({count} keys differ in total)") } else { String::new() };
     let doubt = if is_log_proven(format) {
         ""
     } else {
@@ -236,9 +237,10 @@ fn remedy(log: &Log, found: &[Difference<'_>], format: Format) -> Remedy {
 
 fn write_again() -> Procedure {
     let text = [
-        "This node is the only voter, so start it as it is, and write the secret again if it cannot be read",
+        "This node is the sole voter, so start it as it is, and write the secret again if it \
+         cannot be read",
         "A backup is needed only if the server does not become active",
-        "Restoring one destroys every later write",
+        "Restoring a backup destroys every later write",
     ];
     Procedure::sentences("restore-or-continue", Loss::LaterWrites, text).after_backup()
 }
@@ -247,11 +249,11 @@ fn write_again() -> Procedure {
 /// `vault.db` from the log.
 fn start_first() -> Procedure {
     let text = [
-        "This node is the only voter, so start it as it is, and read the secret",
-        "If that works, the log has the changed copy, and a rewind would destroy the sound one",
+        "This node is the sole voter, so start it as it is, and read the secret",
+        "If that works, the log has the changed copy, and a rewind would destroy the intact copy",
         "If it cannot be read, write it again",
-        "If you cannot, or the server does not become active, the explanation of R135 says how to take it \
-         from the log",
+        "If you cannot, or the server does not become active, the explanation of R135 describes \
+         how to restore the secret from the log",
     ];
     Procedure::sentences("restore-or-continue", Loss::UnprovenEntries, text).after_backup()
 }

@@ -117,14 +117,16 @@ impl Requests {
         let is_on = self.switch == Switch::On || (self.switch == Switch::OnWithRoot && has_root);
         let (harm, what) = match enabled {
             [1] if self.switch == Switch::Off => {
-                (Harm::Loss, "so etcd asks for passwords although the log turns authentication off")
+                (Harm::Loss, "so etcd requires passwords although the log turns authentication off")
             }
             [1] => return None,
             _ if is_on => {
-                (Harm::Loss, "so etcd runs without authentication, which the log shows as on")
+                (Harm::Loss, "so etcd runs without authentication, although the log turns it on")
             }
             [0] => return None,
-            _ if self.switch == Switch::Off => (Harm::Nothing, "but still means that it is off"),
+            _ if self.switch == Switch::Off => {
+                (Harm::Nothing, "but still means that authentication is off")
+            }
             _ => (Harm::Unknown, "so etcd runs without authentication"),
         };
         Some((harm, format!("the value of {ENABLED} has changed, {what}")))
@@ -146,7 +148,7 @@ impl Requests {
                 (Harm::Loss, "etcd refuses the writes that it has yet to apply")
             }
             1 => (Harm::Nothing, "clients may have to log in again"),
-            _ => (Harm::Loss, "this member refuses writes that the others apply"),
+            _ => (Harm::Loss, "this member refuses writes that the other members apply"),
         };
         // The put may only repeat a restored value, with a token from before the restore.
         let harm =

@@ -39,8 +39,8 @@ pub fn changed_applied_index(
     })?;
     Ok(puts.into_values().min().filter(|_| is_readable).map(|lacking| {
         let found = format!(
-            "the applied index of the key-value store is damaged: it is {applied}, but the log ends at \
-             {last}, and the store lacks the write of entry {lacking}"
+            "the applied index of the key-value store is damaged: it is {applied}, but the log \
+             ends at {last}, and the store is missing the write of entry {lacking}"
         );
         let finding = Finding::note(Rule::DAMAGED_DATABASE, found).as_severity(Severity::Error);
         finding.at(place_of(&database.path()))

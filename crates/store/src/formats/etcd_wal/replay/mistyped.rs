@@ -54,7 +54,7 @@ fn check_suspicious(parts: &EntryParts, previous: State, last_index: u64) -> Opt
             format!("an entry of term {term} and index {index}, which etcd never writes")
         }
         _ if code == CONF_CHANGE_V2 && !can_be_state => return None,
-        _ if code == CONF_CHANGE => "a membership change that names no member".to_owned(),
+        _ if code == CONF_CHANGE => "a membership change without a member id".to_owned(),
         _ => format!("an entry of type {code} without contents"),
     };
     Some(wrong_type("an entry as etcd writes it", &found))
@@ -64,7 +64,10 @@ fn check_suspicious(parts: &EntryParts, previous: State, last_index: u64) -> Opt
 #[inline]
 pub fn fault_if_not_state(state: &State) -> Option<FaultKind> {
     (state.term == 0).then(|| {
-        wrong_type("a state as etcd writes it", "a state of term 0, which etcd never writes")
+        wrong_type(
+            "a HardState as etcd writes it",
+            "a HardState of term 0, which etcd never writes",
+        )
     })
 }
 

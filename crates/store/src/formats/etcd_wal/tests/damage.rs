@@ -64,7 +64,7 @@ fn a_segment_name_with_a_wrong_index_is_reported() {
     assert_eq!(faults(&low), [misnamed]);
     let text = low.opening_faults()[0].kind.to_string();
     assert!(
-        text.contains("says that it begins with 2") && text.contains("before it say 7"),
+        text.contains("gives 2 as its first index") && text.contains("records indicate 7"),
         "{text}"
     );
     assert_eq!(faults(&build(255).open()), [misnamed]);
@@ -233,7 +233,7 @@ fn a_repair_starts_after_a_snapshot_and_ends_at_the_next_damage() {
     let (bounds, begin, end, messages) = salvaged(&[(0, 3), (4, 10)]);
     assert_eq!((bounds, begin, end), ((Some(46), Some(90)), false, Some(Some(90))), "{messages}");
     assert!(messages.contains("snapshot up to 45 covers all"), "{messages}");
-    assert!(!messages.contains("does not help"), "{messages}");
+    assert!(!messages.contains("cannot be used"), "{messages}");
     // The third segment is damaged before the newer snapshot's marker, so the older one is used.
     let (bounds, begin, end, messages) = salvaged(&[(0, 3), (2, 10)]);
     assert_eq!((bounds, begin, end), ((Some(26), Some(50)), false, Some(Some(50))), "{messages}");
@@ -242,7 +242,7 @@ fn a_repair_starts_after_a_snapshot_and_ends_at_the_next_damage() {
     // No snapshot is usable, so the sound beginning of the log is copied.
     let (bounds, begin, end, messages) = salvaged(&[(1, 0), (2, 0)]);
     assert_eq!((bounds, begin, end), ((Some(1), Some(20)), false, Some(Some(20))), "{messages}");
-    assert!(messages.contains("snapshot up to 45 does not help"), "{messages}");
+    assert!(messages.contains("snapshot up to 45 cannot be used"), "{messages}");
 }
 
 #[test]

@@ -45,7 +45,7 @@ pub(super) fn missing_vote_fault(fs: &dyn Fs, dir: &Path, is_expected: bool) -> 
     let folder = VOTE_FOLDERS.into_iter().find(|name| fs.metadata(&group.join(name)).is_ok());
     let folder = folder.or(is_expected.then_some("meta-data"))?;
     let message = format!(
-        "{folder}/{VOTE} is missing: the node has forgotten its term and its vote, and may vote twice"
+        "{folder}/{VOTE} is missing: the node has lost its term and its vote, and may vote twice"
     );
     let fault = fault_with_expected(Code::MISSING_TERM, message, "term and vote", None);
     let fault = fault.at(place_of(&group.join(folder).join(VOTE)));
@@ -62,7 +62,8 @@ pub(super) fn text_log_note(files: &[StoreFile]) -> Option<Finding> {
     let bytes = text_logs(files).map(|file| file.size_bytes).fold(0, u64::saturating_add);
     let largest = text_logs(files).max_by_key(|file| file.size_bytes)?;
     let found = format!(
-        "RocksDB's text log (LOG and LOG.old.*) has {:.1} MiB.\nIt holds no entries, and may go",
+        "RocksDB's text log (LOG and LOG.old.*) has {:.1} MiB.\nIt contains no entries, and can \
+         be deleted",
         bytes as f64 / f64::from(1 << 20)
     );
     let note = Finding::note(Rule::WASTED_SPACE, found).at(place_of(&largest.path));

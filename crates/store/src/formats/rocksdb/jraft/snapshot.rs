@@ -105,8 +105,7 @@ impl SnapshotFolder {
                 true => ("does not start (\"Missing logs\")", Severity::Error),
                 false => ("starts from its log", Severity::Warning),
             };
-            let found =
-                format!("{META} is {what}, so SOFAJRaft passes over this snapshot and {effect}");
+            let found = format!("{META} is {what}, so SOFAJRaft skips this snapshot and {effect}");
             let fault = Finding::note(Rule::BROKEN_SNAPSHOT, found).at(place_of(&path));
             self.faults.push(fault.as_severity(severity).with_remedy(self.remedy.clone()));
             return Ok(false);
@@ -180,7 +179,7 @@ fn stray_fault(path: PathBuf) -> Finding {
 
 fn gap_fault(folder: &Path, before: LogIndex, reaches: Option<LogIndex>) -> Finding {
     let found = match reaches {
-        Some(newest) => format!("the newest snapshot only reaches {newest}"),
+        Some(newest) => format!("the newest snapshot ends at {newest}"),
         None => "its snapshot is missing".to_owned(),
     };
     let message = format!("the log begins after {before}, but {found}: SOFAJRaft does not start");

@@ -66,7 +66,9 @@ fn load(
     })?;
     if let Some(offset) = first_broken.or(unread) {
         let path = file.path.display();
-        keys.doubt_all(format!("{path} is damaged: the record at offset {offset} does not decode"));
+        keys.doubt_all(format!(
+            "{path} is damaged: the record at offset {offset} cannot be decoded"
+        ));
     }
     Ok(Box::new(catalog))
 }

@@ -18,7 +18,7 @@ pub(super) static RESTORE: Restore = Restore {
     functions: FUNCTIONS,
     command,
     json: |Item { key, record, value }| {
-        let key = str::from_utf8(key).map_err(|_| "its name is not UTF-8, which JSON needs")?;
+        let key = str::from_utf8(key).map_err(|_| "its name is not valid UTF-8, which JSON requires")?;
         Ok(json!({ "key": key, "flags": record.flags, "value": BASE64.encode(value) }))
     },
     is_importable: fits_url,
@@ -95,7 +95,8 @@ fn command(Item { key, record, value }: &Item<'_>) -> Result<String, &'static st
     // The quotes make a line that was cut short a syntax error. A quote in a text would end them too early.
     let encoded = || format!("'{}'", BASE64.encode(value));
     if !fits_url(key) {
-        let key = str::from_utf8(key).map_err(|_| "neither a URL nor JSON can hold its name")?;
+        let key = str::from_utf8(key)
+            .map_err(|_| "its name cannot be represented in a URL or in JSON")?;
         return Ok(format!("put_by_transaction '{}' {flags} {}", ascii_json(key), encoded()));
     }
     Ok(match str::from_utf8(value) {
