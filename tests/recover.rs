@@ -76,7 +76,7 @@ fn a_damaged_node_must_be_repaired_before_the_recovery() {
     // operator to correct the damage first.
     let n3 = temp.path().join("dkron-3node/n3");
     let (code, out, err) = result_of(&raftlog(["recover", text(&n1), text(&n3), "--member", "n3"]));
-    assert!(code == 12 && out.is_empty() && err.contains("Correct that first"), "{out}{err}");
+    assert!(code == 12 && out.is_empty() && err.contains("Fix that first"), "{out}{err}");
 }
 
 #[test]
@@ -101,7 +101,7 @@ fn a_nomad_server_is_identified_by_its_node_id_and_gets_peers_json_and_peers_inf
     unpack("nomad-3node-tailcut", temp.path());
     let dir = temp.path().join("nomad-3node-wal-tailcut/s2");
     let (code, _, err) = result_of(&raftlog(["recover", text(&dir), "--member", "somebody"]));
-    assert!(code == 12 && err.contains("say that it is"), "{err}");
+    assert!(code == 12 && err.contains("identify it as"), "{err}");
     let (code, report) = run_json(&["recover", text(&dir), "--write"]);
     assert_eq!(code, 0, "{report:#}");
     let id = fs::read_to_string(dir.join("server/node-id")).expect("an id");
@@ -144,7 +144,7 @@ fn recover_refuses_a_node_of_another_cluster_and_a_copy() {
         assert_eq!((code, out.as_str()), (12, ""), "{err}");
         let names_other = err.contains(&format!("{}: ", text(other)));
         assert!(names_other && err.contains(why), "{err}");
-        assert!(err.to_lowercase().contains("leave it out"), "{err}");
+        assert!(err.to_lowercase().contains("omit it"), "{err}");
     }
 }
 
@@ -198,7 +198,7 @@ fn a_log_without_members_does_not_show_whether_its_cluster_can_start() {
     let (_, out, _) = result_of(&raftlog(["compare", text(&node)]));
     assert!(out.contains("no voter list was found"), "{out}");
     let (code, _, err) = result_of(&raftlog(["recover", text(&node)]));
-    assert!(code == 12 && err.contains("who the voters are"), "{code} {err}");
+    assert!(code == 12 && err.contains("records the voters"), "{code} {err}");
     assert!(!err.contains("no recovery is needed"), "{err}");
 }
 

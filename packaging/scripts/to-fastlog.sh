@@ -1,13 +1,13 @@
 #!/bin/sh
-# Moves the log of one node from redb to FastLog, with a backup. to-redb.sh is the way back.
+# Moves the log of one node from redb to FastLog, with a backup. to-redb.sh rolls it back.
 #
 # Usage: DATA=DIR LOG=FILE BACKUPS=DIR [VARIABLE=VALUE]... to-fastlog.sh
 #
 #   DATA, LOG     the data directory, and the path of the redb log in it
-#   BACKUPS       an existing directory outside DATA, which gets the backup and the old log
-#   STOP, START   commands that stop the program, and start it on FastLog
+#   BACKUPS       an existing directory outside DATA, for the backup and the old log
+#   STOP, START   commands that stop the application, and start it on FastLog
 #   NEW_LOG       the path of the FastLog; by default $LOG.fastlog
-#   STATE         only if the state machine is inside the log's file: the new redb file that gets it
+#   STATE         only if the state machine is inside the log's file: a new redb file for it
 #   LAYOUT        only if `raftlog migrate` asks for it: the file for --redb-layout
 #   CODEC         only for a log in bincode 2 that is still so short that it looks like postcard:
 #                 openraft-bincode2
@@ -25,7 +25,7 @@ lenient() { "$@" || { code=$?; [ "$code" -eq 3 ] || return "$code"; }; }   # 3: 
 on_redb() { raftlog "$@" ${LAYOUT:+--redb-layout "$LAYOUT"} ${CODEC:+--redb-codec "$CODEC"}; }
 convert() { lenient on_redb migrate "$LOG" "$NEW_LOG" --to fastlog --in-place ${STATE:+--other-tables-to "$STATE"} "$@"; }
 is_in_data() { case $(realpath "$1")/ in "$(realpath "$DATA")"/*) ;; *) return 1 ;; esac; }
-# The log may be behind a link in DATA, so each directory on the way to it counts.
+# The log may be behind a link in DATA, so each directory in its path is checked.
 leads_through_data() { is_in_data "$1" || { [ "$1" != "$(dirname "$1")" ] && leads_through_data "$(dirname "$1")"; }; }
 flags="For the flags --other-tables-to, --redb-layout and --redb-codec, set STATE, LAYOUT and CODEC."
 
@@ -34,9 +34,9 @@ flags="For the flags --other-tables-to, --redb-layout and --redb-codec, set STAT
 if [ ! -d "$BACKUPS" ] || [ ! -w "$BACKUPS" ]; then refuse 2 "BACKUPS is $BACKUPS, which is not a writable directory."; fi
 is_in_data "$LOG" || leads_through_data "$(CDPATH='' cd -- "$(dirname "$LOG")" && pwd)" || refuse 10 "LOG is $LOG, which is not in $DATA."
 if is_in_data "$BACKUPS"; then refuse 12 "BACKUPS is $BACKUPS, which is inside $DATA."; fi
-for new in "$archive" ${STATE:+"$STATE"}; do [ ! -e "$new" ] || refuse 12 "$new exists already."; done
+for new in "$archive" ${STATE:+"$STATE"}; do [ ! -e "$new" ] || refuse 12 "$new already exists."; done
 for line in "$STOP" "$START"; do command -v "${line%% *}" > /dev/null || refuse 2 "There is no such command: $line"; done
-# While the program runs (exit 11), raftlog can check only the settings.
+# While the application runs (exit 11), raftlog can check only the settings.
 code=0; plan=$(convert --dry-run 2>&1) || code=$?
 case $code in 0 | 11) ;; *) printf '%s\n' "$plan" >&2; refuse "$code" "$flags" ;; esac
 

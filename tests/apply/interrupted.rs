@@ -84,7 +84,15 @@ fn a_node_is_not_given_up_after_a_killed_recovery() {
     ] {
         let said = machine.run(code, &format!("raftlog {command}"));
         assert!(said.contains(finish), "{said}");
-        let wrong = ["give up", "give it up", "leave it out", "lost for good"];
+        let wrong = [
+            "give up",
+            "give it up",
+            "abandon it",
+            "leave it out",
+            "omit it",
+            "lost for good",
+            "permanently lost",
+        ];
         assert!(!wrong.iter().any(|it| said.contains(it)), "{said}");
     }
     machine.run(0, &format!("{finish} && test -e n2/raft/peers.json"));

@@ -251,7 +251,7 @@ fn verify_refuses_to_choose_a_group_of_an_archive() {
     for group in [&["--group", "nope"][..], &["--unnamed"]] {
         let (code, out, err) = raftlog_in(dir.path(), &[&["verify", "a.tgz"], group].concat());
         assert_eq!((code, out.as_str()), (2, ""), "{err}");
-        assert!(err.contains("an archive is verified as a whole"), "{err}");
+        assert!(err.contains("verified as a whole"), "{err}");
         assert!(err.contains("hint: raftlog verify a.tgz\n"), "{err}");
     }
 }

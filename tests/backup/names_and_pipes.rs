@@ -99,7 +99,7 @@ fn a_refusal_names_the_true_cause() {
     shell.says(
         0,
         "tar -czPf absolute.tgz \"$PWD/d\" && raftlog verify -v absolute.tgz",
-        "absolute names",
+        "absolute paths",
     );
     for (start, tool) in [(&b"age-encryption.org/v1\n"[..], "age"), (&[0x85, 1, 0x8c, 3], "gpg")] {
         fs::write(shell.path("secret"), [start, &[7; 999]].concat()).unwrap();

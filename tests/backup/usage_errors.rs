@@ -25,8 +25,8 @@ fn a_backup_that_leaves_out_raft_state_prints_the_whole_one() {
     for (source, node, cause) in [
         ("dk/raft/raft.db", "dk", "raft/snapshots"),
         ("openbao-raft/raft", "openbao-raft", "vault.db"),
-        ("dk --exclude snapshots", "dk", "--exclude leaves out"),
-        ("dk --exclude state.bin", "dk", "--exclude leaves out"),
+        ("dk --exclude snapshots", "dk", "--exclude omits"),
+        ("dk --exclude state.bin", "dk", "--exclude omits"),
     ] {
         let whole = format!("raftlog backup {node} {node}.tar.gz");
         let planned = shell.run(3, &format!("raftlog backup {source} part.tgz --dry-run"));
@@ -58,7 +58,7 @@ fn restore_says_what_verify_cannot_see() {
     let shell = with_snapshots();
     shell.run(3, "raftlog backup dk/raft/raft.db f.tgz");
     shell.says(1, "raftlog verify f.tgz", "raftlog restore f.tgz restored\n");
-    shell.says(3, "raftlog restore f.tgz r", "cannot see");
+    shell.says(3, "raftlog restore f.tgz r", "INCOMPLETE");
     let report = serde_json::from_str(&shell.run(3, "raftlog restore -q f.tgz s --json")).unwrap();
     assert_eq!(problem_codes(&report), ["R107", "R121"]);
 }

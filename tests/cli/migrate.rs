@@ -199,7 +199,7 @@ fn a_mount_point_is_refused_before_anything_is_copied() {
         };
         assert_eq!(code, 12, "{stderr}");
         assert!(stderr.contains("is a mount point"), "{stderr}");
-        assert!(stderr.contains("hint: name a directory inside it"), "{stderr}");
+        assert!(stderr.contains("a directory inside it"), "{stderr}");
     }
 }
 

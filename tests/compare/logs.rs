@@ -676,7 +676,7 @@ fn a_peers_json_on_one_node_does_not_replace_a_healthy_majority() {
     let (code, report, shown) = compare(&[&s1, &s2, &s3]);
     assert_eq!((code, why_not(&report)), (3, vec!["other-members", "", ""]), "{shown}");
     assert_eq!(report["result"]["groups"][0]["may_lead"], json!([s2, s3]), "{shown}");
-    let warning = format!("{}: it would start a cluster of its own", text(&s1));
+    let warning = format!("{}: it would start a separate cluster", text(&s1));
     assert!(shown.contains(&warning), "{shown}");
     assert!(shown.contains("Remove this file to keep the old cluster"), "{shown}");
     assert!(!shown.contains("move the data directory aside"), "{shown}");
@@ -730,7 +730,7 @@ fn two_nodes_that_were_each_recovered_alone_would_be_two_clusters() {
     let (code, report, shown) = compare(&[&s1, &s2]);
     assert_eq!((code, why_not(&report)), (3, vec!["other-members"; 2]), "{shown}");
     assert_eq!(report["result"]["groups"][0]["may_lead"], json!([]), "{shown}");
-    assert!(shown.contains("it would start a cluster of its own"), "{shown}");
+    assert!(shown.contains("it would start a separate cluster"), "{shown}");
 }
 
 #[test]

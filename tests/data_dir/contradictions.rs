@@ -56,7 +56,7 @@ fn a_node_that_will_never_vote_is_a_warning_in_every_command() {
         fs::write(&peers, r#"[{"id":"n7","address":"10.0.0.7:4647"}]"#).expect("members");
         let (code, messages) = problems(command, &dir);
         assert_eq!((code, messages.len()), (3, 1), "{command:?} {messages:?}");
-        assert!(messages[0].contains("peers.json does not name this node, n1"), "{messages:?}");
+        assert!(messages[0].contains("peers.json does not list this node, n1"), "{messages:?}");
         fs::write(&peers, r#"[{"id":"n1","address":"n1:8300"}]"#).expect("members");
         assert_eq!(problems(command, &dir), (0, vec![]), "{command:?}");
         fs::remove_file(&peers).expect("removed");
@@ -107,7 +107,7 @@ fn raftlog_warns_if_it_may_lock_a_vault_log_for_a_long_time() {
     let dir = temp.path().join("vault");
     let warnings = |command: &[&str]| {
         let (_, _, err) = result_of(&raftlog([command, &[text(&dir)]].concat()));
-        err.matches("Vault gives up after 1 second").count()
+        err.matches("Vault exits after 1 second").count()
     };
     assert_eq!(warnings(&["verify"]), 0);
     assert_eq!(warnings(&["inspect"]), 0);
@@ -130,7 +130,7 @@ fn following_a_large_vault_log_prints_no_lock_warning() {
     fs::remove_file(&log).expect("removed");
     // The preallocated segment makes this log large.
     let (_, _, err) = result_of(&raftlog(["verify", text(&dir)]));
-    assert!(err.contains("Vault gives up"), "{err}");
+    assert!(err.contains("Vault exits"), "{err}");
     let mut follower = Command::new(env!("CARGO_BIN_EXE_raftlog"))
         .args(["inspect", text(&dir), "--entries", "--follow", "--index", "1.."])
         .stdout(Stdio::piped())
@@ -141,7 +141,7 @@ fn following_a_large_vault_log_prints_no_lock_warning() {
     follower.kill().expect("killed");
     let output = follower.wait_with_output().expect("it ends");
     let err = String::from_utf8_lossy(&output.stderr);
-    assert!(printed.is_ok() && !err.contains("Vault gives up"), "{err}");
+    assert!(printed.is_ok() && !err.contains("Vault exits"), "{err}");
 }
 
 #[test]

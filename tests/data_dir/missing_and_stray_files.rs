@@ -67,7 +67,7 @@ fn openraft_needs_its_record_of_purged_entries() {
     crate::support::redb_builder::remove_record(&log, "raft_meta", "lost_purged");
     let (code, findings, shown) = verify(&log);
     assert_eq!((code, findings), (1, pairs(&[(GAP_AFTER_SNAPSHOT, "error")])));
-    assert!(shown.contains("no record says that earlier entries were purged"), "{shown}");
+    assert!(shown.contains("no purge of earlier entries is recorded"), "{shown}");
 }
 
 #[test]
@@ -124,8 +124,9 @@ fn a_shorter_log_may_be_in_use_on_purpose() {
     write_bolt_log(&raft.join("raft.db.old"), &entries);
     let (code, _, shown) = verify(&temp.path().join("data"));
     assert_eq!(code, 3, "{shown}");
-    let choice = "If the whole cluster went back to the older log on purpose, start the server";
-    assert!(shown.contains(choice) && shown.contains("Otherwise the server began"), "{shown}");
+    let choice =
+        "If the whole cluster was deliberately rolled back to the older log, start the server";
+    assert!(shown.contains(choice) && shown.contains("Otherwise the server created"), "{shown}");
     let command = shown.split('`').nth(1).expect("a command");
     let arguments: Vec<&str> = command.split(' ').skip(1).collect();
     let (code, out, _) = result_of(&raftlog(arguments));
@@ -550,7 +551,11 @@ fn a_newer_log_in_the_format_before_is_offered_before_a_backup() {
     assert_eq!(run_json(&["migrate", text(&short), text(&wal), "--to", "raft-wal"]).0, 0);
     write_bolt_log(&dir.join("raft/raft.db.old"), &entries);
     let (code, _, shown) = verify(&dir);
-    let order = ["gives up what was written", "give the newer log its old name", "raftlog backup"];
+    let order = [
+        "loses what has since been written",
+        "give the newer log its original name",
+        "raftlog backup",
+    ];
     assert!(code == 3 && order.map(|it| shown.find(it).expect(&shown)).is_sorted(), "{shown}");
 }
 

@@ -172,7 +172,7 @@ fn only_the_log_that_the_placeholder_names_is_opened_or_takes_its_place() {
     drop(opening("moved").unwrap());
     let stale = ["migrate", "log.redb.imported", "log.redb", "--to", "redb"];
     let (code, _, errors) = raftlog_in(dir, &stale);
-    assert!(code == 12 && errors.contains("another log"), "{errors}");
+    assert!(code == 12 && errors.contains("a different log"), "{errors}");
 }
 
 fn file_on(fs: &SimFs, path: &str) -> Option<Vec<u8>> {

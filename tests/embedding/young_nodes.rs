@@ -88,7 +88,7 @@ fn a_placeholder_is_replaced_only_by_its_own_log() {
     let source = other.path().join("log");
     let command = ["migrate", source.to_str().unwrap(), "log.redb", "--to", "redb"];
     let (code, _, err) = raftlog_in(own.path(), &command);
-    assert!(code == 12 && err.contains("another log"), "{err}");
+    assert!(code == 12 && err.contains("a different log"), "{err}");
 }
 
 #[test]

@@ -84,7 +84,7 @@ fn bincode_2_is_found_whatever_the_tables_are_called() {
             let path = write(dir.path(), tables, commands(bincode2, &[1], indexes.clone()), VOTE);
             let found = evidence(&path);
             assert!(found.contains("encoded in openraft-bincode2 "), "{indexes:?}: {found}");
-            assert!(!found.contains("too young"), "{indexes:?}: {found}");
+            assert!(!found.contains("too short to distinguish"), "{indexes:?}: {found}");
         }
     }
     for (codec, leader, vote) in [
@@ -107,7 +107,7 @@ fn a_young_log_is_decided_by_its_membership_or_reported_as_undecided() {
         rows[5].1 = [&[3, 1, 6, 2, 1, 1], &*id, &[1], &id, b"\x04h1:1"].concat();
         let path = write(dir.path(), ZLAYER, rows, VOTE);
         let found = evidence(&path);
-        assert!(found.contains(codec) && !found.contains("too young"), "{found}");
+        assert!(found.contains(codec) && !found.contains("too short to distinguish"), "{found}");
         assert!(succeed(&["inspect", text(&path)]).contains("300 h1:1 voter"));
     }
     let young = write(dir.path(), ZLAYER, commands(bincode2, &[1], 1..=100), VOTE);
@@ -117,7 +117,7 @@ fn a_young_log_is_decided_by_its_membership_or_reported_as_undecided() {
     let command = ["migrate", text(&young), text(&target), "--to", "fastlog", "--dry-run"];
     assert!(stdout_of(0, &command).contains(flag));
     let told = [&command[..], &["--redb-codec", "openraft-bincode2"]].concat();
-    assert!(!stdout_of(0, &told).contains("too young"));
+    assert!(!stdout_of(0, &told).contains("too short to distinguish"));
 }
 
 #[test]

@@ -526,7 +526,7 @@ fn a_refused_split_writes_neither_target() {
     ];
     let (code, done) = migrate_after_dry_run(&groups, &log, &flags);
     assert!(
-        code == 12 && done["error"]["message"].as_str().unwrap().contains("file of its own"),
+        code == 12 && done["error"]["message"].as_str().unwrap().contains("in a separate file"),
         "{done}"
     );
 }

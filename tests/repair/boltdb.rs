@@ -261,7 +261,7 @@ fn sources_and_targets_that_cannot_be_used_are_refused() {
     let arguments = ["repair", text(&zeroed.path), "--out", text(&zeroed.out)];
     let (code, out, err) = result_of(&raftlog(arguments));
     assert_eq!((code, zeroed.out.exists()), (1, false), "{out}{err}");
-    assert!(err.contains("no entry or key can be proven correct"), "{err}");
+    assert!(err.contains("no entry or key can be verified as intact"), "{err}");
 }
 
 #[test]

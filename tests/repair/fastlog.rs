@@ -206,7 +206,7 @@ fn a_foreign_anchor_file_is_reported_and_can_be_moved_away() {
     let anchor = log.join("anchor.fastlog");
     fs::copy(write_log(&other).join("anchor.fastlog"), &anchor).expect("replaced");
     let (code, out, _) = result_of(&raftlog(["verify", text(&log)]));
-    assert!(code == 1 && out.contains("If only anchor.fastlog is wrong, move it away"), "{out}");
+    assert!(code == 1 && out.contains("If only anchor.fastlog is wrong, move it out"), "{out}");
     fs::rename(&anchor, dir.path().join("anchor.old")).expect("moved");
     let new = dir.path().join("new");
     let (code, report) = run_json(&["repair", text(&log), "--out", text(&new)]);

@@ -47,7 +47,7 @@ fn the_copy_ends_before_the_entry_and_has_no_later_snapshot() {
     assert!(files(&case.dir.join("consul")) == source);
     case.says("rewind consul --before 238 --out consul/copy", 12, &[]);
     case.refuses("consul --before 999", "the log ends at 244");
-    case.refuses("consul --until 2h", "no times");
+    case.refuses("consul --until 2h", "no timestamps");
 }
 
 #[test]
@@ -65,17 +65,23 @@ fn a_rewound_dkron_has_the_jobs_of_that_moment_at_every_index() {
     }
     let by_time = case.json("rewind deleted-job --until 2026-12-26T17:13:22.400Z --dry-run");
     assert!(by_time["result"]["last_index"].as_u64() < Some(141), "{by_time}");
-    case.refuses("deleted-job --before 30", "earliest index that can be reached is 60");
+    case.refuses("deleted-job --before 30", "earliest possible rewind point is 60");
     case.refuses("deleted-job --before 70", "entries 60 to 69");
-    case.refuses("deleted-job --before 141 --base busy-cluster/n1", "not of this log's history");
-    case.refuses("deleted-job --before 141 --base undead-job/n2", "not of this log's history");
+    case.refuses(
+        "deleted-job --before 141 --base busy-cluster/n1",
+        "does not share this log's history",
+    );
+    case.refuses(
+        "deleted-job --before 141 --base undead-job/n2",
+        "does not share this log's history",
+    );
 }
 
 #[test]
 fn one_of_three_voters_is_alone_afterwards() {
     let case = Case::of("dkron-jobs");
     case.says("backup busy-cluster/n1 n1.tar.gz", 0, &[]);
-    case.says("rewind n1.tar.gz --before 690 --member n1 --out copy", 0, &["only voter"]);
+    case.says("rewind n1.tar.gz --before 690 --member n1 --out copy", 0, &["single-node cluster"]);
     let peers: Value =
         serde_json::from_slice(&std::fs::read(case.dir.join("copy/raft/peers.json")).unwrap())
             .unwrap();
@@ -93,18 +99,18 @@ fn a_base_supplies_the_state_and_the_entries_that_the_node_has_dropped() {
     let case = Case::of("consul-key-and-snapshot");
     case.says("rewind consul --before 243 --out earlier", 0, &[]);
     case.says("rewind consul --before 245 --out trimmed", 3, &[]);
-    case.refuses("trimmed --before 238", "earliest index that can be reached is 243");
+    case.refuses("trimmed --before 238", "earliest possible rewind point is 243");
     case.says("backup consul whole.tar.gz", 0, &[]);
     case.says("rewind trimmed --before 238 --base whole.tar.gz --out copy", 0, &[]);
     assert!(case.log("copy") == case.log("consul")[..237]);
 
     case.remove("trimmed/raft/snapshots");
-    case.refuses("trimmed --before 244", "no sound state");
+    case.refuses("trimmed --before 244", "no intact state");
     case.says("rewind trimmed --before 244 --base saved.snap --out saved", 0, &["from saved.snap"]);
     assert_eq!(case.verdict("saved"), "yes yes");
 
     let case = Case::of("vault-moved");
-    case.refuses("vault --before 40", "no sound state is from before entry 40");
+    case.refuses("vault --before 40", "no intact state from before entry 40");
 }
 
 #[test]
@@ -118,7 +124,7 @@ fn a_skip_changes_one_entry_and_must_be_done_everywhere() {
     case.refuses("nomad --skip 1", "only a command");
 
     let case = Case::of("dkron-jobs");
-    case.refuses("deleted-job --skip 100", "already holds entry 100");
+    case.refuses("deleted-job --skip 100", "already includes entry 100");
     std::fs::create_dir(case.dir.join("new")).unwrap();
     let skip = |node| {
         case.says(&format!("rewind busy-cluster/{node} --skip 691 --out new/{node}"), 0, &[])
@@ -138,7 +144,7 @@ fn a_node_whose_snapshot_may_hold_a_skipped_command_is_named() {
     let case = Case::of("etcd-10b-one-value-differs-3.6");
     case.says("backup n3 old.tar.gz", 0, &[]);
     case.says("rewind n3 --skip 90 --base old.tar.gz --out skipped", 0, &[]);
-    case.says("compare n1 skipped", 3, &["R103", "snapshot of n1 reaches beyond it"]);
+    case.says("compare n1 skipped", 3, &["R103", "snapshot of n1 covers that index"]);
 }
 
 #[test]
@@ -213,7 +219,7 @@ fn damage_in_the_source_is_never_dropped_in_silence() {
     case.says("rewind healthy --before 40 --out healthy/copy --dry-run", 12, &[]);
     case.says("export healthy --before 999", 12, &["the log ends at"]);
     Case::of("dkron-fastlog").says("export fast-torn", 4, &["may be lost"]);
-    Case::of("nomad-entry-panics").refuses("nomad --before 16 --member typo", "say that it is");
+    Case::of("nomad-entry-panics").refuses("nomad --before 16 --member typo", "identify it as");
 }
 
 #[test]

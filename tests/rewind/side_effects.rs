@@ -145,7 +145,7 @@ fn a_member_whose_store_is_ahead_is_recovered_from_that_store() {
 fn a_lease_without_keys_explains_no_revision() {
     let case = Case::of("etcd-revokes");
     for (cut, revision) in [(9, 38), (10, 39), (11, 40), (13, 40)] {
-        case.refuses(&format!("n1 --before {cut}"), &format!("as revision {revision}\n"));
+        case.refuses(&format!("n1 --before {cut}"), &format!("at revision {revision}\n"));
     }
 }
 
@@ -233,7 +233,7 @@ fn a_deposed_leader_that_was_removed_is_no_second_history() {
 #[test]
 fn a_cut_outside_the_log_is_no_success() {
     let case = Case::of("nomad-deposed");
-    case.refuses("current --until 2026-12-27T13:42:00Z", "would leave nothing out");
+    case.refuses("current --until 2026-12-27T13:42:00Z", "would undo nothing");
     case.refuses("current --until 2026-12-26T13:42:00Z", "would keep nothing");
     let whole = case.json("rewind current --before 55 --dry-run");
     assert_eq!(
@@ -312,9 +312,9 @@ fn the_beginning_of_a_deletion_is_pointed_out() {
 #[test]
 fn an_only_member_is_told_its_ways_out() {
     let case = Case::of("etcd-history");
-    case.refuses("member1 --before 527", "as revision 518");
-    case.refuses("member1 --before 522", "as revision 517");
-    case.refuses("member1 --before 529", "as revision 520");
+    case.refuses("member1 --before 527", "at revision 518");
+    case.refuses("member1 --before 522", "at revision 517");
+    case.refuses("member1 --before 529", "at revision 520");
 
     let case = Case::of("etcd-store-damaged");
     assert_eq!(case.verdict("member1"), "no unknown restore-file nothing");

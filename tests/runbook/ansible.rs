@@ -119,7 +119,7 @@ fn a_playbook_stops_all_hosts_if_one_created_an_empty_log() {
     let (code, out, _) = result_of(&cluster.play("nomad-wal", START_WITHOUT_SETTING, &[]));
     assert_ne!(code, 0, "{out}");
     assert!(out.contains(&format!("configuration needs: {}", SETTINGS[1].1)), "{out}");
-    assert!(out.contains("go back with --tags rollback"), "{out}");
+    assert!(out.contains("roll back with --tags rollback"), "{out}");
     for node in NODES {
         assert!(!cluster.data(node).join("up").exists(), "{node}: {out}");
         assert!(!cluster.log(node).exists(), "the empty log is still there: {node}: {out}");

@@ -221,7 +221,7 @@ fn a_rollback_keeps_the_log_with_all_commands_or_asks_which_log_to_keep() {
         assert_eq!(found, code, "{err}");
         match code {
             0 => cluster.assert_logs("boltdb", last),
-            _ => assert!(err.contains("30 commands that wal lacks"), "{err}"),
+            _ => assert!(err.contains("30 commands that wal does not have"), "{err}"),
         }
     }
 }
@@ -255,7 +255,7 @@ fn writes_to_new_empty_logs_are_only_discarded_if_keep_is_set() {
         assert_eq!(code, 12, "{err}");
         let summary = "raft.db: entries 1 to 7, the last from 2026-12-20T16:21:56";
         assert!(err.contains(summary), "{err}");
-        assert!(err.contains("4 commands that wal lacks"), "{err}");
+        assert!(err.contains("4 commands that wal does not have"), "{err}");
         assert!(err.contains("KEEP=raft.db or KEEP=wal"), "{err}");
         assert!(err.contains("Undecided: n1 n2 n3"), "{err}");
         assert!(cluster.files() == before, "nothing is changed");

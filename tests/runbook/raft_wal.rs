@@ -282,7 +282,7 @@ fn plan_says_that_openbao_cannot_open_its_raft_wal() {
     assert_eq!(code, 15, "{err}");
     assert!(err.contains("do not start the server until you convert its log"), "{err}");
     assert!(err.contains("Do not start it: ") && err.contains("is opened by nobody"), "{err}");
-    assert!(!err.contains("It would open") && !err.contains("leave the log as it is"), "{err}");
+    assert!(!err.contains("It would open") && !err.contains("leave the log unchanged"), "{err}");
     let (_, shown, _) = result_of(&raftlog(["verify", text(&cluster.data(NODES[0]))]));
     assert!(
         shown.contains("a raft-wal log, used by no server: OpenBao opens only raft.db"),

@@ -44,11 +44,11 @@ fn a_log_without_the_state_that_it_needs_is_not_sound() {
         ("c/server/raft/raft.db", "snapshots"),
         (support::text(&jraft), "meta-data"),
         ("openbao-raft/raft", "vault.db"),
-        ("split", "split off"),
+        ("split", "moved to a separate file"),
     ] {
         shell.says(3, &format!("raftlog backup {log} b.tgz"), missing);
-        shell.says(1, "raftlog verify b.tgz", "cannot restore its node");
-        shell.says(3, "raftlog restore -q b.tgz r", "NOT SOUND");
+        shell.says(1, "raftlog verify b.tgz", "cannot be restored from this archive");
+        shell.says(3, "raftlog restore -q b.tgz r", "but the backup ");
         shell.run(0, "rm -r b.tgz r");
     }
     shell.run(0, "raftlog backup d/raft/raft.db whole.tgz && raftlog verify --strict whole.tgz");
@@ -102,7 +102,7 @@ fn restoring_a_damaged_store_is_a_warning() {
     let shell = Shell::new();
     shell.run(0, "printf XXXX | dd of=$(echo n/server/raft/snapshots/*/state.bin) bs=1 seek=5000 conv=notrunc");
     shell.run(3, "raftlog backup n b.tgz");
-    shell.says(3, "raftlog restore -q b.tgz r", "NOT SOUND");
+    shell.says(3, "raftlog restore -q b.tgz r", "DAMAGED");
 }
 
 #[test]

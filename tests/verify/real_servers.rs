@@ -107,7 +107,7 @@ fn an_only_nomad_needs_its_node_id() {
 fn a_request_that_no_release_has_is_pointed_out() {
     let case = Case::of("nomad-unknown-request");
     for command in ["verify nomad", "inspect nomad --stats"] {
-        case.says(command, 3, &["request type 78", "stops at entry 8"]);
+        case.says(command, 3, &["request type 78", "exits at entry 8"]);
     }
 }
 
@@ -158,7 +158,11 @@ fn sofajrafts_vote_and_snapshot_are_read_wherever_they_lie() {
     case.says("inspect .", 0, &["term 4"]);
     fs::rename(case.dir.join("raft_meta"), case.dir.join("hard-state")).unwrap();
     case.says("inspect .", 0, &["term 4"]);
-    case.says("backup . ../b.tgz --exclude hard-state", 12, &["could not restore its node"]);
+    case.says(
+        "backup . ../b.tgz --exclude hard-state",
+        12,
+        &["could not be restored from the backup"],
+    );
     let case = Case::of("nacos-address-changed");
     let command = "inspect nacos/data/protocol/raft/naming_instance_metadata";
     case.says(command, 0, &["127.0.0.1:22121 voter", "snapshot   25 of term 1"]);

@@ -231,7 +231,7 @@ impl Settings {
     pub(crate) fn new_group(&self) -> Result<LogState, Error> {
         if let Some(Declared { name, .. }) = self.keys.iter().find(|key| key.record.is_none()) {
             return Err(Error::Settings(format!(
-                "expected a name that says which record it is, found {name:?}. Use `redb_key_of`"
+                "expected a key name that identifies its record, found {name:?}. Use `redb_key_of`"
             )));
         }
         let codec = self.program.codec;

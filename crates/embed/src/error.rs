@@ -72,9 +72,9 @@ impl fmt::Display for Error {
             Error::Store(error) => error.fmt(f),
             Error::OtherCodec { path, expected, found } => write!(
                 f,
-                "{}: expected a log in {expected}, found {found}. Open it with the codec and the types \
-                 that wrote it; an inspection of the log shows the codec. `import_from` takes a store \
-                 with any encoding",
+                "{}: expected a log in {expected}, found {found}. Open it with the codec and the \
+                 types that wrote it; an inspection of the log shows the codec. `import_from` \
+                 accepts a store with any encoding",
                 path.display()
             ),
             Error::Groups { path, what } | Error::Import { path, what } => {

@@ -85,7 +85,7 @@ impl Group {
     /// # Errors
     /// `Codec` if another program has stored the entry in another form.
     pub fn row<'e>(&self, entry: &'e Entry) -> Result<Cow<'e, [u8]>, Error> {
-        let missing = || self.codec_error(&format!("entry {} is in another codec", entry.index));
+        let missing = || self.codec_error(&format!("entry {} uses a different codec", entry.index));
         self.log.settings.program.row(self.layout(), entry).ok_or_else(missing)
     }
 

@@ -148,8 +148,8 @@ impl Settings {
         by_length.or(known).or(by_fields).ok_or_else(|| Error::Import {
             path: path.to_owned(),
             what: format!(
-                "expected a record that decodes in one way, but the {} decodes both with and without an \
-                 `Option`. Name its key with `redb_key` or `redb_optional_key`",
+                "expected an unambiguous record, but the {} decodes both with and without an \
+                 `Option`. Specify its key with `redb_key` or `redb_optional_key`",
                 word(record)
             ),
         })
@@ -210,7 +210,7 @@ impl Settings {
         let missing = if !has(Record::Vote)
             && state.bounds.is_some_and(|bounds| bounds.last() > LogIndex(1))
         {
-            "expected a vote beside the entries, found none".to_owned()
+            "expected a vote in addition to the entries, found none".to_owned()
         } else {
             let first = first.filter(|_| !has(Record::Purged) && !self.program.is_raft_rs())?;
             format!(
@@ -234,9 +234,9 @@ impl Settings {
 }
 
 /// What to do about a record that was not found.
-pub(crate) const NAME_IT: &str = "Name its table with `redb_tables` and its key with `redb_key_of`, or \
-                                  let the program's own store read the log, with `import_from`. A layout \
-                                  applies only if the tool converts the file first";
+pub(crate) const NAME_IT: &str = "Specify its table with `redb_tables` and its key with \
+    `redb_key_of`, or let the application's own store read the log, with `import_from`. A layout \
+    applies only if the tool converts the file first";
 
 pub(crate) fn word(record: Record) -> &'static str {
     match record {

@@ -60,9 +60,9 @@ pub(crate) fn refuse_new_log(settings: &Settings) -> Result<(), Error> {
             }
             if !settings.has_neighbours {
                 return refused(format!(
-                    "expected no other Raft log beside a new one, but {path} has moved to {}. If that is \
-                     this node's log, open it: with an empty log the node could vote twice. If it is \
-                     not, add `beside_other_logs`",
+                    "expected no other Raft log next to a new log, but {path} has moved to {}. If \
+                     that is this node's log, open it: with an empty log the node could vote \
+                     twice. If it is not, add `beside_other_logs`",
                     named.display()
                 ));
             }
@@ -81,9 +81,9 @@ pub(crate) fn refuse_new_log(settings: &Settings) -> Result<(), Error> {
             .find(|path| !is_no_log(settings, path) && may_hold_log(settings, path));
         if let Some(found) = found.or_else(itself) {
             return refused(format!(
-                "expected no other Raft log beside a new one, found {}. If that is this node's log, \
-                 name it in `import_redb` or `import_from`: with an empty log the node could vote \
-                 twice. If it is not, name it in `beside`, or add `beside_other_logs`",
+                "expected no other Raft log next to a new log, found {}. If that is this node's \
+                 log, pass it to `import_redb` or `import_from`: with an empty log the node could \
+                 vote twice. If it is not, pass it to `beside`, or add `beside_other_logs`",
                 found.display()
             ));
         }

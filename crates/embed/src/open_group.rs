@@ -154,8 +154,10 @@ impl<'l> Opening<'l> {
             let term =
                 self.state.hard.term.filter(|term| *term > value.id.term && Some(*term) != seen);
             if let Some(term) = term.filter(|_| *record == Record::Vote && is_misread) {
-                let found =
-                    format!("a vote of term {} beside a HardState of term {term}", value.id.term);
+                let found = format!(
+                    "a vote of term {} together with a HardState of term {term}",
+                    value.id.term
+                );
                 return Err(self.settings.program.other_codec(self.path(), found));
             }
             misreads |= is_misread && layout.codec() != ValueCodec::Raw;

@@ -120,21 +120,22 @@ impl Program {
     pub(crate) fn layout(&self, path: &Path, state: &LogState) -> Result<GroupLayout, Error> {
         let Some(schema) = &state.schema else { return Ok(GroupLayout::in_codec(self.codec)) };
         let found = match (GroupLayout::own_codec(state), GroupLayout::of(state)) {
-            (Some(name), _) if name != self.name => format!("one in {name}"),
+            (Some(name), _) if name != self.name => format!("a log in {name}"),
             (_, Some(layout)) if self.may_read(layout.codec()) => return Ok(layout),
             (_, Some(layout)) if self.may_be_taken_for(layout.codec()) => format!(
-                "one in {}. A short log looks the same in both: if this one was converted, convert \
-                 it again with `--redb-codec {}`",
+                "a log in {}. A short log looks the same in both codecs: if this log was \
+                 converted, convert it again with `--redb-codec {}`",
                 layout.codec().as_str(),
                 self.codec.as_str()
             ),
-            (_, Some(layout)) => format!("one in {}", layout.codec().as_str()),
+            (_, Some(layout)) => format!("a log in {}", layout.codec().as_str()),
             (_, None) if schema == SCHEMA_NAME => {
-                "one whose vote or purge mark is only a part of a record, in a codec that raftlog \
-                 cannot write. Take it back to redb, and let the program's own store read it, with `import_from`"
+                "a log whose vote or last purged entry is only part of a record, in a codec that \
+                 raftlog cannot write. Convert it back to redb, and let the application's own \
+                 store read it, with `import_from`"
                     .to_owned()
             }
-            (_, None) => format!("one with the schema {}", schema.escape_debug()),
+            (_, None) => format!("a log with the schema {}", schema.escape_debug()),
         };
         Err(self.other_codec(path, found))
     }
@@ -169,7 +170,7 @@ impl Program {
         let row = self.row(layout, entry).ok_or_else(|| "it has only a command".to_owned());
         let why = match row.and_then(|row| (self.entry)(&row)) {
             Ok(id) if id.index == entry.index => return Ok(id),
-            Ok(id) => format!("it reads as entry {}", id.index),
+            Ok(id) => format!("it decodes as entry {}", id.index),
             Err(why) => why,
         };
         Err(self.other_codec(path, format!("entry {}, which does not decode: {why}", entry.index)))

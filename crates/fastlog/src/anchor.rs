@@ -81,7 +81,9 @@ impl AnchorSlots {
         let kind = match first {
             Err(error) => sector_fault("the anchor", error),
             // Not reached, because both slots are invalid.
-            Ok(_) => FaultKind::Missing { what: "a sound slot of", name: "the anchor".to_owned() },
+            Ok(_) => {
+                FaultKind::Missing { what: "an intact slot of", name: "the anchor".to_owned() }
+            }
         };
         Fault::new(ANCHOR_CODE, kind).at(self.file.place(0, ANCHOR_FILE_BYTES))
     }

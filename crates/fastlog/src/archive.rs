@@ -165,7 +165,7 @@ impl Archive for ArchiveDir {
                 Ok(true) => return sync_dir(vfs, &dir),
                 Ok(false) => {
                     let why = "the archive has another segment of this name; was the log restored \
-                               or copied? Move the archived segment away";
+                        or copied? Move the archived segment out of the archive";
                     return Err(IoError::new("replace", path, io::Error::other(why)));
                 }
                 Err(error) if error.kind() == ErrorKind::NotFound => {}

@@ -25,7 +25,7 @@ pub(super) fn opened(dir: &Path, settings: &Settings, report: &RecoveryReport) {
             offset = torn.place.offset_bytes,
             bytes = torn.place.len_bytes,
             ambiguous = torn.ambiguous,
-            "cut off a torn tail"
+            "truncated a torn write"
         );
     }
     event!(

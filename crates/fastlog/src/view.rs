@@ -482,8 +482,8 @@ fn find_removed(
 
 /// Says what follows from `cause`. The walk has usually met the same damage, and reported it.
 fn report_unread_base(cause: Fault, faults: &mut Vec<Fault>) {
-    let found = "the list of removed segments cannot be read, so a missing segment cannot be told \
-                 from a removed one";
+    let found = "the list of removed segments cannot be read, so a missing segment cannot be \
+        distinguished from a purged segment";
     let note = Fault::new(Code::MISSING_FILES, FaultKind::Note { found: found.to_owned() });
     let note = Fault { place: cause.place.clone(), ..note.as_severity(Severity::Warning) };
     if !faults.iter().any(|fault| fault.severity == Severity::Error) {
@@ -601,8 +601,8 @@ fn read_past_damage(
 fn tail_fault(tail: &TornTail, case: Case, walk: &Walk<'_>) -> Fault {
     if case == Case::Torn {
         let found = format!(
-            "{} after frame {}. Nothing shows that these bytes were ever synced, so this is an \
-             interrupted write; {} sound frames follow",
+            "{} after frame {}. There is no sign that these bytes were ever synced, so this is an \
+             interrupted write; {} intact frames follow",
             tail.reason, tail.last.0, tail.frames_behind
         );
         return Fault::new(Code::TORN_WRITE, FaultKind::Note { found }).at(tail.place.clone());

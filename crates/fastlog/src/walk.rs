@@ -217,9 +217,9 @@ impl<'f> Walk<'f> {
                 let found = match header.uid == self.uid {
                     true => "from another segment",
                     false => {
-                        "from another log. This file or anchor.fastlog was replaced: put the right \
-                         one back. If only anchor.fastlog is wrong, move it away: a repair \
-                         then creates a new one"
+                        "from another log. This file or anchor.fastlog was replaced: put the \
+                         correct file back. If only anchor.fastlog is wrong, move it out of the \
+                         directory: a repair then recreates it"
                     }
                 };
                 FaultKind::field("segment header", expected, found)

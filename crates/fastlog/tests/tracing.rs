@@ -79,7 +79,7 @@ fn a_log_reports_what_happens_to_it() -> Result<(), Error> {
     let file = fs.open(&last.file, OpenMode::ReadWrite).expect("opens");
     file.write_at(last.offset_bytes + last.len_bytes, b"the start of a frame").expect("written");
     let log = open()?;
-    assert_eq!(count(&["WARN", "cut off a torn tail"]), 1);
+    assert_eq!(count(&["WARN", "truncated a torn write"]), 1);
     assert_eq!(count(&["INFO", "opened the log", "recovered=true"]), 1);
 
     append(&log, 32)?;

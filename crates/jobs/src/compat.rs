@@ -176,7 +176,7 @@ impl Overview {
         let [group] = self.groups.as_slice() else { return None };
         let servers = &group.membership.as_ref()?.servers;
         if let [only] = servers.as_slice() {
-            return Some((&only.id, format!("node {}: the only member of its cluster", only.id)));
+            return Some((&only.id, format!("node {}: the sole member of its cluster", only.id)));
         }
         let named = |dir: &String| servers.iter().find(|server| server.id == *dir);
         let id = dirs.iter().find_map(named)?.id.as_str();

@@ -133,7 +133,7 @@ pub(crate) fn compare_entries(
             None => return different(format!("entry {index} is missing")),
         };
         if found.index != index {
-            return different(format!("entry {} is where entry {index} should be", found.index));
+            return different(format!("found entry {} instead of entry {index}", found.index));
         }
         if let Some(field) = expected.difference(found, fields) {
             return different(format!("{field} of entry {index}"));

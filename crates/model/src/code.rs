@@ -66,9 +66,9 @@ macro_rules! rules {
 
 rules! {
     HOLE 101, Error, "hole in the index sequence";
-    FALLING_TERM 102, Error, "term goes down as index goes up";
+    FALLING_TERM 102, Error, "the term decreases as the index increases";
     CONFLICTING_ENTRIES 103, Error, "two entries with the same index and different contents";
-    GHOST 104, Error, "ghost: a deleted entry that comes back when the server loads the log";
+    GHOST 104, Error, "resurrected entry: a deleted entry that reappears when the server loads the log";
     COMMIT_BEYOND_LOG 105, Error, "commit index above the last index";
     LOW_TERM 106, Error, "current term below the last entry's term, or vote term above the current term";
     GAP_AFTER_SNAPSHOT 107, Error, "a gap between the snapshot and the first entry";
@@ -85,22 +85,25 @@ rules! {
     STATE_MISMATCH 118, Error, "the state machine applied more than the log holds, or less than its snapshot";
     DAMAGED_DATABASE 119, Error, "damaged database file";
     WRONG_INDEX 120, Error, "entry stored under a wrong index";
-    REFUSED_DATA 121, Warning, "data that the server refuses, misreads or lacks";
+    REFUSED_DATA 121, Warning, "data that the server rejects or misreads, or that is missing";
     UNDECODABLE 122, Error, "entry that cannot be decoded";
     OLDER_COMMIT 123, Warning, "the newest commit is damaged, so an older one was used";
     TRAILING_BYTES 124, Warning, "bytes after the end of an encoded entry";
     IMPOSSIBLE_STATE 125, Error, "impossible term, vote or other state value";
-    UNSEEN_SNAPSHOT 126, Info, "the log begins above 1, and raftlog has read no snapshot of the earlier entries";
+    UNSEEN_SNAPSHOT 126, Info, "the log begins after index 1, and raftlog has read no snapshot of \
+        the earlier entries";
     UNFIT_INDEX 127, Error, "index that the format cannot hold";
     UNCHECKED 128, Info, "data that cannot be checked, because the format has no checksum or no lock";
-    WASTED_SPACE 129, Info, "files that take space, and why";
-    HARMFUL_START 130, Warning, "the next start does harm";
+    WASTED_SPACE 129, Info, "files that use disk space, and the reason";
+    HARMFUL_START 130, Warning, "the next start of the server would cause damage";
     ALARM 131 like REFUSED_DATA, Warning, "an alarm that makes the server refuse requests";
     NO_ACCESS 132 like REFUSED_DATA, Warning, "a file that the server's user cannot open";
     STATES_DIFFER 133 like STATE_MISMATCH, Error, "nodes that have applied the same entries hold different data";
-    REMOVED_NODE 134 like REFUSED_DATA, Error, "a node that its cluster has removed";
-    CHANGED_VALUE 135 like STATE_MISMATCH, Error, "a stored value differs from its write in the log";
-    LOST_COMMIT 136 like COMMIT_BEYOND_LOG, Error, "committed entries that a majority lacks";
+    REMOVED_NODE 134 like REFUSED_DATA, Error, "a node that was removed from its cluster";
+    CHANGED_VALUE 135 like STATE_MISMATCH, Error, "a stored value differs from the value that the \
+        log wrote";
+    LOST_COMMIT 136 like COMMIT_BEYOND_LOG, Error, "committed entries that a majority of the \
+        voters do not have";
     UNFINISHED_CHANGE 137 like MISSING_FILES, Error, "raftlog was interrupted while it changed the node";
 }
 

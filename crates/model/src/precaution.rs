@@ -47,10 +47,10 @@ impl Precaution {
         match self {
             // The words for these make sense only inside a message.
             Precaution::NotYet => {
-                vec!["Do not start the server yet: it would begin an empty log".to_owned()]
+                vec!["Do not start the server yet: it would create an empty log".to_owned()]
             }
             Precaution::KeepRunning => {
-                vec!["The process has the only copy, so do not end it yet".to_owned()]
+                vec!["The process has the only copy, so do not stop it yet".to_owned()]
             }
             _ => self.parts().1,
         }
@@ -83,42 +83,44 @@ impl Precaution {
                 ". ",
                 &[
                     &format!(
-                        "If the whole cluster went back to the older log on purpose, start the server and move {} \
-                         out of the directory",
+                        "If the whole cluster was deliberately rolled back to the older log, start \
+                         the server and move {} out of the directory",
                         other.display()
                     ),
-                    "Otherwise the server began a new log, or got an older copy: do not start it",
+                    "Otherwise the server created a new log, or was given an older copy: do not \
+                     start it",
                 ],
             ),
             Precaution::GoBackFirst => (
                 ". ",
                 &[
-                    "Do not restore a backup yet: the newer log has the later entries that the opened log lacks",
-                    "Going back to it gives up what was written to the opened log since",
-                    "If it is this node's log, stop the server, move the opened log aside, and give the newer log its \
-                     old name",
-                    "Set the server to that log's format again before you start it",
-                    "The other ways are for when you cannot go back",
+                    "Do not restore a backup yet: the newer log has later entries that are missing \
+                     from the log that the server opens",
+                    "Switching back to the newer log loses what has since been written to the log \
+                     that the server opens",
+                    "If the newer log belongs to this node, stop the server, move its current log \
+                     aside, and give the newer log its original name",
+                    "Configure the server for that log's format again before you start it",
+                    "Use the other fixes only if you cannot switch back",
                 ],
             ),
-            Precaution::LookAt(setting) => (". ", &[&format!("Also look at {setting}")]),
+            Precaution::LookAt(setting) => (". ", &[&format!("Also check {setting}")]),
             Precaution::Refrain(deed) => (". ", &[&format!("Do not {deed}")]),
             Precaution::NotYet => {
-                (". ", &["Do not start the server yet: it would begin an empty log", "But"])
+                (". ", &["Do not start the server yet: it would create an empty log", "But"])
             }
             Precaution::OldCopy => (": ", &["do not start a node of a cluster with it"]),
             Precaution::BackUpFirst => (
                 ". ",
-                &[
-                    "Back the directory up first, and delete it only if other members have the whole log",
-                ],
+                &["Back up the directory first, and delete it only if other members have the \
+                     complete log"],
             ),
             Precaution::WriteId => (". ", &["Write this node's id into it, as plain text"]),
             Precaution::VerifyFirst => {
                 (": ", &["do not start a server on them before you have verified them"])
             }
             Precaution::CopyFirst => (": ", &["copy the directory before its server starts"]),
-            Precaution::KeepRunning => (", ", &["so do not end it yet"]),
+            Precaution::KeepRunning => (", ", &["so do not stop it yet"]),
         };
         (joint, sentences.iter().copied().map(str::to_owned).collect())
     }

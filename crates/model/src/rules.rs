@@ -204,7 +204,7 @@ impl<'s> Checker<'s> {
         }
         let message = format!("the membership in entry {} cannot be decoded", head.index);
         let expected =
-            format!("the members, as an entry of the type {} lists them", head.kind.as_str());
+            format!("a list of members in the encoding of an entry of type {}", head.kind.as_str());
         findings.push(self.fault(Code::DOUBTFUL_MEMBERS, message, (expected, None), Some(head)));
     }
 
@@ -254,8 +254,8 @@ impl<'s> Checker<'s> {
         let begins_late = head.index > self.surroundings.index_usual_min.max(LogIndex(1));
         if begins_late && record.is_none() && purge_mark == PurgeMark::Needed {
             let message = format!(
-                "the log begins at {}, and no record says that earlier entries were purged: the \
-                 program looks for entry 1 and does not start",
+                "the log begins at {}, but no purge of earlier entries is recorded: the \
+                 application looks for entry 1 and fails to start",
                 head.index
             );
             let expected =
@@ -457,7 +457,7 @@ impl<'s> Checker<'s> {
             return;
         }
         let message = format!(
-            "the term goes down from {} at index {} to {} at index {}",
+            "the term decreases from {} at index {} to {} at index {}",
             before.term, before.index, head.term, head.index
         );
         let values =

@@ -43,7 +43,7 @@ pub(crate) fn check_readable<K: Codec, V: DeserializeOwned>(
 ) -> Result<(), String> {
     let why = match decode::<K, V>(bytes) {
         Ok(found) if fits(&found) => return Ok(()),
-        Ok(_) => "it decodes to another value".to_owned(),
+        Ok(_) => "it decodes to a different value".to_owned(),
         Err(why) => why,
     };
     let hint = match K::ENCODING {

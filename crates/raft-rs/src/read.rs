@@ -39,7 +39,9 @@ impl LogStore {
             None => 0,
             Some(Candidate::Id(id)) => id,
             Some(Candidate::Bytes(_)) => {
-                return Err(self.group.codec_error("the vote is not for a number"));
+                return Err(self
+                    .group
+                    .codec_error("the vote is for a node whose id is not a number"));
             }
         };
         (hard.term, hard.commit) =

@@ -139,7 +139,10 @@ fn next_entries(store: &impl Storage, left: &mut Range<u64>) -> raft::Result<Vec
     let entries = store.entries(left.start, end, AT_ONCE.1, GetEntriesContext::empty(false))?;
     let indexes = entries.iter().map(|entry| entry.index);
     if entries.is_empty() || !indexes.eq((left.start..end).take(entries.len())) {
-        let why = format!("expected the entries from {} on in order, found others", left.start);
+        let why = format!(
+            "expected the entries from {} on in order, found different entries",
+            left.start
+        );
         return Err(StorageError::Other(why.into()).into());
     }
     left.start += entries.len() as u64;
@@ -186,7 +189,7 @@ fn copy_out(from: &LogStore, (to, path): (&mut impl WritableStorage, &Path)) -> 
         let first = next_entries(from, &mut (left.start..left.start.saturating_add(1)));
         for first in first.map_err(failed(own, "read entries"))? {
             if !to.begin_with(&first).map_err(failed(path, "write the first entry"))? {
-                return Err(failed(path, "begin the log")(
+                return Err(failed(path, "initialise the log")(
                     "the old store did not record the term before the first entry. Implement \
                      `WritableStorage::begin_with`, or call `compact` on the FastLog once",
                 ));

@@ -39,10 +39,10 @@ checks! {
     S03 "no hole" "a group has no hole in its indexes"
     S04 "bounded loss" "no more is lost than the mode allows"
     S05 "exact" "every entry is exactly as it was written"
-    S06 "no ghost by conflict" "no entry comes back after a truncation or conflict removed it"
-    S07 "no ghost by compaction" "no entry comes back after a compaction removed it"
+    S06 "no ghost by conflict" "no entry reappears after a truncation or conflict removed it"
+    S07 "no ghost by compaction" "no entry reappears after a compaction removed it"
     S08 "state" "term, vote and commit index are never below what was promised"
-    S09 "atomic" "a batch over several groups survives whole or not at all"
+    S09 "atomic" "a batch over several groups survives completely or not at all"
     S10 "marker" "no entry remains that the snapshot marker covers"
     S11 "torn tail" "an incomplete write is removed as a whole and reported"
     S12 "corruption" "damage to synced data is reported, never removed silently"
@@ -51,7 +51,7 @@ checks! {
     S14 "alive" "after recovery each group accepts the next entry and keeps it"
     S15 "watermark" "what was reported as durable survives a power cut"
     S16 "visible" "at level 1, disk-first, no reader sees an entry that is lost later"
-    S17 "quiet" "the traces of a crash are not reported as damage"
+    S17 "quiet" "what a crash leaves behind is not reported as damage"
     S18 "whole target" "a target is either complete or absent"
 }
 

@@ -210,8 +210,10 @@ impl RecoveredLog {
             });
             if !is_reported {
                 let name = path.file_name().unwrap_or_default().to_string_lossy();
-                let message =
-                    format!("{name} was cut at byte {}, and recovery did not report it", cut.start);
+                let message = format!(
+                    "{name} was truncated at byte {}, and recovery did not report it",
+                    cut.start
+                );
                 return Some(FailedCheck::new(Check::S11, message));
             }
         }

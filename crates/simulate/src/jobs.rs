@@ -376,7 +376,7 @@ pub fn replay_job(options: &Options, job: &TargetJob, case: &Case) -> Result<Fou
     let trace = fs.take_trace();
     let paths = job.paths();
     let (Some(moment), Some(judge)) = (moments.get(case.point), Judge::of(&moments, &paths)) else {
-        return Err(no_such_case(format!("the job has {} moments", moments.len())));
+        return Err(no_such_case(format!("the job has {} crash points", moments.len())));
     };
     let (image, decisions) = image_of(&moment.disk, case, options.reduced_sampling())?;
     let judged = judge.check_source(&moment.disk);

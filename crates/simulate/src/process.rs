@@ -271,7 +271,7 @@ impl Rounds {
     fn add_findings(&mut self, mode: &Mode, failed_checks: Vec<FailedCheck>) {
         self.result.violations += 1;
         for failed_check in failed_checks {
-            let message = format!("{}; after a kill", failed_check.message);
+            let message = format!("{}; after a process kill", failed_check.message);
             let finding = Finding::new(&failed_check, Severity::Error, mode.flags());
             self.findings.push(Finding { message, ..finding });
         }

@@ -362,7 +362,7 @@ impl Content {
             true => (Check::S07, "a compaction"),
             false => (Check::S06, "a truncation"),
         };
-        let message = format!("raft-fastlog brings back entry {}, which {by} removed", ghost.index);
+        let message = format!("raft-fastlog resurrects entry {}, which {by} removed", ghost.index);
         Some(FailedCheck::new(check, message).at(ghost.index, Some(ghost.term)))
     }
 

@@ -205,7 +205,7 @@ pub fn judge_case(
     }
     let moments = record.points.len();
     let point = record.points.get(case.point);
-    let point = point.ok_or_else(|| no_such_case(format!("the run has {moments} moments")))?;
+    let point = point.ok_or_else(|| no_such_case(format!("the run has {moments} crash points")))?;
     let (disk, decisions) = image_of(&point.disk, case, options.sampling_for_fault(case.fault))?;
     let promises = point.must_survive(case);
     let verdict = match options.engine {
@@ -236,7 +236,7 @@ fn build_image(
 ) -> Result<(Disk, Vec<Decision>), Error> {
     let mut images = disk.images(tries);
     if no.0 >= images.len() {
-        return Err(no_such_case("this moment has no such image"));
+        return Err(no_such_case("this crash point has no such disk image"));
     }
     let mut choice = Choice::default();
     images.choose(no, &mut choice);
@@ -278,7 +278,7 @@ fn judge_fastlog(
         let result = try_after_run(fault, &disk, &damages, record);
         let result = result.filter(|_| is_closed || fault.kind == FaultKind::ReadEio);
         let TriedFault { fault, image, effect, .. } =
-            result.ok_or_else(|| no_such_case("the fault does not happen at this moment"))?;
+            result.ok_or_else(|| no_such_case("the fault does not happen at this crash point"))?;
         let text = format!("{fault}: {}", effect.as_ref().unwrap_or(&Effect::Silent).as_str());
         return Ok(Verdict::failed(image, text, effect.err().into_iter().collect()));
     }
@@ -292,7 +292,7 @@ fn judge_fastlog(
     if !matches!(moment, AFTER_APPENDING | AFTER_REPLACING) {
         let moments = moments_of_recovery(disk, log);
         let crash = moments.get(moment);
-        let crash = crash.ok_or_else(|| no_such_case("the recovery has no such moment"))?;
+        let crash = crash.ok_or_else(|| no_such_case("the recovery has no such crash point"))?;
         let (image, _) = build_image(&crash.disk, tries, no)?;
         let verdict = judge_recovery(record, promises, image);
         return Ok(Verdict {
@@ -307,7 +307,7 @@ fn judge_fastlog(
     let kept = match recovered.judge(&record.history, promises) {
         Ok(kept) => kept,
         Err(failed_checks) => {
-            return Ok(Verdict::failed(disk, "a promise is broken", failed_checks));
+            return Ok(Verdict::failed(disk, "a guarantee is violated", failed_checks));
         }
     };
     let next = Continuation::of(&record.history, kept, moment)
@@ -349,10 +349,10 @@ fn report_of(log: &FastLog) -> String {
     let report = log.recovery();
     match &report.torn {
         Some(torn) => format!(
-            "torn tail cut: {}, last good sequence {}, {} frames and {} segments after it",
+            "torn tail truncated: {}, last good sequence {}, {} frames and {} segments after it",
             torn.place, torn.last.0, torn.frames_behind, torn.segments_behind
         ),
         None if report.clean => "closed properly, nothing to do".to_owned(),
-        None => format!("opened, {} frames replayed, nothing cut", report.frames),
+        None => format!("opened, {} frames replayed, nothing truncated", report.frames),
     }
 }

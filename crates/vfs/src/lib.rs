@@ -332,7 +332,7 @@ pub enum Writers {
 }
 
 fn too_many_names(dir: &Path, limit: usize) -> io::Error {
-    io::Error::other(format!("more than {limit} names below {}", dir.display()))
+    io::Error::other(format!("more than {limit} files and directories in {}", dir.display()))
 }
 
 /// Calls that tools need beyond [`Vfs`]. FastLog does not use them.

@@ -157,7 +157,7 @@ fn verify_agrees_with_the_simulator_about_the_files_kept_after_a_crash() {
         let value = json(&format!("simulate --replay 7f3a:68:{image} {flags} --keep {dir}"), 0);
         let verdict = value["result"]["replayed"]["verdict"].as_str().expect("a verdict");
         let (inspected, verified, codes) = inspect_and_verify(dir);
-        let is_torn = verdict.starts_with("torn tail cut");
+        let is_torn = verdict.starts_with("torn tail truncated");
         assert_eq!(value["result"]["replayed"]["first_bad"].is_object(), is_torn, "{verdict}");
         if is_torn {
             torn += 1;

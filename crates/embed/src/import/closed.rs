@@ -76,9 +76,9 @@ impl<'s> ClosedStore<'s> {
         {
             return Ok(());
         }
-        let what = "expected a closed store, but it was used after its copy was compared. It is still \
-                    the node's log. Stop the old program and whatever restarts it, make sure that \
-                    dropping the store closes it, and start again";
+        let what = "expected a closed store, but it was used after its copy was compared. It is \
+            still the node's log. Stop the old application and whatever restarts it, make sure \
+            that dropping the store closes it, and start again";
         Err(Error::Import { path: self.old.to_owned(), what: what.to_owned() })
     }
 }

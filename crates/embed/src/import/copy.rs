@@ -122,8 +122,8 @@ impl<'s> Source<'s> {
     /// Opens the old log, and refuses it if it is damaged or if its vote may have been missed.
     pub(super) fn open(settings: &'s Settings, path: &'s Path) -> Result<Source<'s>, Error> {
         if !settings.fs.symlink_metadata(path).is_ok_and(|found| found.kind == FileKind::File) {
-            let what = "expected a redb file, found a link or a directory. Name the file itself, or \
-                        use `import_from`";
+            let what = "expected a redb file, found a link or a directory. Specify the file \
+                itself, or use `import_from`";
             return Err(Error::Import { path: path.to_owned(), what: what.to_owned() });
         }
         let (store, mut groups) = (open_checked(settings, path)?, BTreeMap::new());
@@ -239,7 +239,10 @@ impl<'s> Source<'s> {
         let source = (self.settings.fs.as_ref(), self.store.as_ref());
         for gap in rollback_gaps(source, id, &group.state)? {
             let line = gap.record.map_or(String::new(), |record| {
-                format!(", or `.redb_key_of(Record::{record:?}, \"KEY\")` or `.redb_optional_key_of(…)` to the program")
+                format!(
+                    ", or `.redb_key_of(Record::{record:?}, \"KEY\")` or \
+                    `.redb_optional_key_of(…)` to the application"
+                )
             });
             let warning = format!("{}: {gap}{line}", self.path.display());
             #[cfg(feature = "tracing")]

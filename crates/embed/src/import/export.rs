@@ -125,8 +125,8 @@ fn prepare_store(settings: &Settings, log: &Log, old: &Path) -> Result<PathBuf, 
             path
         }
         path => {
-            let what = "expected the store of the state machine, which shared its place with the log, \
-                        found none. Name it with `other_tables_to`";
+            let what = "expected the store of the state machine, which was stored together with \
+                the log, found none. Specify it with `other_tables_to`";
             let path = path.unwrap_or_else(|| settings.path.clone());
             return Err(Error::Import { path, what: what.to_owned() });
         }

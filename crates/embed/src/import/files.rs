@@ -107,8 +107,8 @@ impl Files<'_> {
             return Ok(());
         };
         let what = format!(
-            "expected that this log has moved to {}, but it has moved to {}. Open that log: with any \
-             other the node could vote twice",
+            "expected that this log has moved to {}, but it has moved to {}. Open that log: with \
+             any other log the node could vote twice",
             new.display(),
             named.display()
         );
@@ -220,8 +220,8 @@ impl Files<'_> {
         }
         if self.holds_data(path)? {
             let what = format!(
-                "expected either this or {}, which an import left, but found both. Move away the \
-                 one that the node did not use last",
+                "expected either this or {}, which an import left behind, but found both. Keep the \
+                 one that the node used last, and move the other out of the directory",
                 copy.display()
             );
             return Err(Error::Import { path: path.to_owned(), what });

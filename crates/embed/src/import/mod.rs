@@ -83,8 +83,8 @@ fn import(settings: &Settings, old: &Path) -> Result<(), Error> {
             return refused(
                 old,
                 format!(
-                    "expected only a Raft log, found also {}. Name a new file for them with \
-                 `other_tables_to`, and let the state machine open that file",
+                    "expected only a Raft log, but also found {}. Specify a new file for them with \
+                     `other_tables_to`, and let the state machine open that file",
                     source.others()?.join(", ")
                 ),
             );
@@ -101,8 +101,9 @@ fn import(settings: &Settings, old: &Path) -> Result<(), Error> {
             return refused(
                 path,
                 format!(
-                    "expected no file, because the other tables of {} go here. Open the log before the \
-                 state machine, and move this file away",
+                    "expected no file at this path, because the other tables of {} are written \
+                     here. Open the log before the state machine, and move this file out of the \
+                     directory",
                     old.display()
                 ),
             );
@@ -111,8 +112,8 @@ fn import(settings: &Settings, old: &Path) -> Result<(), Error> {
     };
     if unsplit.is_some() && !cfg!(feature = "redb") {
         return Err(Error::Settings(format!(
-            "{}: writing the other tables to a new file needs the redb library. Use the feature `v0_9` \
-             or `v0_10` instead of the lean one, or use `import_from`",
+            "{}: writing the other tables to a new file needs the redb library. Use the feature \
+             `v0_9` or `v0_10` instead of a `lean-` feature, or use `import_from`",
             old.display()
         )));
     }
@@ -140,8 +141,9 @@ fn import(settings: &Settings, old: &Path) -> Result<(), Error> {
 /// The error for an old and a new log that both exist and differ.
 fn two_logs(old: &Path, new: &Path, difference: &str) -> Error {
     let what = format!(
-        "expected one log, but {} is another, and they differ in {difference}. Move away the one that \
-         the node did not use last; compare the term and last entry of each",
+        "expected one log, but found a second log at {}, and they differ in {difference}. Keep the \
+         log that the node used last, and move the other out of the directory; compare the term \
+         and last entry of each",
         new.display()
     );
     Error::Import { path: old.to_owned(), what }

@@ -61,15 +61,16 @@ pub(super) fn check_places(settings: &Settings, old: &Path) -> Result<(), Error>
     if is_link || (files.exists(old)? && fs.is_mount_point(old).unwrap_or_default()) {
         return refused(
             old,
-            "expected a file or a directory that can be renamed, found a link or a mount point. Move \
-             the store into a directory below it, and name that",
+            "expected a file or a directory that can be renamed, found a link or a mount point. \
+             Move the store into a subdirectory, and specify that subdirectory",
         );
     }
     let dir = |path: &Path| fs.canonicalize(parent_of(path)).ok();
     match settings.other_tables.as_deref() {
         Some(kept) if dir(kept) != dir(old) || kept.file_name() == old.file_name() => refused(
             kept,
-            "expected another name in the directory of the old store, which moves here",
+            "expected a different name in the same directory as the old store, which will be \
+             renamed to this path",
         ),
         _ => Ok(()),
     }
@@ -107,8 +108,8 @@ fn refuse_state_left_behind(settings: &Settings, old: &Path) -> Result<(), Error
     let Some(kept) = files.last_kept(old, IMPORTED)? else { return Ok(()) };
     let what = format!(
         "expected the store of the state machine, found nothing. The log was imported without \
-         `other_tables_to`, and its store is now {}. If the state machine is in it, rename it to this \
-         path; if not, move it away",
+         `other_tables_to`, and its store is now {}. If the state machine is in it, rename it to \
+         this path; if not, move it out of the directory",
         kept.display()
     );
     Err(Error::Import { path: state, what })
@@ -148,8 +149,8 @@ impl<A: Adapter> Import<A> {
                 && files.old_log(&kept)? == OldLog::Present
             {
                 let what = format!(
-                    "expected nothing, because {} moves here. Open the log before the state machine, \
-                     and move this away",
+                    "expected nothing at this path, because {} will be renamed to it. Open the log \
+                     before the state machine, and move this path out of the directory",
                     old.display()
                 );
                 return Err(Error::Import { path: kept, what });

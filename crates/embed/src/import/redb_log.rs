@@ -22,8 +22,9 @@ pub(super) fn refuse_damage<'f>(
     let Some(fault) = faults.into_iter().find(|fault| fault.severity == Severity::Error) else {
         return Ok(());
     };
-    let what =
-        format!("expected a sound log, found: {fault}. Verify and repair it with the raftlog tool");
+    let what = format!(
+        "expected an intact log, found: {fault}. Verify and repair it with the raftlog tool"
+    );
     Err(Error::Import { path: path.to_owned(), what })
 }
 

@@ -49,7 +49,7 @@ impl Core {
         };
         let is_cut = file.size().ok()? < size
             || headers.iter().filter(|place| place.segment == number).any(is_blank);
-        loss(std::io::Error::other("the file was cut or replaced while the log was open"))
+        loss(std::io::Error::other("the file was truncated or replaced while the log was open"))
             .filter(|_| is_cut)
     }
 }

@@ -239,10 +239,11 @@ impl Core {
         let group = state.counted.needed_by.and_then(|number| state.tables.group(number));
         let text = match group {
             Some(group) => format!(
-                "a purge frees too little: compact {}, which has the oldest entries, or make more room",
+                "a purge would free too little space: compact {}, which has the oldest entries, or \
+                 free more disk space",
                 group_words(&group.id)
             ),
-            None => "the log has nothing to free: make more room".to_owned(),
+            None => "the log has nothing to purge: free more disk space".to_owned(),
         };
         self.with_advice(error, text)
     }
@@ -251,7 +252,7 @@ impl Core {
         let Error::Io(cause) = &error else { return error };
         let why =
             std::io::Error::new(cause.source.kind(), Advice { cause: Arc::clone(cause), text });
-        IoError::new("make room in", &self.files.dir, why).into()
+        IoError::new("free space in", &self.files.dir, why).into()
     }
 
     /// Lets a purge go on after the batches of others have found the disk full. Their callers get the

@@ -78,7 +78,7 @@ impl<'z> Zip<'z> {
         self.bytes_left.set(u64::MAX);
         // The crate shows only the last of two files with one name.
         if archive.len() as u64 != count || count == 0 {
-            let why = format!("it records {count} names, and lists {}", archive.len());
+            let why = format!("it declares {count} files, but lists {}", archive.len());
             return Err(self.damage(place(self.path, self.span()), &why).into());
         }
         for number in 0..archive.len() {
@@ -97,7 +97,9 @@ impl<'z> Zip<'z> {
                 read_bytes += count as u64;
                 let ends_early = count == 0 && read_bytes < size_bytes;
                 match ends_early || read_bytes > size_bytes {
-                    true => Err(damage(&format!("a file does not have its {size_bytes} bytes"))),
+                    true => Err(damage(&format!(
+                        "a file does not have its recorded size of {size_bytes} bytes"
+                    ))),
                     false => Ok(count),
                 }
             })?;
@@ -139,7 +141,7 @@ impl<'z> Zip<'z> {
         }
         let kind = FaultKind::Field {
             what: "the zip archive",
-            expected: "files with the sizes and checksums that it lists".to_owned(),
+            expected: "files with the sizes and checksums that the archive lists".to_owned(),
             found: format!("damaged: {why}"),
         };
         Fault::new(Code::DAMAGE, kind).at(place).into()

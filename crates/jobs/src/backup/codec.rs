@@ -70,7 +70,11 @@ pub(super) fn decode(bytes: &[u8]) -> Result<Manifest, Refusal> {
     }
     check_own_digest(bytes)?;
     let json = |error: serde_json::Error| {
-        Refusal::Fault(fault("the manifest", "the JSON that raftlog writes", error.to_string()))
+        Refusal::Fault(fault(
+            "the manifest",
+            "a manifest in raftlog's JSON format",
+            error.to_string(),
+        ))
     };
     let version: Version = serde_json::from_slice(bytes).map_err(json)?;
     let known = u64::from(PLAIN_VERSION)..=u64::from(MANIFEST_VERSION);

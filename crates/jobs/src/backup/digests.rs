@@ -114,7 +114,8 @@ fn file_line(
     let (mtime_s, mtime_ns) = codec::split_timestamp(found.metadata.modified_unix_ns);
     let digest = digest.and_then(|digest| Some((digest.crc32, digest.sha256?)));
     // Never fails: both digests were computed for every file.
-    let (crc32, sha256) = digest.ok_or_else(|| changed(&found.path, "it has no digests"))?;
+    let (crc32, sha256) =
+        digest.ok_or_else(|| changed(&found.path, "its checksums were not computed"))?;
     let Owner { uid, gid } = found.metadata.owner;
     Ok(FileLine {
         path: found.name.clone(),

@@ -59,8 +59,8 @@ pub(super) fn read_through(
     let fault = match size_bytes % SECTOR_BYTES {
         _ if used_bytes > size_bytes => Some(truncation_fault(size_bytes)),
         0 if database.is_none() => {
-            let what =
-                "a BoltDB file without the SHA-256 that `etcdctl snapshot save` puts at its end";
+            let what = "a BoltDB file without the SHA-256 that `etcdctl snapshot save` appends to \
+                a snapshot";
             let foreign = Foreign::Other { what, is_compressed: false };
             return Err(Error::Foreign { path: path.to_owned(), foreign });
         }
@@ -92,9 +92,8 @@ fn truncation_fault(size_bytes: u64) -> Fault {
 }
 
 fn missing_hash_fault() -> Fault {
-    let found = "no SHA-256 at the end, so the file cannot be verified: it is a copy of a member's \
-                 snap/db, or a snapshot without its end.\netcd restores it only with \
-                 --skip-hash-check";
+    let found = "the file does not end with a SHA-256, so it cannot be verified: it is a copy of a \
+        member's snap/db, or a truncated snapshot.\netcd restores it only with --skip-hash-check";
     let kind = FaultKind::Note { found: found.to_owned() };
     Fault::new(Code::REFUSED_DATA, kind)
 }

@@ -106,7 +106,7 @@ impl From<ZipRefusal> for Stop {
 
 /// The error for a container that has to be unpacked by hand.
 pub(super) fn refusal(path: &Path, what: String) -> Error {
-    let way_out = "unpack it, and give raftlog the file or directory that you mean".to_owned();
+    let way_out = "unpack it, and run raftlog on the unpacked file or directory".to_owned();
     StoreError::Unsupported { path: path.to_owned(), what, way_out }.into()
 }
 

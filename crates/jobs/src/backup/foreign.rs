@@ -208,7 +208,7 @@ impl Foreign {
         let mut findings = Findings::default();
         if let Some(name) = members.keys().find(|name| name.starts_with('/')) {
             let found =
-                "the archive has absolute names: `tar -P` would unpack it over the original";
+                "the archive contains absolute paths: `tar -P` would overwrite the original files";
             let fault = Fault::new(Code::STRAY_FILES, FaultKind::Note { found: found.to_owned() });
             findings.add(fault.at(member_place(path, name, 0)).as_severity(Severity::Info));
         }
@@ -259,10 +259,10 @@ impl<'s> Snapshot<'s> {
         let sealed = seal_bytes.is_some() || meta.as_ref().is_ok_and(|meta| meta.id == SEALED_ID);
         if sealed && seal_bytes.unwrap_or_default() == 0 {
             let found = format!(
-                "{SEALED_NAME} is {}.\nAn ordinary restore of such a file ends {} with a panic{}",
+                "{SEALED_NAME} is {}.\nAn ordinary restore of such a file crashes {} with a panic{}",
                 if seal_bytes.is_some() { "empty" } else { "missing" },
                 SavedForm::Sealed.servers().first().map_or("the server", |it| it.name),
-                if seal_bytes.is_some() { "" } else { "; only one with -force is accepted" },
+                if seal_bytes.is_some() { "" } else { "; only a restore with -force succeeds" },
             );
             let expected = format!("{SUMS_NAME}, encrypted with a key of the cluster");
             add_fault(SEALED_NAME, FaultKind::Rule { expected, found });
@@ -293,7 +293,7 @@ impl<'s> Snapshot<'s> {
             // This was tried with the first of them.
             let refuses = SavedForm::Plain.servers().first().filter(|_| !sealed).map(|it| it.name);
             let refuses =
-                refuses.map_or(String::new(), |name| format!(", and {name} does not restore it"));
+                refuses.map_or(String::new(), |name| format!(", and {name} refuses to restore it"));
             let found = format!(
                 "the archive has no checksum of {}, so it cannot be verified{refuses}",
                 unlisted.join(" and ")
@@ -312,7 +312,7 @@ impl<'s> Snapshot<'s> {
         let (mut index, mut term) = (LogIndex(0), Term(0));
         match meta {
             Err(found) => {
-                let expected = "the description of a snapshot".to_owned();
+                let expected = "valid snapshot metadata".to_owned();
                 add_fault(META_NAME, FaultKind::Field { what: META_NAME, expected, found });
             }
             Ok(meta) => {
@@ -321,7 +321,8 @@ impl<'s> Snapshot<'s> {
                 let found = state.map_or(0, |state| state.size_bytes);
                 // Consul writes the metadata before it knows the size, and records 0.
                 if found != meta.size_bytes && meta.size_bytes != 0 {
-                    let (what, expected) = ("bytes of a snapshot's state", meta.size_bytes);
+                    let (what, expected) =
+                        ("size of the snapshot's state in bytes", meta.size_bytes);
                     add_fault(STATE_NAME, FaultKind::Count { what, expected, found });
                 }
                 if let (Some(expected), Some(found)) =

@@ -46,8 +46,9 @@ pub fn mount(
     let innermost = Innermost::of(fs, path, (Level::Full, scratch), observer)?;
     // The usual error would lead to a server's command, which does not take the container.
     if let Some(snapshot) = innermost.snapshot().filter(|_| innermost.path != path) {
-        let what = format!("it holds no log, but {}", snapshot.words());
-        let way_out = "verify it as it is, or unpack it for its server to restore".to_owned();
+        let what = format!("it contains no log, only {}", snapshot.words());
+        let way_out =
+            "verify the file directly, or unpack it so that its server can restore it".to_owned();
         return Err(StoreError::Unsupported { path: path.to_owned(), what, way_out }.into());
     }
     mount_innermost(innermost, scratch, observer)

@@ -35,8 +35,8 @@ fn decode(digits: &str) -> Option<PathBuf> {
 fn fault(member: &str) -> FaultKind {
     FaultKind::Field {
         what: "an original path in the manifest",
-        expected: "a relative path of its own in a listed directory".to_owned(),
-        found: format!("another for {member:?}"),
+        expected: "a unique relative path in a listed directory".to_owned(),
+        found: format!("an invalid path for {member:?}"),
     }
 }
 

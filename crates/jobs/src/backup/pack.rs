@@ -266,7 +266,7 @@ fn refuse_existing(fs: &dyn Fs, path: &Path) -> Result<(), Error> {
         Ok(_) => Err(Error::Store(StoreError::Refused {
             path: path.to_owned(),
             what: "it already exists".to_owned(),
-            way_out: "name another archive, or move this one away".to_owned(),
+            way_out: "choose another name for the archive, or rename the existing file".to_owned(),
         })),
     }
 }

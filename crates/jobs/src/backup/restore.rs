@@ -94,11 +94,12 @@ pub fn restore(
     };
     read.findings.extend(manifest.verdict.lack().map(|it| it.as_severity(Severity::Warning)));
     if manifest.verdict.has_only_lack() {
-        let found = "the files are as they were packed, but the backup is NOT SOUND without the \
-                     state that it left out, and `verify` of these files cannot see that";
+        let found = "the files were restored intact, but the backup is INCOMPLETE: it omits state \
+            that the node needs, and `verify` cannot detect this in the restored files";
         read.findings.push(Finding::note(Rule::REFUSED_DATA, found));
     } else if manifest.verdict.is_damaged() {
-        let found = "the files are as they were packed, but the backup recorded them as NOT SOUND";
+        let found =
+            "the files were restored as they were packed, but the backup recorded them as DAMAGED";
         read.findings.push(
             Finding::note(Rule::REFUSED_DATA, found).with_precaution(Precaution::VerifyFirst),
         );
@@ -143,7 +144,7 @@ fn refuse_file(fs: &dyn Fs, target: &Path) -> Result<(), Error> {
         Ok(found) if found.kind != FileKind::Dir => Err(Error::Store(StoreError::Refused {
             path: target.to_owned(),
             what: "it exists and is not a directory".to_owned(),
-            way_out: "name a directory that does not exist yet".to_owned(),
+            way_out: "specify a directory that does not exist yet".to_owned(),
         })),
         _ => Ok(()),
     }

@@ -136,8 +136,9 @@ impl Selection {
         if let Some(file) =
             log.iter().chain(&vote_files(real.as_ref(), path, log)).find(is_excluded)
         {
-            let what = "this file of the log is excluded, so the backup could not restore its node";
-            let way_out = "exclude only what the server does not need".to_owned();
+            let what = "this file belongs to the log but is excluded, so the node could not be \
+                restored from the backup";
+            let way_out = "exclude only files that the server does not need".to_owned();
             return Err(
                 StoreError::Refused { path: file.clone(), what: what.to_owned(), way_out }.into()
             );
@@ -202,7 +203,9 @@ impl Copier<'_> {
             };
             let shown = match names < NAMES_MAX / 2 {
                 true => progress(0).and_then(|()| self.shown(&path, &mut waiting, &mut progress)),
-                false => Err(io::Error::other("the archive has room for no more names")),
+                false => {
+                    Err(io::Error::other("the archive has reached its maximum number of files"))
+                }
             };
             match shown {
                 Ok(shown) => {
@@ -234,7 +237,7 @@ impl Copier<'_> {
         let is_of_task = self.tasks.iter().any(|folder| path.starts_with(self.root.join(folder)));
         let is_socket = self.fs.symlink_metadata(path).is_ok_and(|it| it.kind == FileKind::Other);
         let severity = if is_of_task || is_socket { Severity::Info } else { Severity::Warning };
-        let found = format!("this holds no Raft state, and is not in the archive: {error}");
+        let found = format!("this path holds no Raft state, and was not backed up: {error}");
         let place = Place { file: path.into(), offset_bytes: 0, len_bytes: 0 };
         self.findings.add(
             Fault::new(Code::STRAY_FILES, FaultKind::Note { found })

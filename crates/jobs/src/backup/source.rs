@@ -152,7 +152,7 @@ pub(super) fn lock(
     }
     findings.extend(list.renamed().map(renamed));
     findings.extend(list.change_folders.iter().map(|folder| {
-        let found = "the old files that raftlog has kept from its changes are not in the archive";
+        let found = "the old files that raftlog has kept for rollback are not in the archive";
         Finding::note(Rule::STRAY_FILES, found).at(place_of(folder)).as_severity(Severity::Info)
     }));
     let opened = stores.first().and_then(|store| store.as_ref().ok()).filter(|_| !options.alone);
@@ -414,7 +414,10 @@ fn refuse_running_server(fs: &dyn Fs, list: &FileList) -> Result<(), Error> {
 }
 
 fn renamed(file: &ListedFile) -> Finding {
-    let found = format!("a restore gives this name back, but tar unpacks it as {}", file.name);
+    let found = format!(
+        "raftlog restores this file under its original name, but tar unpacks it as {}",
+        file.name
+    );
     let place = Place { file: file.path.as_path().into(), offset_bytes: 0, len_bytes: 0 };
     Finding::note(Rule::STRAY_FILES, found).at(place).as_severity(Severity::Info)
 }

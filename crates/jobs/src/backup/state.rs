@@ -9,7 +9,7 @@ use crate::store::redb::other_tables::{Whereabouts, whereabouts};
 use crate::store::{OpenStore, Recognised};
 use crate::vfs::{FileKind, Fs, parent_of};
 
-const CANNOT_RESTORE: &str = "the archive cannot restore its node";
+const CANNOT_RESTORE: &str = "the node cannot be restored from this archive";
 
 /// Whether `path` is a file of the server whose log is `log`: it has one of the known names, in a
 /// directory on the way to the log, or lies below such a name. A task of Nomad can create links
@@ -68,7 +68,7 @@ pub(super) fn left_out_fault(fs: &dyn Fs, root: &Path, opened: &OpenStore) -> Op
         |group| store.state(group).is_ok_and(|it| whereabouts(&it) == Some(Whereabouts::SplitOff));
     let is_log_alone = fs.canonicalize(&description.store).is_ok_and(|log| log == root);
     if needs_state && is_log_alone && groups.iter().any(is_split) {
-        return Some(cannot_restore("the state machine that was split off", &root));
+        return Some(cannot_restore("the state machine that was moved to a separate file", &root));
     }
     let server = description.server();
     if let Some(state) = server.and_then(|it| it.files.state_elsewhere).filter(|_| is_log_alone)
@@ -92,7 +92,10 @@ pub(super) fn left_out_fault(fs: &dyn Fs, root: &Path, opened: &OpenStore) -> Op
 }
 
 fn cannot_restore(needed: &str, file: &Path) -> Finding {
-    lack(format!("{CANNOT_RESTORE}: the log needs {needed}, which is not in it"), file)
+    lack(
+        format!("{CANNOT_RESTORE}: the log needs {needed}, which the archive does not contain"),
+        file,
+    )
 }
 
 fn lack(found: String, file: &Path) -> Finding {
@@ -137,8 +140,9 @@ pub(super) fn excluded_fault(
 ) -> Option<Finding> {
     let name = |path: &PathBuf| path.strip_prefix(root).unwrap_or(path).display().to_string();
     let names = excluded.iter().map(name).collect::<Vec<_>>().join(" and ");
-    let effect = if is_needed { CANNOT_RESTORE } else { "the archive may not restore its node" };
-    Some(lack(format!("{effect}: --exclude leaves out Raft state in {names}"), excluded.first()?))
+    let effect =
+        if is_needed { CANNOT_RESTORE } else { "the node may not be restorable from this archive" };
+    Some(lack(format!("{effect}: --exclude omits Raft state in {names}"), excluded.first()?))
 }
 
 /// Where term and vote may be, at or below `root`, for a log with these files.

@@ -75,10 +75,10 @@ impl Checked {
         findings.extend(manifest.verdict.findings.iter().map(VerdictFinding::read));
         if manifest.verdict.sound.is_none() {
             let reason = manifest.verdict.not_judged.as_deref();
-            let reason = reason.unwrap_or("the manifest does not say why");
+            let reason = reason.unwrap_or("the manifest records no reason");
             let found = format!(
-                "the files are as they were packed, but raftlog could not check the store when it \
-                 made the backup: {reason}"
+                "the files are unchanged since they were packed, but raftlog could not check the \
+                 store when it made the backup: {reason}"
             );
             findings.push(Finding::note(Rule::REFUSED_DATA, found).as_severity(Severity::Warning));
         }

@@ -87,7 +87,7 @@ impl Search<'_, '_> {
             return Ok(Innermost::file(fs, path, outer?));
         };
         if depth == DEPTH_MAX {
-            return Err(refusal(path, format!("it lies in {DEPTH_MAX} other archives")));
+            return Err(refusal(path, format!("it is nested in {DEPTH_MAX} other archives")));
         }
         let room = (self.scratch, &mut self.budget);
         let extracted = match extract(fs, (path, container), room, self.observer) {

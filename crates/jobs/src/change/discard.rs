@@ -135,7 +135,10 @@ impl Node {
         }
         if let Some(to) = to.filter(|to| resolved(fs, to).iter().any(|name| name == CHANGES_FOLDER))
         {
-            return Err(Error::Unfit(to.to_owned(), "this is among the files that are discarded"));
+            return Err(Error::Unfit(
+                to.to_owned(),
+                "this path is among the files to be discarded",
+            ));
         }
         self.changes.iter().try_for_each(|change| check_trust(fs, change))?;
         let mut kept: Vec<PathBuf> = self.changes.iter().flat_map(old_files).collect();

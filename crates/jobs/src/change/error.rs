@@ -19,24 +19,25 @@ pub enum Error {
     /// The node or the result at this path is not recognised.
     #[error("{1}")]
     Unrecognised(PathBuf, Box<OpenError>),
-    #[error("another raftlog is changing this node")]
+    #[error("another raftlog process is changing this node")]
     Busy,
     #[error("an earlier `raftlog {command}` was interrupted, and the node is only partly changed")]
     OtherUnfinished { command: String },
-    #[error("the change loses {}", .0.names().join(" and "))]
+    #[error("the change would lose {}", .0.names().join(" and "))]
     Loss(Losses),
     #[error(
-        "the node's files are not the ones from which the result was made: its server has run since, or this is another node"
+        "the node's files differ from the files from which the result was made: the server has run \
+         since then, or this is a different node"
     )]
     NodeDiffers,
     #[error(
-        "{} is not the result that the fingerprint was made for: it is incomplete or has changed, or a flag differs",
+        "{} does not match the fingerprint: the result is incomplete or has changed, or a flag differs",
         .0.display()
     )]
     ResultDiffers(PathBuf),
     #[error("{}: {}", .0.display(), .1)]
     Unfit(PathBuf, &'static str),
-    #[error("the copy of {} differs from it", .0.display())]
+    #[error("the copy of {} differs from the original", .0.display())]
     Mismatch(PathBuf),
     #[error("{} opened {} in the meantime; nothing was changed", .1.name.as_deref().unwrap_or("a process"), .0.display())]
     Opened(PathBuf, Holder),
@@ -48,7 +49,7 @@ pub enum Error {
     HasRun { command: String },
     #[error("{}, which the change needs, is missing", .0.display())]
     KeptMissing(PathBuf),
-    #[error("{} belongs to user {uid}, but names {}, which is not that user's", journal.display(), path.display())]
+    #[error("{} belongs to user {uid}, but refers to {}, which that user does not own", journal.display(), path.display())]
     Untrusted { journal: PathBuf, uid: u32, path: PathBuf },
     /// The renames have failed, and could not be taken back.
     #[error("{0}; the node is only partly changed")]

@@ -84,7 +84,7 @@ impl Lease<'_> {
         if change.keep_in.is_some() && !(only_replaces_files && plan.items.len() == 1) {
             return Err(Error::Unfit(
                 node.home.clone(),
-                "only a log that is one file can be kept on another disk",
+                "the old log can be kept on another disk only if it is a single file",
             ));
         }
         let watched = plan.watched(change);

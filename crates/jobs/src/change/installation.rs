@@ -50,17 +50,23 @@ impl Installation {
         let result = match recognise(&node.fs, &self.result, &options) {
             Ok(Found::Store(found)) => *found,
             Ok(_) => {
-                return Err(Error::Unfit(self.result.clone(), "this is an archive, not a result"));
+                return Err(Error::Unfit(
+                    self.result.clone(),
+                    "this is an archive, not a result that can be applied",
+                ));
             }
             Err(error) => return Err(Error::Unrecognised(self.result.clone(), Box::new(error))),
         };
         let own = node.description().ok_or_else(|| {
-            Error::Unfit(node.home.clone(), "raftlog cannot tell which log in it to replace")
+            Error::Unfit(node.home.clone(), "raftlog cannot determine which of its logs to replace")
         })?;
         let fs = node.fs.as_ref();
         if [&own.store, &node.home].iter().any(|it| resolved(fs, it) == resolved(fs, &self.result))
         {
-            return Err(Error::Unfit(self.result.clone(), "this is the node itself, not a result"));
+            return Err(Error::Unfit(
+                self.result.clone(),
+                "this is the node itself, not a result that can be applied",
+            ));
         }
         let mut change = match result.store == self.result {
             true => self.of_log(node, own, result.format)?,
@@ -114,7 +120,10 @@ impl Installation {
                 || fs.metadata(&at).is_err()
                 || placeholder::read(fs, &at).is_ok_and(|target| target.is_some());
             if !is_free && !is_in_place {
-                return Err(Error::Unfit(at, "the new log belongs here, but the path is taken"));
+                return Err(Error::Unfit(
+                    at,
+                    "the new log must be installed at this path, but the path already exists",
+                ));
             }
             change.actions.extend(match (own.format, format) {
                 (Format::Redb, Format::FastLog) if fs.list(log).is_err() => {
@@ -138,17 +147,19 @@ impl Installation {
 fn of_directory(node: &Node, own: &Recognised, result: &Recognised) -> Result<Change, Error> {
     let fs = node.fs.as_ref();
     let unfit = |why| Error::Unfit(result.path.clone(), why);
-    let top = own
-        .data_dir
-        .as_ref()
-        .ok_or_else(|| unfit("this is a data directory, but the node is only a log"))?;
-    let log =
-        result.store.strip_prefix(&result.path).map_err(|_| unfit("its log is outside of it"))?;
+    let top = own.data_dir.as_ref().ok_or_else(|| {
+        unfit("this is a data directory, but the path given for the node is only a log")
+    })?;
+    let log = result
+        .store
+        .strip_prefix(&result.path)
+        .map_err(|_| unfit("its log is outside the directory"))?;
     let folder = log.parent().filter(|it| it.file_name().is_some()).unwrap_or(log);
     let own_folder = parent_of(own.server_place.as_ref().unwrap_or(&own.store));
     if folder != log && resolved(fs, own_folder) != resolved(fs, &top.join(folder)) {
         return Err(unfit(
-            "its log is in another folder than the node's, so it is of another server",
+            "its log is in a different subdirectory than the node's log, so it belongs to another \
+             kind of server",
         ));
     }
     let state_file = result
@@ -282,6 +293,6 @@ impl FromStr for Fingerprint {
                 losses: *LOSSES.get(losses.parse::<usize>().ok()?)?,
             })
         };
-        parse().ok_or("expected the whole fingerprint that raftlog printed with the result")
+        parse().ok_or("expected the complete fingerprint that raftlog printed with the result")
     }
 }

@@ -141,7 +141,7 @@ impl<'n> Plan<'n> {
         {
             Some([_, twice]) => Err(Error::Unfit(
                 twice.spot.real.clone(),
-                "two parts of the change would replace it",
+                "the change would replace this path twice",
             )),
             None => Ok(self),
         }
@@ -226,7 +226,8 @@ impl<'n> Plan<'n> {
             self.replace_children(path, old.map(|_| &*spot.real), new_dir.as_deref())?;
             self.vanishing.extend((new.is_none() && !must_stay).then_some(spot.real));
         } else if must_stay || is_mount_point {
-            let why = "it is or holds a mount point or a link, so raftlog can replace only the files inside it";
+            let why = "this path is or contains a mount point or a symbolic link, so raftlog can \
+                replace only the files inside it";
             return Err(Error::Unfit(path.to_owned(), why));
         } else if old.is_some() || new.is_some() {
             self.items.push(Item { spot, old, new });

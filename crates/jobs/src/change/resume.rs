@@ -188,7 +188,7 @@ fn check_room(fs: &dyn Fs, journal: &Journal) -> Result<(), Error> {
     for log in switch::changed_paths(journal) {
         let free = fs.free_bytes(parent_of(log)).map_err(failed("access", log))?;
         if free.is_some_and(|free| free.saturating_add(size(log)) < needed) {
-            return Err(failed("put back", log)(std::io::ErrorKind::StorageFull.into()));
+            return Err(failed("restore", log)(std::io::ErrorKind::StorageFull.into()));
         }
     }
     Ok(())
@@ -210,7 +210,8 @@ pub(super) fn check_trust(fs: &dyn Fs, change: &Recorded) -> Result<(), Error> {
             || dir.file_name().is_some_and(|name| name.to_string_lossy().contains(&suffix))
     };
     if let Some(dir) = change.journal.work_dirs.iter().find(|dir| !is_own(dir)) {
-        let why = "these files belong to a change that was made when the node had another path, and only the node at that path can use them";
+        let why = "these files belong to a change that was made when the node had a different \
+            path, and can be used only with the node at that path";
         return Err(Error::Unfit(dir.0.clone(), why));
     }
     let uid = fs.symlink_metadata(&file).map_err(failed("access", &file))?.owner.uid;

@@ -69,7 +69,7 @@ impl Stage<'_, '_> {
         };
         let old = with_suffix(&spot.real, suffix);
         match exists(self.fs(), &old)? {
-            true => Err(Error::Unfit(old, "an old file already exists")),
+            true => Err(Error::Unfit(old, "the name for the old file is already in use")),
             false => Ok(old),
         }
     }

@@ -61,7 +61,7 @@ impl Node {
             if paths.iter().any(|path| real(to).starts_with(real(path))) {
                 return Err(Error::Unfit(
                     to.to_owned(),
-                    "this is among the files that are discarded",
+                    "this path is among the files to be discarded",
                 ));
             }
             let named = to.join(self.home.file_name().unwrap_or("node".as_ref()));

@@ -55,7 +55,8 @@ impl WorkDirs {
             return Ok(dir.clone());
         }
         if self.greedy_logs.iter().any(|log| anchor.starts_with(log)) {
-            let why = "it is a mount point or the target of a link, so the old files would have to stay in it, where its server would read them";
+            let why = "this directory is a mount point or the target of a symbolic link, so the \
+                old files would have to stay inside it, where the server would read them";
             return Err(Error::Unfit(anchor.to_owned(), why));
         }
         let (fs, folder) = (self.fs.as_ref(), anchor.join(CHANGES_FOLDER));

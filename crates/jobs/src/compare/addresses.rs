@@ -18,7 +18,7 @@ impl Comparison {
         };
         let paths: Vec<&str> =
             self.outcome.cluster.nodes.iter().map(|node| node.path.as_str()).collect();
-        let why = format!("{finding}. Leave the node with the wrong data out of the command");
+        let why = format!("{finding}. Omit the node with the wrong data from the command");
         Err(Refusal::Doubtful { path: paths.join(", "), why })
     }
 
@@ -45,7 +45,8 @@ impl Comparison {
         if let Some(conflict) = &verdict.conflict {
             let other = [&conflict.a, &conflict.b].into_iter().find(|side| side.path != best.path);
             let why = format!(
-                "it has entries from {} on that the others have replaced. Leave it out, and let it join again",
+                "its entries from index {} on were replaced on the other nodes. Omit it from the \
+                 command, and let it rejoin the cluster",
                 conflict.index
             );
             return Err(Refusal::Doubtful {
@@ -113,13 +114,15 @@ fn moved_members(
     }
     if server.operation.recovers != Recovers::BySteps {
         return Err(if server.is_known {
-            doubtful("raftlog does not know how this server gets a new address")
+            doubtful("raftlog does not know how to change the address of this kind of server")
         } else {
             Refusal::UnknownProgram
         });
     }
     let old = node.log(&view.group).and_then(|log| log.membership.as_ref());
-    let old = &old.ok_or_else(|| doubtful("no log or snapshot says who the members are"))?.servers;
+    let old = &old
+        .ok_or_else(|| doubtful("no log or snapshot records the members of the cluster"))?
+        .servers;
     let ids = || old.iter().map(|it| it.id.clone()).collect();
     let voter = |(id, address): &Address| Server {
         id: id.clone(),
@@ -172,7 +175,9 @@ fn moved_members(
     members.sort_by_key(|server| position(server).unwrap_or(usize::MAX));
     // dqlite's steps pair each directory with a member.
     if server.files.peers.is_none() && members.iter().filter_map(position).count() < given.len() {
-        return Err(doubtful("each node must keep its id, and its files must say which that is"));
+        return Err(doubtful(
+            "each node must keep its id, and that id must be recorded in the node's files",
+        ));
     }
     Ok(members)
 }

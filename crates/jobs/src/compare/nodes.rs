@@ -551,14 +551,17 @@ fn changed_ids(nodes: &[ComparedNode<'_>], views: &[NodeView]) -> impl Iterator<
         let is_meant = |other: &&String| is_uuid(other) && differ_in_one_byte(id, other);
         let member = servers.iter().map(|it| &it.id).find(is_meant)?;
         let found = format!(
-            "{}: its id {id} differs in one character from that of the member {member}, so it is most \
-             likely that member with a damaged id",
+            "{}: its id {id} differs from the id of member {member} in one character, so it is \
+             most likely that member with a damaged id",
             view.path
         );
-        let text = format!("Keep its data, write {member} into its node-id, and compare again");
+        let text =
+            format!("Keep its data, write {member} into its node-id file, and compare again");
         let remedy = Remedy::from(Procedure::sentence("write-id", Loss::Nothing, &text));
         let is_new = servers.iter().all(|it| it.id != *id);
-        is_new.then(|| Finding::note(Rule::DOUBTFUL_MEMBERS, found).with_remedy(remedy).in_group(&view.group))
+        is_new.then(|| {
+            Finding::note(Rule::DOUBTFUL_MEMBERS, found).with_remedy(remedy).in_group(&view.group)
+        })
     })
 }
 
@@ -566,7 +569,7 @@ fn changed_ids(nodes: &[ComparedNode<'_>], views: &[NodeView]) -> impl Iterator<
 fn outdated_voters_warning(path: &str, log: &node::Log) -> Option<Finding> {
     let known = log.last_known_membership().filter(|_| log.membership.is_none())?;
     let found = format!(
-        "{path}: raftlog cannot follow the membership changes after entry {}, so the list of \
+        "{path}: raftlog cannot interpret the membership changes after entry {}, so the list of \
          voters may be outdated",
         known.since.index
     );

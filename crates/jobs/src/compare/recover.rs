@@ -57,7 +57,7 @@ pub struct Peers {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// The nodes can elect a leader.
-    #[error("no recovery is needed: {} can lead. Start the servers as they are", .0.join(" or "))]
+    #[error("no recovery is needed: {} can become leader. Start the servers unchanged", .0.join(" or "))]
     CanLead(Vec<String>),
     /// A node has a `peers.json` already.
     #[error("{path} already has a peers.json: {told}. Remove the file, or start the node with it")]
@@ -69,8 +69,8 @@ pub enum Refusal {
     },
     /// The nodes have two histories, or logs that contradict each other.
     #[error(
-        "the nodes hold different entries, and each side may have committed its own. Name only the \
-         nodes whose history you want to keep"
+        "the nodes hold different entries, and each side may have committed its own. Specify only \
+         the nodes whose history you want to keep"
     )]
     TwoHistories,
     /// No node has a log with entries.
@@ -78,8 +78,8 @@ pub enum Refusal {
     NoLog,
     /// A node cannot be read, and may have more entries than the others.
     #[error(
-        "{path} cannot be read and may hold newer entries. Repair it first, or give it up and \
-         leave it out of the command"
+        "{path} cannot be read and may hold newer entries. Repair it first, or abandon it and omit \
+         it from the command"
     )]
     Unreadable {
         /// The node.
@@ -97,7 +97,7 @@ pub enum Refusal {
     /// The node to keep cannot start with its log. Also used if the given nodes are a majority of
     /// the voters, and one of these voters cannot start. Once that voter is repaired, the given
     /// nodes may be able to elect a leader without a recovery.
-    #[error("{path} would not start: {why}. Correct that first")]
+    #[error("{path} would not start: {why}. Fix that first")]
     DoesNotStart {
         /// The node.
         path: String,
@@ -106,12 +106,12 @@ pub enum Refusal {
     },
     /// The program is unknown, or raftlog does not know how its clusters are recovered.
     #[error(
-        "raftlog can recover clusters of {}; the log comes from another program, or an unknown one",
+        "raftlog can recover clusters of {}; this log belongs to a different or unknown application",
  servers::names(&servers::listed(|it| it.operation.recovers == Recovers::BySteps), "and")
     )]
     UnknownProgram,
     /// The node's id, which the new membership must contain, is unknown.
-    #[error("no file in {path} says which member it is. The members are {}", .members.join(", "))]
+    #[error("no file in {path} records which member it is. The members are {}", .members.join(", "))]
     UnknownMember {
         /// The node.
         path: String,
@@ -128,7 +128,7 @@ pub enum Refusal {
     },
     /// The id in the node's files is not the one that the operator gave, or is not a member. With a
     /// wrong id in `peers.json`, the node would never vote.
-    #[error("the files of {path} say that it is {id}. The members are {}", .members.join(", "))]
+    #[error("the files of {path} identify it as {id}. The members are {}", .members.join(", "))]
     OtherMember {
         /// The node.
         path: String,
@@ -190,8 +190,8 @@ pub(crate) fn choice_with_joint_groups<'c>(
 ) -> Result<(&'c GroupVerdict, &'c NodeView), Refusal> {
     let verdict = one_history(cluster)?;
     if let Some(path) = verdict.may_lead.first().filter(|_| verdict.voters.is_none()) {
-        let why = "no log or snapshot says who the voters are, so raftlog cannot tell whether the \
-                   cluster needs a recovery. Start all its nodes first";
+        let why = "no log or snapshot records the voters, so raftlog cannot determine whether the \
+            cluster needs a recovery. Start all its nodes first";
         return Err(Refusal::Doubtful { path: path.clone(), why: why.to_owned() });
     }
     if !verdict.may_lead.is_empty() {
@@ -206,7 +206,7 @@ pub(crate) fn choice_with_joint_groups<'c>(
         Some((node.path.clone(), &why.reason))
     });
     if let Some((path, reason)) = unknown {
-        let why = format!("{reason}. If it has no vote or is a copy, leave it out of the command");
+        let why = format!("{reason}. If it is a non-voter or a copy, omit it from the command");
         return Err(Refusal::Doubtful { path, why });
     }
     if !best.other_logs.is_empty() {
@@ -239,8 +239,8 @@ pub(crate) fn one_history(cluster: &Cluster) -> Result<&GroupVerdict, Refusal> {
     let left_out = cluster.nodes.iter().find_map(|node| Some((node, node.left_out.as_ref()?)));
     if let Some((node, LeftOut { kind, reason })) = left_out {
         let advice = match kind {
-            LeftOutKind::Copy => "If it is a copy, leave it out of the command",
-            _ => "Leave it out of the command, and keep its directory",
+            LeftOutKind::Copy => "If it is a copy, omit it from the command",
+            _ => "Omit it from the command, and keep its directory",
         };
         let why = format!("{reason}. {advice}");
         return Err(Refusal::Doubtful { path: node.path.clone(), why });
@@ -318,8 +318,9 @@ pub struct Plan {
 /// The refusal for a node that a `peers.json` would crash.
 pub(super) fn chunk_refusal(path: &str, node: &NodeState) -> Option<Refusal> {
     let why = format!(
-        "entry {} is a chunk of a large request that no snapshot holds yet. The server does not join chunks when it \
-         starts with a peers.json, and panics, so none was written",
+        "entry {} is a chunk of a large request that is not yet in a snapshot. A server that \
+         starts with a peers.json does not reassemble chunks and panics, so no peers.json was \
+         written",
         node.unreplayable_chunk()?
     );
     Some(Refusal::Doubtful { path: path.to_owned(), why })
@@ -358,7 +359,7 @@ impl Survivor<'_> {
             Recovers::Unknown => return Err(Refusal::UnknownProgram),
             Recovers::OwnWay(way) => {
                 let dropped = self.uncommitted().map(|it| {
-                    format!(". That drops {}, which may have been acknowledged", it.words())
+                    format!(". That discards {}, which may have been acknowledged", it.words())
                 });
                 let why = way.to_owned() + &dropped.unwrap_or_default();
                 return Err(Refusal::Doubtful { path: view.path.clone(), why });
@@ -384,7 +385,8 @@ impl Survivor<'_> {
             }
             if let Some(why) = servers::snapshots::peers_objection(&peers.text, &rules) {
                 let why = format!(
-                    "its peers.json would be of no use. {why}. Give the members an --address"
+                    "its peers.json would not work. {why}. Specify the members' addresses with \
+                     --address"
                 );
                 return Err(Refusal::Doubtful { path: view.path.clone(), why });
             }
@@ -404,18 +406,22 @@ impl Survivor<'_> {
             [] => way.join,
             _ if members.len() > 1 => way.join,
             _ => {
-                format!("{}. Of the nodes that you gave, these are {}", way.join, others.join(", "))
+                format!(
+                    "{}. Among the nodes that you specified, this applies to {}",
+                    way.join,
+                    others.join(", ")
+                )
             }
         };
-        let backup = "back up every node that is left, before you start one".to_owned();
+        let backup = "back up every remaining node before you start any of them".to_owned();
         let by_person = |say: String| RecoveryStep::new(say, Means::Person);
         let last = [join].into_iter().chain(server.operation.after_start.map(str::to_owned));
         let steps = [backup, way.start].map(by_person).into_iter().chain(way.then);
         let steps: Vec<RecoveryStep> = steps.chain(last.map(by_person)).collect();
         let in_words = |RecoveryStep { say, means, .. }: &RecoveryStep| match means {
             Means::Command(command) => format!("{say}: {command}"),
-            Means::Write(_) => format!("{say}: --write does that"),
-            Means::CopyLog(_) => format!("{say}: --copy-log does that"),
+            Means::Write(_) => format!("{say}: --write does this for you"),
+            Means::CopyLog(_) => format!("{say}: --copy-log does this for you"),
             _ => say.clone(),
         };
         let recovery = Recovery {
@@ -457,8 +463,8 @@ fn own_server(node: &NodeState, best: &NodeView, member: Option<&str>) -> Result
         && members.iter().any(|id| id == member)
     {
         let why = format!(
-            "the directory is named after member {}, not {member}. With the id of another member the \
-             node would never lead: if it is {member}, rename the directory",
+            "the directory is named after member {}, not {member}. With the id of another member \
+             the node would never become leader: if it is {member}, rename the directory",
             named.id
         );
         return Err(Refusal::Doubtful { path, why });

@@ -35,7 +35,7 @@ pub enum Error {
     #[error(transparent)]
     Unresolved(IoError),
     /// The name for the old log is taken.
-    #[error("{}: an old file already exists", .0.display())]
+    #[error("{}: the name for the old file is already in use", .0.display())]
     OldFileExists(PathBuf),
     /// The names cannot be swapped. The copy was removed.
     #[error(transparent)]

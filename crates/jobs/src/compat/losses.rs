@@ -33,7 +33,8 @@ names! {
     Extensions EXTENSIONS "data that middleware adds to an entry, such as chunk numbers"
     UnknownFields UNKNOWN_FIELDS "fields of the source's format that are not part of Raft"
     CommitIndex COMMIT_INDEX "the commit index; the leader sends it again"
-    VoteCandidate VOTE_CANDIDATE "whom the node voted for; it still votes only once in that term"
+    VoteCandidate VOTE_CANDIDATE "the candidate that the node voted for; the node still votes only \
+        once in that term"
     StableKeys STABLE_KEYS "state keys that the target cannot hold"
     SnapshotMarker SNAPSHOT_MARKER "where the log was compacted, and which snapshot is the newest"
     EntryKind ENTRY_KIND "entry kinds that the target does not support"

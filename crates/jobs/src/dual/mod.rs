@@ -184,7 +184,10 @@ pub enum Error {
     #[error("the second log failed earlier and is no longer written")]
     SecondLost,
     /// A group has not been copied to the second log yet.
-    #[error("{}: the second log has no current copy; call catch_up", describe_group(group))]
+    #[error(
+        "{}: the copy in the second log is not up to date; call catch_up",
+        describe_group(group)
+    )]
     Behind {
         /// The group.
         group: GroupId,

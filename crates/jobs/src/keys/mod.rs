@@ -76,7 +76,7 @@ pub enum Error {
         state_fault: Option<String>,
     },
     /// A restore of a snapshot skips at least one index in a log of hashicorp/raft.
-    #[error("no log has {}: that is either a loss, or the gap that the restore of a snapshot leaves", missing.words())]
+    #[error("no log contains {}: either data was lost, or the restore of a snapshot left this gap", missing.words())]
     Gap {
         missing: IndexRange,
         /// The lowest later index before which the keys can be read.
@@ -86,11 +86,11 @@ pub enum Error {
 
 fn too_early(before: LogIndex, earliest: Option<LogIndex>, state_fault: Option<&str>) -> String {
     let reach = match earliest {
-        Some(earliest) => format!("they reach back to just before entry {earliest}"),
-        None => "they have no sound state from which the log goes on".to_owned(),
+        Some(earliest) => format!("the earliest available state is just before entry {earliest}"),
+        None => "they contain no intact state from which the log continues".to_owned(),
     };
     let fault = state_fault.map_or(String::new(), |it| format!(" ({it})"));
-    format!("these files do not show the keys before entry {before}: {reach}{fault}")
+    format!("the keys before entry {before} cannot be read from these files: {reach}{fault}")
 }
 
 impl Error {

@@ -113,7 +113,7 @@ impl Replay<'_> {
             };
             let Some(payload) = payload else {
                 keys.doubt_all(format!(
-                    "entry {index} ends a request whose other chunks cannot be read"
+                    "entry {index} is the last chunk of a request whose other chunks cannot be read"
                 ));
                 continue;
             };

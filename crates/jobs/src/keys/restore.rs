@@ -45,7 +45,7 @@ finish() {
 "#;
 
 /// Without this, a script that a full disk has cut short would look like a success.
-const GUARD: &str = "trap 'echo \"this script has ended before its last line\" >&2; exit 1' EXIT\n";
+const GUARD: &str = "trap 'echo \"this script stopped before it was complete\" >&2; exit 1' EXIT\n";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Form {
@@ -80,7 +80,9 @@ impl std::fmt::Display for LeftOut {
         match self {
             LeftOut::Held(holder) => write!(out, "it belongs to a {holder}"),
             LeftOut::Uncertain(Some(doubt)) => doubt.fmt(out),
-            LeftOut::Uncertain(None) => out.write_str("the files are damaged or not understood"),
+            LeftOut::Uncertain(None) => {
+                out.write_str("the files are damaged or contain data that raftlog cannot interpret")
+            }
             LeftOut::Unfit(why) => out.write_str(why),
         }
     }
@@ -160,9 +162,10 @@ impl Restoration<'_> {
             Form::Json => return "[".to_owned(),
             Form::Script => (
                 "no",
-                "It creates only the keys that are missing, so it keeps later writes and can run twice",
+                "It creates only the keys that are missing, so it keeps later writes and can be \
+                 run again",
             ),
-            Form::OverwritingScript => ("yes", "IT DESTROYS THE PRESENT VALUES of these keys"),
+            Form::OverwritingScript => ("yes", "IT OVERWRITES THE CURRENT VALUES of these keys"),
         };
         let Restore { about_client, functions, .. } = self.restore;
         format!(

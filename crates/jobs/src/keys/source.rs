@@ -203,7 +203,7 @@ fn folder(
         checked.input.add_snapshots(&snapshots, &[]);
         checked.doubts.extend(fault.map(ToString::to_string));
     } else {
-        checked.notes.extend(fault.filter(|it| it.is_error()).map(|it| format!("left out: {it}")));
+        checked.notes.extend(fault.filter(|it| it.is_error()).map(|it| format!("not used: {it}")));
     }
     match checked.doubts.first().filter(|_| checked.input.states.is_empty()) {
         Some(why) => {

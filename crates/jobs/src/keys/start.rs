@@ -95,9 +95,10 @@ fn newest_state(
     let mut replayed = replay.run(&replay.origin(state, observer)?, observer)?;
     if let Some(later) = after(state.index, previous(cut)) {
         let index = state.index;
-        replayed
-            .keys
-            .note(&format!("this is the snapshot of entry {index}, without {}", later.words()));
+        replayed.keys.note(&format!(
+            "this is the snapshot at entry {index}; it does not include {}",
+            later.words()
+        ));
     }
     Ok(replayed)
 }
@@ -110,7 +111,8 @@ fn doubts_about_end(chain: &Chain<'_>) -> impl Iterator<Item = String> {
     let at_end = damage.into_iter().find(|it| {
         it.code == Rule::OLDER_COMMIT || it.index.map_or(node.parts.len() <= 1, |it| it >= last)
     });
-    let lost = beyond.map(|it| format!("the node had {}, which the log lacks", it.words()));
+    let lost =
+        beyond.map(|it| format!("the node had {}, which the log does not contain", it.words()));
     lost.or(at_end.map(|it| format!("entries after {last} may be lost: {it}"))).into_iter()
 }
 
@@ -134,7 +136,7 @@ impl Replay<'_> {
         let is_foreign = file.as_ref().is_some_and(|it| !(self.opened.reader.is_own_state)(it));
         match state.files.as_ref().filter(|it| is_foreign && it.source != self.opened.own.name) {
             Some(files) => {
-                let why = "it is of another server".to_owned();
+                let why = "it belongs to another kind of server".to_owned();
                 Err(Refusal::Foreign { base: files.source.clone(), why }.into())
             }
             None => Ok(Origin { file, index: end_of(state), revision: None }),

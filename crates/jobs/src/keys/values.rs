@@ -50,7 +50,7 @@ impl Values {
     pub fn read(&self, chain: &Chain<'_>, record: &Record) -> Result<Vec<u8>, StoreError> {
         let size = |bytes| usize::try_from(bytes).unwrap_or(usize::MAX);
         let gone = || {
-            let error = io::Error::other("a value is no longer where it was");
+            let error = io::Error::other("a value is no longer at its original position");
             IoError::new("read", &chain.node.name, error).into()
         };
         match &record.value {

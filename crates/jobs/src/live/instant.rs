@@ -93,8 +93,9 @@ impl<'c> Catcher<'c> {
         if let Some((delay, file)) = delays.max() {
             let wait = delay.min(Duration::from_secs(60)) * 2 + Duration::from_millis(500);
             let message = format!(
-                "this log acknowledges writes before it has written them (mem-first), so raftlog \
-                 gives it {} ms. A write that takes longer is missing, as after a crash",
+                "this log acknowledges writes before they are written to the file (mem-first), so \
+                 raftlog waits {} ms. A write that takes longer is missing from the copy, as it \
+                 would be after a crash",
                 wait.as_millis()
             );
             let (began, step) = (clock.monotonic(), Duration::from_millis(50));

@@ -97,7 +97,7 @@ impl<'f> Lister<'f> {
             if listing.len() + waiting.len() > NAMES_MAX {
                 return Err(failed(
                     "list",
-                    io::Error::other(format!("more than {NAMES_MAX} names")),
+                    io::Error::other(format!("more than {NAMES_MAX} files and directories")),
                 ));
             }
             listing.insert(path, (role, found));

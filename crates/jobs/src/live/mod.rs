@@ -58,7 +58,7 @@ pub enum Error {
     #[error(transparent)]
     Scratch(IoError),
     /// A file changed during every try.
-    #[error("{} changes too fast: raftlog cannot prove that its copy shows one instant", path.display())]
+    #[error("{} changes too fast: raftlog cannot confirm that its copy is consistent", path.display())]
     Busy {
         /// The file.
         path: PathBuf,
@@ -145,8 +145,8 @@ pub(crate) fn catch_files(
         let found: BTreeSet<_> = faults.iter().map(|fault| (fault.code, file(fault))).collect();
         if found.is_subset(&earlier.take().unwrap_or_default()) {
             if check.undo_writes(&faults, |_| catcher.is_running())? {
-                let message =
-                    "the log ends with a write that the server has not finished; it is left out";
+                let message = "the log ends with a write that the server has not finished; this \
+                    write is ignored";
                 let _stops_later = observer.on(&Event::Noted { message: message.to_owned() });
             }
             return catcher.view();

@@ -60,13 +60,14 @@ impl AppendTimeCounts {
             (0, new) => (new, "new", TimeForm::New),
             (old, new) => {
                 return Some(format!(
-                    "{old} entries store the time of their append in the old form and {new} in the new \
-                     one, and not every server reads both; --time-form writes all in one form"
+                    "{old} entries store their append time in the old form and {new} in the new \
+                     form, and not every server reads both; --time-form converts all of them to \
+                     one form"
                 ));
             }
         };
         Some(format!(
-            "{count} entries store the time of their append in the {word} form, {}",
+            "{count} entries store their append time in the {word} form, {}",
             readers_of_times(form)
         ))
     }
@@ -114,7 +115,7 @@ mod tests {
                 words.starts_with("1 append time is in the old form")
             })
         );
-        assert!(both.notes()[0].contains("in the old form and 2 in the new one"));
+        assert!(both.notes()[0].contains("in the old form and 2 in the new form"));
         assert_eq!(AppendTimeCounts::default().notes(), Vec::<String>::new());
     }
 

@@ -97,7 +97,7 @@ fn with_recorded_tables(source: &dyn Store, groups: &[Group], options: &Options)
 fn check_target(target: &dyn Store, groups: &[Group], options: &Options) -> Result<(), Rejection> {
     let different = |difference| Err(Rejection::Different(difference));
     if target.format() != options.to {
-        return different(format!("it reads as {}", target.format()));
+        return different(format!("it is detected as {}", target.format()));
     }
     // A very large term looks like one in the wrong byte order (R125), but the state is compared.
     let mut faults =

@@ -26,7 +26,7 @@ fn takes_rows(options: &Options) -> bool {
 fn refusal(source: Source<'_>, what: String) -> StoreError {
     let way_out = match source.store.format() {
         Format::FastLog => "roll back with --to redb, and convert that file without --redb-layout",
-        _ => "leave out --redb-layout, name the encoding with --redb-codec, or convert to fastlog",
+        _ => "omit --redb-layout, specify the encoding with --redb-codec, or convert to fastlog",
     };
     StoreError::Refused { path: source.path.to_owned(), what, way_out: way_out.to_owned() }
 }
@@ -40,7 +40,8 @@ pub(super) fn refuse_rows(source: Source<'_>, options: &Options) -> Result<(), E
     if takes_rows(options) || !source.store.groups()?.iter().any(has_rows) {
         return Ok(());
     }
-    let what = "a layout leaves the rows of this log undecoded, so no server could use the target";
+    let what =
+        "with a layout, the rows of this log are not decoded, so no server could use the target";
     Err(refusal(source, what.to_owned()).into())
 }
 
@@ -93,7 +94,10 @@ impl LogSource for Decoded<'_> {
                 }
                 _ => Err(StoreError::Refused {
                     path: path.to_owned(),
-                    what: format!("entry {} is not a row in the layout's codec raft-log", id.index),
+                    what: format!(
+                        "entry {} is not encoded in raft-log, the codec that the layout specifies",
+                        id.index
+                    ),
                     way_out: "keep the log in redb or FastLog".to_owned(),
                 }),
             }

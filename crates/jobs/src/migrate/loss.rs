@@ -31,7 +31,8 @@ losses! {
     EXTENSIONS Extensions "extensions" "data that middleware adds to an entry, such as chunk numbers"
     UNKNOWN_FIELDS UnknownFields "unknown-fields" "fields of the source's format that are not part of Raft"
     COMMIT_INDEX CommitIndex "commit-index" "the commit index; the leader sends it again"
-    VOTE_CANDIDATE VoteCandidate "vote-candidate" "whom the node voted for; it still votes only once in that term"
+    VOTE_CANDIDATE VoteCandidate "vote-candidate" "the candidate that the node voted for; the node \
+        still votes only once in that term"
     STABLE_KEYS StableKeys "stable-keys" "state keys that the target cannot hold"
     SNAPSHOT_MARKER SnapshotMarker "snapshot-marker" "where the log was compacted, and which snapshot is the newest"
     ENTRY_KIND EntryKind "entry-kind" "entry kinds that the target does not support"

@@ -158,7 +158,7 @@ pub enum Error {
         present: Vec<GroupId>,
     },
     /// The source is damaged, or breaks a rule that was not accepted.
-    #[error("the source is damaged or breaks a rule: {}", error_count(outcome))]
+    #[error("the source is damaged or inconsistent: {}", error_count(outcome))]
     Findings {
         /// The plan and the findings.
         outcome: Box<Outcome>,

@@ -111,8 +111,11 @@ pub(super) fn split_or_join(
     let Task { source, options, .. } = task;
     let to = if matches!(other_tables, SecondFile::To(_)) { Format::FastLog } else { Format::Redb };
     if options.to != to || options.group.is_some() {
-        let what = format!("other tables go only with all groups, and with a target in {to}");
-        return Err(refused(target.path(), &what, "choose no group, and that format"));
+        let what = format!(
+            "other tables can be transferred only if all groups are converted and the target \
+             format is {to}"
+        );
+        return Err(refused(target.path(), &what, "convert all groups, and choose that format"));
     }
     refuse_doubts(source, options)?;
     let fs = target.fs().clone();
@@ -175,8 +178,9 @@ impl Sharing {
             ),
             Sharing::Keep(keep) => {
                 let note = format!(
-                    "raftlog cannot write {}: multimaps, damaged tables, and tuples inside other types \
-                     stay with the program. `Database::upgrade()` of redb 2.6 takes a whole file to format 3",
+                    "raftlog cannot write {}: only the application can convert multimaps, damaged \
+                     tables, and tuples inside other types. `Database::upgrade()` of redb 2.6 \
+                     upgrades a whole file to format 3",
                     list(keep.left_out())
                 );
                 (note, 0)
@@ -336,8 +340,8 @@ fn refuse_same_place(file: &Target, log: &Target) -> Result<(), Error> {
     let overlaps =
         |one: &PathBuf| of_log.iter().any(|other| one.starts_with(other) || other.starts_with(one));
     if of_file.iter().any(overlaps) {
-        let what = "the file for the other tables and the new log would be in the same place";
-        return Err(refused(file.path(), what, "name a file next to the new log"));
+        let what = "the file for the other tables and the new log would have the same path";
+        return Err(refused(file.path(), what, "specify a file next to the new log"));
     }
     Ok(())
 }

@@ -113,7 +113,7 @@ impl Request {
         observer: &mut dyn Observer,
     ) -> Result<Outcome, Error> {
         if let Some(what) = self.lacking_backend(opened.description) {
-            let way_out = "leave the log as it is, or convert a copy of it".to_owned();
+            let way_out = "leave the log unchanged, or convert a copy of it".to_owned();
             return Err(StoreError::Refused {
                 path: opened.description.store.clone(),
                 what,
@@ -164,11 +164,11 @@ impl Request {
             if !is_rollback {
                 let what =
                     format!("a log in {} has no rows that a layout could describe", store.format());
-                return refused(what, "leave out --redb-layout");
+                return refused(what, "omit --redb-layout");
             }
             if let Some(schema) = &schema {
                 let what = format!("both a layout and the schema {schema} describe the target");
-                return refused(what, "leave out --to-redb-schema or --redb-layout");
+                return refused(what, "omit --to-redb-schema or --redb-layout");
             }
         }
         let names_tables = layout.is_some() || schema.is_some();
@@ -179,8 +179,9 @@ impl Request {
             match layout_file::parse(text) {
                 Ok(own) => layout = Some(own),
                 Err(why) => {
-                    let what = format!("the layout that the program has given is wrong: {why}");
-                    return refused(what, "give a correct one with --redb-layout");
+                    let what =
+                        format!("the layout that the application has recorded is invalid: {why}");
+                    return refused(what, "specify a correct layout with --redb-layout");
                 }
             }
         }

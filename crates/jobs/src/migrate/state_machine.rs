@@ -72,8 +72,8 @@ pub(super) fn loss(
 fn why_missing(state: &LogState) -> Option<String> {
     let whereabouts = whereabouts(state);
     if whereabouts == Some(Whereabouts::SplitOff) {
-        let reason = "the state machine was split off into a file of its own, and the program \
-                      would start without it";
+        let reason = "the state machine was moved to a separate file, and the application would \
+            start without it";
         return Some(reason.to_owned());
     }
     let claim = describe(&applied(state)?);
@@ -96,7 +96,8 @@ fn loss_in_join(join: &Join, group: &GroupId, state: &LogState) -> Option<(LossK
             && !join.may_be_state_of(state)
         {
             let reason = format!(
-                "does not hold the state machine that was split off, and the log is purged up to {purged}"
+                "does not hold the state machine that was moved out of the log's file, and the log \
+                 is purged up to {purged}"
             );
             return Some((LossKind::STATE_MACHINE, reason));
         }
@@ -126,7 +127,7 @@ fn loss_in_join(join: &Join, group: &GroupId, state: &LogState) -> Option<(LossK
 
 fn describe(Applied { key, index, .. }: &Applied) -> String {
     match index {
-        Some(index) => format!("the key {key} says that the entries up to {index} are applied"),
-        None => format!("the key {key} says that entries are applied"),
+        Some(index) => format!("the key {key} records that the entries up to {index} are applied"),
+        None => format!("the key {key} records that entries are applied"),
     }
 }

@@ -274,7 +274,7 @@ fn a_broken_rule_stops_the_migration_until_its_code_is_accepted() {
     let falling_terms = MemoryStore::of(&[(1, 3), (2, 1), (3, 3)]);
     match test.run(&falling_terms) {
         Err(error @ Error::Findings { .. }) => {
-            assert_eq!(error.to_string(), "the source is damaged or breaks a rule: 1 error");
+            assert_eq!(error.to_string(), "the source is damaged or inconsistent: 1 error");
         }
         other => panic!("not stopped: {other:?}"),
     }
@@ -304,7 +304,7 @@ fn a_target_that_differs_is_set_aside_and_never_published() {
             }),
         ),
         (
-            "entry 2 is where entry 1 should be",
+            "found entry 2 instead of entry 1",
             Box::new(|s| drop(s.group(&GroupId::Unnamed).1.remove(0))),
         ),
         ("state:term: nothing instead of 2", Box::new(|s| s.unnamed_state().hard.term = None)),

@@ -9,7 +9,8 @@ use crate::store::{Format, Store, StoreError};
 
 fn refusal(source: Source<'_>, what: String) -> Error {
     let way_out =
-        "print the layout, check it against the program, and open the log with it".to_owned();
+        "print the layout, check it against the application's source, and open the log with it"
+            .to_owned();
     StoreError::Refused { path: source.path.to_owned(), what, way_out }.into()
 }
 
@@ -21,8 +22,8 @@ pub(super) fn refuse_doubts(source: Source<'_>, options: &Options) -> Result<(),
     }
     let doubts: Vec<&str> = unread.doubts().map(String::as_str).collect();
     let lead = match unread.misfits.is_empty() {
-        true => "the bytes do not prove this reading",
-        false => "the layout does not fit",
+        true => "the detected layout cannot be confirmed from the file's contents",
+        false => "the layout does not match the file",
     };
     if doubts.is_empty() {
         refuse_rows(source, options)
@@ -67,15 +68,22 @@ pub(super) fn lost_vote(
 pub(super) fn lost_on_way_back(state: &LogState) -> impl Iterator<Item = (LossKind, u64, String)> {
     obstacles(state).into_iter().map(|obstacle| match obstacle {
         Obstacle::HomelessKeys(count) => {
-            let reason = "the program has set stable keys that are not named TABLE/KEY after a table \
-                          of its layout";
+            let reason = "the application has set stable keys whose names do not have the form \
+                TABLE/KEY with a table of its layout";
             (LossKind::STABLE_KEYS, count, reason.to_owned())
         }
-        Obstacle::OldCommit(why) => {
-            (LossKind::COMMIT_INDEX, 1, format!("the program would not find the current commit index: {why}"))
-        }
+        Obstacle::OldCommit(why) => (
+            LossKind::COMMIT_INDEX,
+            1,
+            format!(
+                "the application would not find the current commit \
+                index: {why}"
+            ),
+        ),
         Obstacle::NoPurgeMark(_) => {
-            let reason = "entries were purged, but no record of the layout has `purged` or `snapshot`. Without the mark, the program may refuse to start, or take its log for damaged";
+            let reason = "entries were purged, but no record of the layout has `purged` or \
+                `snapshot`. Without a record of the purge, the program may refuse to start, or \
+                treat its log as damaged";
             (LossKind::SNAPSHOT_MARKER, 1, reason.to_owned())
         }
         Obstacle::OldSnapshot(reason) => (LossKind::STALE_STATE_MACHINE, 1, reason),

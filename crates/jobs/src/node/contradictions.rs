@@ -77,7 +77,7 @@ fn not_a_member(node: &NodeState, members: &Membership) -> Option<Finding> {
     };
     let message = format!(
         "this node is {id}, which is not a member according to its log: it will never vote or \
-         lead{unless}"
+         become leader{unless}"
     );
     Some(membership_fault(message, one_of(&members.servers), id))
 }
@@ -107,7 +107,7 @@ fn empty_log(node: &NodeState, log: &Log) -> Option<Finding> {
     };
     let message = format!(
         "the log is empty and has no current term, but its snapshot ends at {} of term {}: the \
-         server created a new log and has forgotten its vote and all later entries",
+         server created a new log and has lost its vote and all later entries",
         snapshot.index, snapshot.term
     );
     let expected = format!("at least {}", snapshot.term);
@@ -148,15 +148,16 @@ fn recovery(
         finding
     };
     if let Some(id) = id.filter(|id| !is_named(id)) {
-        let effect =
-            "after the next start it will never vote or lead, and a snapshot will replace its log";
+        let effect = "after the next start it will never vote or become leader, and a snapshot \
+            will replace its log";
         let is_guess = node.identity.as_ref().is_some_and(|it| it.evidence != Evidence::Files);
         let message = match is_guess {
             true => format!(
-                "peers.json does not name {id}, which raftlog guesses to be this node.\nThat is right \
-                 if its configuration now has one of the ids in the file. If it is still {id}, then {effect}"
+                "peers.json does not list {id}, which is probably this node.\nThat is correct if \
+                 the node's configuration now has one of the ids in the file. If its id is still \
+                 {id}, then {effect}"
             ),
-            false => format!("peers.json does not name this node, {id}: {effect}"),
+            false => format!("peers.json does not list this node, {id}: {effect}"),
         };
         return Some(with_recovery(
             placed(membership_fault(message, id.clone(), &ids(servers))),
@@ -172,9 +173,9 @@ fn recovery(
         return Some(with_recovery(fault, NO_OBSTACLE));
     }
     let message = format!(
-        "peers.json names servers that are not members according to this log: {}.\nThe next start \
-         replaces the members {} with {}. Omitted members may continue as a separate \
-         cluster, and new members count towards the majority before they have any entries",
+        "peers.json lists servers that are not members according to this log: {}.\nThe next start \
+         replaces the members {} with {}. Omitted members may continue as a separate cluster, and \
+         new members count towards the majority before they have any entries",
         ids(&new),
         ids(members),
         ids(servers)

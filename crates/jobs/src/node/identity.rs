@@ -133,9 +133,9 @@ fn infer_identity(logs: &[Log], dir_names: &[&str]) -> Option<Identity> {
             (server, Evidence::Vote, "matches the directory name, and it voted for itself".into())
         }
         ([only], _) if got_vote(only) && knows_members_at_vote => {
-            (only, Evidence::Vote, "the only member of its cluster, and it voted for itself".into())
+            (only, Evidence::Vote, "the sole member of its cluster, and it voted for itself".into())
         }
-        ([only], _) => (only, Evidence::OnlyMember, "the only member of its cluster".into()),
+        ([only], _) => (only, Evidence::OnlyMember, "the sole member of its cluster".into()),
         (_, Some(server)) => {
             let count = servers.len();
             let why = format!("guessed from the directory name; the cluster has {count} members");

@@ -41,13 +41,13 @@ pub fn lock_note(fs: &dyn Fs, description: &Recognised, before_stream: bool) -> 
         .lock_wait_s
         .filter(|_| before_stream != (size_bytes >= LARGE_LOG_BYTES))?
     {
-        0 => "at once".to_owned(),
+        0 => "immediately".to_owned(),
         1 => "after 1 second".to_owned(),
         seconds => format!("after {seconds} seconds"),
     };
     let name = server.name;
     Some(format!(
-        "the log is locked while raftlog reads it, and {name} gives up {wait} if its files are locked: \
-         start {name} when this command has ended"
+        "the log is locked while raftlog reads it, and {name} exits {wait} if its files are \
+         locked: start {name} after this command has finished"
     ))
 }

@@ -88,8 +88,9 @@ fn without_terms(
     let head = store.heads(group, IndexRange::single(last))?.next().and_then(Result::ok);
     // An adapter gives its entries their terms, also if raftlog cannot read its codec.
     let has_no_term = head.is_some_and(|found| found.head.term.0 == 0) && last.0 > 1;
-    let words = "the entries have no terms, because they were converted as bytes: no Raft library can \
-                 run on this log.\nConvert it back to redb, and then with a layout";
+    let words = "the entries have no terms, because they were converted without being decoded: no \
+        Raft library can use this log.\nConvert it back to redb, and then convert it again with a \
+        layout";
     let mut finding = Finding::note(Rule::MISSING_TERM, words).as_severity(Severity::Warning);
     finding.group = Some(group.clone());
     Ok(has_no_term.then_some(finding))
@@ -99,8 +100,8 @@ fn without_terms(
 fn lost_term(log: &Log) -> Option<Finding> {
     let term = log.last?.term;
     let message = format!(
-        "no current term is recorded, but the log ends in term {term}: the server would begin \
-         again in term 1, and may vote twice or lose new writes"
+        "no current term is recorded, but the log ends in term {term}: the server would restart \
+         from term 1, and may vote twice or lose new writes"
     );
     let kind = FaultKind::Broken { message, expected: format!("at least {term}"), found: None };
     let finding = Finding::new(Rule::MISSING_TERM, kind).at_term(term).in_group(&log.group);

@@ -70,9 +70,9 @@ impl BadRequests {
                 finding.in_group(&GroupId::Unnamed).at_index(entry.index).at_term(entry.term);
             self.broken.push(match is_applied {
                 true => finding.with_remedy(Remedy::Rejoin(Rejoin::default())),
-                false => {
-                    finding.and(", but its snapshot has the result").as_severity(Severity::Warning)
-                }
+                false => finding
+                    .and(", but the snapshot already contains its result")
+                    .as_severity(Severity::Warning),
             });
         }
     }
@@ -80,16 +80,16 @@ impl BadRequests {
     pub(super) fn findings(self) -> impl Iterator<Item = Finding> {
         let unknown = self.first_unknown.map(|(index, kind)| {
             let found = format!(
-                "no release of {} that raftlog knows has the request type {kind}; a server without it \
-                 stops at entry {index}",
+                "request type {kind} is not in any release of {} known to raftlog; a server that \
+                 does not support this type exits at entry {index}",
                 self.server
             );
             Finding::note(Rule::HARMFUL_START, found).in_group(&GroupId::Unnamed).at_index(index)
         });
         let chunk = self.last_chunk.map(|index| {
             let found = format!(
-                "entry {index} is a chunk of a large request that no snapshot holds yet.\n{} panics at it if it starts \
-                 with a peers.json",
+                "entry {index} is a chunk of a large request that is not yet in a snapshot.\n{} \
+                 panics at this entry if it starts with a peers.json",
                 self.server
             );
             let finding = match self.peers_json {

@@ -76,7 +76,7 @@ pub enum Error {
     #[error(transparent)]
     Store(StoreError),
     /// Nothing in the source can be proven to be correct.
-    #[error("{}: no entry or key can be proven correct", path.display())]
+    #[error("{}: no entry or key can be verified as intact", path.display())]
     Nothing {
         /// The source.
         path: PathBuf,

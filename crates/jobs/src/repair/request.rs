@@ -191,7 +191,8 @@ impl<'d> Request<'d> {
     fn use_new_log(&self, last: LogIndex) -> Advice {
         let text = [
             format!(
-                "This node is the only voter, and its state file has every write up to entry {last}: use the new log"
+                "This node is the sole voter, and its state file has every write up to entry \
+                 {last}: use the new log"
             ),
             "Unless that file is an older copy, no acknowledged write is lost".to_owned(),
         ];

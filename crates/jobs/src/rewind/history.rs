@@ -19,7 +19,7 @@ const PROBED_ENTRIES: u64 = 4_096;
 const INTACT_RUNS_MAX: usize = 1_000;
 /// An archive records its time in whole seconds.
 const CLOCK_SLACK_S: i64 = 2;
-const AFTER_RESTORE: &str = "A restored cluster begins anew at index 1";
+const AFTER_RESTORE: &str = "A cluster that was restored from a snapshot restarts at index 1";
 
 /// What the entries show that both a base and the chain have.
 #[derive(Default)]
@@ -73,11 +73,11 @@ pub(super) fn refuse_stranger(node: &Input, base: &Input) -> Result<(), Error> {
         None => family(base).is_none_or(|it| Some(it) == family(node)),
     };
     if !is_same_server {
-        return Err(foreign(base, "it is of another server".to_owned()));
+        return Err(foreign(base, "it belongs to another kind of server".to_owned()));
     }
     let cluster = |input: &Input| input.log.as_ref().and_then(|(_, node)| node.cluster);
     if cluster(base).is_some_and(|id| Some(id) != cluster(node)) {
-        return Err(foreign(base, "it has another cluster id".to_owned()));
+        return Err(foreign(base, "it has a different cluster id".to_owned()));
     }
     let first_entry = base.parts.first().map(|part| part.first());
     let oldest = base.states.iter().map(|state| state.index).chain(first_entry).min();
@@ -131,7 +131,7 @@ pub(super) fn compare_logs(
                 break;
             }
             Pair::OtherTerm | Pair::OtherContent => {
-                return Err(foreign(base, format!("its entry {} is another one", own.index)));
+                return Err(foreign(base, format!("its entry {} is different", own.index)));
             }
         }
     }
@@ -251,7 +251,7 @@ pub(super) fn refuse_state(chain: &Chain<'_>, base: &Input, state: &State) -> Re
 
 fn contradiction(chain: &Chain<'_>, state: &State) -> Result<Option<&'static str>, Error> {
     if has_other_members(chain, state) {
-        return Ok(Some("it has other members"));
+        return Ok(Some("it has different members"));
     }
     let (last, following) = (chain.entry(state.index)?, chain.entry(next(state.index))?);
     let has_other_term = state.term.is_some_and(|term| {
@@ -260,7 +260,7 @@ fn contradiction(chain: &Chain<'_>, state: &State) -> Result<Option<&'static str
         ends_otherwise || term_would_fall
     });
     if has_other_term {
-        return Ok(Some("its last entry has another term"));
+        return Ok(Some("its last entry has a different term"));
     }
     let probed_after = LogIndex(state.index.0.saturating_sub(PROBED_ENTRIES));
     let earlier =
@@ -268,7 +268,7 @@ fn contradiction(chain: &Chain<'_>, state: &State) -> Result<Option<&'static str
     Ok(match &state.files {
         Some(Files { kind: Kind::SavedStore(store), .. }) => store
             .contradicts(earlier)?
-            .then_some("its newest key was written by no entry of this log"),
+            .then_some("its newest key was not written by any entry of this log"),
         Some(Files { kind: Kind::Archive(saved_s), .. }) if is_later(last.as_ref(), *saved_s) => {
             Some("it was saved before its last entry was written to this log")
         }
@@ -276,7 +276,8 @@ fn contradiction(chain: &Chain<'_>, state: &State) -> Result<Option<&'static str
             let has_readable_rows =
                 chain.node.server().is_some_and(|it| it.files.state_file.is_some());
             let lacks_write = has_readable_rows && saved::lacks_last_write(files, earlier)?;
-            lacks_write.then_some("it lacks the last write of this log before its index")
+            lacks_write
+                .then_some("it does not contain the last write that this log has before its index")
         }
         _ => None,
     })

@@ -207,7 +207,7 @@ impl Input {
                 (meta.index, Some(meta.term), meta.servers, Kind::Archive(unix_s))
             } else {
                 self.saved = Some(SavedForm::Database);
-                let why = "it does not say which entries it has applied".to_owned();
+                let why = "it does not record which entries it has applied".to_owned();
                 let store = SavedStore::open(self.fs.as_ref(), &path)?;
                 let store = store.ok_or_else(|| Refusal::Foreign { base: path.clone(), why })?;
                 (

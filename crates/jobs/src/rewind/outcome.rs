@@ -24,8 +24,8 @@ use crate::{backup, live};
 const LISTED_MAX: usize = 1_000;
 const DAMAGE_MAX: usize = 5;
 const KEYS_MAX: usize = 64;
-const WHY_EARLIER: &str = "A rewind needs a snapshot or store from before that entry, because a later one \
-                           already contains the writes that are to be left out";
+const WHY_EARLIER: &str = "A rewind needs a snapshot or store from before that entry, because a \
+    later one already contains the writes to be undone";
 
 /// The `result` object in the JSON output of `rewind`.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
@@ -148,7 +148,7 @@ impl Rewound {
         };
         let restored = chain.restored.iter().take(DAMAGE_MAX).map(|link| {
             let found = format!(
-                "the node has a damaged copy of {}; the intact one is taken from {}",
+                "the node has a damaged copy of {}; an intact copy is taken from {}",
                 link.range.words(),
                 link.input.name.display()
             );
@@ -222,7 +222,7 @@ pub enum Error {
     #[error(transparent)]
     Store(#[from] StoreError),
     /// The new directory is not what it should be, and was removed.
-    #[error("the new directory is wrong, and was removed: {0}")]
+    #[error("the new directory failed verification, and was removed: {0}")]
     Mismatch(String),
 }
 
@@ -248,54 +248,57 @@ pub enum Refusal {
     #[error("there is no entry {index}: the log ends at {last}")]
     BeyondLog { index: LogIndex, last: LogIndex },
     #[error(
-        "no sound state is from before entry {index}. {WHY_EARLIER}{}",
-        earliest.map_or(String::new(), |it| format!(". The earliest index that can be reached is {it}"))
+        "there is no intact state from before entry {index}. {WHY_EARLIER}{}",
+        earliest.map_or(String::new(), |it| format!(". The earliest possible rewind point is {it}"))
     )]
     NoState { index: LogIndex, earliest: Option<LogIndex> },
     #[error("the state in {} needs the entries after {index}, but no log has {}", from.display(), missing.words())]
     Missing { from: PathBuf, index: LogIndex, missing: IndexRange },
-    #[error("{} is not of this log's history: {why}", base.display())]
+    #[error("{} does not share this log's history: {why}", base.display())]
     Foreign { base: PathBuf, why: String },
-    #[error("{} has that entry, but its log does not reach this one, so nothing shows that they have one history", .0.display())]
+    #[error("{} has that entry, but its log is not contiguous with this log, so raftlog cannot \
+        confirm that they share one history", .0.display())]
     Apart(PathBuf),
-    #[error("{} is that state already, and no log reaches it", .0.display())]
+    #[error("{} already is the requested state, and no log extends to it", .0.display())]
     IsState(PathBuf),
-    #[error("the log is damaged, so a copy would lack entries: {0}")]
+    #[error("the log is damaged, so entries would be missing from a copy: {0}")]
     Damaged(String),
-    #[error("the files of this node say that it is {0}")]
+    #[error("the files of this node identify it as {0}")]
     OtherMember(String),
-    #[error("the entries of this log have no times")]
+    #[error("the entries of this log have no timestamps")]
     NoTimes,
     #[error(
-        "entry {0} is the first that can be read after a gap, and is already later than that time"
+        "entry {0} is the first readable entry after a gap, and is already later than the \
+         requested time"
     )]
     TimeInGap(LogIndex),
     #[error("entry {index} is of the kind {}, and only a command can be skipped", kind.as_str())]
     NoCommand { index: LogIndex, kind: EntryKind },
-    #[error("the node's state reaches entry {applied}, and so already holds entry {index}")]
+    #[error("the node's state extends to entry {applied}, so it already includes entry {index}")]
     Applied { index: LogIndex, applied: LogIndex },
-    #[error("no file says which member this node is. The members are {}", .0.join(", "))]
+    #[error("no file records which member this node is. The members are {}", .0.join(", "))]
     UnknownMember(Vec<String>),
     #[error("this node was not a member at that time")]
     NoMember,
     #[error("a later leader has replaced {} of this log, as {} shows. Their writes were never acknowledged", entries.words(), base.display())]
     Replaced { entries: IndexRange, base: PathBuf },
-    #[error("the last entry is from {last}, so a cut at {time} would leave nothing out")]
+    #[error("the last entry is from {last}, so a rewind to {time} would undo nothing")]
     TimeAfterLog { time: UtcTime, last: UtcTime },
     #[error(
-        "the first entry with a time is from {first}, so a cut at {time} would keep nothing that is known to be earlier"
+        "the first entry with a timestamp is from {first}, so a rewind to {time} would keep \
+         nothing that is known to be earlier"
     )]
     TimeBeforeLog { time: UtcTime, first: UtcTime },
     #[error(
-        "raftlog cannot prove that these later entries do the same without entry {index}, so a skip could destroy \
-         other data: {} ({count} in all)",
+        "raftlog cannot confirm that these later entries have the same effect without entry \
+         {index}, so skipping it could destroy other data: {} ({count} in all)",
         later.iter().map(|it| format!("entry {it}")).collect::<Vec<_>>().join(", ")
     )]
     Dependents { index: LogIndex, later: Vec<LogIndex>, count: u64 },
     #[error(
-        "no sound state is from before entry {index}. {WHY_EARLIER}{}. But the history of its \
-         store still has the keys of that moment, as revision {revision}",
-        earliest.map_or(String::new(), |it| format!(". The earliest index that can be reached is {it}"))
+        "there is no intact state from before entry {index}. {WHY_EARLIER}{}. However, the history \
+         in the node's store still has the keys as they were then, at revision {revision}",
+        earliest.map_or(String::new(), |it| format!(". The earliest possible rewind point is {it}"))
     )]
     InHistory {
         index: LogIndex,
@@ -303,20 +306,22 @@ pub enum Refusal {
         earliest: Option<LogIndex>,
         steps: Vec<ProcedureStep>,
     },
-    #[error("{} is not of this log's history: {why}", base.display())]
+    #[error("{} does not share this log's history: {why}", base.display())]
     MayPrecedeRestore { base: PathBuf, why: String, step: &'static str },
     #[error(
-        "a saved snapshot lacks {0}, which this node has, so a skip from it would destroy them"
+        "a saved snapshot does not contain {0}, which this node has, so a skip based on the \
+         snapshot would destroy them"
     )]
     UnsavedKeys(&'static str),
-    #[error("the node has got further than its log, so a copy in its place would lose {}", .0.words())]
+    #[error("the node's state is ahead of its log, so replacing the node with a copy would lose {}", .0.words())]
     NodeAhead(IndexRange),
-    #[error("{} reaches further than this log, so a copy in the node's place would lose {}", base.display(), entries.words())]
+    #[error("{} extends beyond this log, so replacing the node with a copy would lose {}", base.display(), entries.words())]
     BaseAhead { base: PathBuf, entries: IndexRange, is_backup: bool },
     #[error("the state in {} cannot be used: {why}", base.display())]
     UnsoundBase { base: PathBuf, why: String },
     #[error(
-        "the server cannot apply entry {first}{} (R122), and no base has an intact copy or a later state",
+        "the server cannot apply entry {first}{} (R122), and no --base has an intact copy or a \
+         later state",
         if first == last { String::new() } else { format!(" and entry {last}") }
     )]
     Undecodable { first: LogIndex, last: LogIndex },

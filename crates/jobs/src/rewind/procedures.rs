@@ -17,7 +17,8 @@ pub(super) fn add_steps(plan: &Plan<'_>, rewound: &mut Rewound, out: &Path, appl
     let (steps, last) = (Procedure::new("rewind", Loss::LaterWrites), plan.last);
     if rewound.needs_stop {
         let stale = format!(
-            "This copy lacks every write after entry {last}, and the server may still be writing. Do not start it, or put it in the place of the node"
+            "This copy is missing every write after entry {last}, and the server may still be \
+             writing. Do not start the copy, and do not replace the node with it"
         );
         rewound.steps = steps.step(&stale, []).steps;
         return;
@@ -26,7 +27,7 @@ pub(super) fn add_steps(plan: &Plan<'_>, rewound: &mut Rewound, out: &Path, appl
         rewound.steps = steps_for_copy(plan, rewound, out);
         return;
     }
-    let loss = format!("The node then lacks every write after entry {last}");
+    let loss = format!("The node then loses every write after entry {last}");
     let install = match (plan.skipped, plan.node().is_backup) {
         (Some(index), false) => format!(
             "install the new files, in which entry {index} is a no-op. The command refuses if the node has run since"
@@ -36,12 +37,13 @@ pub(super) fn add_steps(plan: &Plan<'_>, rewound: &mut Rewound, out: &Path, appl
         ),
         // Damage may have taken the entries that added other voters.
         (None, _) => format!(
-            "only if this node is the only voter, or THE CLUSTER CAN LOSE DATA: with the server stopped, put \
-             the new files in the place of the old ones, which are kept. {loss}"
+            "do this only in a single-node cluster, or THE CLUSTER CAN LOSE DATA: with the server \
+             stopped, replace the old files with the new files (the old files are kept). {loss}"
         ),
     };
     let first = plan.skipped.map(|index| format!(
-        "start no node yet: skip entry {index} in the same way on every stopped node that has it. If one of them is refused, replace no files"
+        "do not start any node yet: skip entry {index} in the same way on every stopped node that \
+         has it. If the skip is refused on any node, do not replace any files"
     ));
     let warning = plan.skipped.and(plan.undo.warning_about_skip);
     let steps =
@@ -61,9 +63,12 @@ pub(super) fn add_steps(plan: &Plan<'_>, rewound: &mut Rewound, out: &Path, appl
 /// What the operator must observe once the new files are in the node.
 pub(super) fn conditions(plan: &Plan<'_>) -> Vec<String> {
     let Some(index) = plan.skipped else { return Vec::new() };
-    let others = plan.has_other_voters().then(|| format!(
-        "start no node until entry {index} is skipped on every node that has it, which `raftlog compare` checks. If a node refuses the skip, revert the others"
-    ));
+    let others = plan.has_other_voters().then(|| {
+        format!(
+            "do not start any node until entry {index} is skipped on every node that has it, which \
+         `raftlog compare` checks. If the skip is refused on a node, revert the other nodes"
+        )
+    });
     others.into_iter().chain(plan.undo.warning_about_skip.map(str::to_owned)).collect()
 }
 
@@ -82,7 +87,9 @@ fn steps_for_copy(plan: &Plan<'_>, rewound: &Rewound, out: &Path) -> Vec<Procedu
         (Procedure::new("rewind", Loss::LaterWrites), plan.server.name, plan.undo);
     let id = rewound.member.as_ref().map_or(String::new(), |id| format!(", as the member {id}"));
     let start = format!(
-        "start {name} on {}{id}. It is the only voter. Wait until it leads: until then it may send clients on to the cluster. Set COPY to the URL of its API, and CLUSTER to that of the cluster",
+        "start {name} on {}{id}. It runs as a single-node cluster. Wait until it is the leader: \
+         until then it may forward clients to the original cluster. Set COPY to the URL of its \
+         API, and CLUSTER to the URL of the original cluster",
         out.display()
     );
     let undone: Vec<Deletion> =
@@ -91,7 +98,8 @@ fn steps_for_copy(plan: &Plan<'_>, rewound: &Rewound, out: &Path) -> Vec<Procedu
     let source = format!("{} --live", quoted_path(out));
     let exports_keys = plan.server.operation.keys.is_some_and(|it| it.restore.is_some());
     let steps = if exports_keys { restore_keys(steps, &source, &undone) } else { steps };
-    let only_for_cluster = exports_keys.then_some("the copy must run only for the following steps");
+    let only_for_cluster =
+        exports_keys.then_some("you need to start the copy only for the following steps");
     let sentences =
         [only_for_cluster, Some(undo.isolate), undo.warning_about_copy, Some(start.as_str())];
     let mut steps =
@@ -108,8 +116,9 @@ pub(super) fn from_history(
 ) -> Vec<ProcedureStep> {
     let (mut steps, name) = (Procedure::new("rewind", Loss::Nothing), quoted_path(&node.name));
     if !node.is_backup {
-        let save = "the next compaction drops that history, under Kubernetes within five minutes: save the node at once. \
-                    If the later steps come too late, name that backup in them";
+        let save = "the next compaction discards that history, under Kubernetes within five \
+            minutes: back up the node immediately. If the history is gone when you run the later \
+            steps, run them on that backup";
         let backup = format!("raftlog backup --live {name} ");
         steps = steps.step(save, [Word::Shell(backup), Word::Unused(node.name.clone(), ".tar.gz")]);
     }
@@ -117,7 +126,10 @@ pub(super) fn from_history(
         deletions.iter().cloned().partition(|it| it.begins < cut);
     for Deletion { begins, what, .. } in half_done {
         steps = steps.step(
-            &format!("the deletion of {what} begins earlier: ask again with --before {begins}"),
+            &format!(
+                "the deletion of {what} begins earlier: run the command again with --before \
+                {begins}"
+            ),
             [],
         );
     }
@@ -137,8 +149,9 @@ fn restore_keys(mut steps: Procedure, source: &str, undone: &[Deletion]) -> Proc
         namespaces.iter().filter(|it| it.has_changed).map(later_cut).collect();
     if !later_cuts.is_empty() {
         let say = format!(
-            "Some namespaces were written between the cut and their deletion, and would come back without those \
-             writes. To keep them, export each from the node: {}",
+            "Some namespaces were modified between the rewind point and their deletion, and would \
+             be restored without those writes. To keep the writes, export each namespace from the \
+             node: {}",
             later_cuts.join(", ")
         );
         steps = steps.step(&say, []);
@@ -148,20 +161,23 @@ fn restore_keys(mut steps: Procedure, source: &str, undone: &[Deletion]) -> Proc
     let names: Vec<&str> = offered.filter_map(|(_, it)| it.scope.as_deref()).collect();
     for names in names.chunks(if names.len() <= SEPARATE_STEPS_MAX { 1 } else { names.len() }) {
         let say = format!(
-            "to take the namespace{} {} back, wait until the deletion has ended, and stop kube-controller-manager for \
-             this step: it deletes objects whose owner is not back yet. The contents of deleted volumes do not come \
-             back. Nor do events, which have a lease, or objects of the whole cluster, such as persistent volumes and \
-             /registry/ipaddresses: the step for a prefix takes the latter back. This overwrites nothing",
+            "to restore the namespace{} {}, wait until the deletion has finished, and stop \
+             kube-controller-manager for this step: it deletes objects whose owner has not been \
+             restored yet. The contents of deleted volumes are not restored. Neither are events, \
+             which have a lease, or cluster-scoped objects such as persistent volumes and \
+             /registry/ipaddresses: restore cluster-scoped objects with the step for a prefix. \
+             This overwrites nothing",
             if names.len() > 1 { "s" } else { "" },
             names.join(", ")
         );
         let flags: Vec<String> = names.iter().map(|name| format!("--namespace={name}")).collect();
         steps = steps.step(&say, run(&flags.join(" ")));
     }
-    let create = "to take single keys back, or all below a prefix, set PREFIX, and point the server's own client at the \
-                  cluster with its environment variables. This overwrites nothing, and names the keys that it skips";
+    let create = "to restore single keys, or all keys with a prefix, set PREFIX, and point the \
+        server's own client at the cluster with its environment variables. This overwrites \
+        nothing, and lists the keys that it skips";
     let overwrite =
-        "to take back a key that was overwritten, set KEY. This destroys its present value";
+        "to restore a key that was overwritten, set KEY. This destroys its current value";
     steps
         .step(create, run(r#"--prefix "${PREFIX:?}""#))
         .step(overwrite, run(r#"--key "${KEY:?}" --overwrite"#))

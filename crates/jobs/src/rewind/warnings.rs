@@ -42,14 +42,15 @@ pub(super) fn of(plan: &Plan<'_>, beyond: Option<&BeyondLog>) -> Vec<Warning> {
     // An earlier cut gives these entries up on purpose.
     if let Some(BeyondLog { source, entries }) = beyond.filter(|_| keeps_whole_log) {
         let message = format!(
-            "the log ends at {last}, but {source} has got further: the copy lacks {}",
+            "the log ends at {last}, but {source} is ahead of it: the copy is missing {}",
             entries.words()
         );
         warnings.push(Warning { kind: WarningKind::LogEndsEarly, message, before: None });
     }
     if let Some(keys) = plan.unsaved_keys {
         let message = format!(
-            "the copy lacks {keys} that were written up to entry {}. Only an earlier backup of the whole directory has them, as --base",
+            "the copy is missing {keys} that were written up to entry {}. To include them, specify \
+             an earlier backup of the whole directory with --base",
             plan.state.index
         );
         warnings.push(Warning { kind: WarningKind::UnsavedKeys, message, before: None });
@@ -59,13 +60,14 @@ pub(super) fn of(plan: &Plan<'_>, beyond: Option<&BeyondLog>) -> Vec<Warning> {
     }
     if keeps_whole_log && beyond.is_none() {
         let message =
-            format!("nothing is left out: the log ends at {last}, so the copy undoes nothing");
+            format!("no entry is removed: the log ends at {last}, so the copy undoes nothing");
         warnings.push(Warning { kind: WarningKind::NothingLeftOut, message, before: None });
     }
     for deletion in plan.deletions.iter().filter(|it| it.begins <= last) {
         let (what, begins) = (&deletion.what, deletion.begins);
         let message = format!(
-            "the deletion of {what} begins at entry {begins}, so the copy has it half done"
+            "the deletion of {what} begins at entry {begins}, so part of it has already happened \
+             in the copy"
         );
         warnings.push(Warning { kind: WarningKind::InsideDeletion, message, before: Some(begins) });
     }
@@ -77,7 +79,8 @@ pub(super) fn of(plan: &Plan<'_>, beyond: Option<&BeyondLog>) -> Vec<Warning> {
     let known = log.and_then(|log| log.committed_index()).map(|it| it.max(plan.state.index));
     if let Some(committed) = known.filter(|committed| *committed < last) {
         let message = format!(
-            "the node knows only the entries up to {committed} to be committed, so the copy may have writes that were refused"
+            "the node has recorded only the entries up to {committed} as committed, so the copy \
+             may contain writes that the cluster never accepted"
         );
         warnings.push(Warning {
             kind: WarningKind::MayBeUncommitted,

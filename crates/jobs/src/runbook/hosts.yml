@@ -10,7 +10,7 @@ raft:
 <!-- rolling -->
     direction: "{{ '-back' if 'rollback' in ansible_run_tags else '' }}"
 <!-- both -->
-    # The first lines of the script say what each setting is for.
+    # The comments at the top of the script explain each setting.
     settings:
       DATA: "{{ data }}"
 <!-- redb -->
@@ -23,7 +23,7 @@ raft:
       LAYOUT: ""
 <!-- all -->
 <!-- rolling -->
-      # The address of the server's API as its own host sees it. Empty: the usual one.
+      # The address of the server's API as seen from its own host. Empty: the default address.
       ADDRESS_1: "{{ address | default('') }}"
       [[token]]: "{{ lookup('env', '[[token]]') }}"
       VOTERS: "{{ groups['raft'] | length }}"

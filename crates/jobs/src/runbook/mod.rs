@@ -134,7 +134,7 @@ pub fn try_render(
 #[non_exhaustive]
 pub enum RollingError {
     /// Only Consul, Nomad and Vault are known to keep serving during such a switch.
-    #[error("{} has no rolling form", .0.as_str())]
+    #[error("{} cannot be run as a rolling switch", .0.as_str())]
     Procedure(Name),
     /// A cluster of this size has no quorum while a server is stopped.
     #[error("a rolling switch needs at least 3 nodes, found {0}")]

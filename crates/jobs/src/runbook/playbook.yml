@@ -21,7 +21,7 @@
   any_errors_fatal: true
   tags: always
   tasks:
-    - name: Make the directory for backups
+    - name: Create the directory for backups
       ansible.builtin.file:
         path: "{{ settings.BACKUPS }}"
         state: directory
@@ -76,7 +76,7 @@
           register: where
           changed_when: false
 <!-- all -->
-        - name: Make a directory on this machine
+        - name: Create a temporary directory on this machine
           ansible.builtin.tempfile:
             state: directory
           register: here
@@ -88,7 +88,7 @@
             src: "{{ (backups.files | sort(attribute='mtime') | last).path }}"
             dest: "{{ here.path }}/{{ inventory_hostname }}.tar.gz"
             flat: true
-        - name: Unpack it
+        - name: Unpack each backup
           ansible.builtin.command:
             argv:
               - raftlog
@@ -100,7 +100,7 @@
           failed_when: unpacked.rc not in [0, 3]
           delegate_to: localhost
           become: false
-        - name: Compare them
+        - name: Compare the unpacked backups
           ansible.builtin.command:
 <!-- redb -->
             argv: "{{ ['raftlog', 'compare'] + (ansible_play_hosts | zip(ansible_play_hosts | map('extract', hostvars, ['where', 'stdout'])) | map('join') | map('regex_replace', '^', here.path ~ '/') | list) }}"
@@ -135,9 +135,9 @@
   serial: 1
   any_errors_fatal: true
   tasks:
-    - name: Start it, and wait for it to open its log
+    - name: Start the server, and wait for it to open its log
       block:
-        - name: Start it
+        - name: Start the server
           ansible.builtin.command:
             argv: [sh, "{{ script }}", start]
           environment: "{{ settings }}"
@@ -156,7 +156,7 @@
         - name: Report the failure
           ansible.builtin.fail:
             msg: "{{ ansible_failed_result.stderr_lines | default([]) }} All servers are stopped.
-              Run the playbook again, or go back with --tags rollback."
+              Run the playbook again, or roll back with --tags rollback."
 
 - name: Check the health of every server
   hosts: raft
@@ -164,12 +164,12 @@
   any_errors_fatal: true
   environment: "{{ settings }}"
   tasks:
-    - name: Wait until it is healthy
+    - name: Wait until the server is healthy
       ansible.builtin.command:
         argv: [sh, "{{ script }}", health]
       changed_when: false
 
-- name: Go back to [[from]]
+- name: Roll back to [[from]]
   hosts: raft
   gather_facts: false
   any_errors_fatal: true
@@ -198,7 +198,7 @@
   environment: "{{ settings }}"
   tags: [never, rollback]
   tasks:
-    - name: Start it, and wait for it to open its log
+    - name: Start the server, and wait for it to open its log
       ansible.builtin.command:
         argv: [sh, "{{ script }}", start-old]
 
@@ -209,26 +209,26 @@
   environment: "{{ settings }}"
   tags: [never, rollback]
   tasks:
-    - name: Wait until it is healthy
+    - name: Wait until the server is healthy
       ansible.builtin.command:
         argv: [sh, "{{ script }}", health]
       changed_when: false
 
 <!-- rolling -->
 
-- name: Put the servers in order
+- name: Determine the order of the servers
   hosts: raft
   gather_facts: false
   any_errors_fatal: true
   environment: "{{ settings }}"
   tags: [roll, rollback]
   tasks:
-    - name: Ask whether it is down, follows, leads or is done
+    - name: Check whether the server is stopped, a follower, the leader or already switched
       ansible.builtin.command:
         argv: [sh, "{{ script }}", "rank{{ direction }}"]
       register: rank
       changed_when: false
-    - name: Note its place
+    - name: Record the server's position in the order
       ansible.builtin.group_by:
         key: "raft_rank_{{ rank.stdout }}"
       changed_when: false
@@ -242,7 +242,7 @@
   any_errors_fatal: true
   tags: [roll, rollback]
   tasks:
-    - name: Ask what the others have applied
+    - name: Get the applied index of the other servers
       ansible.builtin.command:
         argv: [sh, "{{ hostvars[item].script }}", ready]
       environment: "{{ hostvars[item].settings }}"
@@ -251,7 +251,7 @@
       register: asked
       changed_when: false
       when: rank.stdout != '0'
-    - name: Wait until each has caught up
+    - name: Wait until each server has caught up
       ansible.builtin.command:
         argv: [sh, "{{ hostvars[item].script }}", ready]
       environment: "{{ hostvars[item].settings | combine({'INDEX': asked.results | map(attribute='stdout') | map('int') | max}) }}"
@@ -259,7 +259,7 @@
       loop: "{{ groups['raft'] | difference([inventory_hostname]) }}"
       changed_when: false
       when: rank.stdout != '0'
-    - name: Stop it, change its log, and start it
+    - name: Stop the server, switch its log, and start it again
       ansible.builtin.command:
         argv: [sh, "{{ script }}", "turn{{ direction }}"]
       environment: "{{ settings }}"
@@ -269,7 +269,7 @@
   gather_facts: false
   tags: [roll, rollback]
   tasks:
-    - name: Ask what the servers have applied
+    - name: Get the applied index of each server
       ansible.builtin.command:
         argv: [sh, "{{ hostvars[item].script }}", ready]
       environment: "{{ hostvars[item].settings }}"
@@ -277,7 +277,7 @@
       loop: "{{ groups['raft'] }}"
       register: asked
       changed_when: false
-    - name: Wait until each has caught up
+    - name: Wait until each server has caught up
       ansible.builtin.command:
         argv: [sh, "{{ hostvars[item].script }}", ready]
       environment: "{{ hostvars[item].settings | combine({'INDEX': asked.results | map(attribute='stdout') | map('int') | max}) }}"

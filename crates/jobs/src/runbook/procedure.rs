@@ -302,9 +302,9 @@ static REDB_TO_FASTLOG: Procedure = Procedure {
         allowed_losses: "",
         time_form: KEEP_FORM,
     },
-    title: "A log in redb to raftlog's FastLog",
+    title: "From redb to raftlog's FastLog",
     purpose: "\
-For programs that keep their Raft log in redb and can open a FastLog instead. Entries, terms,
+For applications that keep their Raft log in redb and can open a FastLog instead. Entries, terms,
 votes, membership and snapshots stay, and the cluster sees an ordinary restart.",
     preparations: "\
 Prepare the options with which the servers open a FastLog, so that START can apply them.
@@ -312,6 +312,6 @@ If the log has another name, set LOG. Set HEALTH to a command that reads data fr
 If the state machine is in the same file as the log, set STATE to the name of a new file for it.",
     losses: "nothing",
     rollback_losses: "nothing else is lost either",
-    configure: "From now on the server must open a FastLog: `START` has to make sure of that.",
+    configure: "From now on the server must open a FastLog: `START` must ensure that it does.",
     how_to_restart_on_old_log: "`START_OLD` starts them so that they open redb.",
 };

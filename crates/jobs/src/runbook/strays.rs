@@ -172,7 +172,7 @@ impl FoundLog {
             1 => "1 command".to_owned(),
             commands => format!("{commands} commands"),
         };
-        Ok(format!("{}: {range}{last_time}; {commands} that {other} lacks", self.name))
+        Ok(format!("{}: {range}{last_time}; {commands} that {other} does not have", self.name))
     }
 }
 
@@ -278,7 +278,7 @@ pub fn find(
         if has_lost && keep != Some(&own.name) {
             return Ok(Verdict::Undecided {
                 what: format!(
-                    "{} lacks entries from the old log: it was started empty, or it lost entries",
+                    "{} is missing entries of the old log: it was started empty, or it lost entries",
                     own.path.display()
                 ),
                 sides: vec![kept.summary(lost, &own.name)?],
@@ -392,7 +392,7 @@ fn choose_own(
         _ => {
             return Ok(Err(Verdict::Undecided {
                 what: format!(
-                    "{} and {}: each has writes that the other lacks",
+                    "{} and {}: each has writes that the other does not have",
                     a.path.display(),
                     b.name
                 ),
@@ -564,7 +564,7 @@ fn refuse_unreadable_format(fs: &dyn Fs, procedure: Name, log: &FoundLog) -> Res
     let convert = description.conversion(fs).filter(|_| description.format == target);
     let way_out = match convert {
         Some(_) => "do not start the server until you convert its log",
-        None => "leave the log as it is",
+        None => "leave the log unchanged",
     };
     let error =
         StoreError::Unsupported { path: log.path.clone(), what, way_out: way_out.to_owned() };

@@ -44,7 +44,7 @@ pub(super) fn finding(
         more => format!(" and {more} more"),
     };
     let message = format!(
-        "user {}, who owns the server's other files, cannot open this one{others}",
+        "user {}, who owns the server's other files, cannot open this file{others}",
         user.uid
     );
     let seen = format!("owner {}, mode {:o}", metadata.owner, metadata.mode);
@@ -53,7 +53,7 @@ pub(super) fn finding(
         uid: user.uid,
         gid: user.gid,
     };
-    let say = format!("as root, give these files to {user}");
+    let say = format!("as root, change the owner of these files to {user}");
     let chown =
         Procedure::new(CHOWN, Loss::Nothing).change(&say, closed.iter().map(hand_over)).local();
     let finding = Finding::expecting(Rule::NO_ACCESS, message, format!("owner {user}"), Some(seen))

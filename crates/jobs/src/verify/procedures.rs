@@ -20,7 +20,7 @@ pub(super) fn unpacking(archive: &Path, is_tar: bool) -> Advice {
         vec![Word::shell("mkdir "), dir(), Word::Shell(unpack), dir()]
     });
     let procedure = Procedure::new("unpack", Loss::Nothing)
-        .step("unpack the archive, because no remedy works inside it", command)
-        .step("run `raftlog verify` on the unpacked node for its remedy", []);
+        .step("unpack the archive, because files cannot be fixed inside it", command)
+        .step("run `raftlog verify` on the unpacked node to see the recommended fix", []);
     Advice::usual(procedure.local().into(), archive.into())
 }

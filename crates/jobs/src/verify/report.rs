@@ -75,7 +75,7 @@ pub enum Problem {
     #[error(transparent)]
     Archive(#[from] backup::Error),
     /// A group was chosen, but the path is an archive.
-    #[error("an archive is verified as a whole")]
+    #[error("an archive can only be verified as a whole")]
     GroupOfArchive,
     /// The stream is a tar archive of a directory. Its log can be checked only in a second pass.
     #[error("the log in a tar archive can be checked only if the archive is a file")]

@@ -22,14 +22,15 @@ use crate::vfs::{Fs, parent_of};
 
 /// No directory shows these.
 const NEVER_CHECKED: [&str; 3] = [
-    "whether it can apply every entry: a request may meet a bug in the server",
-    "its configuration and release: the answer is for those that it last ran with",
+    "whether it can apply every entry: a request may trigger a bug in the server",
+    "its configuration and release: the result assumes the configuration and release that it last \
+     ran with",
     "whether the log is an older copy: only another node or a later backup can show that",
 ];
 
 const UNPROVEN_ENTRIES: &str = "the contents of the log's entries, which have no checksums";
 const UNCHECKED_AGE: &str =
-    "whether its files are too old for a start: verify the unpacked directory";
+    "whether its files are too old for the server to start: verify the unpacked directory";
 const UNCHECKED_PLACE: &str = "whether the server looks for its log in this folder";
 
 /// The answer to a question.
@@ -182,7 +183,7 @@ impl Start {
         doubts.extend(
             now_unix_s.into_iter().flat_map(|now| on_machine(fs, server, description, now)),
         );
-        doubts.extend(is_partial.then(|| unknown("only a part was checked".to_owned())));
+        doubts.extend(is_partial.then(|| unknown("only part of the node was checked".to_owned())));
         let mut start = Start::of(fs, description, server, outlook.unread, doubts);
         // A state file makes a lost log harmless, but the operator must still hear what to do.
         if start.answer == Answer::Yes && server.files.state_file.is_some() {
@@ -283,7 +284,7 @@ impl Start {
             answer: Answer::Unknown,
             starts: Answer::Unknown,
             values_proven: false,
-            reason: Some(format!("it does {condition}")),
+            reason: Some(format!("it starts {condition}")),
             is_first_the_reason: true,
             ..self
         }
@@ -320,8 +321,10 @@ impl Start {
             values_proven: false,
             server: None,
             evidence: None,
-            reason: Some("nothing shows which program owns this log".to_owned()),
-            not_checked: vec!["everything that this program needs besides its log"],
+            reason: Some(
+                "raftlog cannot determine which application this log belongs to".to_owned(),
+            ),
+            not_checked: vec!["everything that the application needs besides its log"],
             directory: None,
             caveat: "",
             condition: None,
@@ -386,7 +389,7 @@ impl Start {
             directory: description.data_dir.clone().filter(is_below),
             caveat: match worst.map(|doubt| doubt.effect) {
                 Some(Effect::Limited) => "may refuse requests, or fail later",
-                _ => "may lack its last entries",
+                _ => "may be missing its last entries",
             },
             condition: None,
             advice: plan.next(),
@@ -507,7 +510,7 @@ fn on_machine(fs: &dyn Fs, server: Owner, node: &Recognised, now_unix_s: u64) ->
         .filter(|it| *it < server.startup.needs_free_bytes);
     let full = free.map(|free| {
         let text = format!(
-            "make room on this disk for at least {} MiB",
+            "free at least {} MiB on this disk",
             server.startup.needs_free_bytes.div_ceil(1 << 20)
         );
         let remedy = Procedure::sentence("make-room", Loss::Nothing, &text).local().into();
@@ -573,7 +576,8 @@ fn doubt_of(
         Effect::Torn => Some(Doubt {
             effect: Effect::Torn,
             reason: format!(
-                "{}: after a crash this write was never acknowledged, but if the file was cut, it was",
+                "{}: if a crash caused this, the last write was never acknowledged, but if the \
+                 file was truncated later, an acknowledged write is lost",
                 doubt.reason
             ),
             advice: doubt.advice.or(log.map(|log| start_as_it_is(description, log))),
@@ -600,7 +604,8 @@ fn short_log(server: Owner, description: &Recognised, log: &Log) -> Option<Doubt
     let is_alone = log.is_only_voter() != Some(false) && !server.members.has_regions;
     (is_short && is_alone && server.files.state_file.is_none()).then(|| Doubt {
         effect: Effect::Torn,
-        reason: "its log ends too early for a node that leads: it may be an older or emptied file"
+        reason: "its log ends too early for a leader: the file may be an older copy, or may have \
+            been emptied"
             .to_owned(),
         advice: Some(start_as_it_is(description, log)),
     })
@@ -620,7 +625,8 @@ fn unfinished_snapshot(
     Some(Doubt {
         effect: Effect::Torn,
         reason: format!(
-            "{}: it reaches beyond the log, so the log is an older copy, or a restore was interrupted",
+            "{}: the unfinished snapshot extends beyond the log, so the log is an older copy, or a \
+             restore was interrupted",
             reason_of(case.finding)
         ),
         advice: Some(start_as_it_is(description, log)),
@@ -650,7 +656,9 @@ fn lost_id(
     let remedy = Remedy::WriteNodeId(file, vec![only.id.clone()]);
     (is_lost && is_uuid(&only.id) && !log.is_damaged && node.recovery.is_none()).then(|| Doubt {
         effect: Effect::Fails,
-        reason: "node-id lacks the id of the only member, so it is never elected".to_owned(),
+        reason: "node-id does not contain the id of the cluster's sole member, so the node is \
+            never elected"
+            .to_owned(),
         advice: Some(Advice::usual(remedy, description.path.as_path().into())),
     })
 }
@@ -670,9 +678,10 @@ fn unknown_id(
     let remedy = Remedy::WriteNodeId(file, members.iter().map(|one| one.id.clone()).collect());
     (!has_id && was_in_file).then(|| Doubt {
         effect: Effect::Unknown,
-        reason: "node-id has no id. Unless its configuration has one, it takes a new id, which is \
-                 not a member"
-            .to_owned(),
+        reason:
+            "node-id contains no id. Unless its configuration sets an id, the server generates \
+            a new id, which is not a member of the cluster"
+                .to_owned(),
         advice: Some(Advice::usual(remedy, description.path.as_path().into())),
     })
 }

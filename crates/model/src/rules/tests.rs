@@ -376,7 +376,7 @@ fn a_finding_names_group_index_term_and_place() {
     assert_eq!((fault.code, fault.group), (Code::FALLING_TERM, Some(group)));
     assert_eq!((fault.index, fault.term), (Some(LogIndex(2)), Some(Term(8))));
     assert_eq!(fault.place, Some(place));
-    assert_eq!(fault.kind.to_string(), "the term goes down from 9 at index 1 to 8 at index 2");
+    assert_eq!(fault.kind.to_string(), "the term decreases from 9 at index 1 to 8 at index 2");
 }
 
 #[test]

@@ -41,7 +41,7 @@ impl fmt::Display for FileDamage {
             Damage::ZeroedPage { page } | Damage::ForeignPage { page, .. } => {
                 write!(f, ", page {page}")
             }
-            Damage::Shortened { size_bytes } => write!(f, ", cut at {size_bytes}"),
+            Damage::Shortened { size_bytes } => write!(f, ", truncated to {size_bytes}"),
             Damage::Missing => Ok(()),
         }
     }

@@ -135,12 +135,12 @@ fn add_missing_operations(
         }
         failed_checks.push(failed_check);
     };
-    add(Check::S02, promises.by_ack, "an acknowledged operation is gone");
+    add(Check::S02, promises.by_ack, "an acknowledged operation is lost");
     add(Check::S02, promises.by_sync, "an operation is lost although a sync or a close covered it");
     add(Check::S04, promises.by_bound, "more is lost than the bounds of the mode allow");
-    add(Check::S08, promises.by_vote, "an acknowledged change of term or vote is gone");
+    add(Check::S08, promises.by_vote, "an acknowledged change of term or vote is lost");
     add(Check::S15, promises.by_watermark, "the log reported a lost operation as durable");
-    add(Check::S16, promises.by_sight, "a reader saw an operation that is gone");
+    add(Check::S16, promises.by_sight, "a reader saw an operation that is lost");
     if failed_checks.is_empty() {
         let message = format!("{} operations survive, more than were written", kept.0);
         failed_checks.push(FailedCheck::new(Check::S05, message));
@@ -159,7 +159,10 @@ fn inconsistent_groups(
     let early = matches.iter().map(|(id, numbers)| (*numbers.end(), *id)).min();
     let late = matches.iter().map(|(id, numbers)| (*numbers.start(), *id)).max();
     let (Some((early, early_group)), Some((late, late_group))) = (early, late) else {
-        return FailedCheck::new(Check::S02, "no group is in a state that it ever had");
+        return FailedCheck::new(
+            Check::S02,
+            "no group is in any state that it had before the crash",
+        );
     };
     // Whether one operation between the two states changed both groups.
     let is_in_one_batch = (early..late).any(|position| {
@@ -195,7 +198,7 @@ impl GroupHistory<'_> {
     /// `found` is `None` if the group is missing.
     fn diagnose(&self, found: Option<&GroupContents>, failed_checks: &mut Vec<FailedCheck>) {
         let Some(found) = found else {
-            failed_checks.push(self.failed_check(Check::S02, "the whole group is gone"));
+            failed_checks.push(self.failed_check(Check::S02, "the whole group is lost"));
             return;
         };
         let count_before = failed_checks.len();
@@ -273,7 +276,7 @@ impl GroupHistory<'_> {
             Some(Action::Marker(_)) => (Check::S10, "a snapshot marker"),
             _ => (Check::S06, "a truncation or a conflict"),
         };
-        let message = format!("entry {} is back although {by} removed it", entry.index);
+        let message = format!("entry {} has reappeared although {by} removed it", entry.index);
         failed_checks.push(self.failed_check(check, message).at(entry.index, Some(entry.term)));
     }
 
@@ -313,7 +316,7 @@ impl GroupHistory<'_> {
             held.state.hard == *hard && held.state.stable == found.state.stable
         };
         if !self.past.iter().any(|held| held.is_some_and(is_same)) {
-            let message = "HardState and stable keys are from different moments";
+            let message = "HardState and stable keys are from different points in time";
             failed_checks.push(self.failed_check(Check::S08, message));
         }
         if let Some(compacted) = promised.state.compacted

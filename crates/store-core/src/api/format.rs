@@ -61,7 +61,7 @@ const fn read_only(recognised_by: &'static str) -> Facts {
         can_write: false,
         repaired: &[],
         is_gapless: false,
-        why_not_smaller: Some("this format frees its unused space by itself"),
+        why_not_smaller: Some("this format frees its unused space automatically"),
         can_follow: false,
         can_be_caught: false,
         cured_by_copy: &[],
@@ -161,7 +161,7 @@ formats! {
         read_only("CURRENT and the column families and entries of a known layout"),
     /// Dgraph's Raft log.
     Dgraph = "dgraph" =>
-        read_only("wal.meta beside numbered .wal files whose contents begin at 1 MiB"),
+        read_only("wal.meta next to numbered .wal files whose contents begin at 1 MiB"),
     /// d-engine's file store.
     DEngine = "d-engine" =>
         read_only("logs/log.data, with length-prefixed entries, next to meta/hard_state.bin"),

@@ -33,7 +33,8 @@ pub fn checked_entry_error(error: StoreError) -> StoreError {
     }
 }
 
-const WAY_OUT: &str = "the checksum is valid, so this is not damage. Read this log with the program that wrote it; a backup can still save it";
+const WAY_OUT: &str = "the checksum is valid, so this is not damage. Read this log with the \
+    application that wrote it; it can still be backed up";
 
 fn with_right_checksum(place: &Place, what: String) -> StoreError {
     StoreError::Unsupported { path: place.file.to_path_buf(), what, way_out: WAY_OUT.to_owned() }

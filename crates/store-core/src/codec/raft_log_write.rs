@@ -96,6 +96,6 @@ pub fn kind_code(entry: &Entry) -> Result<u8, FaultKind> {
         EntryKind::Unknown => entry.kind_code.and_then(|code| u8::try_from(code).ok()),
         _ => known.and_then(|code| u8::try_from(code).ok()),
     };
-    let expected = "a kind that raft.Log knows";
+    let expected = "a kind that raft.Log defines";
     code.ok_or_else(|| FaultKind::field("kind of an entry", expected, entry.kind.as_str()))
 }

@@ -202,7 +202,7 @@ pub trait Driver: Sync {
         Err(StoreError::Unsupported {
             path: opening.named.to_owned(),
             what: format!("raftlog cannot repair {}", self.format()),
-            way_out: "follow the remedies of its findings".to_owned(),
+            way_out: "follow the fixes recommended for its findings".to_owned(),
         })
     }
 

@@ -94,7 +94,7 @@ fn refused(store: &dyn Store, what: String) -> StoreError {
     StoreError::Refused {
         path: store.files().first().map_or_else(Default::default, |file| file.path.clone()),
         what,
-        way_out: "give each store a unique name, and leave out stores without a group".to_owned(),
+        way_out: "give each store a unique name, and omit stores without a group".to_owned(),
     }
 }
 

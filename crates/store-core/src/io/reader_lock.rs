@@ -93,7 +93,8 @@ mod system {
     impl ReaderLock {
         pub(crate) fn take(_: std::fs::File, _: u64, _: u64) -> io::Result<Option<Self>> {
             Err(io::Error::other(
-                "on this system that needs the feature `v0_9` or `v0_10`, not a lean one",
+                "on this system, locking needs the feature `v0_9` or `v0_10` instead of a `lean-` \
+                 feature",
             ))
         }
     }

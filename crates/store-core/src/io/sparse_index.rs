@@ -522,7 +522,7 @@ pub fn join_runs<'s>(
 fn changed_file_fault(source: Option<&Source>, wanted: u64, found: Option<StoredEntry>) -> Fault {
     let kind = FaultKind::Field {
         // The printed message continues with "is" and the text of `found`.
-        what: "the file changed while raftlog read it: there",
+        what: "the file changed while raftlog read it: at this position there",
         expected: format!("index {wanted}"),
         found: found
             .as_ref()

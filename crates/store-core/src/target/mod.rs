@@ -167,7 +167,7 @@ impl Target {
         if !target.replace_partial && target.exists(&partial)? {
             return Err(StoreError::Refused {
                 path: partial,
-                what: "this already exists; an interrupted run may have left it".to_owned(),
+                what: "this path already exists; an interrupted run may have left it".to_owned(),
                 way_out: "remove it, or replace it with --yes".to_owned(),
             });
         }
@@ -216,7 +216,7 @@ impl Target {
         Err(StoreError::Refused {
             path: self.path.clone(),
             what: what.to_owned(),
-            way_out: "name a target next to the source".to_owned(),
+            way_out: "specify a target next to the source".to_owned(),
         })
     }
 
@@ -297,11 +297,12 @@ impl Target {
             Some(own) => Err(StoreError::Refused {
                 path: self.path.clone(),
                 what: format!(
-                    "this is the place of {}, but the source is another log",
+                    "this is the placeholder of {}, but the source is a different log",
                     own.display()
                 ),
                 way_out:
-                    "convert that log. If it is to be given up, move it and this file away first"
+                    "convert that log instead. To abandon it, first move it and this file out of \
+                     the directory"
                         .to_owned(),
             }),
         }
@@ -334,7 +335,7 @@ impl Target {
                 path: self.path.clone(),
                 what: "the target is a mount point; the finished target cannot be renamed to it"
                     .to_owned(),
-                way_out: "name a directory inside it".to_owned(),
+                way_out: "specify a directory inside it".to_owned(),
             });
         }
         if is_empty {
@@ -343,7 +344,7 @@ impl Target {
         Err(StoreError::Refused {
             path: self.path.clone(),
             what: "the target exists and is not empty".to_owned(),
-            way_out: "name another target, or move this one away".to_owned(),
+            way_out: "choose another target, or rename the existing one".to_owned(),
         })
     }
 

@@ -186,8 +186,7 @@ impl Reading {
         meter.finish(observer).map_err(stopped)?;
         // Damage changes only a few entries.
         if different > same.max(1) {
-            let why =
-                format!("it is of another cluster, because {different} of its entries differ");
+            let why = format!("it is from another cluster: {different} of its entries differ");
             return Err(Error::Foreign(why));
         }
         Ok(Overlap { replaced, has_last })
@@ -253,14 +252,14 @@ pub(super) fn refuse_stranger(
     let family = |server: Owner| server.fork_of.unwrap_or(server);
     if let Some((own, old)) = own_server.zip(server).filter(|(a, b)| family(*a) != family(*b)) {
         return Err(Error::Foreign(format!(
-            "it is of {}, and the node is of {}",
+            "it is a backup of {}, but the node belongs to {}",
             old.name, own.name
         )));
     }
     let clusters = own.and_then(|it| it.node.cluster).zip(backup.node.cluster);
     if let Some((own, old)) = clusters.filter(|(own, old)| own != old) {
         return Err(Error::Foreign(format!(
-            "it is of cluster {old:x}, and the node is of cluster {own:x}"
+            "it is from cluster {old:x}, but the node belongs to cluster {own:x}"
         )));
     }
     let (own_members, old_members) =
@@ -283,13 +282,13 @@ pub(super) fn refuse_stranger(
             && own_members.contains(&*old);
         if !is_id_wrong {
             return Err(Error::Foreign(format!(
-                "it is of member {old}, and the node is member {own}"
+                "it is from member {old}, but the node is member {own}"
             )));
         }
     }
     match own_members.is_empty() || old_members.is_empty() || !own_members.is_disjoint(&old_members)
     {
         true => Ok(()),
-        false => Err(Error::Foreign("it is of a cluster with other members".to_owned())),
+        false => Err(Error::Foreign("it is from a cluster with different members".to_owned())),
     }
 }

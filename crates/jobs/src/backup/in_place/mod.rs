@@ -64,13 +64,13 @@ pub enum Error {
     #[error("the backup is incomplete: {0}")]
     Incomplete(String),
     /// The store in the backup is damaged, or cannot be checked.
-    #[error("the backup is not sound: {0}")]
+    #[error("the backup is damaged or cannot be verified: {0}")]
     Unsound(String),
     /// The backup is of another node, cluster or server.
-    #[error("the backup is not of this node: {0}")]
+    #[error("the backup does not belong to this node: {0}")]
     Foreign(String),
     /// The files of the backup have no place in the node.
-    #[error("the backup does not fit this directory: {0}")]
+    #[error("the backup does not match this directory: {0}")]
     Misfit(String),
     /// A file cannot be read, or the observer has stopped the work.
     #[error(transparent)]
@@ -100,7 +100,7 @@ impl Unpacked<'_> {
     ) -> Result<Replacement, Error> {
         self.refuse_by_verdict()?;
         let backup = Reading::of(self.fs, clock, self.path, options, observer)?;
-        let backup = backup.ok_or_else(|| Error::Unsound("its log does not open".to_owned()))?;
+        let backup = backup.ok_or_else(|| Error::Unsound("its log cannot be opened".to_owned()))?;
         if let Some(error) = backup.error_in_log() {
             return Err(Error::Unsound(error.to_string()));
         }
@@ -169,8 +169,8 @@ fn conditions(voters: Option<usize>) -> Vec<String> {
             "{cluster} only if no other voter has run since the backup, or if you are restoring all of them \
              from backups of the same time"
         ),
-        "Otherwise do not start it on these files, because it could vote twice or help to elect a leader \
-         that lacks acknowledged writes: let it rejoin the cluster as a new member"
+        "Otherwise do not start it on these files, because it could vote twice or help to elect a \
+         leader that is missing acknowledged writes: let it rejoin the cluster as a new member"
             .to_owned(),
     ]
 }

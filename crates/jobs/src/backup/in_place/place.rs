@@ -95,7 +95,7 @@ impl Place {
                 _ => {
                     let inside = inside.display();
                     return Err(Error::Misfit(format!(
-                        "its log is at {inside}, and the node's log is elsewhere"
+                        "its log is at {inside}, but the node's log has a different path"
                     )));
                 }
             },

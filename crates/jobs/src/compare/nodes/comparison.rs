@@ -135,20 +135,23 @@ impl Comparison {
             verdict.filter(|it| it.voters.is_none()).and_then(|it| it.most_complete.first());
         if let Some((path, way)) = newest.zip(self.own_recovery) {
             let why = format!(
-                "its log is the newest. A recovery is needed only if the quorum is lost for good. {way}"
+                "its log is the newest. A recovery is needed only if the quorum is permanently \
+                 lost. {way}"
             );
             return Err(Refusal::Doubtful { path: path.clone(), why });
         }
         let cluster = &self.outcome.cluster;
         match (recover::choice_with_joint_groups(cluster, &self.joint_groups), self.without_voter) {
             (Err(Refusal::CanLead(paths)), _) if self.has_outdated_voters => {
-                let why = "its log changes the members in a way that raftlog cannot follow, so it cannot \
-                           tell whether the cluster needs a recovery. Start all its nodes first";
+                let why = "its log contains a membership change that raftlog cannot interpret, so \
+                    raftlog cannot determine whether the cluster needs a recovery. Start all its \
+                    nodes first";
                 Err(Refusal::Doubtful { path: paths.join(", "), why: why.to_owned() })
             }
             (Err(Refusal::CanLead(paths)), _) if let Some(lost) = self.lost_commit() => {
                 let why = format!(
-                    "it can lead without a recovery, but the order of the starts matters. {}",
+                    "it can become leader without a recovery, but the nodes must be started in the \
+                     right order. {}",
                     lost.facts
                 );
                 Err(Refusal::Doubtful { path: paths.join(", "), why })

@@ -96,14 +96,14 @@ pub(super) fn left_out(nodes: &[Option<NodeState>], given: &[Entrant<'_>]) -> Ve
         }
         let path = path(&equal);
         let reason = match is_clone {
-            true => format!("all files of the log are the same as in {path}: counted as a copy"),
+            true => format!("all log files are identical to those in {path}: counted as a copy"),
             false if node.logs.iter().any(|log| log.snapshots_in_view) => format!(
-                "the same bytes as {path}: counted as a copy. If they are two nodes, name each \
+                "identical to {path}: counted as a copy. If they are two nodes, name each \
                  directory after its member id"
             ),
             false => format!(
-                "the same bytes as {path}: counted as a copy. If they are two nodes, give their \
-                 data directories"
+                "identical to {path}: counted as a copy. If they are two nodes, specify their data \
+                 directories"
             ),
         };
         Some(LeftOut { kind: LeftOutKind::Copy, reason })

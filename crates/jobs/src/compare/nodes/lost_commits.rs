@@ -141,7 +141,8 @@ fn possible_loss(
     if keeper.records_commits && (outdated.is_empty() || !has_old_copy) {
         return None;
     }
-    let lacked = format!("{path} has {}, which a majority lacks", entries.words());
+    let lacked =
+        format!("{path} has {}, which a majority of the voters do not have", entries.words());
     let finding = if has_old_copy {
         let old = match outdated.as_slice() {
             [only] => only.view.path.clone(),
@@ -155,8 +156,8 @@ fn possible_loss(
         Finding::note(Rule::UNCHECKED, found).as_severity(Severity::Warning).with_remedy(remedy)
     } else {
         let found = format!(
-            "{lacked}, and no file records what was committed: if one of {names} is an old copy, they lose \
-             acknowledged writes when they run without {path}"
+            "{lacked}, and no file records what was committed: if one of {names} is an old copy, \
+             acknowledged writes are lost when these nodes run without {path}"
         );
         Finding::note(Rule::UNCHECKED, found).with_remedy(order_of_starts(keeper, all, verdict))
     };
@@ -218,14 +219,14 @@ fn proven_loss(
         )
     } else if readable_end.is_some() {
         let found = format!(
-            "{path} has committed {entries}, which most voters lack or cannot read, so {names} would lose \
-             them without {path}, even after a repair"
+            "{path} has committed {entries}, which most voters do not have or cannot read, so \
+             {names} would lose them without {path}, even after a repair"
         );
         Finding::note(Rule::UNCHECKED, found).with_remedy(order_of_starts(keeper, all, verdict))
     } else {
         let found = format!(
-            "{path} has committed {entries}, which most voters lack, as is normal for copies of running \
-             servers: if you restore them, do not let {names} run without {path}"
+            "{path} has committed {entries}, which most voters do not have, as is normal for \
+             copies of running servers: if you restore them, do not let {names} run without {path}"
         );
         Finding::note(Rule::UNCHECKED, found)
     };

@@ -10,9 +10,10 @@ pub const START_IN_ORDER: &str = "start-in-order";
 
 /// The error for a node that still has the command which the node `skipper` has replaced by a no-op.
 pub(super) fn forgotten_skip(index: LogIndex, skipper: &str, forgotten: &str) -> Finding {
-    let found =
-        format!("{skipper} has a no-op in the place of this command, but {forgotten} still has it");
-    let text = "Skip the entry there too, before any node starts";
+    let found = format!(
+        "{skipper} has replaced this command with a no-op, but {forgotten} still has the command"
+    );
+    let text = "Skip the entry on that node too, before any node starts";
     let command = [
         Word::shell("raftlog rewind "),
         Word::Node(forgotten.into()),
@@ -28,9 +29,14 @@ pub(super) fn forgotten_skip(index: LogIndex, skipper: &str, forgotten: &str) ->
 
 /// The warning for nodes whose snapshots are `ahead` of an entry that `skipper` seems to have skipped.
 pub(super) fn doubtful_skip(index: LogIndex, skipper: &str, ahead: &str) -> Finding {
-    let found = format!("{skipper} has a no-op in the middle of a term, as after a skip");
-    let detail = format!("The snapshot of {ahead} reaches beyond it, and so may hold the command");
-    let text = "Unless the entry was skipped there too, do that with --base before any node starts, or let these nodes join again";
+    let found = format!(
+        "{skipper} has a no-op in the middle of a term, which suggests that an entry was skipped"
+    );
+    let detail = format!(
+        "The snapshot of {ahead} covers that index, so it may contain the effect of the skipped command"
+    );
+    let text = "Unless the entry was skipped on these nodes too, skip it with --base before any \
+        node starts, or let these nodes rejoin the cluster";
     let remedy = Procedure::sentence("skip-entry", Loss::OwnCopy, text);
     let mut finding =
         Finding::note(Rule::CONFLICTING_ENTRIES, found).with_detail(detail).at_index(index);
@@ -40,7 +46,8 @@ pub(super) fn doubtful_skip(index: LogIndex, skipper: &str, ahead: &str) -> Find
 
 /// For committed entries that `keeper` has, and a majority lacks. With `others` it is a bare majority.
 pub(super) fn start_in_order(keeper: &str, others: &str) -> Remedy {
-    let rest = "wait until they have a leader and a write succeeds, and only then start the rest";
+    let rest =
+        "wait until they have a leader and a write succeeds, and only then start the other nodes";
     Procedure::new(START_IN_ORDER, Loss::Nothing)
         .step(&format!("keep all nodes stopped, and back up {keeper}"), [])
         .step(&format!("start only {keeper} and {others}"), [])
@@ -53,7 +60,9 @@ pub(super) fn recover_from(keeper: &str) -> Remedy {
     let command = [Word::shell("raftlog recover "), Word::Node(keeper.into())];
     Procedure::new("recover", Loss::LaterWrites)
         .step("keep all nodes stopped, and back them up", [])
-        .say(&format!("{keeper} cannot win an election, so recover the cluster from it alone"))
+        .say(&format!(
+            "{keeper} cannot win an election, so recover the cluster from this node alone"
+        ))
         .step("The other nodes then lose their own logs", command)
         .into()
 }
@@ -61,13 +70,13 @@ pub(super) fn recover_from(keeper: &str) -> Remedy {
 /// For a `keeper` that cannot start. The usual remedy of its error may be to discard its log.
 pub(super) fn mend_first(keeper: &str) -> Remedy {
     let mend = format!(
-        "mend {keeper} as `raftlog verify` says, but keep its log: it must not join again with an empty \
-         directory, and the cluster must not be recovered without it"
+        "repair {keeper} as `raftlog verify` recommends, but keep its log: the node must not \
+         rejoin with an empty directory, and the cluster must not be recovered without it"
     );
     Procedure::new("mend-first", Loss::Nothing)
         .step(&format!("keep all nodes stopped, and back up {keeper}"), [])
         .step(&mend, [])
-        .step("compare the nodes again, which gives the order of their starts", [])
+        .step("compare the nodes again to get the order in which to start them", [])
         .into()
 }
 
@@ -79,19 +88,21 @@ pub(super) fn around_chunks(
 ) -> Option<(String, Refusal, Vec<ProcedureStep>)> {
     let refusal = chunk_refusal(path, node)?;
     let cut = node.logs.first()?.last?.index.next()?;
-    let later = "if the cluster can still run as it is, start it, and try again when every node has a snapshot after that entry";
-    let alone = "otherwise make a copy of this node that is the only voter, and needs no peers.json. The other members \
-                 are removed, and must stay stopped. The command warns that it undoes nothing, and prints steps for an \
-                 undo: neither applies here";
+    let later = "if the cluster can still run unchanged, start it, and try again when every node \
+        has a snapshot after that entry";
+    let alone = "otherwise make a copy of this node that runs as a single-node cluster and needs \
+        no peers.json. The other members are removed, and must stay stopped. The command warns \
+        that it undoes nothing, and prints steps for restoring keys: ignore both here";
     let rewind = [
         Word::shell("raftlog rewind "),
         Word::Node(path.into()),
         Word::Shell(format!(" --before {cut} --out ")),
         Word::Unused(path.into(), ".alone"),
     ];
-    let start = "give it the old node's gossip keyring files, or none if that had none, and start it in the old node's \
-                 place, with its old id and address. The others then join with empty directories. A new address has to \
-                 wait until it has taken a snapshot";
+    let start = "give the copy the old node's gossip keyring files (none if the old node had \
+        none), and start it in place of the old node, with the same id and address. The other \
+        nodes then rejoin with empty directories. Change the address only after the copy has taken \
+        a snapshot";
     let steps = Procedure::new("rewind", Loss::LaterWrites)
         .step(later, [])
         .step(alone, rewind)

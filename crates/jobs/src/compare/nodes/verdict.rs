@@ -212,11 +212,11 @@ fn why_not(hindrance: &Hindrance, cluster: &Cluster) -> WhyNot {
             let advice = match cluster.can_go_on_without_peers_json() {
                 true => "Remove this file to keep the old cluster",
                 false => {
-                    "Put the same file beside the log of every node that it names, or remove it"
+                    "Put the same file next to the log of every node that it lists, or remove it"
                 }
             };
             let reason = format!(
-                "it would start a cluster of its own, because the other nodes do not have its \
+                "it would start a separate cluster, because the other nodes do not have its \
                  peers.json. {advice}"
             );
             (WhyNotKind::OtherMembers, reason)
@@ -225,30 +225,31 @@ fn why_not(hindrance: &Hindrance, cluster: &Cluster) -> WhyNot {
         Hindrance::Unknown(ids) => {
             let have = if ids.len() == 1 { "has" } else { "have" };
             let reason = format!(
-                "its files do not say which member it is. It may be {}, which {have} no vote: look \
-                 up its name in the server's configuration before you start it",
+                "its files do not record which member it is. It may be {}, which {have} no vote: \
+                 look up its name in the server's configuration before you start it",
                 ids.join(" or ")
             );
             (WhyNotKind::UnknownMember, reason)
         }
         Hindrance::Copy => (
             WhyNotKind::UnknownMember,
-            "nothing says which member it is, so it may be a copy of another of these nodes and \
-             does not count. If it is another server, name its directory after its member id"
+            "its files do not record which member it is, so it may be a copy of another of these \
+             nodes and is not counted. If it is a different server, name its directory after its \
+             member id"
                 .to_owned(),
         ),
         Hindrance::Empty => (
             WhyNotKind::Empty,
-            "its log is empty. If it ever had entries, it has forgotten them, and its vote could \
-             elect a node that lacks committed entries"
+            "its log is empty. If it ever had entries, it has lost them, and its vote could elect \
+             a node that is missing committed entries"
                 .to_owned(),
         ),
         Hindrance::Outdated(term) => (
             WhyNotKind::Outdated,
             format!(
                 "it is an old copy, or its name is wrong: another node voted for it in term \
-                 {term}, but its own files end in an earlier term. It has forgotten later entries, \
-                 and its vote could elect a node that lacks committed entries"
+                 {term}, but its own files end in an earlier term. It has lost later entries, and \
+                 its vote could elect a node that is missing committed entries"
             ),
         ),
         Hindrance::LostVote(term) => (
@@ -260,13 +261,11 @@ fn why_not(hindrance: &Hindrance, cluster: &Cluster) -> WhyNot {
             ),
         ),
         Hindrance::Gaps(ranges) => {
-            (WhyNotKind::Incomplete, format!("its log lacks {}", list(ranges)))
+            (WhyNotKind::Incomplete, format!("its log is missing {}", list(ranges)))
         }
         Hindrance::Behind(index) => (
             WhyNotKind::Incomplete,
-            format!(
-                "its log ends before {index}, and another node proves that {index} is committed"
-            ),
+            format!("its log ends before entry {index}, which another node shows to be committed"),
         ),
     };
     WhyNot { kind, reason }

@@ -33,7 +33,7 @@ pub enum NoSummary {
     #[error("the summary is damaged or incomplete: {0}")]
     Damaged(String),
     /// A later raftlog wrote it.
-    #[error("the summary has {0}, which this raftlog does not know")]
+    #[error("the summary has {0}, which this version of raftlog does not support")]
     Newer(String),
 }
 

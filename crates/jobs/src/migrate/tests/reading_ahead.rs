@@ -118,7 +118,7 @@ fn the_first_difference_in_a_long_log_is_found_in_either_half() {
         ("entry 30001 is unexpected", |store| {
             store.group(&GroupId::Unnamed).1.push(Ok(located(entry(ENTRIES + 1, 1))));
         }),
-        ("entry 0 is where entry 1 should be", |store| {
+        ("found entry 0 instead of entry 1", |store| {
             store.group(&GroupId::Unnamed).1.insert(0, Ok(located(entry(0, 1))));
         }),
     ];

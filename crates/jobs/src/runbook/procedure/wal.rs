@@ -39,8 +39,8 @@ pub(super) static CONSUL_WAL: Procedure = Procedure {
     to: CONSUL_WAL_LOG,
     title: "Consul from BoltDB to the write-ahead log",
     purpose: "\
-Consul opens `raft.db` as long as it exists, whatever `raft_logstore` says. Without a conversion,
-each server would have to join again and get its log from the others. This procedure converts the
+Consul opens `raft.db` as long as it exists, regardless of `raft_logstore`. Without a conversion,
+each server would have to rejoin the cluster and get its log from the others. This procedure converts the
 log: entries, terms, votes, membership and snapshots stay, and the cluster sees an ordinary
 restart.",
     preparations: "",
@@ -50,7 +50,7 @@ restart.",
 From now on the server needs `raft_logstore { backend = \"wal\" }`. Otherwise it creates an empty
 `raft.db`.",
     how_to_restart_on_old_log: "\
-`START_OLD` starts them. They open `raft.db`, whatever `raft_logstore` says.",
+`START_OLD` starts them. They open `raft.db`, regardless of `raft_logstore`.",
 };
 
 pub(super) static CONSUL_BOLTDB: Procedure = Procedure {
@@ -64,7 +64,7 @@ Undoes the switch, keeping what the servers have written since they moved to the
     losses: "nothing",
     rollback_losses: NO_ROLLBACK_LOSSES,
     configure: "\
-From now on the server opens `raft.db`, whatever `raft_logstore` says.",
+From now on the server opens `raft.db`, regardless of `raft_logstore`.",
     how_to_restart_on_old_log: "`START_OLD` starts them with `raft_logstore { backend = \"wal\" }`.",
 };
 
@@ -74,7 +74,7 @@ pub(super) static NOMAD_WAL: Procedure = Procedure {
     to: NOMAD_WAL_LOG,
     title: "Nomad servers from BoltDB to the write-ahead log",
     purpose: "\
-Nomad refuses to start with the backend `wal` while `raft.db` is there. Nomad's own migration stops
+Nomad refuses to start with the backend `wal` while `raft.db` exists. Nomad's own migration stops
 if the node has never voted, or if a restored snapshot has left a hole in the log. This procedure
 converts the log: entries, terms, votes, membership and snapshots stay, and the cluster sees an
 ordinary restart.",
@@ -96,7 +96,7 @@ Undoes the switch, keeping what the servers have written since they moved to the
     preparations: "",
     losses: "nothing",
     rollback_losses: NO_ROLLBACK_LOSSES,
-    configure: "From now on the server must not be told to use the backend `wal`.",
+    configure: "From now on the server must not be configured to use the backend `wal`.",
     how_to_restart_on_old_log: "`START_OLD` starts them with the backend `wal`.",
 };
 
@@ -106,7 +106,7 @@ pub(super) static VAULT_WAL: Procedure = Procedure {
     to: VAULT_WAL_LOG,
     title: "Vault from BoltDB to the write-ahead log",
     purpose: "\
-Vault opens `raft.db` as long as it exists, whatever `raft_wal` says. This procedure converts
+Vault opens `raft.db` as long as it exists, regardless of `raft_wal`. This procedure converts
 the log: entries, terms, votes and membership stay, `vault.db` is not touched, and the cluster sees
 an ordinary restart.",
     preparations: UNSEAL,
@@ -114,7 +114,7 @@ an ordinary restart.",
     rollback_losses: NO_ROLLBACK_LOSSES,
     configure: "\
 From now on the server needs `raft_wal = \"true\"`. Otherwise it creates an empty `raft.db`.",
-    how_to_restart_on_old_log: "`START_OLD` starts them. They open `raft.db`, whatever `raft_wal` says.",
+    how_to_restart_on_old_log: "`START_OLD` starts them. They open `raft.db`, regardless of `raft_wal`.",
 };
 
 pub(super) static VAULT_BOLTDB: Procedure = Procedure {
@@ -128,6 +128,6 @@ Append times are written in the form that Vault reads.",
     preparations: UNSEAL,
     losses: "nothing",
     rollback_losses: NO_ROLLBACK_LOSSES,
-    configure: "From now on the server opens `raft.db`, whatever `raft_wal` says.",
+    configure: "From now on the server opens `raft.db`, regardless of `raft_wal`.",
     how_to_restart_on_old_log: "`START_OLD` starts them with `raft_wal = \"true\"`.",
 };

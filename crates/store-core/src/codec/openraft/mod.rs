@@ -305,7 +305,7 @@ impl<'v> Input<'v> {
             (b"Blank", false) => return Ok((EntryKind::Noop, None, None)),
             (b"Normal", true) => EntryKind::Command,
             (b"Membership", true) => EntryKind::Configuration,
-            _ => return Err(FaultKind::field(what, expected, "another word")),
+            _ => return Err(FaultKind::field(what, expected, "an unknown name")),
         };
         Ok((kind, None, Some(self.reader.skip_value()?)))
     }

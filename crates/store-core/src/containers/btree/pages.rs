@@ -163,7 +163,7 @@ impl<Geometry> Pages<Geometry> {
         if buffer.read_bytes.load(Ordering::Relaxed)
             > self.size_bytes.saturating_mul(buffer.reads_max)
         {
-            let found = "too many pages claim the same space, so this one was not read".to_owned();
+            let found = "too many pages overlap, so this page was not read".to_owned();
             let fault = Fault::new(Code::DAMAGED_DATABASE, FaultKind::Note { found });
             return Err(fault.at(self.place(offset, len)).into());
         }

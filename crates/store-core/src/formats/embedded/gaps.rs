@@ -23,7 +23,11 @@ pub struct RollbackGap {
 
 impl fmt::Display for RollbackGap {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "a later rollback to redb needs more: {}; {}", self.cause, self.advice)
+        write!(
+            f,
+            "a later rollback to redb needs more information: {}; {}",
+            self.cause, self.advice
+        )
     }
 }
 
@@ -42,7 +46,7 @@ pub fn rollback_gaps(
     if let Some(description) = &description {
         let advice = |line| {
             format!(
-                "add `{line}` to its [[record]] in a layout file, and give that to --redb-layout"
+                "add `{line}` to its [[record]] in a layout file, and pass that file to --redb-layout"
             )
         };
         let found = description.gaps(&state, &|index| entry_at(source, group, index)).into_iter();
@@ -61,9 +65,12 @@ pub fn rollback_gaps(
         };
         let gap = |record: &Record| RollbackGap {
             record: Some(*record),
-            cause: format!("the file does not show the key of the record `{}`", record.role()),
+            cause: format!(
+                "the key of the record `{}` cannot be determined from the file",
+                record.role()
+            ),
             advice: format!(
-                "look it up in the program's source, and add --redb-key {}=KEY to the rollback{}",
+                "look it up in the application's source, and add --redb-key {}=KEY to the rollback{}",
                 record.role(),
                 layout.option_advice()
             ),

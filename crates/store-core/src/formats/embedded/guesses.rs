@@ -42,7 +42,7 @@ impl GroupLayout {
     pub(super) fn option_advice(&self) -> &'static str {
         match self.shows_options() {
             true => {
-                " (if the program stores the value in an `Option`, put `optional-` before the role)"
+                " (if the application stores the value in an `Option`, put `optional-` before the role)"
             }
             false => "",
         }
@@ -91,24 +91,25 @@ impl GroupLayout {
                 format!("{} ({} -> {})", names.pattern(), key.redb_type().0, value.redb_type())
             })
             .collect();
-        let what =
-            format!("nothing shows where the program stores these records: {}", roles.join(", "));
+        let what = format!(
+            "raftlog cannot determine where the application stores these records: {}",
+            roles.join(", ")
+        );
         let mut advice = format!(
-            "give --redb-layout the layout of a node that has stored them in redb, or name each as \
-             ROLE=KEY or ROLE=TABLE/KEY{}. Only if the program's source has the tables {} and these \
-             keys, add {}",
+            "pass the layout of a node that has stored them in redb to --redb-layout, or specify \
+             each as ROLE=KEY or ROLE=TABLE/KEY{}. Only if the application's source has the tables \
+             {} and these keys, add {}",
             self.option_advice(),
             tables.join(", "),
             flags.join(" ")
         );
         if guessed.contains(&Record::Vote) {
-            advice += "; for a program on redb 2, also --redb-format 2";
+            advice += "; for an application on redb 2, also --redb-format 2";
         }
         let name = self.schema.name();
-        let project = self
-            .schema
-            .known
-            .then(|| format!("if the program is {name}, add --to-redb-schema {name}. If not, "));
+        let project = self.schema.known.then(|| {
+            format!("if the application is {name}, add --to-redb-schema {name}. If not, ")
+        });
         Err((what, project.unwrap_or_default() + &advice))
     }
 

@@ -138,7 +138,7 @@ impl NamedKey {
             (_, None) => {
                 let role = role.as_str();
                 return Err(format!(
-                    "its records are read by a layout, so no key has the role {role}"
+                    "its records are described by a layout, so a key cannot be given the role {role}"
                 ));
             }
             (KeyRole::Record(record), Some((layout, key))) => {

@@ -184,7 +184,7 @@ impl GroupLayout {
             Some((_, Some(schema))) if schema.codec == codec => schema,
             Some((name, Some(schema))) => {
                 let (found, expected) = (schema.codec.as_str(), codec.as_str());
-                return Err(format!("the schema {name} is in {found}, not in {expected}"));
+                return Err(format!("the schema {name} uses the encoding {found}, not {expected}"));
             }
             Some((name, None)) => return Err(format!("there is no schema {name:?}")),
         };

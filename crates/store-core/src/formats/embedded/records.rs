@@ -197,7 +197,7 @@ impl GroupLayout {
     /// A whole record in an `Option`.
     pub(super) fn in_option(&self, bare: &[u8]) -> Result<StableValue, String> {
         let ValueCodec::Openraft(encoding, form) = self.codec() else {
-            return Err("raftlog cannot write an `Option` in the program's codec".to_owned());
+            return Err("raftlog cannot write an `Option` in the application's codec".to_owned());
         };
         Ok(StableValue::bytes(&Writer::new(encoding, form).option(Some(bare.to_vec()))))
     }
@@ -388,10 +388,11 @@ impl GroupLayout {
         match (built, record) {
             (Some(Some(built)), _) => Ok(Some(built)),
             (Some(None), Record::Vote) => {
-                Err(format!("the node of the vote is not an id that {} can hold", codec.as_str()))
+                Err(format!("the node id in the vote cannot be stored in {}", codec.as_str()))
             }
             (Some(None), Record::Purged) => Err(format!(
-                "{} needs the node that proposed the last purged entry, but nothing records it",
+                "{} needs the id of the node that proposed the last purged entry, but that id is \
+                 not recorded",
                 codec.as_str()
             )),
             // An older commit index is safe, because the leader sends the current one.

@@ -70,7 +70,10 @@ impl Refusals {
 
     /// The error for something that a program has written, but its redb schema cannot hold.
     fn unwritable(&self, what: &str) -> StoreError {
-        self.refused(what, "the log is sound, and its program can go on with it on FastLog")
+        self.refused(
+            what,
+            "the log is intact, and the application can continue to use it on FastLog",
+        )
     }
 }
 
@@ -111,7 +114,7 @@ impl<'s> WayBack<'s> {
         for key in keys {
             let layout = GroupLayout::in_store(&state, self.store, group);
             let way_out =
-                "leave out that --redb-key, and add the field to the file of --redb-layout";
+                "omit that --redb-key, and add the field to the layout file for --redb-layout";
             let applied = key.apply(&mut state, layout, file.as_deref());
             applied.map_err(|what| self.refusals(group).refused(&what, way_out))?;
         }
@@ -258,8 +261,8 @@ impl<'s> WayBack<'s> {
             return Ok(Ok(Returning { layout: own.unwrap_or(layout), state }));
         }
         if !is_own && self.is_in_bytes() {
-            let what = "raftlog does not read the types or the keys of its program";
-            let way_out = "name its tables with --redb-logs-table and --redb-conf-table";
+            let what = "raftlog cannot interpret the application's types or keys";
+            let way_out = "specify its tables with --redb-logs-table and --redb-conf-table";
             return Err(self.refusals(group).refused(what, way_out));
         }
         let schema = Some(layout.schema.name().to_owned());
@@ -267,7 +270,7 @@ impl<'s> WayBack<'s> {
         let tables =
             RedbTables { schema, format: self.tables.format.or(format), ..self.tables.clone() };
         let described = GroupLayout::describe(layout.codec(), &tables);
-        let way_out = "name the tables as the program does; {} stands for the group";
+        let way_out = "use the same table names as the application; {} stands for the group";
         let (schema, note) =
             described.map_err(|what| self.refusals(group).refused(&what, way_out))?;
         let mut note = RedbNote::read(&note).with_facts_of(RedbNote::read(&state.note));

@@ -61,7 +61,7 @@ impl LogSink for FastLogSink {
 
     fn begin_group(&mut self, group: &GroupId, state: &LogState) -> Result<(), StoreError> {
         if self.group.as_ref().is_some_and(|previous| previous >= group) {
-            return Err(self.refused("groups do not ascend"));
+            return Err(self.refused("groups are not in ascending order"));
         }
         self.group = Some(group.clone());
         self.writer.begin_group(group, state).map_err(|error| self.error(error))

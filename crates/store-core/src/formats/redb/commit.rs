@@ -45,8 +45,8 @@ pub fn ensure_supported_version(header: &Header, pages: &Pages) -> Result<(), St
     let way_out = match version {
         2 | 3 => return Ok(()),
         1 => {
-            "read it with redb 1 (or the program that wrote it) and write a new file; redb cannot \
-             upgrade it in place"
+            "read it with redb 1 (or the application that wrote it) and write a new file; redb \
+             cannot upgrade it in place"
         }
         121 => {
             "this file is older than redb 1.0: read it with the release that wrote it, and \
@@ -154,7 +154,7 @@ pub fn choose_commit(header: &Header, pages: &Pages) -> Result<ChosenCommit, Sto
     let close_status = match header.recovery_required() {
         true => format!(
             "not closed properly: it is open elsewhere, was copied while open, or its process \
-             died; read as of transaction {}",
+             crashed; read as of transaction {}",
             commit.transaction
         ),
         false => format!("closed at transaction {}", commit.transaction),
@@ -164,9 +164,9 @@ pub fn choose_commit(header: &Header, pages: &Pages) -> Result<ChosenCommit, Sto
 
 fn no_sound_commit_fault(pages: &Pages, newer: &Slot, older: &Slot) -> Fault {
     let kind = FaultKind::Rule {
-        expected: "one completely sound commit".to_owned(),
+        expected: "at least one intact commit".to_owned(),
         found: format!(
-            "neither transaction {} nor {} is sound, so redb refuses the file",
+            "neither transaction {} nor {} is intact, so redb refuses the file",
             newer.transaction, older.transaction
         ),
     };

@@ -153,7 +153,8 @@ impl RedbDirectory {
             };
             return Err(StoreError::Ambiguous {
                 path: dir.to_owned(),
-                what: "these redb files have different schemas; name the one you want".to_owned(),
+                what: "these redb files have different schemas; specify the file that you want"
+                    .to_owned(),
                 candidates: stores().map(line).collect(),
                 by: Choice::Path,
             });

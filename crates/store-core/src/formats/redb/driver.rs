@@ -139,7 +139,7 @@ impl Driver for RedbDriver {
         let format = match (options.redb_format, &options.redb_files) {
             (None, Some(_)) => "each file keeps the file format (2 or 3) of its source",
             (Some(RedbFormat::V2), _) => {
-                "file format 2: for programs on redb 2; redb 3 and newer refuse it"
+                "file format 2: for applications on redb 2; redb 3 and newer refuse it"
             }
             _ => "file format 3: needs redb 3.0 or newer; redb 2 panics on it",
         };
@@ -149,7 +149,7 @@ impl Driver for RedbDriver {
             let entries = match schema.codec {
                 crate::codec::ValueCodec::RaftLog => "are hashicorp/raft's Log in msgpack",
                 // Such a schema takes only logs that were read in it.
-                _ => "keep the encoding that their program gave them",
+                _ => "keep the encoding in which the application wrote them",
             };
             notes.push(format!("schema {}: the entries {entries}", schema.name()));
         } else if schema.name() != schemas::default().name() {
@@ -179,7 +179,7 @@ impl Driver for RedbDriver {
                     "the rows or records of this log are tuples, whose bytes differ between redb 2 \
                        and newer releases"
                         .to_owned(),
-                way_out: "leave out --redb-format, and let the program convert its file".to_owned(),
+                way_out: "omit --redb-format, and let the application convert its file".to_owned(),
             });
         }
         refuse_group((schema, options.redb_files.as_ref()), target, group)

@@ -79,7 +79,8 @@ fn lossless_length(header: &Header, pages: &Pages) -> Option<(u64, &'static str)
     let (found, recorded) = (pages.size_bytes(), header.geometry.recorded_bytes());
     if header.recovery_required() {
         let length = recorded.max(found.checked_next_multiple_of(PAGE_BYTES)?);
-        let say = "with the program stopped, add the unused space that the file lacks";
+        let say =
+            "with the application stopped, extend the file by the unused space that is missing";
         return (1..=MISSING_BYTES_MAX).contains(&(length - found)).then_some((length, say));
     }
     // The lost end of a closed file may have held the allocator's page, which no commit names. And
@@ -89,5 +90,8 @@ fn lossless_length(header: &Header, pages: &Pages) -> Option<(u64, &'static str)
         bytes.is_ok_and(|bytes| first_nonzero(&bytes).is_none())
     };
     let is_padded = found > recorded && (recorded..found).step_by(READ_BYTES).all(are_zeros);
-    is_padded.then_some((recorded, "with the program stopped, cut off the zeros after its end"))
+    is_padded.then_some((
+        recorded,
+        "with the application stopped, truncate the file to remove the trailing zeros",
+    ))
 }

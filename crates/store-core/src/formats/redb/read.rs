@@ -397,7 +397,9 @@ fn evidence(commit: &Slot, close_status: String, log: &Log) -> Vec<String> {
     let own: Vec<&Table> = match log {
         Log::Described(log) => {
             lines.push(
-                "schema layout: its rows stay bytes, and a layout locates their numbers".to_owned(),
+                "schema layout: rows are not decoded, and a layout gives the positions of index, \
+                 term and vote"
+                    .to_owned(),
             );
             lines.extend(log.mark_without_term());
             log.found().own.iter().collect()
@@ -456,7 +458,7 @@ fn fallback_fault(
     let last = last
         .map(|(group, index)| format!(", the last at index {index} of {}", describe_group(&group)));
     let kind = FaultKind::Rule {
-        expected: format!("that transaction {}, the newest, is sound", newer.transaction),
+        expected: format!("that transaction {}, the newest, is intact", newer.transaction),
         found: format!(
             "transaction {} is damaged ({}), so transaction {} is used.\nredb does the same, but \
              silently. The older transaction has {older_entries} readable entries, and the newer \

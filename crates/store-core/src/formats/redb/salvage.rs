@@ -148,7 +148,7 @@ impl RedbSalvage {
         let place = pages.place(0, HEADER_BYTES as u64);
         let lost = |suffix: &str| {
             let message = format!("both commit slots are damaged{suffix}");
-            fault_with_expected(Code::DAMAGED_DATABASE, message, "a sound commit slot", None)
+            fault_with_expected(Code::DAMAGED_DATABASE, message, "an intact commit slot", None)
                 .at(place.clone())
         };
         for geometry in [Geometry::OF_REDB_3, Geometry::OF_REDB_2] {
@@ -168,14 +168,14 @@ impl RedbSalvage {
                 })
             });
             if is_proven {
-                found.faults = vec![lost(": an older table list still names the log")];
+                found.faults = vec![lost(": an older table list still refers to the log")];
                 // Nothing says which tables the newest commit had, or which of their versions.
                 let outdated_tables = found.older.other_contents();
                 let salvage = RedbSalvage::of(pages, &unknown, found, has_last_commit, lock)?;
                 return Ok(RedbSalvage { outdated_tables, has_hidden_tables: true, ..salvage });
             }
         }
-        Err(lost(", and no table list names a log").into())
+        Err(lost(", and no table list refers to a log").into())
     }
 
     /// Searches `pages` for everything that is left of the logs in the `found` tables. `newest` is

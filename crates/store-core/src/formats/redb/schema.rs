@@ -164,8 +164,8 @@ impl AssignedTables {
     pub fn encoding_doubt(&self) -> Option<String> {
         let (own, other) = (self.schema.codec.as_str(), self.look_alike?.as_str());
         Some(format!(
-            "the log is too young to tell {own} from {other}, and is read as {own}; if the \
-             program uses the other one, add --redb-codec {other}"
+            "the log is too short to distinguish {own} from {other}, and is read as {own}; if the \
+             application uses {other}, add --redb-codec {other}"
         ))
     }
 

@@ -273,7 +273,7 @@ static GENERIC: LazyLock<Vec<Schema>> = LazyLock::new(|| {
 #[doc(hidden)]
 pub fn described(has_terms: bool) -> &'static Schema {
     const fn with_terms(terms: bool) -> Schema {
-        let project = "the tables, types and bytes of the program";
+        let project = "the tables, types and bytes of the application";
         let mut schema = schema(
             (SCHEMA_NAME, project),
             (ValueCodec::Raw, RedbFormat::V3),

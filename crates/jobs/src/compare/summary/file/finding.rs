@@ -45,7 +45,7 @@ impl FindingNote {
             severity,
             message: match (finding.code, &finding.facts) {
                 // A decoder may quote what it could not read, and a damaged key may hold any bytes.
-                (Rule::UNDECODABLE, _) => "a record does not decode".to_owned(),
+                (Rule::UNDECODABLE, _) => "a record cannot be decoded".to_owned(),
                 (_, FaultKind::Field { what, found, .. }) if found.len() > QUOTED_BYTES_MAX => {
                     format!("{what} is invalid")
                 }

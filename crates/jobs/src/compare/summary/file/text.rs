@@ -54,7 +54,9 @@ pub(super) fn locate(text: &str) -> Result<(u64, &str), NoSummary> {
     from(braces().next_back().unwrap_or_default()).or_else(|error| {
         let reordered = braces().take(BRACES_MAX).find_map(|at| from(at).ok());
         reordered.ok_or_else(|| match error.is_data() {
-            true => NoSummary::Damaged("it is no whole JSON object with a version".to_owned()),
+            true => NoSummary::Damaged(
+                "it is not a complete JSON object with a version field".to_owned(),
+            ),
             false => NoSummary::Damaged(error.to_string()),
         })
     })

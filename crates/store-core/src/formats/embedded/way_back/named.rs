@@ -88,7 +88,7 @@ impl Returning {
             _ if (found.hard.term, &found.hard.vote) != (state.hard.term, &state.hard.vote) => {
                 let codec = codec.as_str();
                 return Err(format!(
-                    "term or vote have changed, and raftlog cannot write them in {codec}"
+                    "the term or the vote has changed, and raftlog cannot write them in {codec}"
                 ));
             }
             _ if found.snapshot_id().map(|id| id.index) < state.compacted.map(|id| id.index) => {
@@ -124,15 +124,15 @@ impl Returning {
                     && hard.commit.unwrap_or_default() != wanted.commit.unwrap_or_default(),
             ),
             (
-                "purge mark",
+                "last purged index",
                 codec.is_of_openraft()
                     && purged.map(|id| id.index) < state.compacted.map(|id| id.index),
             ),
         ];
         match differences.into_iter().find(|(_, differs)| *differs) {
-            Some((what, _)) => {
-                Err(format!("the {what} in the program's records would differ from the FastLog"))
-            }
+            Some((what, _)) => Err(format!(
+                "the {what} in the application's records would differ from the FastLog"
+            )),
             None => Ok(()),
         }
     }
@@ -146,7 +146,7 @@ impl Returning {
             stable.remove(&key);
             let flag = layout.flag_for(state, Record::Committed);
             return Err(format!(
-                "nothing shows its key; if the program stores it, name the key, as in {flag}"
+                "its key is unknown; if the application stores it, specify the key, as in {flag}"
             ));
         }
         let commit = state.hard.commit.filter(|it| Some(*it) >= state.compacted.map(|id| id.index));
@@ -159,7 +159,7 @@ impl Returning {
         };
         if !is_current {
             let new = with_number(&old.bytes, &|old| old < commit, commit);
-            let new = new.ok_or("raftlog cannot write it in the program's type")?;
+            let new = new.ok_or("raftlog cannot write it in the application's type")?;
             stable.insert(key, StableValue::bytes(&new));
         }
         Ok(())

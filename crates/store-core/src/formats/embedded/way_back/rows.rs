@@ -36,10 +36,13 @@ impl Rows {
             return Err(
                 match self.layout.codec().is_of_openraft() && !is_in_parts && leader.is_none() {
                     true => format!(
-                        "entry {index} is not a whole entry in {codec}, and nothing records the leader of its term {term}"
+                        "entry {index} is not a complete entry in {codec}, and the leader of its \
+                         term {term} is not recorded"
                     ),
                     false => {
-                        format!("entry {index} is neither a whole entry nor a command in {codec}")
+                        format!(
+                            "entry {index} is neither a complete entry nor a command in {codec}"
+                        )
                     }
                 },
             );

@@ -25,7 +25,7 @@ impl WayBack<'_> {
                 let Some(name) = names.find(|name| !returning.has_table(name)) else { continue };
                 let what = format!("its layout has no table {name:?}");
                 let way_out =
-                    "leave out the names of tables, or give --redb-layout a layout that has them";
+                    "omit the table names, or pass a layout that has these tables to --redb-layout";
                 return Err(self.refusals(group).refused(&what, way_out));
             }
             let mut ways =
@@ -47,12 +47,12 @@ impl WayBack<'_> {
                     );
                 }
             }
-            let what = "it does not record the redb tables of its program";
+            let what = "it does not record the application's redb tables";
             let mut way_out =
-                format!("name the tables that the program reads: {}", ways.join(", or "));
+                format!("specify the tables that the application reads: {}", ways.join(", or "));
             if GroupLayout::of(&state).is_some() {
-                way_out +=
-                    ". A program that has used `import_from` writes its own store with `export_to`";
+                way_out += ". An application that has used `import_from` writes its own store with \
+                    `export_to`";
             }
             return Err(self.refusals(group).refused(what, &way_out));
         }

@@ -75,7 +75,7 @@ pub fn compression_words(row: &[u8]) -> String {
     let found =
         COMPRESSIONS.iter().find(|(magic, _)| head.windows(magic.len()).any(|it| it == *magic));
     found.map_or(String::new(), |(_, name)| {
-        format!(": it is compressed with {name}, and raftlog reads no compressed entries")
+        format!(": it is compressed with {name}, and raftlog cannot read compressed entries")
     })
 }
 
@@ -154,7 +154,7 @@ pub fn misfits(records: Records<'_>, ends: Ends) -> Vec<Doubt> {
             Some(Value::None) => None,
             Some(_) if role.is_node() => None,
             Some(value) => match value.as_u64() {
-                None => Some(format!("is {}, which is no number", value_words(&value))),
+                None => Some(format!("is {}, which is not a number", value_words(&value))),
                 Some(number) => ends.contradiction(role, number).filter(|_| !is_evident),
             },
         };

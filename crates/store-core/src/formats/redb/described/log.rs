@@ -116,8 +116,9 @@ impl DescribedLog {
             && found.groups.values().any(is_purged)
             && let Some(place) = place_of_purge_mark(pages, tables, &description)?
         {
-            let words =
-                format!("the layout has no record for {place}, which may be the purge mark");
+            let words = format!(
+                "the layout has no record for {place}, which may hold the last purged index"
+            );
             reading.doubts.push(Doubt::misfit(Subject::Record(Vec::new()), words));
         }
         description.layout = reading.proven();
@@ -160,9 +161,9 @@ impl DescribedLog {
             records.number(Role::Purged).filter(|index| *index > 0 && !has_term)
         })?;
         Some(format!(
-            "the compaction mark is missing: the {} has its index, {index}, but not its term. If a \
-             record has that term, add `purged_term` to it in the file that `inspect --layout` prints, \
-             and give that file with --redb-layout",
+            "the last purged entry is not fully known: the {} has its index, {index}, but not its \
+             term. If a record has that term, add `purged_term` to the record in the file that \
+             `inspect --layout` prints, and pass that file to --redb-layout",
             record.words()
         ))
     }
@@ -254,8 +255,10 @@ impl DescribedLog {
             // One row is enough to refute the layout.
             let misfit = misfit.filter(|_| !std::mem::replace(&mut has_warned, true));
             let fault = |why| {
-                let fault =
-                    warning(Code::UNDECODABLE, format!("the layout does not fit: the entry {why}"));
+                let fault = warning(
+                    Code::UNDECODABLE,
+                    format!("the layout does not match the file: the entry {why}"),
+                );
                 fault.at(place.clone()).in_group(&rows.group).at_index(index)
             };
             Ok(Located {
@@ -331,7 +334,7 @@ impl DescribedLog {
             ));
         }
         let about_log = match (terms.filter(|_| layout.log.term.is_some()), &layout.log.index) {
-            (None, _) => format!("{count} entries. Nothing shows where their terms are."),
+            (None, _) => format!("{count} entries. The position of their terms is unknown."),
             (Some((low, high)), None) => {
                 format!("{count} entries have the terms {low} to {high} here.")
             }
@@ -375,7 +378,7 @@ impl DescribedLog {
         };
         let values: Vec<String> = record.fields.iter().map(read).collect();
         match values.is_empty() {
-            true => vec![format!("{} bytes, which are copied as they are.", value.bytes.len())],
+            true => vec![format!("{} bytes, which are copied unchanged.", value.bytes.len())],
             false => vec![format!("{} bytes: {}.", value.bytes.len(), values.join(", "))],
         }
     }

@@ -146,13 +146,13 @@ pub(super) fn print(
     evidence: &dyn Fn(Option<&Record>) -> Vec<String>,
 ) -> PrintedLayout {
     let mut head = vec![
-        "Where this redb file keeps its Raft log. Give it to any command with --redb-layout."
+        "Where this redb file keeps its Raft log. Pass this file to any command with --redb-layout."
             .to_owned(),
         "docs/redb.md explains each line.".to_owned(),
     ];
     if !doubts.is_empty() {
         head.push(
-            "CHECK against the program's source, because using this file confirms it:".to_owned(),
+            "CHECK these points against the application's source, because raftlog trusts this file:".to_owned(),
         );
         head.extend(doubts.iter().map(|doubt| format!("- {doubt}")));
     }

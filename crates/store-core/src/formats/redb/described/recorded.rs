@@ -105,11 +105,12 @@ impl RecordedLayout {
         };
         let mut fields = self.layout.records.iter().flat_map(|record| record.fields.values());
         let rows_tell = self.layout.log.index.is_some() && last >= Some(DIFFERENT_FROM);
-        (fields.any(|it| it.in_bincode() != *it) && !rows_tell && groups.into_iter().all(is_same)).then(|| {
-            "nothing shows whether the numbers are `varint` or `bincode`: if the program uses bincode 2, \
-             replace each `varint`"
-                .to_owned()
-        })
+        (fields.any(|it| it.in_bincode() != *it) && !rows_tell && groups.into_iter().all(is_same))
+            .then(|| {
+                "raftlog cannot determine whether the numbers are `varint` or `bincode`: if the \
+             application uses bincode 2, replace each `varint`"
+                    .to_owned()
+            })
     }
 
     /// The layout with what a file shows by its format, its `last` index and the records of its `groups`.

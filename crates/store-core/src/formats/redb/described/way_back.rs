@@ -214,7 +214,8 @@ impl Returning {
     pub fn state(&self, lookup: Lookup<'_>) -> Result<LogState, String> {
         if let Some(record) = &self.left_out {
             return Err(format!(
-                "the layout file does not list the {record}, which would go back with an old term or vote; list it, even without fields"
+                "the layout file does not list the {record}, which would be written back with an \
+                 old term or vote; list it, even without fields"
             ));
         }
         let (mut description, mut state) = (self.description.clone(), self.outline());
@@ -223,7 +224,8 @@ impl Returning {
         let mut tables = [&layout.log.table].into_iter().chain(of_log.map(|record| &record.table));
         if let Some(table) = tables.find(|table| !description.types.contains_key(*table)) {
             return Err(format!(
-                "nothing records the types of the table {table:?}; the section [file] of a layout has them, if the layout is printed from a redb file of this program"
+                "the types of the table {table:?} are not recorded; the section [file] of a layout \
+                 has them, if the layout is printed from a redb file of this application"
             ));
         }
         let mut note = RedbNote::read(&state.note);
@@ -253,7 +255,7 @@ impl Returning {
             if value.stored(entry.payload_bytes()).is_none() || !entry.extra.note.is_empty() {
                 let name = stored.as_ref().map_or("", |stored| &stored.name);
                 return Err(format!(
-                    "the payload of entry {} is no row of the type {name}",
+                    "the payload of entry {} is not a valid row of the type {name}",
                     entry.index
                 ));
             }
@@ -270,7 +272,10 @@ fn check(reader: &mut EntryReader<'_>, layout: &LogLayout, entry: &Entry) -> Res
         (_, Some(why)) => Err(format!("the payload of entry {index} {why}")),
         // A log that was converted without its terms has the term 0.
         (found, None) if layout.log.term.is_some() && found.term != term && term.0 > 0 => {
-            Err(format!("entry {index} has the term {term}, but its payload says {}", found.term))
+            Err(format!(
+                "entry {index} has the term {term}, but its payload has the term {}",
+                found.term
+            ))
         }
         (found, None) => Ok(found),
     }

@@ -47,7 +47,11 @@ impl Writer {
                     .and_then(|key| key.write(group, None))
                     .ok_or_else(|| no_place(group))?;
                 let stored = types.value.parsed().stored(&value.bytes).ok_or_else(|| {
-                    format!("the {} is no value of the type {}", record.words(), types.value.name)
+                    format!(
+                        "the {} is not a valid value of the type {}",
+                        record.words(),
+                        types.value.name
+                    )
                 })?;
                 transaction.values.extend_from_slice(&stored);
                 transaction.add_key(key);
@@ -67,7 +71,7 @@ impl Writer {
         if !table.is_appended && !key.key_type().has_known_order() {
             let (table, name) = (&table.name, &types.key.name);
             return Err(format!(
-                "only the program knows the order of the keys of type {name} in {table:?}"
+                "only the application knows the order of the keys of type {name} in {table:?}"
             ));
         }
         Ok(Writer { group: group.clone(), table, key, value: types.value.parsed() })
@@ -84,8 +88,8 @@ impl Writer {
         let key =
             key.ok_or_else(|| format!("the keys of the log table cannot hold the index {index}"))?;
         let stored = self.value.stored(entry.payload_bytes());
-        let stored =
-            stored.ok_or_else(|| format!("entry {index} is no value of the log table's type"))?;
+        let stored = stored
+            .ok_or_else(|| format!("entry {index} is not a valid value of the log table's type"))?;
         transaction.continue_table(&self.table);
         transaction.values.extend_from_slice(&stored);
         transaction.add_key(key);

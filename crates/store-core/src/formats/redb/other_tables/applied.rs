@@ -93,9 +93,9 @@ pub fn fault_if_behind(
     Ok(newest.and_then(|newest| {
         let applied = newest.index?;
         let message = format!(
-            "{} says that the state machine has applied entries up to {applied}, but the log is purged \
-             up to {purged}; neither applied nor in the log: {}.\nThe program starts only if it first \
-             loads a snapshot",
+            "{} records that the state machine has applied entries up to {applied}, but the log is \
+             purged up to {purged}; neither applied nor in the log: {}.\nThe application starts \
+             only if it first loads a snapshot",
             newest.key,
             indexes(applied.next()?.0, purged.0)?.words()
         );

@@ -63,8 +63,8 @@ impl CopiedTable {
             (parsed(&TableTypes::of(&self.table)), parsed(&self.types));
         let unconverted = || StoreError::Unsupported {
             path: pages.path().to_path_buf(),
-            what: format!("a row of {} is no value of its type", stored.describe()),
-            way_out: "let the program convert its file".to_owned(),
+            what: format!("a row of {} is not a valid value of its type", stored.describe()),
+            way_out: "let the application convert its file".to_owned(),
         };
         let shape = stored.shape("a page of another table");
         tree_rows(

@@ -81,7 +81,8 @@ impl Join {
         let (fs, schema, path) = (Arc::clone(fs), schemas::of_target(options), file.path());
         let target = TargetSchema { schema, path: &path };
         if options.redb_files.is_some() {
-            let what = "each group goes into a file of its own, so no file can take these tables";
+            let what = "each group is written to a separate file, so there is no single file for \
+                these tables";
             return Err(target.refused(what.to_owned(), "convert the log without this file"));
         }
         let states = source.groups()?.into_iter().take(1).map(|group| source.state(&group));
@@ -321,11 +322,11 @@ impl Join {
 /// The error for a table of the state machine whose name the log needs.
 fn name_taken(table: &Table, target: TargetSchema<'_>) -> StoreError {
     let what = format!(
-        "the log needs the name of {}, which does not belong to a log in schema {}",
+        "the log needs the name of {}, but that table is not part of a log in schema {}",
         table.describe(),
         target.schema.name()
     );
-    target.refused(what, "name the file that holds this node's state machine")
+    target.refused(what, "specify the file that holds this node's state machine")
 }
 
 /// The layout that all groups of `source` have in the target, and the names of their tables.

@@ -37,8 +37,10 @@ pub fn split(
     if !unread.places_of_vote.is_empty() || unread.doubts().next().is_some() {
         return Err(StoreError::Refused {
             path: split.file.pages.path().to_path_buf(),
-            what: "raftlog has not read the term and the vote for certain, so they might leave the log".to_owned(),
-            way_out: "open the log with a layout that names them".to_owned(),
+            what: "raftlog has not identified the term and the vote with certainty, so the split \
+                might remove them from the log"
+                .to_owned(),
+            way_out: "open the log with a layout that describes them".to_owned(),
         });
     }
     let sealed = split.write(target, progress)?;
@@ -86,11 +88,11 @@ impl Split {
         let has_files =
             state.as_ref().is_some_and(|state| RedbNote::read(&state.note).files.is_some());
         if has_files || source.files().len() != 1 {
-            let what = "each group has a file of its own, and the other tables of several files \
-                        cannot go into one";
+            let what = "each group is in a separate file, and the other tables of several files \
+                cannot be merged into one file";
             return Err(refused(
                 what.to_owned(),
-                "name one file, and convert the files one by one",
+                "specify one file, and convert the files one by one",
             ));
         }
         let file = RedbFile::open(fs.as_ref(), &path)?;

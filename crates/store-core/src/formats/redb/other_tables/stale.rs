@@ -47,17 +47,19 @@ impl Stale {
                 flag("last-index"),
                 flag("first-index")
             ),
-            Fix::Layout => "if it describes the log, give --redb-layout a layout file that has a \
-                            [[record]] with its fields, or let the program write its store with \
-                            `export_to`"
-                .to_owned(),
+            Fix::Layout => {
+                "if it describes the log, pass a layout file that has a [[record]] with \
+                its fields to --redb-layout, or let the application write its store with \
+                `export_to`"
+                    .to_owned()
+            }
         };
-        format!("{update}. Only if it says nothing about the log, add {}", flag("other"))
+        format!("{update}. Only if it is unrelated to the log, add {}", flag("other"))
     }
 
     pub(crate) fn refusal(&self, path: &Path) -> StoreError {
         let what = format!(
-            "the record {:?} may describe the log, which has changed since it left redb",
+            "the record {:?} may describe the log, which has changed since it was converted from redb",
             self.name
         );
         StoreError::Refused { path: path.to_owned(), what, way_out: self.advice() }

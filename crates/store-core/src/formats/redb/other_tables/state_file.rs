@@ -77,10 +77,10 @@ impl StateFile {
                 path: self.path(),
                 what:
                     "this file still holds an older Raft log, in other tables than those that the \
-                       rollback would write, and the program would start on that log"
+                     rollback would write, and the application would start on that log"
                         .to_owned(),
-                way_out: "let the program write its own store, with `export_to`; or give \
-                          --redb-layout the layout of this file"
+                way_out: "let the application write its own store, with `export_to`; or pass the \
+                    layout of this file to --redb-layout"
                     .to_owned(),
             }),
         }

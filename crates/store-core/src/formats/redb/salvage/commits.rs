@@ -345,8 +345,10 @@ pub fn groups(found: &FoundTables) -> BTreeSet<GroupId> {
 /// The fault for tables that were not found (R119).
 pub fn lost_tables_fault(count: u64) -> Fault {
     let found = match count {
-        1 => "damage in the table list hides one table and its name".to_owned(),
-        count => format!("damage in the table list hides {count} tables and their names"),
+        1 => "damage in the table list makes one table and its name unreadable".to_owned(),
+        count => {
+            format!("damage in the table list makes {count} tables and their names unreadable")
+        }
     };
     fault_with_message(Code::DAMAGED_DATABASE, found)
 }

@@ -136,9 +136,11 @@ pub fn open_salvage(
 }
 
 fn nothing_to_repair(path: &Path, has_doubts: bool) -> StoreError {
-    let what = "there is nothing to repair: every checksum is right, so the program wrote the file this way";
+    let what = "there is nothing to repair: every checksum is valid, so the application wrote the \
+        file this way";
     let (path, what) = (path.to_owned(), what.to_owned());
-    let way_out = "go on using the file; a layout file lets raftlog read more of it".to_owned();
+    let way_out =
+        "continue to use the file; with a layout file, raftlog can read more of it".to_owned();
     match has_doubts {
         true => StoreError::Unsupported { path, what, way_out },
         false => StoreError::Refused { path, what, way_out },

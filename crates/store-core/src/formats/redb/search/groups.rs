@@ -189,10 +189,10 @@ pub fn too_many_groups(pages: &Pages) -> StoreError {
     StoreError::Unsupported {
         path: pages.path().to_path_buf(),
         what: format!(
-            "the keys of its tables name more than {GROUPS_MAX} groups, which is the most that \
-             raftlog reads"
+            "the keys of its tables refer to more than {GROUPS_MAX} groups, which is the maximum \
+             that raftlog reads"
         ),
-        way_out: "read it with the program that wrote it; a backup can still pack it".to_owned(),
+        way_out: "read it with the application that wrote it; it can still be backed up".to_owned(),
     }
 }
 

@@ -215,7 +215,7 @@ impl<'f> File<'f> {
             return Ok(assigned);
         }
         Err(self.not_found(format!(
-            "no row of the table {} is an entry with the index of its key, if it is read in {}",
+            "no row of the table {} decodes in {} as an entry whose index matches its key",
             shown(&assigned.layout.logs.names),
             encoding_words(schema.codec)
         )))

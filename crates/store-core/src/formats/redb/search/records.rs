@@ -239,8 +239,9 @@ fn too_many_records(pages: &Pages) -> StoreError {
     StoreError::Ambiguous {
         path: pages.path().to_path_buf(),
         what: format!(
-            "more than {RECORD_TABLES_MAX} tables hold votes or other Raft records; name the table of \
-             the log with --redb-logs-table and the table of its vote with --redb-conf-table"
+            "more than {RECORD_TABLES_MAX} tables hold votes or other Raft records; specify the \
+             table of the log with --redb-logs-table and the table of its vote with \
+             --redb-conf-table"
         ),
         candidates: Vec::new(),
         by: Choice::Table,

@@ -63,7 +63,7 @@ pub(super) fn refuse_partly_unknown(
     for (group, log) in assigned.logs().filter(|(_, log)| log.table.is_proven) {
         let rows = Rows::read(pages, log, &buffers)?;
         if rows.has_record && codec != ValueCodec::Raw {
-            let found = "it holds records beside its entries";
+            let found = "it holds other records in addition to its entries";
             return Err(error(pages, &log.table, &assigned.layout.logs.names, found));
         }
         let record_tables = assigned.groups.get(group).map_or(&[][..], |own| &own.record_tables);
@@ -83,7 +83,7 @@ pub(super) fn refuse_partly_unknown(
         };
         if is_regular || rows.unread > (rows.sampled / 8).max(2) {
             let what = match rows.unread {
-                0 => "a record beside its empty log is".to_owned(),
+                0 => "a record next to its empty log is".to_owned(),
                 unread => format!("{unread} of the {} rows that raftlog tried are", rows.sampled),
             };
             let found = format!("{what} not in {}", encoding_words(codec));
@@ -158,8 +158,8 @@ fn error(pages: &Pages, table: &Table, names: &Names, found: &str) -> StoreError
     StoreError::Unsupported {
         path: pages.path().to_path_buf(),
         what: format!(
-            "unknown encoding in {}; {found}. The checksums are right, so the program \
-             wrote it this way",
+            "unknown encoding in {}; {found}. The checksums are valid, so the application wrote it \
+             this way",
             table.describe()
         ),
         way_out: format!(

@@ -64,7 +64,10 @@ impl TargetSchema<'_> {
 
     /// The error for something that the tables of a described log cannot hold.
     pub fn not_in_layout(self, what: String) -> StoreError {
-        self.refused(what, "the log is sound, and its program can go on with it where it is")
+        self.refused(
+            what,
+            "the log is intact, and the application can continue to use it in its current format",
+        )
     }
 
     /// The layout for a group. If the group comes from a source that has the same schema as the

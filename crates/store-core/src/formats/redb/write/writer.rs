@@ -44,7 +44,7 @@ pub fn create_database(format: RedbFormat, file: Arc<SharedFile>) -> io::Result<
 
 #[cfg(not(feature = "redb"))]
 pub fn create_database(_: RedbFormat, _: Arc<SharedFile>) -> io::Result<Box<dyn Writer>> {
-    Err(io::Error::new(io::ErrorKind::Unsupported, "this program was built without redb"))
+    Err(io::Error::new(io::ErrorKind::Unsupported, "this application was built without redb"))
 }
 
 thread_local! {

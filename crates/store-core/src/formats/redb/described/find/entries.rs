@@ -319,7 +319,7 @@ impl Numbers {
             let compressed =
                 rows.all().map(|(_, row)| compression_words(row)).find(|words| !words.is_empty());
             let words = format!(
-                "no number in the rows behaves as a term does{}",
+                "no number in the rows looks like a term{}",
                 compressed.map_or(String::new(), |it| format!("; one row cannot be read{it}"))
             );
             return Located {
@@ -352,12 +352,14 @@ impl Numbers {
                 (best.field.number(rows.of, last_row).unwrap_or_default(), &best.field);
             let why = match rivals.first() {
                 Some(rival) => format!(
-                    "{} at `{}` fits too",
+                    "{} at `{}` is also plausible",
                     rival.all().next_back().unwrap_or_default(),
                     rival.field
                 ),
                 None if term >= USUAL_TERM_END => "that is very high for a term".to_owned(),
-                None if rows.len() < TEXT_ROWS_MIN => "so few entries prove nothing".to_owned(),
+                None if rows.len() < TEXT_ROWS_MIN => {
+                    "there are too few entries to confirm it".to_owned()
+                }
                 None => "that number never changes, so it may be something else".to_owned(),
             };
             Doubt::guess(

@@ -624,12 +624,14 @@ fn dependent_doubt(
         })
     };
     let (subject, words) = match (is_doubted(Subject::Terms), is_doubted(Subject::Vote)) {
-        (true, false) if groups.iter().zip(votes).any(is_by_position) => {
-            (Subject::Vote, "the reading of term and vote rests on that of the entries")
-        }
-        (false, true) if needs_current_term => {
-            (Subject::Terms, "the terms of the entries rest on the reading of the current term")
-        }
+        (true, false) if groups.iter().zip(votes).any(is_by_position) => (
+            Subject::Vote,
+            "the layout of the term and vote depends on the unconfirmed layout of the entries",
+        ),
+        (false, true) if needs_current_term => (
+            Subject::Terms,
+            "the layout of the entries' terms depends on the unconfirmed layout of the current term",
+        ),
         _ => return None,
     };
     Some(Doubt::guess(subject, words.to_owned()))

@@ -106,7 +106,7 @@ impl Claim {
             *role == Role::Vote && matches!(field.steps.last(), Some(Step::Optional(_)))
         };
         match self.vote == Some(Value::Number(0)) && !self.fields.iter().any(has_tag) {
-            true => self.with_none(0).doubted("the 0 may also be a node"),
+            true => self.with_none(0).doubted("the 0 may also be a node id"),
             false => self,
         }
     }
@@ -204,7 +204,7 @@ impl Votes {
         };
         if let Some((_, other)) = votes.find(|(_, other)| Standing::of(other) == Standing::of(row))
         {
-            claim = claim.doubted(format!("{} fits too", other.words()));
+            claim = claim.doubted(format!("{} is also plausible", other.words()));
         }
         if row.has_loose_name() {
             claim = claim.doubted(LOOSE_NAME);
@@ -224,7 +224,7 @@ impl Votes {
 }
 
 const LOOSE_NAME: &str = "that name may mean something else";
-const MAY_BE_DATA: &str = "that row may be one of the state machine";
+const MAY_BE_DATA: &str = "that row may belong to the state machine";
 
 /// How far the place and the name of a row speak for it. The highest is the likeliest.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -286,7 +286,7 @@ fn current_term(rows: &[&Small<'_>], context: Context) -> Option<(usize, Claim)>
         let mut unnamed = term_rows(rows, context, |row| row.is_unexplained() && !row.is_blank());
         for TermRow { claim, .. } in &mut unnamed {
             if claim.vote.is_none() || !claim.has_names() {
-                *claim = claim.clone().doubted("no name says so");
+                *claim = claim.clone().doubted("no key or field name confirms this");
             }
         }
         found.splice(..0, unnamed);
@@ -300,7 +300,7 @@ fn current_term(rows: &[&Small<'_>], context: Context) -> Option<(usize, Claim)>
     };
     let has_state_elsewhere = || rows.iter().any(|it| it.is_unexplained() && !it.is_blank());
     let claim = match others.iter().find(is_rival) {
-        Some(rival) => claim.clone().doubted(format!("{} fits too", rival.row.words())),
+        Some(rival) => claim.clone().doubted(format!("{} is also plausible", rival.row.words())),
         None if row.has_loose_name() => claim.clone().doubted(LOOSE_NAME),
         None if row.may_be_data() && has_state_elsewhere() => claim.clone().doubted(MAY_BE_DATA),
         None => claim.clone(),
@@ -317,7 +317,7 @@ fn unnamed_vote<'r>(
     let ((at, row), None) = (unnamed.next()?, unnamed.next()) else { return None };
     let is_own_id = Words::of(row.name.as_bytes()).says_node();
     let claim = lone_vote(row, context).filter(|_| row.is_in_record_table && !is_own_id)?;
-    Some((at, claim.doubted("no name says so")))
+    Some((at, claim.doubted("no key or field name confirms this")))
 }
 
 /// The parses in the family of the entries, if there are any. A number in digits is always one.
@@ -375,15 +375,17 @@ fn lone_term(row: &Small<'_>, context: Context) -> Option<Claim> {
         it.value != best.value && !is_json || it.width().is_some() && it.field != best.field
     });
     Some(match rival {
-        Some(rival) => {
-            claim.doubted(format!("`{}` reads {} there", rival.field, value_words(&rival.value)))
-        }
+        Some(rival) => claim.doubted(format!(
+            "`{}` would give {} instead",
+            rival.field,
+            value_words(&rival.value)
+        )),
         None if is_far => claim.doubted(FAR_ABOVE),
         None => claim,
     })
 }
 
-const FAR_ABOVE: &str = "that term is far above those of the entries";
+const FAR_ABOVE: &str = "that term is far above the terms of the entries";
 
 /// Reads a record that holds a candidate, but no term.
 fn lone_vote(row: &Small<'_>, context: Context) -> Option<Claim> {
@@ -431,7 +433,7 @@ fn lone_vote(row: &Small<'_>, context: Context) -> Option<Claim> {
     };
     Some(match all.iter().find(is_rival) {
         Some(rival) => vote(best).doubted(format!(
-            "`{}` reads {} there",
+            "`{}` would give {} instead",
             rival.field,
             value_words(&rival.value)
         )),

@@ -37,7 +37,7 @@ pub struct Found {
 }
 
 fn refused(pages: &Pages, what: String) -> StoreError {
-    let way_out = "correct the layout file, or leave out --redb-layout".to_owned();
+    let way_out = "correct the layout file, or omit --redb-layout".to_owned();
     StoreError::Refused { path: pages.path().to_path_buf(), what, way_out }
 }
 
@@ -87,7 +87,8 @@ fn refuse_other_order(pages: &Pages, table: &Table, keys: &[KeyPattern]) -> Resu
     Err(refused(
         pages,
         format!(
-            "only the program knows the order of the keys in {table}; expected its records in the order of the file, and without {{group}}"
+            "only the application knows the order of the keys in {table}; expected its records in \
+             the order of the file, and without {{group}}"
         ),
     ))
 }

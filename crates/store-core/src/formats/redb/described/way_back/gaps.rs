@@ -32,8 +32,11 @@ impl RecordedLayout {
         for record in &layout.records {
             let unknown = record.fields.iter().filter(|(_, field)| field.has_unknown_form());
             for (role, _) in unknown.filter(|(role, _)| !role.is_of_state_machine()) {
-                let cause =
-                    format!("the form of `{}` in the {} is unknown", role.as_str(), record.words());
+                let cause = format!(
+                    "the encoding of `{}` in the {} is unknown",
+                    role.as_str(),
+                    record.words()
+                );
                 gaps.push((cause, line(*role)));
             }
         }
@@ -41,8 +44,8 @@ impl RecordedLayout {
         let other = Returning::new(state.clone(), None, lookup).and_then(|it| it.in_bincode);
         if other.is_some_and(|other| other.records != layout.records) && layout.log.index.is_none()
         {
-            let cause =
-                "nothing shows whether the numbers of its records are `varint` or `bincode`";
+            let cause = "raftlog cannot determine whether the numbers of its records are `varint` \
+                or `bincode`";
             gaps.push((cause.to_owned(), line(Role::CurrentTerm)));
         }
         let failure = |state| Returning::new(state, None, lookup)?.state(lookup).err();

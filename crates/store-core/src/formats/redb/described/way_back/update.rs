@@ -88,15 +88,16 @@ impl<'u> Update<'u> {
         };
         let last = self.state.bounds.map(|it| it.last()).or(purged.map(|id| id.index));
         if let Some(stored) = stored.filter(|it| *it > last.map_or(0, |last| last.0)) {
-            return Err(format!("its record has {stored}, which is beyond the log"));
+            return Err(format!("its record has {stored}, which is beyond the end of the log"));
         }
         let Some(commit) = self.state.hard.commit.filter(is_new) else { return Ok(()) };
         if !self.description.layout.has(Role::Commit) {
             return match self.description.no_commit || note.has_shown_commit() {
                 true => Ok(()),
                 false => {
-                    Err("no record of the layout has `commit`, and nothing shows that the program \
-                     stores none, as `no_commit = true` in its section [file] does"
+                    Err("no record of the layout has `commit`, and the layout does not declare \
+                        that the application stores no commit index (`no_commit = true` in its \
+                        section [file])"
                         .to_owned())
                 }
             };
@@ -114,8 +115,8 @@ impl<'u> Update<'u> {
         let Some(Term(term)) = new.term else { return Ok(()) };
         let (voted, is_elsewhere) = (current_candidate(new), self.returning.has_vote_elsewhere);
         if is_elsewhere && new.vote.is_none() && layout.codec().is_none() {
-            return Err("the vote is in a type that raftlog does not read, and it is no value of \
-                        the record that has `current_term`"
+            return Err("the vote has a type that raftlog cannot read, and is not part of the \
+                record that has `current_term`"
                 .to_owned());
         }
         let is_newer = new.term > old.term
@@ -210,7 +211,7 @@ impl<'u> Update<'u> {
         let in_row = in_row.or_else(|| Some(value_of(&known?.1).into_owned()));
         if in_row.is_none() && self.records().number(term) != Some(id.term.0) {
             return Err(format!(
-                "the {} needs the node that proposed entry {}, which raftlog does not know",
+                "the {} needs the id of the node that proposed entry {}, which is unknown",
                 record.words(),
                 id.index
             ));
@@ -260,7 +261,9 @@ impl<'u> Update<'u> {
             if in_bincode
                 .is_some_and(|it| self.written(it, changes).is_ok_and(|other| other != written))
             {
-                return Err(cannot("nothing shows whether its numbers are `varint` or `bincode`"));
+                return Err(cannot(
+                    "raftlog cannot determine whether its numbers are `varint` or `bincode`",
+                ));
             }
             match written {
                 Some(bytes) => stable.insert(record.stable_key(), StableValue::bytes(&bytes)),
@@ -345,8 +348,8 @@ impl<'u> Update<'u> {
         };
         if own.iter().any(is_unshown_none) {
             return Err(
-                "nothing shows how the program writes \"no vote\"; add `none 0` to `vote` if it \
-                        writes that number, or `none null`",
+                "raftlog cannot determine how the application writes \"no vote\"; add `none 0` to \
+                 `vote` if it writes that number, or `none null`",
             );
         }
         old.map(|old| self.refuse_half_update(record, old, changes)).transpose()?;
@@ -354,8 +357,9 @@ impl<'u> Update<'u> {
         // A new record needs all its fields at once.
         let others = if old.is_none() { self.current_ids() } else { Vec::new() };
         let bytes = self.records().written(record, &[&changes[..], &others].concat(), row);
-        let bytes =
-            bytes.ok_or("the layout has no form for it, or lacks other members of its value")?;
+        let bytes = bytes.ok_or(
+            "the layout has no encoding for it, or does not describe the other fields of its value",
+        )?;
         let is_read =
             |(field, _, value): &(&Field, Role, &Value<'_>)| reads_as(field, (&of, &bytes), value);
         let is_whole =
@@ -363,7 +367,8 @@ impl<'u> Update<'u> {
         match (own.iter().all(is_read), is_whole) {
             (true, true) => Ok(Some(bytes)),
             (false, _) => Err(
-                "the layout gives that field two meanings, which now differ; remove the one that the program does not mean",
+                "the layout gives that field two meanings, which now differ; remove the one that \
+                 the application does not mean",
             ),
             (_, false) => Err("the values of its other fields are not known"),
         }

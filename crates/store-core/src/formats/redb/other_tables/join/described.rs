@@ -42,7 +42,8 @@ impl DescribedJoin {
                 }
                 _ => {
                     let what = format!(
-                        "{} has rows of the log and others, and only the program knows their order",
+                        "{} mixes rows of the log with other rows, and only the application knows \
+                         their order",
                         table.describe()
                     );
                     return Err(target.refused(what, "add the other rows to the layout as records"));

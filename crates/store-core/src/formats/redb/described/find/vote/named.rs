@@ -84,7 +84,7 @@ impl Members {
                     let other = unexplained().next().filter(|_| row.topic != Some(Topic::Term))?;
                     return Some((
                         other,
-                        Some(format!("no name says that `{}` is the vote", other.field)),
+                        Some(format!("no field name confirms that `{}` is the vote", other.field)),
                     ));
                 }
             },

@@ -203,12 +203,12 @@ pub(super) fn by_shape(row: &Small<'_>, context: Context) -> Option<Claim> {
     Some(match all.iter().find(|other| best.is_rivalled_by(other, context)) {
         _ if is_confirmed && best.is_telling() => claim,
         Some(rival) if rival.claim.words() != claim.words() => {
-            claim.doubted(format!("the same bytes may be {}", rival.claim.words()))
+            claim.doubted(format!("the same bytes may also mean {}", rival.claim.words()))
         }
         Some(rival) => claim.doubted(format!("the vote may also be at `{}`", rival.node.field)),
         None if !is_near(best) => claim.doubted(FAR_ABOVE),
         None if is_alien || !best.is_telling() => {
-            claim.doubted("nothing proves what these numbers are")
+            claim.doubted("the meaning of these numbers cannot be confirmed")
         }
         None => claim,
     })
