@@ -108,7 +108,7 @@ class Accident:
         history.writes.append(Write(self.key, self.before[self.key], history.client.index()))
         if history.is_etcd or history.shape.server == "consul":
             # The copy has an older value of this key, which a step for its prefix must leave alone.
-            follow(self.report, "to take single keys", apart, history.client, history.root, PREFIX="key-swap")
+            follow(self.report, "to restore single keys", apart, history.client, history.root, PREFIX="key-swap")
         if history.shape.server == "nomad" and self.number == 0:
             take_job(history, self.report, apart, history.client)
             history.client.call("DELETE", "/v1/namespace/team")

@@ -72,7 +72,7 @@ def take_key(history: History, report: dict, apart: Client, live: Client, key: s
         live.call("POST", "/v1/jobs", apart.call("GET", f"/v1/jobs/{key}"))
         return
     only_creates = history.is_etcd or history.shape.server == "consul"
-    step = "to take back a key that was overwritten" if only_creates and exists else "to take single keys"
+    step = "to restore a key that was overwritten" if only_creates and exists else "to restore single keys"
     if not only_creates:
         step = "to restore a single"
     follow(report, step, apart, live, history.root, PREFIX=key, KEY=key, VARIABLE=key, SECRET=f"kv/{key}")
