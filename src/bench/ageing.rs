@@ -25,7 +25,7 @@ use crate::vfs::{Clock, Fs};
 /// What is written unless `--log` says otherwise.
 pub(crate) const LOG: LogShape = LogShape { entries: 1_000_000, payload_bytes: 1000 };
 
-/// The result of `bench`, with what the released type cannot hold.
+/// The result of `bench`, including the figures of `--ageing`.
 #[derive(Clone, Debug, Default, Serialize, schemars::JsonSchema)]
 pub(crate) struct Measurements {
     #[serde(flatten)]
@@ -46,7 +46,8 @@ pub(crate) struct AgeingRow {
     pub(crate) unit: Unit,
     /// The figure across the rounds. Bytes are measured in the first round only.
     pub(crate) value: Spread,
-    /// Whether the engine needed more than its disk. The workload ended there, so `value` means little.
+    /// Whether the engine ran out of disk space. The workload stopped at that point, so `value` is
+    /// not meaningful.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) disk_full: bool,
     #[serde(skip)]

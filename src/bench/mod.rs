@@ -52,7 +52,8 @@ pub struct Machine {
     pub free_bytes: Option<u64>,
 }
 
-/// One job on one log, compared with its limit.
+/// One job on one log, compared with its limit, a baseline that does the minimum work that the job
+/// needs.
 #[derive(Clone, Debug, Serialize, schemars::JsonSchema)]
 pub struct JobRow {
     /// The job: "migrate redb to fastlog", "verify fastlog", ...

@@ -24,8 +24,8 @@ pub struct Apply {
     pub node: PathBuf,
     /// The fingerprint that was printed with RESULT
     ///
-    /// It covers the node, the result and the flags that place it. If any of them differs, nothing is
-    /// changed.
+    /// The fingerprint covers the node, the result and the flags that determine where it is
+    /// installed. If any of them differs, nothing is changed.
     #[arg(long, value_name = "FINGERPRINT")]
     pub expect: Fingerprint,
     /// Path of the new log, if it is not the usual one for its format
@@ -34,13 +34,13 @@ pub struct Apply {
     /// Also install FILE, as PATH; may be repeated
     #[arg(long, num_args = 2, value_names = ["FILE", "PATH"], hide_short_help = true)]
     pub also: Vec<PathBuf>,
-    /// Also take PATH out of the node; may be repeated
+    /// Also move PATH aside, keeping it with the old files; may be repeated
     #[arg(long, value_name = "PATH", hide_short_help = true)]
     pub set_aside: Vec<PathBuf>,
-    /// Copy the old log into DIR first, if the node's disk has no room for both logs
+    /// Copy the old log into DIR first, if the node's disk has no space for both logs
     ///
-    /// Only for a log that is one file. DIR must be on a disk that survives a reboot, because for a
-    /// while it has the only copy of the log.
+    /// Only for a log that is a single file. DIR must be on a disk that survives a reboot, because
+    /// it temporarily contains the only copy of the log.
     #[arg(long, value_name = "DIR", hide_short_help = true)]
     pub keep_in: Option<PathBuf>,
     #[command(flatten)]
@@ -90,7 +90,8 @@ fn apply(session: &Session, arguments: &Apply, answer: &mut Answer<Changed>) -> 
         let is_directory = |format: Format| format.barrier().is_some();
         let own = in_place.lease.node().description().map(|found| is_directory(found.format));
         if change.new_log.as_ref().is_some_and(|log| Some(is_directory(log.format)) != own) {
-            let unfit = Error::Unfit(result.clone(), "this is a log of another kind of server");
+            let unfit =
+                Error::Unfit(result.clone(), "this log belongs to a different kind of server");
             return Err(in_place.failure(unfit));
         }
         refuse_unsound(session, arguments)?;
@@ -110,7 +111,7 @@ fn refuse_unsound(session: &Session, arguments: &Apply) -> Result<()> {
     if report.lets_start() && report.start.is_none_or(|start| start.starts != Verdict::No) {
         return Ok(());
     }
-    let message = format!("{} is not sound; nothing was changed", words::path(&arguments.result));
+    let message = format!("{} has errors; nothing was changed", words::path(&arguments.result));
     let verify = format!(
         "raftlog verify {}{}",
         quoted_path(&arguments.result),

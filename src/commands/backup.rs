@@ -58,10 +58,10 @@ pub struct Backup {
     /// Verification then also ignores snapshots and other files next to the log.
     #[arg(long, hide_short_help = true)]
     pub alone: bool,
-    /// Leave out what matches, such as alloc or '*.log'; may be repeated
+    /// Leave out matching paths, such as alloc or '*.log'; may be repeated
     ///
-    /// A pattern without a slash matches a name at any depth. One with a slash matches a path from
-    /// the top of the source. The log itself cannot be excluded.
+    /// A pattern without a slash matches a name at any depth. A pattern with a slash matches a path
+    /// relative to the source. The log itself cannot be excluded.
     #[arg(long, value_name = "PATTERN")]
     pub exclude: Vec<Exclusion>,
     #[command(flatten)]
@@ -78,9 +78,11 @@ fn compression_level(text: &str) -> std::result::Result<u8, String> {
             .ok()
             .filter(|level| Compression::new(*level).is_some())
             .ok_or_else(|| format!("{number} is not in 0..=9")),
-        Err(_) => Err("this is a level from 0 to 9; the name of the archive chooses the method: \
-                       NAME.tar.zst, NAME.tar.gz or NAME.tar"
-            .to_owned()),
+        Err(_) => Err(
+            "expected a level from 0 to 9; the archive's file extension selects the compression \
+             method: NAME.tar.zst, NAME.tar.gz or NAME.tar"
+                .to_owned(),
+        ),
     }
 }
 
@@ -94,7 +96,7 @@ impl Backup {
             [one] if !is_new_archive(one) => {
                 "backup needs a name for the archive, or a directory for it"
             }
-            _ => "backup takes one source and one archive",
+            _ => "backup accepts one source and one archive",
         };
         let (archives, sources): (Vec<&PathBuf>, Vec<_>) =
             given.into_iter().partition(|path| is_new_archive(path));
@@ -130,7 +132,8 @@ pub fn run(session: &Session, flags: &Backup) -> Result<Exit> {
     let archive = dated.unwrap_or_else(|| dest.clone());
     let arguments = &Resolved { path: path.clone(), dest: archive, flags };
     if is_stream(&arguments.dest) && session.flags.output.is_json() {
-        let message = "the archive goes to standard output, so JSON cannot go there too";
+        let message =
+            "the archive is written to standard output, so JSON cannot be written there too";
         let hint = "leave out --json; the SHA-256 is printed on standard error";
         return Err(Failure::new(Kind::Usage, message).hint(hint));
     }
@@ -176,7 +179,7 @@ fn note_on_name(dest: &Path) -> String {
         Some(_) => "",
     };
     format!(
-        "note  {} is a file that holds a compressed tar archive{directory}\n",
+        "note  {} is a file that contains a compressed tar archive{directory}\n",
         words::path(dest)
     )
 }
@@ -186,8 +189,10 @@ fn note_on_name(dest: &Path) -> String {
 fn refuse_mistaken_paths(session: &Session, path: &Path, dest: &Path) -> Result<()> {
     let (fs, context) = (session.fs.as_ref(), session.context(path));
     if let Some(again) = errors::on_member_of(path, &context) {
-        let message =
-            format!("{}: this is the store of an etcd member, without its log", words::path(path));
+        let message = format!(
+            "{}: this is the key-value store of an etcd member, without its log",
+            words::path(path)
+        );
         let step = Step::both("back up the whole data directory", again);
         return Err(Failure::new(Kind::Refused, message).hints([step]));
     }
@@ -206,7 +211,7 @@ fn refuse_mistaken_paths(session: &Session, path: &Path, dest: &Path) -> Result<
         matches!(recognise(&session.fs, path, &OpenOptions::default()), Ok(Found::Store(_)))
     };
     if is_for_archives(session, path) && !is_store(path) && is_store(dest) {
-        let what = if path.is_dir() { "this holds no Raft log" } else { "this is an archive" };
+        let what = if path.is_dir() { "this contains no Raft log" } else { "this is an archive" };
         return Err(swapped(Kind::Refused, what));
     }
     let is_apart = |dir: &&Path| resolved(path).is_some_and(|source| !source.starts_with(dir));
@@ -217,7 +222,7 @@ fn refuse_mistaken_paths(session: &Session, path: &Path, dest: &Path) -> Result<
     let mut dirs = std::iter::once(there.as_path()).chain(above).filter(is_apart);
     if there.is_dir() && !is_inside && dirs.any(|dir| belongs_to_node(session, dir)) {
         let message = format!(
-            "{}: this directory belongs to a node, and is no place for an archive",
+            "{}: this directory belongs to a node, so an archive must not be written there",
             words::path(dest)
         );
         let failure = Failure::new(Kind::Refused, message).hint("back up one node at a time:");
@@ -310,7 +315,7 @@ fn step_to_directory(session: &Session, dest: &Path) -> Step {
     let again = session.context(dest).with_paths(&[&dir]);
     Step {
         command: again.map(|again| format!("mkdir {} && {again}", quoted_path(&dir))),
-        ..Step::say("a directory takes dated archives, but it must exist first")
+        ..Step::say("to write dated archives into a directory, create the directory first")
     }
 }
 
@@ -370,12 +375,12 @@ fn make_backup(
         + &archive::several_logs_text(&logs);
     if verdict.sound != Some(true) && !verdict.is_damaged() && findings.is_sound() {
         answer.text.push_str(
-            "note  the archive is complete, so `backup` exits with 0; `verify` of it also judges \
-             the store, and exits with 3\n",
+            "note  the archive is complete, so `backup` exits with 0; `verify` on the archive also \
+             checks the store, and exits with 3\n",
         );
     }
     if is_only_selection {
-        answer.next.steps([Step::say("the store has no error: only this backup is incomplete")]);
+        answer.next.steps([Step::say("the store has no errors: only this backup is incomplete")]);
     }
     note_files_outside(session, arguments, &done.description, whole.as_ref(), answer);
     answer.next.steps(whole);
@@ -462,8 +467,8 @@ fn note_files_outside(
     let names = words::escaped(&names.join(", "));
     let (mut note, mut step) = (String::new(), None);
     if !names.is_empty() {
-        note = format!("note  the backup LACKS these files of the node: {names}\n");
-        let say = format!("to have {names} too, back up the whole data directory");
+        note = format!("note  these files of the node are MISSING from the backup: {names}\n");
+        let say = format!("to include {names}, back up the whole data directory");
         let command = command_to_pack_all(arguments, description);
         step = command.filter(|_| whole.is_none()).map(|command| Step::both(say, command));
     }
@@ -514,7 +519,7 @@ fn step_to_pack_all(
     let resolved = |path: &Path| session.fs.canonicalize(path).ok();
     // The finding names the log itself if raftlog does not know where the rest is.
     if lack.file().and_then(resolved) == resolved(&description.store) {
-        return Some(Step::say("back up a directory that holds both the log and that state"));
+        return Some(Step::say("back up a directory that contains both the log and that state"));
     }
     let say = match arguments.flags.exclude.is_empty() {
         true => "back up the whole data directory",

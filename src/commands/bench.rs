@@ -65,7 +65,7 @@ pub struct Bench {
     #[arg(long, value_name = "WORD", value_delimiter = ',', requires = "jobs")]
     #[arg(hide_short_help = true)]
     pub job: Vec<String>,
-    /// Measure a log with many groups over time: size, bytes written, waits and opening
+    /// Measure a log with many groups over time: size, bytes written, write stalls and time to open
     #[arg(long, hide_short_help = true)]
     #[arg(conflicts_with_all = ["jobs", "workload", "engine", "value_size", "durability"])]
     #[arg(conflicts_with_all = ["strategy", "flush", "seconds", "report", "cell"])]
@@ -91,7 +91,7 @@ pub struct Bench {
     /// Directory to work in; bench removes what it creates there
     #[arg(long, value_name = "DIR", default_value = ".", hide_short_help = true)]
     pub dir: PathBuf,
-    /// Also write the result as a page with charts into a new file
+    /// Also write the result to a new file, as an HTML page with charts
     #[arg(long, value_name = "FILE", conflicts_with = "jobs")]
     pub report: Option<PathBuf>,
     /// Run a single measurement (a cell) in this process, for example under a profiler. --dir must

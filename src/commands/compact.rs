@@ -93,7 +93,7 @@ fn compact(session: &Session, arguments: &Compact, answer: &mut Answer<Migration
 fn report_size(size_bytes: u64, answer: &mut Answer<Migration>) -> Option<bool> {
     let bytes = answer.result.as_ref()?.copied.as_ref()?.bytes;
     let (before, now) = (words::size(size_bytes), words::size(bytes));
-    let effect = if bytes < size_bytes { "" } else { ": nothing is gained" };
+    let effect = if bytes < size_bytes { "" } else { ": no space is saved" };
     answer.text.push_str(&format!("size  {before} before, {now} now{effect}\n"));
     Some(bytes < size_bytes)
 }
@@ -131,7 +131,7 @@ fn refuse_unfit(opened: &OpenStore) -> Result<()> {
         let failure = Failure::new(Kind::Refused, format!("{} {why}", words::path(path)));
         match format {
             Format::BoltDb => failure.command(format!("bbolt compact -o {new} {old}")),
-            _ => failure.hint("use redb's own compact() in the program that owns the file"),
+            _ => failure.hint("use redb's own compact() in the application that uses the file"),
         }
     };
     Err(match unfit {
@@ -148,7 +148,8 @@ fn refuse_unfit(opened: &OpenStore) -> Result<()> {
                 .command(location::command("inspect", &opened.description.path, ""))
         }
         Unfit::OtherContents(name) => refuse(&format!(
-            "also holds data that is not part of a Raft log ({}); a new file would not have it",
+            "also contains data that is not part of a Raft log ({}); a new file would not include \
+             that data",
             words::escaped_except_backslashes(&name)
         )),
         Unfit::OfRedb2InFormat3 => {
@@ -158,8 +159,8 @@ fn refuse_unfit(opened: &OpenStore) -> Result<()> {
             };
             refuse("was written by redb 2 in format 3, and redb 2 cannot open the file that raftlog would write")
                 .hints([
-                    Step::both("for a program on redb 2", migrate(2)),
-                    Step::both("for a program on redb 3 or newer", migrate(3)),
+                    Step::both("for an application that uses redb 2", migrate(2)),
+                    Step::both("for an application that uses redb 3 or newer", migrate(3)),
                 ])
         }
         _ => refuse("cannot be replaced by a copy"),
@@ -211,8 +212,8 @@ fn replace_in_place(
     // A script that moves the old file away must find it after every run.
     if report_size(size_bytes, answer) == Some(false) {
         answer.text.push_str(
-            "note  the log was replaced all the same; `raftlog verify` suggests `compact` when it is \
-             worth it\n",
+            "note  the log was replaced anyway; `raftlog verify` suggests `compact` when it would \
+             free enough space\n",
         );
     }
     let mut installation = Installation::of(&log);
@@ -235,12 +236,13 @@ fn name_taken(session: &Session, opened: &OpenStore, old: &Path) -> Box<Failure>
     match NodeState::read(opened.into(), Level::Full, None, None, &mut session.watch()) {
         Ok(node) if node.findings().worst() <= Some(Severity::Info) => {
             let to = new_path(Path::new("old-logs"), "");
-            let say = "the old file is your rollback, so keep it until the server is healthy. To move it away";
+            let say = "the old file is needed for a rollback, so keep it until the server is \
+                       healthy. To move it out of the directory";
             let discard = format!("{} --to {to}", context.on_path("discard"));
             failure.hints([Step::both(say, discard)]).command(context.command_line())
         }
         Ok(_) => failure
-            .hint("keep that file: the node is not sound, and may need it")
+            .hint("keep that file: the node has errors, and may need it")
             .command(context.on_path("verify")),
         Err(error) => errors::for_store(error, &context),
     }

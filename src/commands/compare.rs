@@ -190,10 +190,11 @@ pub fn steps_to_finish(nodes: &[Given]) -> Vec<Step> {
     for node in nodes.iter().filter(|node| node.is_partly_changed()) {
         let (name, finish) = (words::path(&node.name), node.at_home("repair", " --in-place"));
         let place = finish.say.as_ref().map_or(String::new(), |place| format!(", {place}"));
-        let say =
-            format!("keep {name}, which may have the newest entries. Finish its change{place}");
+        let say = format!(
+            "keep {name}, which may have the newest entries. Finish its interrupted change{place}"
+        );
         steps.push(Step { say: Some(say), ..finish });
-        steps.extend(node.home.as_ref().map(|_| Step::say(format!("make {name} again"))));
+        steps.extend(node.home.as_ref().map(|_| Step::say(format!("recreate {name}"))));
     }
     steps
 }
@@ -250,7 +251,7 @@ fn recover_step(arguments: &Compare, comparison: &Comparison, nodes: &[Given]) -
     let member = if is_nameless { " --member ID" } else { "" };
     servers.any(|server| server.operation.recovers == Recovers::BySteps).then(|| {
         Step::both(
-            "if the other voters are lost for good",
+            "if the other voters are permanently lost",
             location::command_on_all("recover", &paths, &format!("{group}{member}")),
         )
     })

@@ -22,16 +22,16 @@ use crate::verify::{self, Problem};
 pub struct Discard {
     /// The data directory or the log; its server may be running
     pub node: PathBuf,
-    /// Discard the snapshots that the server never finished, and keep the old files
+    /// Discard the snapshots that the server never finished, instead of the old files
     ///
     /// A full disk or a crash leaves such snapshots behind, and no server reads them. If the server
-    /// runs, a snapshot that was written in the last minute stays.
+    /// is running, a snapshot that was written in the last minute is kept.
     #[arg(long)]
     pub unfinished_snapshots: bool,
     /// Move the old files into this directory instead; they are copied, synced and compared first
     #[arg(long, value_name = "DIR")]
     pub to: Option<PathBuf>,
-    /// Say how much is kept, but remove nothing
+    /// Report the size of the old files, but remove nothing
     #[arg(long)]
     pub dry_run: bool,
     #[command(flatten)]
@@ -57,7 +57,8 @@ pub fn run(session: &Session, arguments: &Discard) -> Result<Exit> {
         answer.next.extend(dry_run.then(|| session.context(path).without_dry_run()));
         if let Some(log) = unproven.iter().find(|it| session.fs.metadata(it).is_ok() && !dry_run) {
             let say = format!(
-                "raftlog cannot check that the node no longer needs {}, so it only moves that log",
+                "raftlog cannot confirm that the node no longer needs {}, so that log can only be \
+                 moved, not deleted",
                 words::path(log)
             );
             let command = format!(
@@ -123,12 +124,12 @@ fn refuse_if_damaged(session: &Session, path: &Path, flags: &str) -> Result<()> 
     }
     let (context, node) = (session.context(path), words::path(path));
     let message =
-        format!("{node} is not sound, so it may still need its old files; nothing was deleted");
+        format!("{node} has errors, so it may still need its old files; nothing was deleted");
     let elsewhere =
         format!("{}{flags} --to {}", context.on_path("discard"), new_path("old-logs".as_ref(), ""));
     Err(Failure::new(Kind::Refused, message).hints([
         Step::both("to see what is wrong", context.on_path("verify")),
-        Step::both("to move them out of the node instead", elsewhere),
+        Step::both("to move the files out of the data directory instead", elsewhere),
     ]))
 }
 
@@ -157,7 +158,7 @@ fn text(arguments: &Discard, discarded: &Discarded, paint: Paint) -> String {
         _ if discarded.changes.is_empty() && discarded.bytes == 0 => {
             "no old files are kept".to_owned()
         }
-        (true, _) => format!("{files}, are kept"),
+        (true, _) => format!("would discard {files}"),
         (false, Some(_)) => format!("moved {files}"),
         (false, None) => format!("deleted {files}"),
     };

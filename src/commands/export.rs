@@ -22,9 +22,9 @@ use crate::ui::step::Step;
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("selection").args(["prefix", "key", "namespace"]).multiple(true))]
 pub struct Export {
-    /// A data directory, a backup, or a server's own snapshot, store file or snapshot folder
+    /// A data directory, a backup, or a server's own snapshot, store file or snapshot directory
     pub node: PathBuf,
-    /// Only the keys that begin with this
+    /// Only the keys that begin with this prefix
     #[arg(long, value_name = "PREFIX", allow_hyphen_values = true)]
     pub prefix: Option<OsString>,
     /// Only this key
@@ -33,7 +33,7 @@ pub struct Export {
     /// Only this Kubernetes namespace and its objects; may be repeated
     #[arg(long, value_name = "NAME")]
     pub namespace: Vec<String>,
-    /// Let the script also replace keys that exist, which destroys their present values
+    /// Let the script also replace keys that exist, which destroys their current values
     #[arg(long, requires = "selection", requires = "format")]
     pub overwrite: bool,
     #[command(flatten)]
@@ -74,7 +74,7 @@ pub fn run(session: &Session, arguments: &Export) -> Result<Exit> {
         })
     })?;
     if arguments.overwrite && !arguments.is_script() {
-        return Err(Failure::new(Kind::Usage, "--overwrite is for --output script"));
+        return Err(Failure::new(Kind::Usage, "--overwrite requires --output script"));
     }
     let node = &arguments.node;
     // Jobs are also saved from a log that is too damaged to open, so they have a reader of their own.

@@ -23,9 +23,9 @@ use crate::ui::step::Step;
 
 #[derive(Debug, Args)]
 pub struct Get {
-    /// A data directory, a backup, or a server's own snapshot, store file or snapshot folder
+    /// A data directory, a backup, or a server's own snapshot, store file or snapshot directory
     pub source: PathBuf,
-    /// The whole name of the key
+    /// The full name of the key
     pub key: OsString,
     #[command(flatten)]
     pub moment: MomentArgs,
@@ -60,7 +60,7 @@ fn get(
     let opened = session.without_pipe(source)?.open_keys(source, request).map_err(failed)?;
     if let Content::Sizes(why) | Content::Kinds(why) = opened.reader.content {
         let sizes =
-            Step::both("to list what it holds", session.context(source).on_path("ls") + " -l");
+            Step::both("to list its contents", session.context(source).on_path("ls") + " -l");
         return Err(Failure::new(Kind::Unsupported, format!("{}: {why}", words::path(source)))
             .hints([sizes]));
     }
@@ -110,7 +110,11 @@ fn no_such_key(session: &Session, arguments: &Get, key: &[u8], state: &State<'_>
     let history = str::from_utf8(key).ok().filter(|_| state.has_log()).map(|key| {
         let key = quoted(OsStr::from_bytes(key.as_bytes()));
         let search = format!("{} --entries --key={key}", context.on_path("inspect"));
-        Step::both("if it was deleted, find that entry, and give its index as --before", search)
+        Step::both(
+            "if the key was deleted, find the entry that deleted it, and pass its index to \
+             --before",
+            search,
+        )
     });
     let mut failure = Failure::new(Kind::NotFound, message)
         .hints(history)

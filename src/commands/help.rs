@@ -17,11 +17,11 @@ const TEMPLATE_HEAD: &str = "{about-with-newline}\n{before-help}{usage-heading} 
 
 /// The commands, by what one wants.
 const GROUPS: [(&str, &[&str]); 7] = [
-    ("Look", &["inspect", "ls", "get", "verify", "diff", "compare", "summary"]),
-    ("Save", &["backup", "restore", "export"]),
-    ("Move", &["migrate", "compact", "runbook"]),
-    ("Rescue", &["repair", "rewind", "recover"]),
-    ("Install", &["apply", "revert", "discard"]),
+    ("Examine", &["inspect", "ls", "get", "verify", "diff", "compare", "summary"]),
+    ("Back up", &["backup", "restore", "export"]),
+    ("Convert", &["migrate", "compact", "runbook"]),
+    ("Repair", &["repair", "rewind", "recover"]),
+    ("Manage changes", &["apply", "revert", "discard"]),
     ("Measure", &["simulate", "bench"]),
     ("Reference", &["explain", "formats", "schema", "completions", "man"]),
 ];
@@ -29,12 +29,14 @@ const GROUPS: [(&str, &[&str]); 7] = [
 const EXIT_CODES_SHORT: &str = "\
 Exit codes: 0 ok, 1 findings, 3 warnings, 11 locked; the others: --help";
 
-const EXIT_CODES: &str = "\
-Exit codes:
+const EXIT_CODES: &str = "Exit codes:
   0 ok   1 findings   2 usage   3 warnings   4 partial
-  10 not-found   11 locked   12 refused   13 mismatch   14 io   15 unsupported
+  10 \
+                          not-found   11 locked   12 refused   13 mismatch   14 io   15 \
+                          unsupported
   70 internal   130, 143 cancelled
-  raftlog explain NAME says more.
+  For details, run \
+                          raftlog explain NAME.
 ";
 
 /// The command tree from which help, completions and man pages are generated.

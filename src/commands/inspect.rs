@@ -63,12 +63,13 @@ pub struct Inspect {
     /// List the records as stored in the files, including damaged and replaced ones
     #[arg(long, hide_short_help = true)]
     pub records: bool,
-    /// Show what fills the log: entries by request, key, size and term
+    /// Show log statistics: entries by request, key, size and term
     ///
-    /// For a snapshot or a store file, its keys by prefix. For etcd, also what a defragmentation would free.
+    /// For a snapshot or a store file, this shows the keys by prefix. For etcd, it also shows how
+    /// much space a defragmentation would free.
     #[arg(long)]
     pub stats: bool,
-    /// Print the layout file of a redb log: where it has its terms and its vote
+    /// Print the layout file of a redb log, which describes where its terms and vote are stored
     #[arg(long, hide_short_help = true)]
     pub layout: bool,
     #[command(flatten)]
@@ -86,7 +87,7 @@ pub struct Inspect {
     #[arg(long, value_name = "INDEX", value_parser = range::number, hide = true)]
     #[arg(conflicts_with = "index", conflicts_with_all = OTHER_VIEWS)]
     pub to: Option<u64>,
-    /// Only the last N entries that match, of each group
+    /// Only the last N matching entries of each group
     #[arg(short = 'n', long, visible_alias = "tail", value_name = "N")]
     #[arg(value_parser = range::number, conflicts_with_all = OTHER_VIEWS)]
     pub last: Option<u64>,
@@ -106,11 +107,12 @@ pub struct Inspect {
     pub grep: Option<String>,
     /// The history of this key, job or variable; see also --prefix
     ///
-    /// The full name must match, and no character is special. Each entry that writes or deletes it gets
-    /// a row with the operation, the key and the value. In a snapshot, this prints the value.
+    /// The full name must match, and no character is special. Each entry that writes or deletes the
+    /// key is shown as a row with the operation, the key and the value. In a snapshot, this prints
+    /// the value.
     #[arg(long, value_name = "KEY", conflicts_with_all = OTHER_VIEWS)]
     pub key: Option<String>,
-    /// As --key, for all names that begin with this text
+    /// Like --key, for all names that begin with this text
     #[arg(long, value_name = "PREFIX", conflicts_with = "key", conflicts_with_all = OTHER_VIEWS)]
     #[arg(hide_short_help = true)]
     pub prefix: Option<String>,
@@ -122,7 +124,7 @@ pub struct Inspect {
     #[arg(long, value_name = "TIME", conflicts_with_all = OTHER_VIEWS)]
     #[arg(value_parser = When::of, allow_hyphen_values = true)]
     pub since: Option<When>,
-    /// Only entries until this time, written as for --since
+    /// Only entries until this time, in the same syntax as --since
     ///
     /// A date without a time includes the whole day.
     #[arg(long, value_name = "TIME", conflicts_with_all = OTHER_VIEWS)]
@@ -348,7 +350,10 @@ fn entry_options(session: &Session, arguments: &Inspect) -> Result<EntryQuery> {
         return Err(Failure::new(Kind::Usage, message));
     }
     if arguments.from.zip(arguments.to).is_some_and(|(from, to)| from > to) {
-        return Err(Failure::new(Kind::Usage, "--from is above --to, so no entry can match"));
+        return Err(Failure::new(
+            Kind::Usage,
+            "--from is greater than --to, so no entry can match",
+        ));
     }
     let filter = Filter { text: arguments.grep.clone(), key: arguments.key.clone(), since, until };
     // A search shows payloads by default, because the user will want to read the matches.
@@ -672,14 +677,14 @@ fn follow(
             note(format!(
                 "note: {} at {}: the data after the last entry cannot be read yet. It is either \
                  still being written or incomplete; when the server is stopped, `raftlog verify \
-                 {}` says which\n",
+                 {}` reports which\n",
                 words::path(&place.file),
                 place.offset_bytes,
                 quoted_path(&arguments.path)
             ));
         },
         gone: &mut || {
-            note(format!("note: {shown_path} has disappeared; waiting for it to come back\n"));
+            note(format!("note: {shown_path} has disappeared; waiting for it to reappear\n"));
         },
     };
     let watch = &mut session.watch_with(progress::Mode::Never);

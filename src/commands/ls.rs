@@ -23,9 +23,9 @@ use crate::ui::session::{Answer, Session};
 
 #[derive(Debug, Args)]
 pub struct Ls {
-    /// A data directory, a backup, or a server's own snapshot, store file or snapshot folder
+    /// A data directory, a backup, or a server's own snapshot, store file or snapshot directory
     pub source: PathBuf,
-    /// Only the keys that begin with this
+    /// Only the keys that begin with this prefix
     pub prefix: Option<OsString>,
     /// Also print the size of each value in bytes, and the revision or index of its last change
     #[arg(short, long)]

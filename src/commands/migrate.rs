@@ -43,9 +43,10 @@ pub struct Migrate {
     pub target: Option<PathBuf>,
     /// Replace the log of the stopped node SRC with the copy; DST is optional
     ///
-    /// The new log goes where the server looks for it, or to DST. The old log is kept until `raftlog
-    /// discard`, and so is the file of --other-tables-from. A redb log that moves to FastLog leaves a
-    /// placeholder.
+    /// The new log is written to the path where the server expects it, or to DST. The old log is
+    /// kept until `raftlog discard`, and so is the file of --other-tables-from. A redb log that is
+    /// converted to FastLog is replaced by a placeholder file, which prevents the old application
+    /// from starting.
     #[arg(long, conflicts_with_all = ["group_of", "group", "unnamed"])]
     pub in_place: bool,
     /// Copy each store PATH into DST as the group NAME
@@ -63,21 +64,21 @@ pub struct Migrate {
     pub group: GroupArgs,
     #[command(flatten)]
     pub consent: ConsentArgs,
-    /// Write everything in a redb source that is not the log into the new redb file FILE
+    /// Write all data of a redb source except the log into the new redb file FILE
     ///
-    /// FILE gets the other tables, and keys such as last_applied. It is the store of the state
-    /// machine from then on. Needs --to fastlog.
+    /// FILE receives the other tables, and keys such as last_applied. From then on, it is the store
+    /// of the state machine. Requires --to fastlog.
     #[arg(long, value_name = "FILE")]
     #[arg(conflicts_with_all = ["group_of", "group", "unnamed", "other_tables_from"])]
     pub other_tables_to: Option<PathBuf>,
-    /// Write everything in the redb file FILE that is not a log into DST too
+    /// Also write all data of the redb file FILE except its log into DST
     ///
-    /// FILE is only read. A log that it still holds is left out, and DST gets its file format.
-    /// Needs --to redb.
+    /// FILE is only read. If it still contains a log, that log is left out. DST is written in the
+    /// same redb file format as FILE. Requires --to redb.
     #[arg(long, value_name = "FILE")]
     #[arg(conflicts_with_all = ["group_of", "group", "unnamed", "redb_format"])]
     pub other_tables_from: Option<PathBuf>,
-    /// Durability that a fastlog target opens with: -1 (low), 0 (mid), 1 (high)
+    /// Default durability of a fastlog target: -1 (low), 0 (mid), 1 (high)
     #[arg(long, value_name = "LEVEL", allow_negative_numbers = true)]
     #[arg(value_parser = durability(), visible_alias = "raft-duration")]
     pub durability: Option<Durability>,
@@ -88,17 +89,18 @@ pub struct Migrate {
     #[arg(long, value_name = "NAME", help_heading = ADVANCED)]
     #[arg(value_parser = PossibleValuesParser::new(schemas::all().map(schemas::Schema::name)))]
     pub to_redb_schema: Option<String>,
-    /// File format of a redb target: 2 for programs on redb 2, 3 for newer ones [default: the
-    /// format of the source, else 3]
+    /// File format of a redb target: 2 for applications that use redb 2, 3 for newer versions
+    /// [default: the format of the source, else 3]
     #[arg(long, value_name = "VERSION", help_heading = ADVANCED)]
     #[arg(value_parser = one_of(&[RedbFormat::V2, RedbFormat::V3], redb_format_word))]
     pub redb_format: Option<RedbFormat>,
-    /// What a key of the program holds, on the way from fastlog to redb; may be repeated
+    /// The role of an application's key, for a conversion from fastlog to redb; may be repeated
     ///
-    /// ROLE is vote, committed, purged, conf-state or snapshot for a record that the program spells
-    /// in its own way, or has not stored in redb yet. Put optional- before that role if the
-    /// program stores an Option. NAME is a key, or TABLE/KEY. ROLE is first-index or last-index for a key that must be brought up to date,
-    /// and other for a key that says nothing about the log.
+    /// ROLE is vote, committed, purged, conf-state or snapshot for a record that the application
+    /// names or encodes in its own way, or has not stored in redb yet. Put optional- before that
+    /// role if the application stores an Option. NAME is a key, or TABLE/KEY. ROLE is first-index
+    /// or last-index for a key that must be updated to match the log, and other for a key that is
+    /// unrelated to the log.
     #[arg(long, value_name = "ROLE=NAME", help_heading = ADVANCED, value_parser = named_key)]
     #[arg(conflicts_with = "group_of")]
     pub redb_key: Vec<NamedKey>,
@@ -324,7 +326,7 @@ fn refuse_unreadable_format(
     let more = format!(" {target} --to {} --alone", request.to);
     let command = location::command("migrate", &opened.description.store, &more);
     let failure = Failure::new(Kind::Refused, message).hint("leave the log as it is");
-    Err(failure.hints([Step::both("to convert it for another program", command)]))
+    Err(failure.hints([Step::both("to convert it for another application", command)]))
 }
 
 /// The command that reads a new target, if that needs flags. `groups` lists the groups in the target.
@@ -375,8 +377,8 @@ fn report(
     let Outcome { mut migration, findings } = outcome;
     if let (Format::RaftFastlog, Some(level)) = (arguments.to, arguments.durability) {
         migration.plan.notes.push(format!(
-            "a raft-fastlog file holds no level: to get level {level}, start the server with \
-             --raft-duration {level}"
+            "a raft-fastlog file does not store a durability level: to use level {level}, start \
+             the server with --raft-duration {level}"
         ));
     }
     answer.is_plan = arguments.target_args.dry_run;

@@ -48,11 +48,11 @@ use crate::ui::session::Session;
 
 pub use help::command;
 
-/// Shows, verifies, backs up, converts and rescues Raft logs.
+/// Inspects, verifies, backs up, converts and repairs Raft logs.
 ///
-/// raftlog recognises a store by its content, not by its name. It changes a node only for
-/// --in-place, apply, revert and recover --write, and keeps the files that it replaces. A target gets its name only when it is complete and has
-/// been compared with its source.
+/// raftlog recognises a store by its content, not by its name. It modifies a node only with
+/// --in-place, apply, revert and recover --write, and keeps the files that it replaces. A target is
+/// renamed to its final name only after it is complete and has been compared with its source.
 #[derive(Debug, Parser)]
 #[command(name = "raftlog", version, disable_help_subcommand = true)]
 #[command(arg_required_else_help = true, subcommand_required = true)]
@@ -68,13 +68,13 @@ struct Arguments {
 #[derive(Debug, Subcommand)]
 #[allow(clippy::large_enum_variant, reason = "a process creates only one")]
 enum Command {
-    /// Show a log, what fills it, or its entries by key, text or time
+    /// Show a log, its statistics, or its entries by key, text or time
     Inspect(inspect::Inspect),
     /// List the keys in a node, a backup or a snapshot, as of any entry
     Ls(ls::Ls),
     /// Print the value of a key, as of any entry
     Get(get::Get),
-    /// Check whether stores or backups are sound
+    /// Check stores or backups for damage
     Verify(verify::Verify),
     /// Copy a log into another format, and compare the copy with the source
     Migrate(migrate::Migrate),
@@ -86,13 +86,13 @@ enum Command {
     Restore(restore::Restore),
     /// Compare two stores of any formats, entry by entry
     Diff(diff::Diff),
-    /// Choose a durability level: what each may lose, and how fast it is
+    /// Compare durability levels: what each can lose, and how fast it is
     Simulate(simulate::Simulate),
-    /// Print a small file about a node, for compare on another machine
+    /// Print a summary of a node, to run compare on another machine
     Summary(summary::Summary),
-    /// Compare the stopped nodes of a cluster, and say which may lead
+    /// Compare the stopped nodes of a cluster, and show which can lead
     Compare(compare::Compare),
-    /// Bring back a cluster that lost its majority, or has new addresses
+    /// Recover a cluster that lost its quorum, or has new addresses
     Recover(recover::Recover),
     /// Fix a damaged node, or copy what is still readable into a new store
     Repair(repair::Arguments),
@@ -100,9 +100,9 @@ enum Command {
     Rewind(rewind::Rewind),
     /// Install a result that repair, rewind, compact or migrate has written
     Apply(apply::Apply),
-    /// Put back the files that the last change to a node has replaced
+    /// Restore the files that the last change to a node replaced
     Revert(revert::Revert),
-    /// Delete the old files that changes to a node have kept
+    /// Delete the old files that were kept for a rollback
     Discard(discard::Discard),
     /// Print keys or jobs as JSON, or as a script that restores them
     Export(export::Export),
@@ -115,10 +115,10 @@ enum Command {
         #[command(flatten)]
         output: OutputArgs,
     },
-    /// Explain a code, an exit name or a loss, and what to do about it
+    /// Explain a finding, an exit code or a loss, and what to do about it
     Explain {
-        /// A rule (R114), an exit name or number (locked, 11), or a loss (appended-at) [default:
-        /// a list]
+        /// A finding's code (R114), an exit code by name or number (locked, 11), or a loss
+        /// (appended-at) [default: list all topics]
         #[arg(value_name = "CODE")]
         topic: Option<String>,
     },

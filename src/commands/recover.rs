@@ -49,14 +49,15 @@ pub struct Recover {
     /// Id of the node to keep, if its files do not record it
     #[arg(long, value_name = "ID")]
     pub member: Option<String>,
-    /// A member's new address, or a new id with its address; once for each member that moves
+    /// A member's new address, or a new id with its address; repeat for each member that moves
     ///
-    /// Several may be separated by commas. All members stay, also if the quorum is whole. But one
-    /// address for a node that is given without a majority removes every other member: to move a
-    /// cluster machine by machine, name all members.
+    /// Several values may be separated by commas. All members are kept, and the flag also works if
+    /// the cluster still has a quorum. There is one exception: if you give a single address, and
+    /// the given nodes are not a majority, every other member is removed. To move a cluster one
+    /// machine at a time, list all members.
     #[arg(long, value_name = "ID=HOST:PORT", value_parser = address, value_delimiter = ',')]
     pub address: Vec<Address>,
-    /// The server that owns the nodes, if nothing in them shows it
+    /// The server that the nodes belong to, if it cannot be detected from their files
     #[arg(long, value_name = "NAME", hide_short_help = true)]
     #[arg(value_parser = one_of(&SERVERS, Owner::id))]
     pub server: Option<Owner>,
@@ -78,7 +79,7 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
     session.run("recover", |answer| {
         let ids: BTreeSet<&String> = arguments.address.iter().map(|(id, _)| id).collect();
         if ids.len() < arguments.address.len() {
-            return Err(Failure::new(Kind::Usage, "--address names a member twice")
+            return Err(Failure::new(Kind::Usage, "--address lists a member twice")
                 .hint("give each id once"));
         }
         let (comparison, nodes) =
@@ -87,8 +88,10 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
             answer.advice = node.read.as_ref().err().and_then(|failure| failure.advice.clone());
             let name = words::path(&node.name);
             let message = format!("raftlog was interrupted while it changed {name}");
-            let again =
-                Step::both("then run this again", session.context(&node.name).command_line());
+            let again = Step::both(
+                "then run this command again",
+                session.context(&node.name).command_line(),
+            );
             let steps = compare::steps_to_finish(&nodes).into_iter().chain([again]);
             return Err(Failure::new(Kind::Refused, message).hints(steps));
         }
@@ -112,8 +115,8 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
         {
             answer.advice.clone_from(advice);
             let message = format!(
-                "{} cannot be read, and `repair` cannot help. Bring its log back, or give up the \
-                 node and leave it out of the command",
+                "{} cannot be read, and `repair` cannot help. Restore its log, or treat the node \
+                 as lost and leave it out of the command",
                 path.display()
             );
             let hint = location::command("verify", path, "");
@@ -223,9 +226,9 @@ fn plan(
             let message =
                 format!("{path} already has a peers.json, from `recover --write`: {told}");
             let revert =
-                Step::both("to take the file back", location::command("revert", &node.name, ""));
+                Step::both("to remove the file", location::command("revert", &node.name, ""));
             return Failure::new(Kind::Refused, message)
-                .hint("to go on with that recovery, start the node")
+                .hint("to continue that recovery, start the node")
                 .hints([revert]);
         }
         let is_own = matches!(why, Refusal::Doubtful { .. }) && arguments.address.is_empty();
@@ -285,7 +288,8 @@ fn plan(
     }
     if let Some((_, why, _)) = comparison.chunks.first().filter(|_| !staying.is_empty()) {
         let alone = format!(
-            "give only {} and its own --address. The others then join with empty directories",
+            "give only {} and its own --address. The other nodes then rejoin with empty data \
+             directories",
             best.path
         );
         return Err(Failure::new(Kind::Refused, why.to_string()).hint(alone));
@@ -303,16 +307,16 @@ fn plan(
     };
     let mut plan = survivor.plan().map_err(refused)?;
     if members.as_ref().is_some_and(|all| all.len() == 1) && verdict.servers > 1 {
-        let step = "THE OTHER MEMBERS ARE REMOVED: stop them for good, or there will be two clusters. To keep them, \
-                    give an --address for each of them too";
+        let step = "THE OTHER MEMBERS ARE REMOVED: stop them permanently, or there will be two \
+                    clusters. To keep them, give an --address for each of them too";
         // The file is written after the first step, which must stay the backup.
         if let Some(backup) = plan.steps.first_mut() {
             backup.say = format!("{step}. Then {}", backup.say);
         }
     }
     if renamed.is_some() && members.is_none() {
-        let step = "the file keeps its old address, which nodes that join will dial: if that has changed too, give \
-                    --address ID=HOST:PORT";
+        let step = "the file keeps the node's old address, which joining nodes will connect to: if \
+                    the address has changed too, give --address ID=HOST:PORT";
         plan.steps.insert(1, RecoveryStep::new(step, Means::Person));
     }
     Ok((plan, members.into_iter().flatten().map(|it| (it.id, it.address)).collect()))
@@ -338,13 +342,15 @@ fn refused(why: &Refusal, arguments: &Recover, nodes: &[Given]) -> Box<Failure> 
     };
     let group = group_flag(arguments.compare.group.chosen().as_ref());
     Failure::new(kind, why.to_string()).hints([match why {
-        Refusal::UnknownMember { .. } => Step::say("say which member the node is: --member ID"),
+        Refusal::UnknownMember { .. } => Step::say("specify the node's member id: --member ID"),
         Refusal::NoSuchMember { .. } => Step::say(
-            "name one of these members with --member ID. A new id needs --address ID=HOST:PORT: for one node alone, or for all members",
+            "specify one of these members with --member ID. A new id requires --address \
+             ID=HOST:PORT, either for this node alone or for all members",
         ),
-        Refusal::UnknownProgram => Step::say("if one of these servers owns the nodes, name it: --server NAME"),
+        Refusal::UnknownProgram => Step::say("if the nodes belong to one of these servers, specify it: --server NAME"),
         Refusal::CanLead(nodes) if nodes.len() == 1 && arguments.compare.nodes.len() == 1 => Step::say(
-            "if the id in its configuration has changed, set it back, or give the new one: --member ID. For a new address: --address ID=HOST:PORT",
+            "if the id in its configuration has changed, restore the old id, or specify the new \
+             id: --member ID. For a new address: --address ID=HOST:PORT",
         ),
         Refusal::Unreadable { path } if let Some(node) = node_called(nodes, path) => match node.read {
             // A summary does not say whether a repair can help.
@@ -406,7 +412,7 @@ fn text(
     }
     for Server { id, address, .. } in removed {
         let member = words::escaped(format!("{id} {address}").trim_end());
-        text.push_str(&format!("drop   {member} is removed from the members\n"));
+        text.push_str(&format!("drop   {member} is removed from the cluster\n"));
     }
     let mut text = paint.folded(&text);
     // The text of a file is copied, so its lines must not be folded.
@@ -423,15 +429,15 @@ fn text(
     steps.splice(
         2..2,
         other_peers.iter().map(|peers| {
-            let verb = if peers.written { "is written too" } else { "needs the same text" };
+            let verb = if peers.written { "was also written" } else { "needs the same contents" };
             (Step::say(format!("{} {verb}", words::path(&peers.path))), "")
         }),
     );
     let restore = home.filter(|home| home.kind == "backup").map(|home| {
         let (backup, place) = (quoted(home.node.as_ref()), home.words());
         let say = format!(
-            "if {place} is still there, it may be newer than this backup: run recover with it \
-             instead. Otherwise put the backup there"
+            "if {place} still exists, it may be newer than this backup: run recover on it instead. \
+             Otherwise restore the backup there"
         );
         let command = format!("raftlog restore {backup} {}", quoted_path(&home.path));
         (Step::both(say, command).escaped(), "")
@@ -452,12 +458,12 @@ fn peers_step(peers: &Peers, home: Option<&Home>) -> String {
         home.map_or(String::new(), |home| format!(" on {}", words::escaped(&home.machine())));
     let path = words::path(&peers.path) + &machine;
     match (peers.written, &peers.beside) {
-        (true, _) => format!("{path} is written:"),
+        (true, _) => format!("{path} was written:"),
         (false, None) => format!("write this to {path}, or run the command with --write:"),
         (false, Some(info)) => {
             let info = info.file_name().unwrap_or_default().to_string_lossy();
             format!(
-                "write this to {path}, with a file {info} beside it, or run the command with \
+                "write this to {path}, with a file {info} next to it, or run the command with \
                  --write:"
             )
         }

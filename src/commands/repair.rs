@@ -32,21 +32,21 @@ pub struct Arguments {
     /// Store to write, in the same format; it must not exist yet
     #[arg(long, value_name = "NEW")]
     pub out: Option<PathBuf>,
-    /// Carry out the remedy that verify recommends; `raftlog revert` takes it back
+    /// Apply the fix that verify recommends; `raftlog revert` undoes it
     #[arg(long)]
     pub in_place: bool,
-    /// A backup or a saved snapshot that has the damaged entries; may be repeated
+    /// A backup or a saved snapshot with intact copies of the damaged entries; may be repeated
     #[arg(long, value_name = "BACKUP", conflicts_with = "out")]
     pub base: Vec<PathBuf>,
-    /// Carry out only the remedy with this name, as verify prints it
+    /// Apply only the fix with this name, as verify prints it
     #[arg(long, value_name = "NAME", conflicts_with_all = ["out", "base", "from"], hide_short_help = true)]
     pub remedy: Option<String>,
-    /// The node's id, for the remedy write-node-id in a cluster of several members
+    /// The node's id, for --remedy write-node-id in a cluster of several members
     #[arg(long, value_name = "ID", requires = "remedy", hide_short_help = true)]
     pub member: Option<String>,
     #[command(flatten)]
     pub loss: LossArgs,
-    /// Format of SRC, if too little is left to recognise it
+    /// Format of SRC, if it is too damaged to be recognised
     #[arg(long, value_name = "FORMAT", hide_short_help = true)]
     #[arg(value_parser = one_of(&Format::ALL, Format::as_str))]
     pub from: Option<Format>,

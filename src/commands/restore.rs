@@ -26,8 +26,9 @@ use crate::ui::step::Step;
 use crate::vfs::parent_of;
 
 /// For those who know restic.
-pub(super) const NO_LATEST: &str = "latest is no keyword here: name the archive, or name its \
-                                    directory to get the command for the newest";
+pub(super) const NO_LATEST: &str = "`latest` is not a keyword in raftlog: specify the archive, or \
+                                    specify its directory to get the command for the newest \
+                                    archive";
 
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("of_node").args(["allow_loss", "wal_dir"]).multiple(true).requires("in_place"))]
@@ -36,7 +37,7 @@ pub struct Restore {
     pub archive: PathBuf,
     /// Directory to create; with --in-place, the data directory of the stopped node
     pub dest: PathBuf,
-    /// Replace the node's files with those of the backup; `raftlog revert` takes it back
+    /// Replace the node's files with those of the backup; `raftlog revert` undoes this
     #[arg(long)]
     pub in_place: bool,
     #[command(flatten)]
@@ -125,7 +126,7 @@ fn restore_archive(
     answer.chown = restored.owner.map(|owner| chown_command(owner, dest));
     let verdict = &restored.manifest.verdict;
     if verdict.lack().is_some() {
-        let say = "start no server on these files alone: restore a backup of the whole data \
+        let say = "do not start a server on these files alone: restore a backup of the whole data \
                    directory instead";
         answer.next.steps([Step::say(say)]);
     }
@@ -144,8 +145,8 @@ fn restore_archive(
         false => answer.next.extend(inspect_commands(session, dest)),
     }
     if !dry_run && !verdict.is_damaged() && verdict.lack().is_none() && nested.is_none() {
-        let say =
-            "to put this backup in place of the files of its node, NODE, stop that server and run";
+        let say = "to replace the files of the original node, NODE, with this backup, stop its \
+                   server and run";
         answer.next.steps([Step::both(say, command_in_place(path, "NODE"))]);
     }
     answer.result = Some(restored.result);
@@ -184,7 +185,7 @@ fn note_nesting(arguments: &Restore, name: &Path, answer: &mut Answer<RestoreRes
     let (inner, parent) = (words::path(&dest.join(name)), words::path(parent_of(dest)));
     let (dest, name) = (words::path(dest), words::path(name));
     answer.text.push_str(&format!(
-        "note  the archive itself holds `{name}`, which becomes {inner}. That is one level too \
+        "note  the archive itself contains `{name}`, which becomes {inner}. That is one level too \
          deep for a server that looks for it at {dest}\n"
     ));
     let say = format!(
@@ -204,15 +205,16 @@ fn note_part(
     let (archive, dest) = (&arguments.archive, &beside(&arguments.dest));
     let (name, server, folder) = (words::path(dest), part.server.name, part.folder.display());
     answer.text.push_str(&format!(
-        "note  {name} is not a data directory, but the folder `{folder}` of one. If {server} is \
-         pointed at {name} itself, it starts empty\n"
+        "note  {name} is not a data directory, but only the subdirectory `{folder}` of a data \
+         directory. If {server} is pointed at {name} itself, it starts without any data\n"
     ));
     if dest.ends_with(&part.folder) || arguments.target_args.dry_run {
         return;
     }
     if !part.is_enough || is_piped(archive) {
         let say = format!(
-            "{server} can use the folder `{folder}` only beside the other files of its node"
+            "{server} can use the subdirectory `{folder}` only together with the other files of \
+             its node"
         );
         return answer.next.steps([Step::say(say)]);
     }
@@ -242,13 +244,14 @@ fn steps_to_newest(session: &Session, dir: &Path, command: impl Fn(&Path) -> Str
         if backup::begins_as_backup(fs, path) {
             let say = match steps.is_empty() {
                 true => "to restore the newest archive there",
-                false => "to restore the newest of the others",
+                false => "to restore the newest of the other archives",
             };
             steps.push(Step::both(say, command(path)));
             return steps;
         }
         let name = words::path(path);
-        steps.push(Step::say(format!("{name} is newer, but is damaged or no backup of raftlog")));
+        steps
+            .push(Step::say(format!("{name} is newer, but is damaged or is not a raftlog backup")));
     }
     Vec::new()
 }
@@ -260,12 +263,17 @@ fn newest_of_each_source(archives: &[PathBuf]) -> Option<Vec<Step>> {
     let mut steps = Vec::new();
     for path in archives.iter().rev() {
         if source_in_dated_name(path).is_some_and(|source| sources.insert(source)) {
-            steps.push(Step::say(format!("the newest of its source: {}", words::path(path))));
+            steps.push(Step::say(format!(
+                "the newest archive of one source: {}",
+                words::path(path)
+            )));
         }
     }
     steps.truncate(SOURCES_MAX);
     let count = sources.len();
-    let say = format!("the archives there are of {count} sources, so name the one that you mean");
+    let say = format!(
+        "the directory contains archives of {count} sources, so specify the archive that you want"
+    );
     steps.insert(0, Step::say(say));
     (count > 1).then_some(steps)
 }

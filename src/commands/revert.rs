@@ -15,7 +15,8 @@ use crate::ui::session::Session;
 pub struct Revert {
     /// The data directory or the log of a stopped server
     pub node: PathBuf,
-    /// An earlier change, once the later ones are reverted; `raftlog inspect` lists them
+    /// The number of an earlier change, once the later changes are reverted; `raftlog inspect`
+    /// lists them
     #[arg(long, value_name = "NUMBER")]
     pub change: Option<u64>,
     /// Check everything, but change nothing

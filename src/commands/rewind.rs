@@ -28,13 +28,13 @@ use crate::vfs::Clock;
 pub struct Rewind {
     /// A data directory or a backup of Dkron, Consul, Nomad, Vault, OpenBao or etcd
     pub node: PathBuf,
-    /// End the log just before this entry; the copy is then the only member
+    /// End the log just before this entry; the copy becomes a single-node cluster
     #[arg(long, value_name = "INDEX")]
     pub before: Option<u64>,
-    /// As --before, for the first entry after this time: 14:04, "2026-12-20 14:04", 2h
+    /// Like --before, for the first entry after this time: 14:04, "2026-12-20 14:04", 2h
     #[arg(long, value_name = "TIME", value_parser = When::of, allow_hyphen_values = true)]
     pub until: Option<When>,
-    /// Put a no-op in the place of this entry; keep the members and all later entries
+    /// Replace this entry with a no-op; keep the members and all later entries
     #[arg(long, value_name = "INDEX")]
     pub skip: Option<u64>,
     /// The new data directory
@@ -45,7 +45,7 @@ pub struct Rewind {
     pub in_place: bool,
     #[command(flatten)]
     pub loss: LossArgs,
-    /// A backup or the server's own snapshot file, with an earlier state or entries; may be repeated
+    /// A backup or a saved snapshot that provides an earlier state or entries; may be repeated
     #[arg(long, value_name = "BACKUP")]
     pub base: Vec<PathBuf>,
     /// Id of the node, if its files do not record it
@@ -144,7 +144,8 @@ fn write_copy(
             if rewound.needs_stop {
                 steps.push(again_when_stopped(session, out));
             } else if !rewound.replaces_node && !session.flags.wal_dir.is_empty() {
-                let own_log = "Start the copy without --wal-dir, which names the original log. The copy has its own";
+                let own_log = "Start the copy without --wal-dir, which points to the original log. \
+                               The copy has its own log";
                 steps.insert(0, Step::say(own_log));
             }
             answer.next.steps(steps);
@@ -191,10 +192,12 @@ pub(super) fn prepare(
     let mut rewound = rewind(session, arguments, cut, Some(&scratch))?;
     if rewound.skipped.is_none() && rewound.has_other_voters {
         let message = format!(
-            "{}: the cluster has or may have other voters, and the rewound node would be the only voter of a second cluster",
+            "{}: the cluster has or may have other voters, and the rewound node would form a \
+             second, single-node cluster",
             words::path(&arguments.node)
         );
-        let beside = "to read the earlier data, write a copy, and start it apart from the cluster";
+        let beside =
+            "to read the earlier data, write a copy, and start it isolated from the cluster";
         let copy = format!(
             "{} --out NEW",
             with_cut(
@@ -204,8 +207,8 @@ pub(super) fn prepare(
                 &format!("--before {}", rewound.last_index.0.saturating_add(1))
             )
         );
-        let rejoin =
-            "if this node is damaged, let it rejoin the cluster once the others have a leader";
+        let rejoin = "if this node is damaged, let it rejoin the cluster once the other nodes have \
+                      elected a leader";
         return Err(Failure::new(Kind::Refused, message)
             .hint(rejoin)
             .hints([Step::both(beside, copy)]));
@@ -232,7 +235,7 @@ fn report(session: &Session, arguments: &Rewind, rewound: &Rewound, answer: &mut
     }
     if let Some(index) = rewound.warnings.iter().filter_map(|it| it.before).min() {
         let earlier = instead(session, arguments, node, &format!("--before {index}"));
-        answer.next.steps([Step::both("cut earlier", earlier)]);
+        answer.next.steps([Step::both("choose an earlier rewind point", earlier)]);
     }
     let is_long =
         |range: &IndexRange| range.count() > SHOWN_MAX as u64 && !rewound.left_out.is_empty();
@@ -276,11 +279,12 @@ fn use_base(node: &Path, base: &Path, is_backup: bool) -> [Step; 2] {
     let (base, restored) = (quoted_path(base), new_path(&remedy::beside(node), ".restored"));
     let instead = match is_backup {
         true => Step::both(
-            "restore it instead, and go on with that directory as the node",
+            "restore that backup instead, and use the restored directory as the node",
             format!("raftlog restore {base} {restored}"),
         ),
         false => Step::say(format!(
-            "go on from {base} instead: take a directory as the node, or restore a snapshot with the server's own tool"
+            "continue from {base} instead: if it is a directory, use it as the node; if it is a \
+             snapshot, restore it with the server's own tool"
         )),
     };
     [Step::say(format!("Do not rewind without {base}: that loses these writes too")), instead]
@@ -305,7 +309,7 @@ fn failure(session: &Session, arguments: &Rewind, error: Error) -> Box<Failure> 
     let message = format!("{node}: {error}");
     let list = || Step::run(context.on_path("inspect") + " --last 20");
     let with_base =
-        |what: &str| Step::both(format!("give {what}"), context.rerun_with("--base BACKUP"));
+        |what: &str| Step::both(format!("provide {what}"), context.rerun_with("--base BACKUP"));
     let hint = match error {
         error @ (Error::Source(..) | Error::Archive(..) | Error::Live(_) | Error::Store(_)) => {
             return for_source(session, &arguments.node, error);
@@ -314,9 +318,11 @@ fn failure(session: &Session, arguments: &Rewind, error: Error) -> Box<Failure> 
             return Failure::new(Kind::Unsupported, message).command(context.on_path("inspect"));
         }
         Error::Refused(Refusal::Missing { missing, .. }) => {
-            let fill = with_base(&format!("also a backup whose log has {}", missing.words()));
+            let fill =
+                with_base(&format!("an additional backup whose log contains {}", missing.words()));
             let shorter = Step::both(
-                "without one, cut at the gap, unless a backup alone reaches further. The copy then lacks every write from there on",
+                "without such a backup, rewind to the start of the gap, unless one of your backups \
+                 extends further on its own. All later writes are then missing from the copy",
                 instead(
                     session,
                     arguments,
@@ -334,10 +340,11 @@ fn failure(session: &Session, arguments: &Rewind, error: Error) -> Box<Failure> 
         Error::Refused(Refusal::Undecodable { first, last }) => {
             let again = |cut: String| instead(session, arguments, &arguments.node, &cut);
             let steps = [
-                with_base(&format!("a backup or a saved snapshot that reaches entry {last}")),
+                with_base(&format!("a backup or a saved snapshot that extends to entry {last}")),
                 Step::both(
                     format!(
-                        "without one, end the log before entry {first}, which gives up every write from there on"
+                        "without such a backup, end the log before entry {first}, which loses \
+                         every write from that entry onwards"
                     ),
                     again(format!("--before {first}")),
                 ),
@@ -352,24 +359,26 @@ fn failure(session: &Session, arguments: &Rewind, error: Error) -> Box<Failure> 
             ));
         }
         Error::Refused(Refusal::MayPrecedeRestore { step, .. }) => {
-            let other = Step::say("otherwise give a backup from after the restore");
+            let other = Step::say("otherwise provide a backup taken after the restore");
             return Failure::new(Kind::Refused, message).hints([Step::say(step), other]);
         }
         Error::Refused(
             Refusal::NoState { .. } | Refusal::Applied { .. } | Refusal::TimeInGap(_),
-        ) => with_base("a backup or a saved snapshot from before that"),
+        ) => with_base("a backup or a saved snapshot from before that point"),
         Error::Refused(Refusal::UnsoundBase { base, .. }) => Step::say(format!(
-            "give another backup or a saved snapshot in the place of --base {}",
+            "provide another backup or saved snapshot instead of --base {}",
             quoted_path(&base)
         )),
         Error::Refused(Refusal::Foreign { base, .. }) => Step::say(format!(
-            "leave out --base {}. But if it is a newer state of this cluster, this node may end in entries that were \
-                 never committed: then rewind a node that was up to date. If it is newer and this is the only voter, restore that \
-                 state instead, or its writes are lost",
+            "leave out --base {}. However, if that backup is a newer state of this cluster, this \
+             node's log may end in entries that were never committed: in that case, rewind a node \
+             that was up to date. If the backup is newer and this is a single-node cluster, \
+             restore the backup instead, or its writes are lost",
             quoted_path(&base)
         )),
         Error::Refused(Refusal::Replaced { .. }) if arguments.skip.is_some() => Step::say(
-            "skip the entry on the other nodes, and let this one join again with an empty directory",
+            "skip the entry on the other nodes, and let this node rejoin with an empty data \
+             directory",
         ),
         Error::Refused(Refusal::Replaced { base, .. }) => {
             let cut = match cut_time(session, arguments) {
@@ -377,28 +386,29 @@ fn failure(session: &Session, arguments: &Rewind, error: Error) -> Box<Failure> 
                 None => format!("--before {}", arguments.before.unwrap_or_default()),
             };
             Step::both(
-                "rewind that one instead; its entries differ, so check the cut",
+                "rewind that backup instead; its entries differ, so check the rewind point",
                 instead(session, arguments, &base, &cut),
             )
         }
         Error::Refused(Refusal::Dependents { index, .. }) => Step::both(
-            "take the keys back from a copy instead, which keeps the later writes",
+            "restore the keys from a rewound copy instead, which keeps the later writes",
             instead(session, arguments, &arguments.node, &format!("--before {index}")),
         ),
         Error::Refused(Refusal::InHistory { steps, .. }) => {
             let steps = remedy::steps_of(&steps, &arguments.node);
-            return Failure::new(Kind::Refused, message)
-                .hints(steps)
-                .hints([with_base("a backup from before that, if the history is gone")]);
+            return Failure::new(Kind::Refused, message).hints(steps).hints([with_base(
+                "a backup from before that point, if the server no longer has that history",
+            )]);
         }
         Error::Refused(Refusal::TimeAfterLog { .. } | Refusal::TimeBeforeLog { .. }) => {
             let cause = match arguments.until.as_ref().is_some_and(|it| it.lacks_zone()) {
-                true => "a time without a zone is in UTC: add yours, as in 14:04+01:00",
+                true => "a time without a zone is in UTC: add your UTC offset, as in 14:04+01:00",
                 false => {
-                    "a time without a day is the most recent one: put another day in front, as in '2026-12-20 14:04+01:00'"
+                    "a time without a date means its most recent occurrence: add the date, as in \
+                     '2026-12-20 14:04+01:00'"
                 }
             };
-            let say = format!("{cause}. The last entries show their times");
+            let say = format!("{cause}. To see the timestamps of the last entries");
             Step::both(say, context.on_path("inspect") + " --last 20")
         }
         Error::Refused(Refusal::UnknownMember(ids)) => {
@@ -411,7 +421,7 @@ fn failure(session: &Session, arguments: &Rewind, error: Error) -> Box<Failure> 
             return Failure::new(Kind::Refused, message).hints(steps);
         }
         Error::Refused(Refusal::Apart(base)) => Step::both(
-            "take that backup as the node, with any earlier bases",
+            "rewind that backup instead of the node, with any earlier backups as --base",
             format!(
                 "raftlog rewind {} --before {} --out NEW",
                 quoted_path(&base),
@@ -428,7 +438,7 @@ fn failure(session: &Session, arguments: &Rewind, error: Error) -> Box<Failure> 
         Error::Refused(Refusal::OtherMember(_)) => Step::say("leave out --member"),
         Error::Refused(Refusal::NoMember) => Step::say("rewind another node"),
         Error::Refused(Refusal::NoNode(_)) => {
-            Step::say("name the whole data directory; a saved snapshot goes after --base")
+            Step::say("specify the whole data directory; pass a saved snapshot with --base")
         }
         Error::Refused(Refusal::NoTimes) => Step::both(
             "to find the index for --before",

@@ -41,7 +41,8 @@ pub struct Runbook {
     /// Switch one node at a time, followers first, without downtime (Consul, Nomad and Vault)
     #[arg(long)]
     pub rolling: bool,
-    /// For the printed scripts: list files in a node's log location that do not belong to the node
+    /// Used by the generated scripts: list files in a node's log location that do not belong to the
+    /// node
     #[arg(long, hide = true, num_args = 3, value_names = ["LOG", "NEW_LOG", "OLD_LOG"])]
     pub strays: Vec<PathBuf>,
     /// For --part and --strays: the name of the log to keep
@@ -50,16 +51,17 @@ pub struct Runbook {
     /// For --part and --strays: how long to wait for a log that is in use
     #[arg(long, hide = true, value_name = "TIME", value_parser = duration)]
     pub patience: Option<Duration>,
-    /// For the printed scripts: exit with 11 if a server has this log open
+    /// Used by the generated scripts: exit with 11 if a server has this log open
     #[arg(long, hide = true, value_name = "LOG")]
     pub in_use: Option<PathBuf>,
-    /// Only write a placeholder at LOG, so that the old program does not start
+    /// Only write a placeholder at LOG, so that the old application does not start
     #[arg(long, num_args = 2, value_names = ["LOG", "NEW_LOG"])]
     pub placeholder: Vec<PathBuf>,
-    /// For the printed scripts: print the notes, and check that BACKUPS has room for these nodes
+    /// Used by the generated scripts: print the notes, and check that BACKUPS has enough space for
+    /// these nodes
     #[arg(long, hide = true, num_args = 1.., value_name = "DATA", requires = "backups")]
     pub plan_for: Vec<PathBuf>,
-    /// For the packaged scripts: if LOG is a placeholder, print the path of its FastLog
+    /// Used by the packaged scripts: if LOG is a placeholder, print the path of its FastLog
     #[arg(long, hide = true, value_name = "LOG")]
     pub moved_to: Option<PathBuf>,
     #[command(flatten)]
@@ -100,7 +102,7 @@ pub fn run(session: &Session, arguments: &Runbook) -> Result<Exit> {
     }
     let render = arguments.render.unwrap_or(Render::Sh);
     if let Some(name) = first_duplicate(&arguments.nodes) {
-        let failure = Failure::new(Kind::Usage, format!("{name} is named twice"));
+        let failure = Failure::new(Kind::Usage, format!("{name} is listed twice"));
         return Err(failure.hint("give each node only once"));
     }
     if render == Render::Inventory && arguments.nodes.is_empty() {
@@ -119,9 +121,9 @@ pub fn run(session: &Session, arguments: &Runbook) -> Result<Exit> {
         let (kind, hint) = match error {
             RollingError::Procedure(_) => (Kind::Usage, rolling.as_str()),
             RollingError::TooFewNodes(_) => {
-                (Kind::Usage, "name every server with --nodes n1,n2,n3, or leave out --rolling")
+                (Kind::Usage, "list every server with --nodes n1,n2,n3, or leave out --rolling")
             }
-            _ => (Kind::Internal, "report this"),
+            _ => (Kind::Internal, "report this error"),
         };
         Failure::new(kind, error.to_string()).hint(hint)
     })?)
@@ -167,7 +169,7 @@ fn undecided(what: String, sides: Vec<String>, names: &[String]) -> Box<Failure>
     failure.seen = sides;
     let keep: Vec<String> = names.iter().map(|name| format!("KEEP={name}")).collect();
     failure.hint(format!(
-        "say which log to keep: {}. Data that is only in the other log will be lost",
+        "specify which log to keep: {}. Data that is only in the other log will be lost",
         keep.join(" or ")
     ))
 }

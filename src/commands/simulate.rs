@@ -43,9 +43,9 @@ const SHORT_RUN_POINTS: usize = 64;
 #[derive(Debug, Args)]
 #[command(mut_arg("live", |flag| flag.requires("path")))]
 pub struct Simulate {
-    /// A store whose entry sizes and busiest second the answer is for; it is only read
+    /// A store whose entry sizes and peak write rate are used for the simulation; it is only read
     pub path: Option<PathBuf>,
-    /// The log to test: FastLog, or the raft-fastlog of Dkron Pro
+    /// The log engine to test: FastLog, or the raft-fastlog of Dkron Pro
     #[arg(long, value_name = "ENGINE", default_value = "fastlog")]
     #[arg(value_parser = one_of(&Engine::ALL, Engine::as_str))]
     pub engine: Engine,
@@ -76,7 +76,7 @@ pub struct Simulate {
     /// Speed of the simulated disk: nvme, ssd, hdd, WRITE_US,SYNC_US or measured
     ///
     /// WRITE_US,SYNC_US are the write and sync latencies in microseconds. `measured` runs every
-    /// level on the disk that holds --dir, or the current directory if there is no --dir.
+    /// level on the disk that contains --dir, or the current directory if there is no --dir.
     #[arg(long, value_name = "DISK", default_value = "nvme", value_parser = disk)]
     #[arg(default_value_ifs = [
         ("process", IsPresent, "nvme"),
@@ -88,8 +88,8 @@ pub struct Simulate {
     #[arg(long, value_name = "N", default_value_t = 200)]
     #[arg(value_parser = value_parser!(u16).range(2..=10_000), help_heading = ADVANCED)]
     pub steps: u16,
-    /// How many crash points to test in each run, spread evenly: a number, or all [default: all, but
-    /// 64 for the table alone]
+    /// How many crash points to test in each run, spread evenly: a number, or all [default: all, or
+    /// 64 if only the table is printed]
     #[arg(long, value_name = "N", value_parser = points)]
     #[arg(help_heading = ADVANCED)]
     pub points: Option<Points>,
@@ -114,7 +114,8 @@ pub struct Simulate {
     /// Truncate longer payloads to this many bytes
     #[arg(long, value_name = "BYTES", help_heading = ADVANCED)]
     pub payload_max: Option<u32>,
-    /// Replay a case without the store that its workload imitated; copy SHAPE from the printed case
+    /// Replay a case without the store that its workload was modelled on; copy SHAPE from the
+    /// printed case
     #[arg(long, value_name = "SHAPE", conflicts_with = "path", allow_hyphen_values = true)]
     #[arg(help_heading = ADVANCED)]
     pub shape: Option<ShapeText>,
@@ -142,14 +143,14 @@ pub struct Simulate {
     #[arg(long, value_name = "JOB", value_delimiter = ',', value_parser = job_or_none)]
     #[arg(help_heading = ADVANCED)]
     pub jobs: Vec<Option<TargetJob>>,
-    /// Also write the result as an HTML page into a new file
+    /// Also write the result to a new file, as an HTML page
     #[arg(long, value_name = "FILE.html", conflicts_with = "replay")]
     pub report: Option<PathBuf>,
     /// Run one case again, such as 7f3a:118:37 or 7f3a+sync-eio@42:9, with the flags printed next
     /// to it
     #[arg(long, value_name = "CASE", help_heading = ADVANCED)]
     pub replay: Option<Case>,
-    /// With --replay: write what the crash left into a new directory, as real files
+    /// With --replay: write the files that the simulated crash left into a new directory
     #[arg(long, value_name = "DIR", requires = "replay", help_heading = ADVANCED)]
     pub keep: Option<PathBuf>,
     /// Test every crash point, mode, device fault and job, and print each before the table
@@ -351,7 +352,7 @@ fn imitate_store(
 ) -> Result<Option<Source>> {
     if let Some(shape) = &arguments.shape {
         options.shape = shape.clone().applied_to(options.shape.clone());
-        options.source = Some("the store of the case".to_owned());
+        options.source = Some("the store that the case was modelled on".to_owned());
     }
     let Some(path) = &arguments.path else { return Ok(None) };
     let session = &session.caught(path, &session.open_options())?;

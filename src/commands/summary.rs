@@ -74,7 +74,7 @@ pub fn run(session: &Session, arguments: &Summary) -> Result<Exit> {
     let verify = session.context(path).on_path("verify");
     let trouble = crate::ui::report::words::escaped_except_backslashes(&trouble);
     tell(&session.err.folded(&format!(
-        "the summary is complete, but the node is not sound: {trouble}\nnext: {verify}\n"
+        "the summary is complete, but the node has problems: {trouble}\nnext: {verify}\n"
     )));
     Ok(session.exit_after(written, Exit::Warnings))
 }

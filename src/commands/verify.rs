@@ -84,7 +84,7 @@ pub fn run(session: &Session, arguments: &Verify) -> Result<Exit> {
 fn check(session: &Session, arguments: &Verify, path: &Path) -> Result<Report> {
     if path.as_os_str().is_empty() {
         let failure = Failure::new(Kind::Usage, "a path is empty");
-        return Err(failure.hint("look for a variable that is not set"));
+        return Err(failure.hint("check for an unset shell variable"));
     }
     let mut request = Request::default();
     request.level = arguments.level;

@@ -337,62 +337,99 @@ impl InPlace<'_> {
 pub fn failure(error: Error, context: &Context) -> Box<Failure> {
     let message = format!("{}: {error}", words::path(&context.path));
     let refused = || Failure::new(Kind::Refused, &message);
-    let verify = || Step::both("to see how the node is now", context.on_path("verify"));
+    let verify = || Step::both("to check the current state of the node", context.on_path("verify"));
     let ways_out = || {
         [
-            Step::both("to finish it", context.on_path("repair") + " --in-place"),
+            Step::both(
+                "to finish the interrupted change",
+                context.on_path("repair") + " --in-place",
+            ),
             Step::both("to keep the old files instead", context.on_path("revert")),
         ]
     };
     match error {
-        Error::Store(error @ StoreError::Locked { .. }) => Failure::new(Kind::Locked, format!("{error}; nothing was changed"))
-            .hint("stop the server, and keep its service manager from starting it")
-            .hints([Step::both("to wait for it", context.rerun_with("--lock-timeout 30s"))]),
+        Error::Store(error @ StoreError::Locked { .. }) => {
+            Failure::new(Kind::Locked, format!("{error}; nothing was changed"))
+                .hint("stop the server, and prevent its service manager from restarting it")
+                .hints([Step::both(
+                    "to wait for the lock",
+                    context.rerun_with("--lock-timeout 30s"),
+                )])
+        }
         Error::Store(StoreError::Io(error)) => {
             let mut failure = errors::for_io(&error, context);
             failure.message.push_str("; nothing was changed");
             if failure.kind == Kind::NoSpace {
-                failure.hints.insert(0, Step::say("the node's disk needs room for the new files beside the old ones"));
-                let elsewhere = "if the log is one file, the old one can go to another disk first. DIR must survive a reboot";
-                failure.hints.extend((context.has("apply") && !context.has_flag("--keep-in")).then(|| Step::both(elsewhere, context.rerun_with("--keep-in DIR"))));
+                failure.hints.insert(0, Step::say("the node's disk needs enough space for both the new files and the old files"));
+                let elsewhere = "if the log is a single file, the old log can be moved to another \
+                                 disk first. DIR must survive a reboot";
+                failure.hints.extend(
+                    (context.has("apply") && !context.has_flag("--keep-in"))
+                        .then(|| Step::both(elsewhere, context.rerun_with("--keep-in DIR"))),
+                );
             }
             failure
         }
         Error::Store(error) => errors::for_store(error, context),
         Error::Unrecognised(path, error) => {
-            let failure = errors::for_store(*error, &Context { path: path.clone(), ..context.clone() });
+            let failure =
+                errors::for_store(*error, &Context { path: path.clone(), ..context.clone() });
             if path == context.path {
                 return failure;
             }
             let message = format!("the result cannot be installed: {}", failure.message);
-            Failure::new(Kind::Refused, message).hint("make the result again; the node is unchanged")
+            Failure::new(Kind::Refused, message)
+                .hint("create the result again; the node is unchanged")
         }
-        Error::Busy => Failure::new(Kind::Locked, message).hint("wait until that run has ended"),
-        Error::Opened(..) => Failure::new(Kind::Locked, message).hint("stop the server, and keep its service manager from starting it"),
+        Error::Busy => Failure::new(Kind::Locked, message)
+            .hint("wait until the other raftlog process has finished"),
+        Error::Opened(..) => Failure::new(Kind::Locked, message)
+            .hint("stop the server, and prevent its service manager from restarting it"),
         Error::OtherUnfinished { .. } => refused().hints(ways_out()),
         Error::Loss(losses) => {
             let again = without_consent(context).rerun_with(consent_flag(losses).trim_start());
-            Failure::new(Kind::Loss, message + "; nothing was changed").hints([Step::both("to accept that loss", again)])
+            Failure::new(Kind::Loss, message + "; nothing was changed")
+                .hints([Step::both("to accept that loss", again)])
         }
         Error::NodeDiffers => refused()
-            .hint("installing it could lose later writes and votes. If the node still needs a result, make a new one")
+            .hint(
+                "installing this result could lose later writes and votes. If the node still needs \
+                 the change, create the result again",
+            )
             .hints([verify()]),
-        Error::ResultDiffers(_) => refused().hint("use the command exactly as it was printed, or make the result again"),
+        Error::ResultDiffers(_) => {
+            refused().hint("use the command exactly as it was printed, or create the result again")
+        }
         Error::HasRun { .. } => refused()
-            .hint("going on would lose the writes and votes since then, so nothing was changed")
-            .hints([Step::both("to leave the node as it is, and move the old files out of it", context.on_path("discard") + " --to DIR")]),
-        Error::NoChange => Failure::new(Kind::NotFound, message)
-            .hint("name the data directory that was changed. After `raftlog discard`, only a backup has the old files"),
-        Error::KeptMissing(_) => refused().hint("if it is on a disk of its own, mount that disk"),
+            .hint(
+                "continuing would lose the writes and votes made since then, so nothing was \
+                 changed",
+            )
+            .hints([Step::both(
+                "to leave the node as it is, and move the old files out of it",
+                context.on_path("discard") + " --to DIR",
+            )]),
+        Error::NoChange => Failure::new(Kind::NotFound, message).hint(
+            "specify the data directory that was changed. After `raftlog discard`, the old files \
+             can only be restored from a backup",
+        ),
+        Error::KeptMissing(_) => {
+            refused().hint("if the missing path is on a separate disk, mount that disk")
+        }
         Error::Untrusted { .. } => refused().hint("run this command as that user"),
-        Error::Mismatch(_) => Failure::new(Kind::Mismatch, message + "; nothing was changed").hint("check the disk and the memory, and try again"),
+        Error::Mismatch(_) => Failure::new(Kind::Mismatch, message + "; nothing was changed")
+            .hint("check the disk and the memory, and try again"),
         Error::Unfinished(cause) => {
             let cause = failure(*cause, context);
             let kind = if cause.kind == Kind::NoSpace { Kind::NoSpace } else { Kind::Io };
-            let failure = Failure::new(kind, message).hint("correct the cause first, and move no file by hand").hints(ways_out());
+            let failure = Failure::new(kind, message)
+                .hint("fix the cause first, and do not move any files manually")
+                .hints(ways_out());
             Box::new(Failure { causes: cause.causes, ..*failure })
         }
-        Error::Unfit(..) => Failure::new(Kind::Refused, format!("{error}; nothing was changed")).hints([verify()]),
+        Error::Unfit(..) => {
+            Failure::new(Kind::Refused, format!("{error}; nothing was changed")).hints([verify()])
+        }
         _ => refused().hints([verify()]),
     }
 }

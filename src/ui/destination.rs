@@ -97,7 +97,7 @@ pub fn refuse_standard_output(context: Context) -> Result<()> {
         return Ok(());
     }
     let new = unused_name(context.fs.as_ref(), Path::new("new"), "");
-    let message = "- stands for standard output, but this target needs a name on a disk";
+    let message = "- stands for standard output, but this target must be a path on disk";
     Err(Failure::new(Kind::Refused, message)
         .command(context.replacing(&[(&context.path, &[&new])])))
 }
@@ -108,26 +108,29 @@ pub fn refuse_false_promise(context: &Context, source: &Path, dest: &Path) -> Re
     let refused = |why: &str| Failure::new(Kind::Refused, format!("{}: {why}", words::path(dest)));
     let again = |archive: &Path| context.replacing(&[(&context.path, &[archive])]);
     if ["/dev/stdout", "/dev/fd/1", "/proc/self/fd/1"].iter().any(|it| dest.as_os_str() == *it) {
-        let why = "for standard output, the name of the archive is -";
+        let why = "to write to standard output, use - as the archive name";
         return Err(refused(why).command(again("-".as_ref())));
     }
     if Pipe::is_at(dest) {
-        let why = "this is a pipe. For those, the name of the archive is -";
+        let why = "this is a pipe. To write to a pipe, use - as the archive name";
         // Its reader would take the empty output of a dry run for an archive.
         let redirect = if is_dry_run { String::new() } else { format!(" > {}", quoted_path(dest)) };
         return Err(refused(why).command(again("-".as_ref()) + &redirect));
     }
     if fs.metadata(dest).is_ok_and(|it| it.kind == FileKind::Other) {
-        let why = "this is a device or a socket, and an archive needs a new file";
+        let why = "this is a device or a socket, but an archive must be written to a new file";
         return Err(refused(why).command(again(&archive_for(fs, source))));
     }
     let Some(detour) = Detour::to(fs, source, dest) else { return Ok(()) };
     let why = match upload_to(fs, dest) {
-        Some(_) => "this names another machine, but raftlog writes only local files (for a local \
-                    name with a colon, begin with ./)"
-            .to_owned(),
+        Some(_) => {
+            "this is a remote path, but raftlog writes only local files (if a local name contains \
+             a colon, put ./ in front of it)"
+                .to_owned()
+        }
         None => format!(
-            "raftlog does not write .{}, only .tar, .tar.gz and .tar.zst, unencrypted",
+            "raftlog does not write .{} files, only unencrypted .tar, .tar.gz and .tar.zst \
+             archives",
             dest.extension().unwrap_or_default().to_ascii_lowercase().display()
         ),
     };
@@ -156,7 +159,7 @@ impl Detour {
             .unwrap_or_else(|| Detour::by(free_archive(fs, &local)));
         let (file, dest) = (quoted_path(&detour.result), quoted_path(dest));
         detour.commands.push(format!("{program} {file} {dest}"));
-        detour.cautions.push("the upload overwrites a file of that name there".to_owned());
+        detour.cautions.push("the upload overwrites any remote file with the same name".to_owned());
         Some(detour)
     }
 
@@ -190,7 +193,7 @@ impl Detour {
         if is_dry_run || self.commands.is_empty() {
             return vec![Step::run(backup)];
         }
-        let warned = "if backup exits with 3, it has written the archive too: read its warnings, \
+        let warned = "if backup exits with 3, the archive was still written: read the warnings, \
                       then run the rest of the line yourself";
         let command = Step::run(format!("{backup} && {}", self.commands.join(" && ")));
         self.cautions.into_iter().map(Step::say).chain([Step::say(warned), command]).collect()
@@ -243,15 +246,15 @@ pub fn refuse_false_promise_of_log(fs: &dyn Fs, dest: &Path) -> Result<()> {
     });
     let ending = dest.extension().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
     let why = match is_remote {
-        true => "this names another machine, but raftlog writes only local files",
+        true => "this is a remote path, but raftlog writes only local files",
         false if ENCRYPTED.contains(&&*ending) => {
-            "this name promises encryption, but raftlog does not encrypt"
+            "this file extension implies encryption, but raftlog does not encrypt"
         }
         false => return Ok(()),
     };
     let failure = Failure::new(Kind::Refused, format!("{}: {why}", words::path(dest)));
-    let plain =
-        "write it under a plain local name; `raftlog backup NEW -` can then send it into any pipe";
+    let plain = "write to an ordinary local path; `raftlog backup NEW -` can then pipe the result \
+                 to another program";
     Err(failure.hint(plain).hint(PIPEFAIL))
 }
 

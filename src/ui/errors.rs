@@ -55,7 +55,10 @@ pub fn for_io(error: &IoError, context: &Context) -> Box<Failure> {
             failed(Kind::NoSpace).command(format!("df -h {parent}"))
         }
         ErrorKind::OutOfMemory => failed(Kind::Io)
-            .hint("the memory must hold about three times the size of the largest entry; see the limits:")
+            .hint(
+                "raftlog needs memory for about three times the size of the largest entry; check \
+                 the limits:",
+            )
             .command("ulimit -v; free -h"),
         ErrorKind::FileTooLarge => {
             failed(Kind::Io).hint("`ulimit -f` or the file system limits the file size")
@@ -66,7 +69,7 @@ pub fn for_io(error: &IoError, context: &Context) -> Box<Failure> {
             .hint("run raftlog as the owner of the file or directory, or:")
             .command(format!("sudo {}", context.command_line())),
         _ if error.source.raw_os_error() == Some(EIO) => {
-            failed(Kind::Io).command("dmesg | tail").hint("look there for a failing disk")
+            failed(Kind::Io).command("dmesg | tail").hint("check the kernel log for disk errors")
         }
         _ => failed(Kind::Io).command(format!("ls -ld {existing}")),
     }
@@ -106,7 +109,7 @@ fn hints_to_stop_server(path: &Path) -> Vec<Step> {
     vec![
         Step::say(format!("process {pid} still has deleted files of this directory open")),
         Step::both(
-            "If somebody deleted them by mistake, do not end the process, but pause it",
+            "If the files were deleted by mistake, do not terminate the process; pause it instead",
             format!("kill -STOP {pid}"),
         ),
         Step::both(
@@ -130,7 +133,7 @@ fn hints_for_live(found: Option<&Recognised>, context: &Context) -> Vec<Step> {
     let command = words.find_map(|word| COMMANDS.into_iter().find(|name| word == name));
     Vec::from_iter(command.map(|command| match command {
         "compare" => Step::both(
-            "to compare running nodes, give their summaries",
+            "to compare running nodes, create a summary of each node and compare the summaries",
             context.on_path("summary") + " --live",
         ),
         _ => Step::run(context.rerun_with("--live")),
@@ -167,16 +170,18 @@ pub fn for_live(error: live::Error, context: &Context) -> Box<Failure> {
                 (false, _) => {
                     Step::say("to use --pause, run raftlog where it can see the server's process")
                 }
-                (_, false) => Step::both("to pause the server for a moment", pause),
+                (_, false) => Step::both("to pause the server briefly", pause),
                 (_, true) => Step::say("allow a longer --pause"),
             };
             let failure = Failure::new(Kind::Locked, message).hints(exclude).hints([pause]);
-            failure
-                .hints([Step::both("to try for longer", context.rerun_with("--lock-timeout 2m"))])
+            failure.hints([Step::both(
+                "to keep retrying for longer",
+                context.rerun_with("--lock-timeout 2m"),
+            )])
         }
         live::Error::Pause { source, .. } => Failure::new(Kind::Io, message)
             .cause(source)
-            .hint("pausing a process works as in a debugger, and may need root:")
+            .hint("raftlog pauses a process the way a debugger does, which may require root:")
             .command(format!("sudo {}", context.command_line())),
         _ => Failure::new(Kind::Internal, message),
     }
@@ -185,8 +190,10 @@ pub fn for_live(error: live::Error, context: &Context) -> Box<Failure> {
 /// The failure for temporary copies that cannot be written.
 pub fn for_scratch(message: String, context: &Context) -> Box<Failure> {
     let command = format!("TMPDIR=DIR {}", context.command_line());
-    Failure::new(Kind::NoSpace, message)
-        .hints([Step::both("name a directory with room for a copy", command)])
+    Failure::new(Kind::NoSpace, message).hints([Step::both(
+        "specify a directory with enough free space for a temporary copy",
+        command,
+    )])
 }
 
 /// What an operator can do with the log at `path` while the process `holder` uses it.
@@ -240,7 +247,7 @@ pub fn for_store(error: impl Into<OpenError>, context: &Context) -> Box<Failure>
             if path.extension().is_some_and(|end| end == "partial") =>
         {
             Failure::new(Kind::Locked, format!("{error}, which is writing the same target"))
-                .hint("wait until that run has ended, or name another target")
+                .hint("wait until the other process has finished, or specify another target")
         }
         StoreError::Locked { ref holder, .. } => Failure::new(Kind::Locked, error.to_string())
             .hints(hints_for_live(found.as_ref(), context))
@@ -282,7 +289,7 @@ pub fn for_store(error: impl Into<OpenError>, context: &Context) -> Box<Failure>
                         Some(Remedy::NameOne(logs)) => with_each_log(logs, context),
                         _ => Vec::new(),
                     };
-                    failure.hint("give the path of the one you want").hints(commands)
+                    failure.hint("specify the path of the log that you want").hints(commands)
                 }
             }
         }
@@ -301,11 +308,14 @@ fn not_found(mut failure: Box<Failure>, path: &Path, context: &Context) -> Box<F
         return failure.hints(hints);
     }
     if let Some(again) = on_member_of(&path.join("db"), context) {
-        failure.seen = vec!["it holds the store of an etcd member, whose log is elsewhere".into()];
+        failure.seen = vec![
+            "it contains the key-value store of an etcd member, whose log is in another directory"
+                .into(),
+        ];
         return failure.command(again);
     }
     if let Some(again) = on_node_of_state_file(path, context) {
-        return failure.hints([Step::both("name the node's data directory", again)]);
+        return failure.hints([Step::both("specify the node's data directory", again)]);
     }
     let without_from = context.without("--from");
     if context.fs.metadata(path).is_err() {
@@ -395,7 +405,10 @@ pub fn with_archives(fs: &Arc<dyn Fs>, dir: &Path) -> Option<Step> {
         count if count == names.len() => format!("{}/*", quoted_path(dir.components().as_path())),
         _ => archives.join(" "),
     };
-    Some(Step::both("name the archives themselves", format!("raftlog verify {paths}")))
+    Some(Step::both(
+        "specify the archive files instead of their directory",
+        format!("raftlog verify {paths}"),
+    ))
 }
 
 /// The command again, with each of the tables in a redb file that may be a log.
@@ -440,7 +453,7 @@ pub fn for_target(error: StoreError, session: &Session, path: &Path) -> Box<Fail
     if is_unfinished {
         failure.hints = vec![
             Step::run(context.rerun_with("--yes")),
-            Step::say("or look at it first, then remove it"),
+            Step::say("or examine the unfinished target first, then remove it"),
         ];
     } else if failure.kind == Kind::NotFound {
         let command = match session.fs.metadata(parent) {
@@ -450,7 +463,7 @@ pub fn for_target(error: StoreError, session: &Session, path: &Path) -> Box<Fail
         failure.hints = vec![Step::run(command)];
     } else if is_taken && !is_log_of_node(session, path) {
         let again = context.with_paths(&[&unused_name(session.fs.as_ref(), path, "")]);
-        failure.hints.extend(again.map(|again| Step::both("to write under a free name", again)));
+        failure.hints.extend(again.map(|again| Step::both("to write to an unused path", again)));
     }
     failure
 }
@@ -470,7 +483,9 @@ pub fn is_unfinished(error: &StoreError, target: &Path) -> bool {
 }
 
 fn list_groups(groups: impl Iterator<Item = GroupId>) -> Vec<String> {
-    at_most_twenty(groups.map(|group| format!("there is {}", words::group(&group))).collect())
+    at_most_twenty(
+        groups.map(|group| format!("available group: {}", words::group(&group))).collect(),
+    )
 }
 
 pub fn for_missing_group(
@@ -538,10 +553,11 @@ pub fn for_migrate(
             let failure = Failure::new(Kind::Damaged, message);
             let failure = match acceptable_codes(&outcome.findings) {
                 Some(codes) => failure.command(context.rerun_with(&format!("--accept {codes}"))),
-                None if context.has("compact") => failure.hint("only a sound log can be compacted"),
-                None => {
-                    failure.hint("convert a sound backup of this node, not the log of another node")
+                None if context.has("compact") => {
+                    failure.hint("only a log without errors can be compacted")
                 }
+                None => failure
+                    .hint("convert an intact backup of this node, not the log of another node"),
             };
             let repair = remedy::repair_command(&outcome.findings);
             (failure.hints(repair.map(Step::run)).command(context.on_path("verify")), Some(outcome))
@@ -592,7 +608,7 @@ pub fn for_migrate(
             let kept = quoted_path(&set_aside);
             let failure = Failure::new(Kind::Mismatch, message)
                 .hint(format!("the target is kept as {kept}; the source is unchanged"))
-                .hint("try again on another disk, and report this");
+                .hint("try again on another disk, and report this error");
             (failure, None)
         }
         migrate::Error::Cancelled => (Failure::cancelled(context.signal_exit), None),
@@ -600,7 +616,8 @@ pub fn for_migrate(
 }
 
 fn source_changed(message: String) -> Box<Failure> {
-    Failure::new(Kind::Locked, message).hint("stop the program that writes there, then try again")
+    Failure::new(Kind::Locked, message)
+        .hint("stop the program that is writing to the source, then try again")
 }
 
 fn no_space(message: String, target: &Path) -> Box<Failure> {
@@ -633,13 +650,13 @@ pub fn for_bench(error: bench::Error, context: &Context) -> Box<Failure> {
             let mut failure = Failure::new(Kind::NoSpace, message);
             failure.facts.push(("expected", format!("{} free", words::size(needed_bytes))));
             failure.facts.push(("found", words::size(free_bytes)));
-            failure.hint("measure less, or use another --dir").command(free_space())
+            failure.hint("choose a smaller benchmark, or use another --dir").command(free_space())
         }
         bench::Error::Job { .. } | bench::Error::Engine { .. } => {
             Failure::new(Kind::Io, message).command(free_space())
         }
         bench::Error::NoJob { .. } => Failure::new(Kind::Usage, message).hints([Step::both(
-            "to see all names",
+            "to list all job names",
             "raftlog bench --jobs --log 100x128 --rounds 1",
         )]),
         bench::Error::Cancelled => Failure::cancelled(context.signal_exit),
@@ -659,11 +676,12 @@ pub fn for_backup(error: backup::Error, context: &Context) -> Box<Failure> {
         backup::Error::Name { .. } => Failure::new(Kind::Unsupported, message)
             .hint("rename the file, move it out of the data directory, or use --exclude"),
         backup::Error::Changed { .. } if context.has("backup") => source_changed(message).hint(
-            "use --live if the server writes there, or --exclude if it does not need the file",
+            "use --live if the server writes to this file, or --exclude if the server does not \
+             need it",
         ),
         backup::Error::Changed { .. } => source_changed(message),
         backup::Error::TooLarge { .. } => Failure::new(Kind::Unsupported, message)
-            .hint("back up the store alone, without the rest of the data directory"),
+            .hint("back up only the store, without the rest of the data directory"),
         backup::Error::NoSpace { path, .. } => no_space(message, &path),
         backup::Error::Damaged { path, findings } => {
             let message = format!(
@@ -686,19 +704,20 @@ pub fn for_backup(error: backup::Error, context: &Context) -> Box<Failure> {
                 "mkdir {left}; tar -xf {archive} -C {left}; raftlog repair {left}/data --out {new}"
             );
             let differ = match names_files {
-                true => "the files named above differ",
-                false => "the files in it may differ",
+                true => "the files listed above differ",
+                false => "the files in the archive may differ",
             };
             let caution = format!(
-                "{differ} from what was backed up, and `repair` and `verify` cannot find that \
+                "{differ} from what was backed up, and `repair` and `verify` cannot detect such a \
                  change in a format without checksums, such as BoltDB"
             );
-            failure
-                .hint(caution)
-                .hints([Step::both("if there is no other copy, save what is left", save)])
+            failure.hint(caution).hints([Step::both(
+                "if there is no other copy, recover the data that is still readable",
+                save,
+            )])
         }
         backup::Error::Unsupported { .. } => Failure::new(Kind::Unsupported, message)
-            .hint("use the version of raftlog that wrote it, or a newer one"),
+            .hint("use the version of raftlog that wrote the archive, or a newer one"),
         backup::Error::Foreign { path, foreign } => {
             Failure::new(Kind::Unsupported, message).hints(hints_or_inspect(&path, &foreign))
         }
@@ -706,7 +725,7 @@ pub fn for_backup(error: backup::Error, context: &Context) -> Box<Failure> {
             let message = format!("{} differs from what raftlog wrote", path.display());
             let mut failure = Failure::new(Kind::Mismatch, message);
             failure.findings = findings;
-            failure.hint("the file was kept; try again on another disk, and report this")
+            failure.hint("the file was kept; try again on another disk, and report this error")
         }
         backup::Error::Cancelled => Failure::cancelled(context.signal_exit),
     }
@@ -741,14 +760,14 @@ pub fn foreign_hints(path: &Path, foreign: &Foreign) -> Vec<Step> {
             .map(|command| Step::both("restore it with the cluster's keys", command))
             .collect(),
         Foreign::Snapshot { .. } => {
-            [Step::say("restore it with the program that saved it, by one of these:")]
+            [Step::say("restore it with the program that saved it, using one of these commands:")]
                 .into_iter()
                 .chain(restore.map(Step::run))
                 .collect()
         }
         Foreign::Etcd(_) => restore
             .map(Step::run)
-            .chain([Step::say("with etcd 3.4 and older, use etcdctl in the place of etcdutl")])
+            .chain([Step::say("with etcd 3.4 and older, use etcdctl instead of etcdutl")])
             .collect(),
         Foreign::Tree { .. } => {
             let new = new_path(Path::new("unpacked"), "");
@@ -775,7 +794,7 @@ pub fn foreign_hints(path: &Path, foreign: &Foreign) -> Vec<Step> {
             vec![Step::run(format!("unzip {quoted} -d {new}"))]
         }
         Foreign::Other { .. } if is_stream => {
-            vec![Step::both("save it to a file, and check that file", "raftlog verify FILE")]
+            vec![Step::both("save the input to a file, and check that file", "raftlog verify FILE")]
         }
         Foreign::Other { .. } => Vec::new(),
     }

@@ -52,7 +52,7 @@ fn of_group(store: &dyn Store, group: &GroupId, query: &EntryQuery) -> String {
         text += &format!(" from {first} to {last}");
     }
     if selects_only_indexes_in(query, bounds) {
-        text += " with a hole there";
+        text += " with a hole at the requested indexes";
     }
     text
 }

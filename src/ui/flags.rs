@@ -28,7 +28,7 @@ pub const ADVANCED: &str = "Advanced";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum OutputFormat {
-    /// For people
+    /// Human-readable text
     Text,
     /// One JSON document
     Json,
@@ -44,7 +44,7 @@ pub enum OutputFormat {
 
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub struct OutputArgs {
-    /// What to print (old name: --format)
+    /// Output format (old name: --format)
     #[arg(long = "output", alias = "format", value_name = "SHAPE", conflicts_with = "json")]
     pub format: Option<OutputFormat>,
     /// Short for --output json
@@ -57,7 +57,7 @@ pub struct MessageArgs {
     /// How to show progress, on standard error
     #[arg(long, value_name = "WHEN", default_value = "auto", hide_short_help = true)]
     pub progress: progress::Mode,
-    /// Print only errors and what you asked for
+    /// Print only errors and the requested output
     #[arg(short, long, conflicts_with_all = ["verbose", "progress"])]
     pub quiet: bool,
     /// Also print details, how the format was recognised, and how long the command took
@@ -70,7 +70,7 @@ pub struct MessageArgs {
 pub struct StoreArgs {
     #[command(flatten)]
     pub redb: RedbArgs,
-    /// The directory that etcd's flag of this name gives; once for each node, in their order
+    /// The value of etcd's own --wal-dir flag; repeat it for each node, in the order of the nodes
     #[arg(long, value_name = "DIR", hide_short_help = true)]
     pub wal_dir: Vec<PathBuf>,
     /// Wait this long for a store that is in use: 500ms, 5s, 2m
@@ -100,15 +100,16 @@ pub struct ReadingArgs {
 /// The flags of the commands that can work beside a running server.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub struct LiveArgs {
-    /// Work while the server runs
+    /// Work on a live copy while the server runs
     ///
-    /// raftlog copies the files as they are at one instant, without a lock, into TMPDIR or /var/tmp.
-    /// If it cannot prove that instant, it exits with 11.
+    /// raftlog makes a point-in-time copy of the files in TMPDIR or /var/tmp, without locking them.
+    /// If it cannot confirm that the copy is consistent, it exits with 11.
     #[arg(long)]
     pub live: bool,
-    /// If its files change too fast, pause the server for at most this long in all: 200ms
+    /// If the files change too fast, pause the server for at most this long in total: 200ms
     ///
-    /// The server goes on even if raftlog is killed. Stay below the server's election timeout.
+    /// The server resumes even if raftlog is killed. Choose a time shorter than the server's
+    /// election timeout.
     #[arg(long, value_name = "TIME", requires = "live", value_parser = duration, hide_short_help = true)]
     pub pause: Option<Duration>,
 }
@@ -127,7 +128,7 @@ pub struct TargetArgs {
 /// What a change to a node may lose.
 #[derive(Clone, Debug, Default, Args)]
 pub struct LossArgs {
-    /// Change the node even if that loses: entries, vote, or all [default if given alone: all]
+    /// Allow the change to lose data: entries, vote, or all [default without a value: all]
     #[arg(long, value_name = "LOSS", value_delimiter = ',', num_args = 0..=1)]
     #[arg(default_missing_value = "all", hide_possible_values = true)]
     allow_loss: Vec<AllowedLoss>,
@@ -158,7 +159,7 @@ pub struct ConsentArgs {
     #[arg(long, value_name = "NAME", value_delimiter = ',', hide_short_help = true)]
     #[arg(value_parser = one_of(LossName::ALL, LossName::as_str))]
     pub allow_loss: Vec<LossName>,
-    /// Copy the log even if it breaks these rules
+    /// Copy the log even if it has findings with these codes
     #[arg(long, value_name = "CODE", value_delimiter = ',', hide_short_help = true)]
     #[arg(value_parser = one_of(&ACCEPTABLE, Code::as_str))]
     pub accept: Vec<Code>,
@@ -187,7 +188,8 @@ impl GroupArgs {
 /// detect this by itself.
 #[derive(Clone, Debug, Default, Args)]
 pub struct RedbArgs {
-    /// File that says where a redb log has its terms and its vote; `inspect --layout` prints one
+    /// Layout file that describes where a redb log stores its terms and vote; `inspect --layout`
+    /// prints one
     #[arg(long, value_name = "FILE", help_heading = ADVANCED, value_parser = layout_file::read)]
     #[arg(value_hint = clap::ValueHint::FilePath)]
     #[arg(conflicts_with_all = ["redb_schema", "redb_logs_table", "redb_conf_table", "redb_codec", "redb_group_pattern"])]
@@ -196,11 +198,11 @@ pub struct RedbArgs {
     #[arg(long, value_name = "NAME", help_heading = ADVANCED)]
     #[arg(value_parser = PossibleValuesParser::new(schemas::all().map(Schema::name)))]
     pub redb_schema: Option<String>,
-    /// Table with the entries
+    /// Table that contains the entries
     #[arg(long, value_name = "TABLE", conflicts_with = "redb_group_pattern")]
     #[arg(help_heading = ADVANCED)]
     pub redb_logs_table: Option<String>,
-    /// Table with vote and term; {} stands for the group
+    /// Table that contains the vote and term; {} stands for the group
     #[arg(long, value_name = "TABLE", help_heading = ADVANCED)]
     pub redb_conf_table: Option<String>,
     /// Encoding of the entries
@@ -295,11 +297,12 @@ pub fn payload_mode() -> impl TypedValueParser<Value = PayloadMode> {
                  but without passwords"
             }
             PayloadMode::Auto => {
-                "decoded if raftlog knows the program, else base64; for etcd only the method, the \
-                 key and the size of the value; includes the secrets of Consul and Nomad"
+                "decoded if raftlog recognises the application, else base64; for etcd only the \
+                 method, the key and the size of the value; includes the secrets of Consul and \
+                 Nomad"
             }
             PayloadMode::Readable => {
-                "for people: decoded with values, or as text; without tokens and passwords of \
+                "human-readable: decoded with values, or as text; without tokens and passwords of \
                  Consul, etcd and Nomad"
             }
         })
@@ -376,7 +379,7 @@ pub fn duration(text: &str) -> Result<Duration, String> {
     let duration = span.to_duration(SpanRelativeTo::days_are_24_hours()).ok();
     duration
         .and_then(|duration| duration.try_into().ok())
-        .ok_or_else(|| "this is too long".to_owned())
+        .ok_or_else(|| "this duration is too long".to_owned())
 }
 
 /// Parses hexadecimal digits, with or without `0x`.

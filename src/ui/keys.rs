@@ -27,13 +27,13 @@ use crate::vfs::Clock;
 /// The moment whose keys are read.
 #[derive(Debug, Args)]
 pub struct MomentArgs {
-    /// The state just before this entry [default: after the last one]
+    /// Use the state just before this entry [default: the state after the last entry]
     #[arg(long, value_name = "INDEX", conflicts_with = "until")]
     pub before: Option<u64>,
-    /// As --before, for the first entry after this time: 14:04, "2026-12-20 14:04", 2h
+    /// Like --before, for the first entry after this time: 14:04, "2026-12-20 14:04", 2h
     #[arg(long, value_name = "TIME", value_parser = When::of, allow_hyphen_values = true)]
     pub until: Option<When>,
-    /// A backup or the server's own snapshot file, with an earlier state or entries; may be repeated
+    /// A backup or a saved snapshot that provides an earlier state or entries; may be repeated
     #[arg(long, value_name = "BACKUP")]
     pub base: Vec<PathBuf>,
 }
@@ -52,7 +52,7 @@ impl SpellingArgs {
             return Ok(typed.as_bytes().to_vec());
         }
         typed.to_str().and_then(keys::unescaped).ok_or_else(|| {
-            Failure::new(Kind::Usage, "--escaped: a backslash begins no known escape")
+            Failure::new(Kind::Usage, "--escaped: unknown escape sequence after a backslash")
                 .hint(r"write \\, \n, \r, \t, \xNN or \u{NNNN}")
         })
     }
@@ -79,11 +79,8 @@ impl Session {
     ) -> Result<Request> {
         let moment = match (given.before, &given.until) {
             (Some(0), _) => {
-                return Err(Failure::new(
-                    Kind::Usage,
-                    "--before 0: the first entry has the index 1",
-                )
-                .hint("for the newest state, leave out --before"));
+                return Err(Failure::new(Kind::Usage, "--before 0: the first entry has index 1")
+                    .hint("for the newest state, leave out --before"));
             }
             (Some(index), _) => Moment::Before(LogIndex(index)),
             (None, Some(when)) => Moment::Until(self.end_of(when)?),
@@ -111,8 +108,8 @@ pub fn for_source(session: &Session, node: &Path, error: rewind::Error) -> Box<F
             // The usual hints name files inside it, which no other program can open.
             let found = recognise(&session.fs, &path, &OpenOptions::default());
             if failure.kind != Kind::Locked && matches!(found, Ok(Found::Archive(_))) {
-                let unpack = "unpack the archive, and give the data directory in it instead, or \
-                              etcd's file member/snap/db if it holds no log";
+                let unpack = "unpack the archive and specify the data directory in it instead, or \
+                              etcd's file member/snap/db if the archive contains no log";
                 (failure.hints, failure.advice) = (vec![Step::say(unpack)], None);
             }
             failure
@@ -143,15 +140,22 @@ pub fn for_keys(session: &Session, source: &Path, error: Error) -> Box<Failure> 
             Step::both("read the first state after the gap", before(&context, readable)),
             with_base(
                 &context,
-                &format!("a backup with {}, unless there was a restore", missing.words()),
+                &format!(
+                    "a backup that contains {}, unless the gap was caused by a restore",
+                    missing.words()
+                ),
             ),
         ],
         Error::TooEarly { earliest, state_fault, .. } => {
-            let earlier = with_base(&context, "a backup or a saved snapshot from before that");
+            let earlier =
+                with_base(&context, "a backup or a saved snapshot from before that point");
             let later =
                 earliest.map(|it| Step::both("or read the earliest state", before(&context, it)));
             let damaged = state_fault.map(|_| {
-                Step::say("to read what is left of a damaged state, name its file or folder as the source")
+                Step::say(
+                    "to read the intact parts of a damaged state, specify its file or directory as \
+                     the source",
+                )
             });
             [Some(earlier), later, damaged].into_iter().flatten().collect()
         }
@@ -160,7 +164,7 @@ pub fn for_keys(session: &Session, source: &Path, error: Error) -> Box<Failure> 
 }
 
 fn with_base(context: &Context, what: &str) -> Step {
-    Step::both(format!("give {what}"), context.rerun_with("--base BACKUP"))
+    Step::both(format!("provide {what}"), context.rerun_with("--base BACKUP"))
 }
 
 /// The same command for the moment before `index`.
@@ -178,28 +182,32 @@ fn hints_for(refusal: Refusal, context: &Context) -> Vec<Step> {
         Refusal::BeyondLog { .. } => {
             Step::both("for the newest state", context.without("--before"))
         }
-        Refusal::Missing { missing, .. } => {
-            with_base(context, &format!("also a backup whose log has {}", missing.words()))
-        }
+        Refusal::Missing { missing, .. } => with_base(
+            context,
+            &format!("an additional backup whose log contains {}", missing.words()),
+        ),
         Refusal::TimeInGap(_) | Refusal::Undecodable { .. } => {
-            with_base(context, "a backup from before that")
+            with_base(context, "a backup from before that point")
         }
         Refusal::TimeAfterLog { .. } => {
-            let zone = Step::say("a time without a zone is in UTC: add yours, as in 14:04+01:00");
+            let zone = Step::say(
+                "a time without a zone is in UTC: add your UTC offset, as in 14:04+01:00",
+            );
             return vec![Step::both("for the newest state", context.without("--until")), zone];
         }
         Refusal::TimeBeforeLog { .. } => {
-            Step::both("the last entries show their times", last_entries())
+            Step::both("to see the timestamps of the last entries", last_entries())
         }
         Refusal::NoTimes => Step::both(
             "to find the index for --before",
             context.on_path("inspect") + " --entries --key KEY",
         ),
-        Refusal::Foreign { base, .. } | Refusal::UnsoundBase { base, .. } => {
-            Step::say(format!("leave out --base {}, or give another one", quoted_path(&base)))
-        }
+        Refusal::Foreign { base, .. } | Refusal::UnsoundBase { base, .. } => Step::say(format!(
+            "leave out --base {}, or provide a different backup",
+            quoted_path(&base)
+        )),
         Refusal::Replaced { base, .. } | Refusal::Apart(base) | Refusal::IsState(base) => {
-            Step::say(format!("name {} as the source instead", quoted_path(&base)))
+            Step::say(format!("specify {} as the source instead", quoted_path(&base)))
         }
         Refusal::MayPrecedeRestore { step, .. } => Step::say(step),
         _ => Step::run(last_entries()),

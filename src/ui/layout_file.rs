@@ -20,7 +20,7 @@ pub fn read(path: &str) -> Result<RedbSchema, String> {
     let read = File::open(path).and_then(|file| file.take(BYTES_MAX + 1).read_to_end(&mut bytes));
     let layout =
         read.map_err(|error| format!("cannot read it: {error}")).and_then(|_| parse(&bytes));
-    let hint = "\nhint: `raftlog inspect LOG --layout` prints a layout file to begin with";
+    let hint = "\nhint: `raftlog inspect LOG --layout` prints a layout file that you can edit";
     layout.map(|layout| layout.as_schema(path)).map_err(|why| why + hint)
 }
 

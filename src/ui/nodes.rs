@@ -36,11 +36,11 @@ pub enum Stored {
 /// Where the files of a node are.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct Home {
-    /// The summary or the backup, as the operator named it.
+    /// The path of the summary or the backup, as given on the command line.
     pub node: String,
     /// The machine; null if a backup does not record it.
     pub host: Option<String>,
-    /// The path there. Without a host, only its last name is known.
+    /// The path on that machine. Without a host, only its last component is known.
     pub path: PathBuf,
     /// `summary` or `backup`.
     pub kind: &'static str,
@@ -50,16 +50,16 @@ pub struct Home {
     pub live: bool,
 }
 
-/// A result about nodes, some of which may be elsewhere.
+/// A result about nodes, some of which may be on other machines.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "{T}Located")]
 pub struct Located<T> {
     #[serde(flatten)]
     pub value: T,
-    /// Where the nodes are that were given as summaries or backups.
+    /// The locations of the nodes that were given as summaries or backups.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub homes: Vec<Home>,
-    /// What the summaries cannot tell.
+    /// What cannot be determined from the summaries.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub cannot_tell: Vec<Untold>,
     /// What was compared besides the logs.
@@ -84,9 +84,10 @@ impl<T> Located<T> {
             let at = home.made_at.as_ref().map_or(String::new(), |at| format!(", made at {at}"));
             let caveat = match (home.kind, home.live) {
                 (_, true) => {
-                    " with --live. The answer is for that moment, and its server may have gone on"
+                    " with --live. The result applies to that moment, and its server may have \
+                     written more since"
                 }
-                ("backup", _) => ". The answer holds only if its server has not run since",
+                ("backup", _) => ". The result is valid only if its server has not run since",
                 _ => "",
             };
             format!("{} is a {} of {}{at}{caveat}", home.node, home.kind, home.words())
@@ -95,11 +96,13 @@ impl<T> Located<T> {
         untold.sort_by_key(|one| one.kind == UntoldKind::Contents);
         let lines = untold.iter().take(SHOWN).map(|Untold { kind, entries, nodes: [a, b], .. }| match kind {
             UntoldKind::Contents => format!(
-                "a summary cannot tell whether {a} and {b} have the same contents in {}; the terms are the same",
+                "the summaries do not show whether {a} and {b} have the same contents in {}; the \
+                 terms are the same",
                 words::range(entries)
             ),
             _ => format!(
-                "a summary cannot tell at which of {} {a} and {b} first differ; their directories or backups can",
+                "the summaries do not show at which of {} {a} and {b} first differ; compare their \
+                 directories or backups to find out",
                 words::range(entries)
             ),
         });
@@ -224,13 +227,14 @@ impl Session {
             .take(HEAD_BYTES)
             .read_to_end(&mut bytes)
             .map_err(self.io_failure("read", path))?;
-        let again = [Step::both("make it again on the node's machine", "raftlog summary DIR")];
+        let again =
+            [Step::both("create the summary again on the node's machine", "raftlog summary DIR")];
         if !Summary::begins(&bytes) {
             let is_named = path.extension().is_some_and(|end| end == "summary");
             let what = if bytes.is_empty() {
                 "is empty: the command that should have written a summary has failed"
             } else {
-                "holds no summary"
+                "does not contain a summary"
             };
             return match is_piped(path) || is_named {
                 true => Err(Failure::new(Kind::NotFound, format!("{name} {what}")).hints(again)),
@@ -242,7 +246,7 @@ impl Session {
             .map_err(self.io_failure("read", path))?;
         Summary::from_json(&bytes).map(Some).map_err(|error| match error {
             NoSummary::Newer(_) => Failure::new(Kind::Unsupported, format!("{name}: {error}"))
-                .hint("use the raftlog that made it"),
+                .hint("use the version of raftlog that created the summary"),
             _ => Failure::new(Kind::Damaged, format!("{name}: {error}")).hints(again),
         })
     }

@@ -85,7 +85,8 @@ impl Session {
         match opened.description.refuse_set_aside() {
             Err(error) if path.is_dir() => {
                 let context = self.context(path);
-                let verify = Step::both("to see what became of the log", context.on_path("verify"));
+                let verify =
+                    Step::both("to find out what happened to the log", context.on_path("verify"));
                 Err(errors::for_store(error, &context).hints([verify]))
             }
             _ => Ok(()),

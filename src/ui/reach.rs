@@ -89,12 +89,11 @@ impl Session {
             let is_tar = block.get(257..262) == Some(b"ustar");
             if len == 0 && !is_tar && !backup::is_zip(&block) && Packing::of(&block).is_none() {
                 let message = format!(
-                    "{}: a pipe must hold an archive, and this one does not",
+                    "{}: input from a pipe must be an archive, but this input is not",
                     words::path(path)
                 );
-                return Err(
-                    Failure::new(Kind::NotFound, message).hint("save it in a file, and name that")
-                );
+                return Err(Failure::new(Kind::NotFound, message)
+                    .hint("save the input to a file, and specify that file"));
             }
             copy.write_at(len, &block).map_err(no_copy)?;
             len += block.len() as u64;
@@ -127,7 +126,7 @@ impl Session {
             // These hold no log.
             backup::Error::Foreign { path, foreign } => {
                 if let Some(again) = errors::on_member_of(&path, &self.context(&path)) {
-                    let what = "this is the store of an etcd member, and not its log";
+                    let what = "this is the key-value store of an etcd member, not its log";
                     let message = format!("{}: {what}", words::path(&path));
                     return Failure::new(Kind::Unsupported, message).command(again);
                 }
@@ -186,13 +185,14 @@ impl Reached {
             *line = line.replacen(&inside, "", 1);
         }
         failure.message =
-            format!("{}: this archive holds more than one Raft log", words::path(name));
+            format!("{}: this archive contains more than one Raft log", words::path(name));
         let new = new_path(Path::new("restored"), "");
         let unpack = match backup::begins_as_backup(&OsFs, name) {
             true => Step::run(format!("raftlog restore {} {new}", quoted_path(name))),
             false => Step::say("unpack the archive"),
         };
-        failure.hints = vec![unpack, Step::say("then name one of the logs in the new directory")];
+        failure.hints =
+            vec![unpack, Step::say("then specify one of the logs in the new directory")];
         failure.advice = None;
     }
 }

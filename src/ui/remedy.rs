@@ -26,11 +26,11 @@ use crate::vfs::parent_of;
 /// The last resort, in short.
 pub use crate::store::NO_LOG_LEFT;
 
-const NOT_A_COPY: &str =
-    "If that log is a copy from an earlier time, do not start a node of a cluster with it";
-const BACKUP_LOSES: &str = "A restore destroys every write of an only voter since its backup";
-const AFTER_LEADER: &str = "start this node only when the others have a leader";
-const PACKS: &str = "`raftlog backup` packs the directory as it is";
+const NOT_A_COPY: &str = "If that log is an outdated copy, do not start a cluster member with it";
+const BACKUP_LOSES: &str =
+    "In a single-node cluster, a restore destroys every write made since the backup";
+const AFTER_LEADER: &str = "start this node only after the other nodes have elected a leader";
+const PACKS: &str = "`raftlog backup` archives the directory unchanged";
 
 /// What to do about a finding.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
@@ -38,16 +38,16 @@ const PACKS: &str = "`raftlog backup` packs the directory as it is";
 pub struct WordedRemedy {
     /// Its name, in kebab-case. The list of names may grow.
     pub name: &'static str,
-    /// What is gone afterwards: `nothing`, `torn-write`, `unproven-entries`, `own-copy`,
+    /// What is lost afterwards: `nothing`, `torn-write`, `unproven-entries`, `own-copy`,
     /// `later-writes` or `own-copy-or-later-writes`.
     pub loses: &'static str,
-    /// The entries that are gone afterwards, as far as their indexes are known.
+    /// The entries that are lost afterwards, as far as their indexes are known.
     pub lost: Vec<LostEntries>,
     /// The steps, in order.
     pub steps: Vec<Step>,
 }
 
-/// Entries that a remedy gives up.
+/// Entries that are lost by applying a fix.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct LostEntries {
     /// The first index.
@@ -173,7 +173,8 @@ fn words_for(advice: &Advice) -> Words {
         }
         Remedy::KeepOne => Words::sentences(
             "keep-one",
-            &["Find out which of the two belongs here, and move the other away"],
+            &["Find out which of the two belongs to this node, and move the other out of the \
+               directory"],
         ),
         Remedy::BackUpAll => Words::sentences("back-up-all", &["Back up the whole data directory"]),
         Remedy::Repair(effect) => {
@@ -188,13 +189,17 @@ fn words_for(advice: &Advice) -> Words {
         }
         Remedy::Copy(format) => {
             let command = converting(subject, format!(" --to {format}"));
-            Words::new("copy", "", [Step::both("a copy is free of this fault", command)])
+            Words::new("copy", "", [Step::both("rewrite the log to remove this problem", command)])
         }
         Remedy::RewriteTimes(log, form) => {
             let flag = format!("--time-form {}", time_form_word(*form));
             let command = converting(log, format!(" --to boltdb {flag}"));
-            let ending = format!("; `raftlog migrate` writes the other form with {flag}");
-            Words::new("rewrite-times", ending, [Step::both("convert to the other form", command)])
+            let ending = format!("; `raftlog migrate` writes the other time encoding with {flag}");
+            Words::new(
+                "rewrite-times",
+                ending,
+                [Step::both("convert the log to the other time encoding", command)],
+            )
         }
         Remedy::Convert { log, new, format, .. } => {
             let new = if new == log { String::new() } else { format!(" {}", quoted_path(new)) };
@@ -230,7 +235,7 @@ fn words_for(advice: &Advice) -> Words {
             Words { before, ..Words::new(name, ending, steps) }
         }
         Remedy::CutTail(_, len) => {
-            let say = format!("Before you start the node, cut off the file at byte {len}");
+            let say = format!("Before you start the node, truncate the file to {len} bytes");
             Words::new("cut-tail", format!(". {say}"), [applying("cut-tail", &say)])
         }
         Remedy::SaveAndStop => {
@@ -251,7 +256,7 @@ fn words_for(advice: &Advice) -> Words {
             Words::new("restore-file", ending, said(&sentences))
         }
         Remedy::RestoreLog => {
-            Words::sentences("restore-log", &[BACKUP_LOSES, "Restore the log that was here before"])
+            Words::sentences("restore-log", &[BACKUP_LOSES, "Restore the node's previous log"])
         }
         Remedy::Rejoin(how) => {
             let may_restore = how.other_log.is_none() && how.is_only_voter != Some(false);
@@ -262,51 +267,54 @@ fn words_for(advice: &Advice) -> Words {
             Words { may_restore: true, ..rejoin.deleting_nothing(survivor.as_ref()) }
         }
         Remedy::KeepImport(unfinished) => {
-            let keep = format!("An interrupted import has left {}: keep it", unfinished.display());
+            let keep =
+                format!("Keep {}, which was left by an interrupted import", unfinished.display());
             Words::sentences("keep-import", &[keep]).deleting_nothing(None)
         }
         Remedy::FindLog => Words::sentences(
             "find-log",
-            &[
-                "This node's log may be stored elsewhere: look at the stray files that raftlog lists (R117)",
-            ],
+            &["This node's log may be stored elsewhere: check the unexpected files that raftlog \
+               lists (R117)"],
         ),
         Remedy::RestoreOrContinue => Words::sentences(
             "restore-or-continue",
-            &[
-                "this node is the only voter, so no other node can give back what it has lost: restore a \
-               backup, or continue without that",
-            ],
+            &["this node is the sole voter, so no other node has the lost data: restore a \
+                 backup, or continue without that data"],
         ),
         Remedy::StartAfterLeader { has_other_voters } => {
-            let start = "start this node only when the others have a leader, which sends it the missing entries";
+            let start = "start this node only after the other nodes have elected a leader, which \
+                         will send it the missing entries";
             let text = match has_other_voters {
                 true => start.to_owned(),
-                false => format!("in a cluster, {start}; a single node needs a backup"),
+                false => format!("in a cluster, {start}; a single-node cluster needs a backup"),
             };
             Words::sentences("start-after-leader", &[text])
         }
         Remedy::NameDirectory(dir) => {
             Words::new("name-directory", "", [Step::run(location::command("verify", dir, ""))])
         }
-        Remedy::NameOne(_) => Words::sentences("name-one", &["give the path of the one you want"]),
+        Remedy::NameOne(_) => {
+            Words::sentences("name-one", &["specify the path of the log that you want"])
+        }
         Remedy::RenameSegments => Words::sentences(
             "rename-segments",
-            &["take all but one copy of each segment out of the directory, then try again"],
+            &["move all but one copy of each segment out of the directory, then try again"],
         ),
         Remedy::FindNames => Words::sentences(
             "find-names",
             &[
-                "keep all files, and take their names from a backup or an old listing of the directory",
+                "keep all files, and look up their original names in a backup or an old directory \
+                 listing",
                 &format!("If you cannot find all names, {NO_LOG_LEFT}"),
             ],
         ),
         Remedy::Start(last) => Words::sentences("start", &starting(*last)).deleting_nothing(None),
         Remedy::StartOnSnapshot(_, last) => {
-            let restore = format!("If a backup reaches beyond entry {last}, restore it");
+            let restore =
+                format!("If you have a backup that extends beyond entry {last}, restore it");
             let away = format!(
-                "If not, and if no other server has joined since, move the log away and start this one: only \
-                 entries after {last} are lost"
+                "If not, and if no other server has joined since, move the log aside and start \
+                 this node: only entries after {last} are lost"
             );
             let ending = format!(". {restore}. {away}{}", ending_of(&NEW_TERM_STEPS));
             let steps = vec![Step::say(restore), applying("start", &away)];
@@ -318,12 +326,14 @@ fn words_for(advice: &Advice) -> Words {
                 [_] => applying(
                     name,
                     &format!(
-                        "unless the log is another cluster's, write the id of its only member into {file}"
+                        "unless the log is from another cluster, write the id of its only member \
+                         into {file}"
                     ),
                 ),
                 ids => Step::both(
                     format!(
-                        "as ID for {file}, take the one of these ids that no other node has: {}",
+                        "write the node's id into {file}; replace ID with whichever of these ids \
+                         no other node uses: {}",
                         ids.join(", ")
                     ),
                     command_to_carry_out(subject, name, Losses::NONE) + " --member ID",
@@ -348,10 +358,10 @@ pub fn conditions(remedy: &Remedy) -> Vec<String> {
 
 fn starting(last: LogIndex) -> [String; 2] {
     [
-        format!("If a backup reaches beyond entry {last}, restore it"),
+        format!("If you have a backup that extends beyond entry {last}, restore it"),
         format!(
-            "If not, and if no other server has joined since, start this one as it is: only entries after \
-             {last} are lost"
+            "If not, and if no other server has joined since, start this node as it is: only \
+             entries after {last} are lost"
         ),
     ]
 }
@@ -504,19 +514,22 @@ pub fn backup_step(subject: &Path) -> Step {
     let node = Recognised::around(&OsFs, subject).data_dir;
     let node = node.as_deref().unwrap_or(subject);
     let archive = new_path(&subject_name(node), ".tar.gz");
-    Step::both("save the node as it is", location::command("backup", node, &format!(" {archive}")))
+    Step::both(
+        "back up the node in its current state",
+        location::command("backup", node, &format!(" {archive}")),
+    )
 }
 
 /// What a repair with this `effect` keeps, and the sentence before its command.
 pub fn repair_words(effect: RepairEffect) -> (Vec<String>, &'static str) {
-    let saves = "save what can be proven";
+    let saves = "recover the data that can be verified";
     let (result, say) = match effect {
         RepairEffect::KeepsTransaction(number) => (format!("keeps transaction {number}"), saves),
         RepairEffect::DropsRecord => {
             ("writes a log without this record".to_owned(), "remove this record from the log")
         }
         RepairEffect::Decides => {
-            ("says what to do next".to_owned(), "determine how far the log reaches")
+            ("reports what to do next".to_owned(), "determine where the log ends")
         }
         RepairEffect::Completes => (
             "writes a directory with every entry".to_owned(),
@@ -528,8 +541,8 @@ pub fn repair_words(effect: RepairEffect) -> (Vec<String>, &'static str) {
         RepairEffect::FindsSegments => ("recovers their entries".to_owned(), saves),
         RepairEffect::RebuildsList(file) => {
             let vote = format!(
-                "It recovers term and vote only if {file} still has them; otherwise take them from a backup of \
-                 that file"
+                "It recovers the term and vote only if {file} still contains them; otherwise \
+                 restore them from a backup of that file"
             );
             return (vec!["A repair recovers them".to_owned(), vote], saves);
         }
@@ -544,7 +557,7 @@ fn remarks_on(disorder: &Disorder, changes: &[FileChange]) -> (Vec<String>, Vec<
     let before = match (disorder, changes.first()) {
         (Disorder::Newer(other), Some(FileChange::Move(log, _))) => {
             let (log, other) = (quoted_path(log), quoted_path(other));
-            vec![format!("`raftlog diff {log} {other}` shows what the older log lacks")]
+            vec![format!("`raftlog diff {log} {other}` shows what is missing from the older log")]
         }
         _ => Vec::new(),
     };
@@ -564,11 +577,13 @@ fn remarks_on(disorder: &Disorder, changes: &[FileChange]) -> (Vec<String>, Vec<
 
 fn rearranging(disorder: &Disorder, changes: &[FileChange]) -> String {
     let say = match (disorder, changes.last()) {
-        (Disorder::Moved, _) => "If somebody moved the log there, move it back",
-        (Disorder::Nested(_), _) => "In this case, move the folder up before you start the server",
+        (Disorder::Moved, _) => "If the log was moved there, move it back",
+        (Disorder::Nested(_), _) => {
+            "In this case, move the directory up one level before you start the server"
+        }
         (Disorder::Newer(other), _) => {
             return format!(
-                "If {} is this node's log, put it in the place of the older one",
+                "If {} is this node's log, replace the older log with it",
                 quoted_path(other)
             );
         }
@@ -605,14 +620,16 @@ fn moving_away(obstacle: Obstacle, paths: &[PathBuf]) -> (&'static str, Vec<Stri
         Obstacle::BrokenSnapshots => (
             ". ",
             &[&format!(
-                "The log has every entry from 1 on, so the server needs no snapshot: move the broken \
-                 ones out of {}, and it starts from its log",
+                "The log contains every entry from index 1, so the server needs no snapshot: move \
+                 the damaged snapshots out of {}, and the server will start from its log",
                 parent_of(first).display()
             )],
         ),
-        Obstacle::Vote => {
-            (". ", &["This node is the only voter and needs no vote: move the file away"])
-        }
+        Obstacle::Vote => (
+            ". ",
+            &["This node is the sole voter, so it does not need the stored vote: move the file \
+                 out of the directory"],
+        ),
         Obstacle::Unneeded => {
             (". ", &[&format!("Nothing is lost if you move {names} out of the directory")])
         }
@@ -620,14 +637,17 @@ fn moving_away(obstacle: Obstacle, paths: &[PathBuf]) -> (&'static str, Vec<Stri
             ". ",
             &[
                 &format!("Move {names} out of the directory"),
-                "That loses no entry, but the newest vote may be gone",
+                "No entries are lost, but the most recent vote may be lost",
             ],
         ),
-        Obstacle::SnapshotCopy => (": ", &["move the copy away"]),
-        Obstacle::Stray => ("; ", &["move it away"]),
+        Obstacle::SnapshotCopy => (": ", &["move the copy out of the directory"]),
+        Obstacle::Stray => ("; ", &["move it out of the directory"]),
         Obstacle::ForeignSegment => (
             ": ",
-            &["move it away", "If the other segments are the wrong ones, move those away instead"],
+            &[
+                "move it out of the directory",
+                "If the other segments are the wrong ones, move those out instead",
+            ],
         ),
         _ => (": ", &["remove it before the next start"]),
     };
@@ -637,7 +657,7 @@ fn moving_away(obstacle: Obstacle, paths: &[PathBuf]) -> (&'static str, Vec<Stri
 fn saving_open_files(pid: u32, file: Option<&(PathBuf, PathBuf)>, node: &Path) -> Vec<Step> {
     let pause = Step::both("pause the process", format!("kill -STOP {pid}"));
     let Some((open, _)) = file else {
-        let copy = "copy each file of the log that this list calls deleted";
+        let copy = "copy each file of the log that this list marks as deleted";
         return vec![pause, Step::both(copy, format!("ls -l /proc/{pid}/fd"))];
     };
     let copy = unused_name(&OsFs, &subject_name(node), ".saved.db");
@@ -651,10 +671,13 @@ fn saving_open_files(pid: u32, file: Option<&(PathBuf, PathBuf)>, node: &Path) -
             "copy the log out of the process",
             format!("cp -p {open} {saved} && sync {saved}"),
         ),
-        Step::both("go on only if the copy has no error", location::command("verify", &copy, "")),
-        Step::say("Ending the process destroys the deleted log, and leaves only your copy"),
-        Step::both("End it", format!("cmp {open} {saved} && kill -KILL {pid}")),
-        Step::both("put the copy in place", command_to_apply_later(&copy, node, Losses::NONE)),
+        Step::both(
+            "continue only if the copy has no errors",
+            location::command("verify", &copy, ""),
+        ),
+        Step::say("Terminating the process destroys the deleted log, and leaves only your copy"),
+        Step::both("Terminate the process", format!("cmp {open} {saved} && kill -KILL {pid}")),
+        Step::both("install the copy", command_to_apply_later(&copy, node, Losses::NONE)),
     ]
 }
 
@@ -670,8 +693,9 @@ fn restoring(lost: LostFile, otherwise: WithoutBackup) -> (&'static str, Vec<Str
         WithoutBackup::MoveAway => (
             ". ",
             &[
-                "Restore the store that belongs here",
-                "If there is none, move this one away; `raftlog verify` then says what to do next",
+                "Restore the key-value store that belongs to this node",
+                "If you do not have it, move the current store out of the directory; `raftlog \
+                 verify` then reports what to do next",
             ],
         ),
         WithoutBackup::NewMember(command, applied) => (
@@ -679,9 +703,10 @@ fn restoring(lost: LostFile, otherwise: WithoutBackup) -> (&'static str, Vec<Str
             &[
                 restore,
                 &format!(
-                    "This is the only member, so you can also make a new member from the store, with \
-                     `{command}` and --skip-hash-check (from 3.5.10 on also --bump-revision 1000000000 \
-                     --mark-compacted): the store records that it has applied the entries up to {applied}"
+                    "This is a single-node cluster, so you can also create a new member from the \
+                     store, with `{command}` and --skip-hash-check (in 3.5.10 and later, also \
+                     --bump-revision 1000000000 --mark-compacted): the store records that it has \
+                     applied the entries up to {applied}"
                 ),
             ],
         ),
@@ -689,13 +714,14 @@ fn restoring(lost: LostFile, otherwise: WithoutBackup) -> (&'static str, Vec<Str
             "; ",
             &[
                 restore,
-                "This is the only member, so no other node has the data",
-                "An older backup loses every later write, unless `raftlog rewind --base` joins it with this log",
+                "This is a single-node cluster, so no other node has the data",
+                "Restoring an older backup loses every later write, unless `raftlog rewind --base` \
+                 combines the backup with this log",
             ],
         ),
         _ => (
             "; ",
-            &[&format!("{restore}, or remove the member from the cluster and let it join again")],
+            &[&format!("{restore}, or remove the member from the cluster and let it rejoin")],
         ),
     };
     (joint, sentences.iter().copied().map(str::to_owned).collect())

@@ -83,12 +83,12 @@ impl Rebuild {
     pub fn pointer(&self) -> String {
         let command = if self.is_in_place() { "repair --in-place" } else { "rewind" };
         let claim = match (self.is_only_voter, self.rescue.best_without_backup()) {
-            (true, Some(_)) => "this only voter keeps most",
-            (true, None) => "if you have a backup, this only voter keeps more",
-            (false, Some(_)) => "an only voter keeps most",
-            (false, None) => "an only voter that has a backup keeps more",
+            (true, Some(_)) => "this single-node cluster keeps the most data",
+            (true, None) => "if you have a backup, this single-node cluster keeps more data",
+            (false, Some(_)) => "a single-node cluster keeps the most data",
+            (false, None) => "a single-node cluster that has a backup keeps more data",
         };
-        format!("{claim} with the `raftlog {command}` below")
+        format!("{claim} with the `raftlog {command}` command below")
     }
 
     /// The rewinds, and then the `usual` steps. Those cannot harm a rebuilt node, because each command
@@ -133,16 +133,19 @@ impl Rebuild {
         let (voters, condition) = match self.is_only_voter {
             // Damage can hide the entries that added other voters.
             true => (
-                "This node is the only voter that its files show: if you know of others, let it join again instead",
+                "This node is the sole voter according to its files: if you know of other voters, \
+                 let it rejoin the cluster instead",
                 "",
             ),
             false => (
-                "The files do not show whether this node is the only voter, and a `rewind` is right only if it is",
-                "this is the only voter and ",
+                "The files do not show whether this is a single-node cluster, and `rewind` is safe \
+                 only for a single-node cluster",
+                "this is a single-node cluster and ",
             ),
         };
         let newer_backup = format!(
-            "The last readable entry is {last}: if {condition}a backup reaches further, restore that instead of these steps"
+            "The last readable entry is {last}: if {condition}a backup extends further, restore \
+             that backup instead of following these steps"
         );
         vec![Step::say(voters), Step::say(newer_backup)]
     }
@@ -167,8 +170,8 @@ impl Rebuild {
         let condition = match (self.is_only_voter, condition) {
             (true, None) => String::new(),
             (true, Some(it)) => format!("if {it}, "),
-            (false, None) => "if this is the only voter, ".to_owned(),
-            (false, Some(it)) => format!("if this is the only voter and {it}, "),
+            (false, None) => "if this is a single-node cluster, ".to_owned(),
+            (false, Some(it)) => format!("if this is a single-node cluster and {it}, "),
         };
         Step::both(format!("{condition}keep every entry up to {last}"), self.command(last, base))
     }
@@ -177,7 +180,7 @@ impl Rebuild {
     pub fn step_with_backup(&self) -> Option<Step> {
         let needed = self.rescue.backup_reaches?;
         let reach =
-            if needed.0 > 0 { format!(" that reaches entry {needed}") } else { String::new() };
+            if needed.0 > 0 { format!(" that extends to entry {needed}") } else { String::new() };
         let condition = format!(
             "BACKUP is a backup or a saved snapshot{reach}, and the cluster was not restored since it was taken"
         );
@@ -190,7 +193,8 @@ impl Rebuild {
         let rewind = |condition, last| self.step(condition, last, "");
         let loss = |last: LogIndex| {
             Step::say(format!(
-                "The next command leaves out the entries after {last}, so its result lacks their writes"
+                "The next command leaves out the entries after {last}, so their writes are missing \
+                 from its result"
             ))
         };
         let mut steps = match (rescue.best_without_backup(), joined) {
@@ -202,26 +206,28 @@ impl Rebuild {
             }
             (Some(last), Some(joined)) => {
                 let refused = format!(
-                    "If `{name}` refuses a backup that reaches beyond entry {last}, stop here and follow the steps of that refusal"
+                    "If `{name}` refuses a backup that extends beyond entry {last}, stop here and \
+                     follow the steps in its error message"
                 );
-                let condition = format!("no backup reaches beyond entry {last}");
+                let condition = format!("no backup extends beyond entry {last}");
                 vec![joined, Step::say(refused), loss(last), rewind(Some(condition), last)]
             }
             (None, joined) => Vec::from_iter(joined),
         };
         let otherwise = match rescue.best_without_backup() {
-            Some(_) => format!("no `{name}` works"),
+            Some(_) => format!("no `{name}` command succeeds"),
             None => "you have no such backup".to_owned(),
         };
         let then = [
             match self.is_in_place() {
-                true => "Once one of these commands has worked, stop there",
+                true => "As soon as one of these commands succeeds, skip the remaining steps",
                 false => {
-                    "Once a `rewind` has worked, run the step that it prints, which puts the result in place, and stop there"
+                    "As soon as a `rewind` succeeds, run the command that it prints to install the \
+                     result, and skip the remaining steps"
                 }
             },
             &format!(
-                "A restore destroys every write after its backup, so read on only if {otherwise}"
+                "A restore destroys every write after its backup, so continue only if {otherwise}"
             ),
         ];
         steps.extend(then.map(Step::say));

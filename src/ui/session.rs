@@ -282,7 +282,8 @@ impl Session {
             self.print_failure(failure);
         }
         if let Some(chown) = &answer.chown {
-            let step = Step::both("the server may not be able to open this; run as root", chown);
+            let step =
+                Step::both("the server may not be able to open the new files; run as root", chown);
             tell(&step.lines(&self.err.warning("owner:"), self.err));
         }
         if !is_quiet {
@@ -370,8 +371,10 @@ impl Session {
             Err(Stopped::Failed(error)) => {
                 let failure =
                     Failure::new(Kind::Io, "cannot write to standard output").cause(error);
-                let check =
-                    Step::both("check where the output goes, and the free space", "df -h .");
+                let check = Step::both(
+                    "check where the output is redirected to, and the free space there",
+                    "df -h .",
+                );
                 self.print_failure(&failure.hints([check]))
             }
         }
@@ -437,11 +440,11 @@ impl OutputArgs {
     /// Refuses the shapes that only one other command has.
     pub fn refuse_foreign(self, command: &str) -> Result<()> {
         if self.format == Some(OutputFormat::Script) && command != "export" {
-            let failure = Failure::new(Kind::Usage, format!("{command} prints no script"));
+            let failure = Failure::new(Kind::Usage, format!("{command} cannot print a script"));
             return Err(failure.command("raftlog export PATH --output script"));
         }
         if self.is_prometheus() && command != "verify" {
-            let failure = Failure::new(Kind::Usage, format!("{command} prints no metrics"));
+            let failure = Failure::new(Kind::Usage, format!("{command} cannot print metrics"));
             return Err(failure.command("raftlog verify PATH --output prometheus"));
         }
         Ok(())
@@ -459,7 +462,7 @@ impl OutputArgs {
             "summary" => "json",
             _ => "text or json",
         };
-        let message = format!("{command} prints one result: --output is {shapes}");
+        let message = format!("{command} prints a single result: --output must be {shapes}");
         let hint = "jsonl and csv are for ls, and for inspect --entries and --records";
         Err(Failure::new(Kind::Usage, message).hint("--output json").hint(hint))
     }

@@ -10,9 +10,9 @@ use crate::ui::report::{Paint, words};
 /// One thing to do.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Step {
-    /// What to do, or under which condition; null if the command says it all.
+    /// What to do, or under which condition; null if the command needs no explanation.
     pub say: Option<String>,
-    /// The command for `sh`; null if the step needs a person.
+    /// The command for `sh`; null if the step must be done manually.
     pub command: Option<String>,
     /// What the text shows instead.
     #[serde(skip)]

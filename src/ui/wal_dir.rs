@@ -17,17 +17,19 @@ impl Session {
             let message =
                 format!("expected --wal-dir {} times, found it {} times", nodes.len(), dirs.len());
             return Err(Failure::new(Kind::Usage, message)
-                .hint("give it once for each node, in their order"));
+                .hint("give --wal-dir once for each node, in the order of the nodes"));
         }
         for (node, dir) in nodes.iter().map(AsRef::as_ref).zip(&dirs) {
             self.fs.list(dir).map_err(self.io_failure("list", dir))?;
             let Some(place) = usual_place_of_log(self.fs.as_ref(), node) else {
                 let message = format!(
-                    "{}: --wal-dir is for a data directory, and this has no folder member",
+                    "{}: --wal-dir needs an etcd data directory, but this path has no `member` \
+                     subdirectory",
                     node.display()
                 );
-                return Err(Failure::new(Kind::Usage, message)
-                    .hint("name etcd's --data-dir, or the log alone without this flag"));
+                return Err(Failure::new(Kind::Usage, message).hint(
+                    "specify etcd's --data-dir, or specify only the log and leave out --wal-dir",
+                ));
             };
             if self.fs.canonicalize(&place).ok() != self.fs.canonicalize(dir).ok() {
                 let graft = Graft::new(Arc::clone(&self.fs), &place, dir);

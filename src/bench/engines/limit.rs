@@ -133,7 +133,9 @@ impl BareWrites {
             target.file = match crate::vfs::os::open_direct(&target.path) {
                 Ok(file) => Arc::from(file),
                 Err(error) => {
-                    return Ok(Err(format!("direct writes do not work here: {error}")));
+                    return Ok(Err(format!(
+                        "direct I/O is not supported in this directory: {error}"
+                    )));
                 }
             };
         }

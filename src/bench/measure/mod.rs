@@ -124,7 +124,7 @@ fn measure_opening(setup: &Setup<'_>) -> Result<Outcome, Error> {
     };
     let wanted = setup.cell.extent;
     if found != wanted {
-        let message = format!("it found {found} entries, expected {wanted}");
+        let message = format!("the engine returned {found} entries, expected {wanted}");
         return Err(wrong_answer(setup, message));
     }
     let mut histogram = Histogram::default();
@@ -208,9 +208,9 @@ fn measure_raft_fastlog_operation(log: &dyn Log, setup: &Setup<'_>) -> Result<Ou
             }
         }
         // A wrong answer must not count, however fast it is.
-        is_correct
-            .then_some(Some(step))
-            .ok_or_else(|| wrong_answer(setup, "it did not find what it stored".to_owned()))
+        is_correct.then_some(Some(step)).ok_or_else(|| {
+            wrong_answer(setup, "the engine did not return the data that was stored".to_owned())
+        })
     })
 }
 

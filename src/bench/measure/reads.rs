@@ -58,7 +58,10 @@ fn read(log: &dyn Log, setup: &Setup<'_>, last: u64, seed: Seed) -> Result<Outco
         let found = range.map_or(Ok(0), |range| log.read(range))?;
         let wanted = operations.saturating_mul(cell.value.0 as u64);
         if found != wanted {
-            return Err(wrong_answer(setup, format!("it read {found} bytes, expected {wanted}")));
+            return Err(wrong_answer(
+                setup,
+                format!("the engine read {found} bytes, expected {wanted}"),
+            ));
         }
         Ok(Some(Step { operations, bytes: 0 }))
     })

@@ -46,7 +46,8 @@ pub(super) fn run(session: &Session, arguments: &Export) -> Result<Exit> {
                 let can_rewind =
                     matches!(error, Error::OtherServer(Some(it)) if it.operation.undo.is_some());
                 let copy = before.filter(|_| can_rewind).map(|before| {
-                    let say = "the server shows its earlier state on a copy of the node";
+                    let say =
+                        "to see the earlier state, start the server on a rewound copy of the node";
                     Step::both(say, rewind(before.to_string()))
                 });
                 Failure::new(Kind::Unsupported, message).hints(copy).hints([entries(
@@ -59,7 +60,8 @@ pub(super) fn run(session: &Session, arguments: &Export) -> Result<Exit> {
     })?;
     if arguments.is_for_keys() {
         let message = format!(
-            "{}: jobs are exported whole, as JSON, and only --before chooses their state",
+            "{}: jobs are always exported all together as JSON, and only --before can select an \
+             earlier state",
             words::path(path)
         );
         return Err(Failure::new(Kind::Unsupported, message)

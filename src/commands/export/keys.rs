@@ -21,7 +21,10 @@ pub(super) fn run(
     let (namespaces, failed) =
         (&arguments.namespace, |error| for_keys(session, &arguments.node, error));
     if !namespaces.is_empty() && restore.namespace_of.is_none() {
-        let message = format!("--namespace is for Kubernetes, and this is {}", opened.server.name);
+        let message = format!(
+            "--namespace applies only to Kubernetes data, but this source is from {}",
+            opened.server.name
+        );
         return Err(Failure::new(Kind::Usage, message).hint("choose the keys with --prefix"));
     }
     let state = opened.read(&mut session.watch()).map_err(failed)?;
@@ -63,7 +66,8 @@ pub(super) fn run(
     }
     if misses_selection && restored.left_out.is_empty() {
         text.push_str(
-            "warning: no key matches; for keys that were deleted, give that entry as --before\n",
+            "warning: no key matches; to export deleted keys, pass the index of the deletion to \
+             --before\n",
         );
     }
     text.push_str(&left_out(&restored, form, session.flags.messages.verbose));
@@ -71,13 +75,14 @@ pub(super) fn run(
     for deletion in &half_done {
         let what = words::escaped(&deletion.what);
         text.push_str(&format!(
-            "warning: the deletion of {what} begins at entry {}, so it is half done here\n",
+            "warning: the deletion of {what} begins at entry {}, so it is only partly applied in \
+             this state\n",
             deletion.begins
         ));
     }
     if let Some(begins) = half_done.iter().map(|it| it.begins).min() {
         let earlier = Step::both(
-            "export the state before that",
+            "export the state before the deletion",
             before(&session.context(&arguments.node), begins),
         );
         text.push_str(&earlier.lines("next:", session.err));
@@ -101,7 +106,7 @@ fn left_out(restored: &Restored, form: Form, names_all: bool) -> String {
     }
     if let more @ 1.. = count - named.count() as u64 {
         let all = if form == Form::Json { "ls -v" } else { "the script" };
-        text.push_str(&format!("  and {} more; {all} names them\n", words::grouped(more)));
+        text.push_str(&format!("  and {} more; {all} lists them\n", words::grouped(more)));
     }
     text.push_str(&hints(|cause| {
         let mut all = restored.left_out.iter();

@@ -18,8 +18,7 @@ pub(super) fn run(session: &Session, arguments: &Inspect) -> Result<Exit> {
         (&arguments.path, open_options(session, arguments), session.flags.output);
     let context = session.context(path);
     if output.json || output.format.is_some_and(|format| !matches!(format, OutputFormat::Text)) {
-        let failure =
-            Failure::new(Kind::Usage, "a layout is printed in TOML, and in no other form");
+        let failure = Failure::new(Kind::Usage, "a layout can only be printed as TOML");
         return Err(failure.command(context.on_path("inspect") + " --layout"));
     }
     let reached = session.reach(path, &options)?;
@@ -58,8 +57,8 @@ fn layout_of(store: &dyn Store) -> std::result::Result<Option<PrintedLayout>, St
         Some(Ok(layout)) => Some(layout.printed()),
         Some(Err(why)) => {
             let path = store.files().first().map(|file| file.path.clone()).unwrap_or_default();
-            let what = format!("the layout that the program has given is wrong: {why}");
-            let way_out = "correct it in the program".to_owned();
+            let what = format!("the layout that the application supplied is invalid: {why}");
+            let way_out = "correct the layout in the application".to_owned();
             return Err(StoreError::Refused { path, what, way_out });
         }
         None => state.as_ref().and_then(RecordedLayout::printed),

@@ -93,7 +93,7 @@ pub fn describe(
 fn step_to_node(path: &Path, context: &Context) -> Option<Step> {
     let command = errors::on_member_of(path, context)
         .or_else(|| errors::on_node_of_state_file(path, context));
-    Some(Step::both("the node's log may have later writes; to read that log", command?))
+    Some(Step::both("the node's log may contain later writes; to read that log", command?))
 }
 
 /// Refuses the flags that only a log can answer.
@@ -107,10 +107,13 @@ pub fn refuse_entries(session: &Session, arguments: &Inspect, query: &EntryQuery
         return Ok(());
     }
     let context = session.context(path);
-    let message = format!("{}: this is a server's state, and has no entries", words::path(path));
+    let message = format!(
+        "{}: this is a snapshot or store file, which contains no log entries",
+        words::path(path)
+    );
     Err(Failure::new(Kind::Unsupported, message).hints([
         Step::both("to list its keys", context.on_path("ls")),
-        Step::both("to see what fills it", context.on_path("inspect") + " --stats"),
+        Step::both("to see what takes up its space", context.on_path("inspect") + " --stats"),
     ]))
 }
 
@@ -161,12 +164,15 @@ pub fn search(
             text.as_bytes().strip_suffix(b"\n") == Some(bytes) || text.as_bytes() == bytes;
         if !is_exact && opened.reader.content == Content::Values {
             let get = format!("{} -- {}", context.on_path("get"), quoted(key.as_ref()));
-            notes += &Step::both("this value has escapes; for its exact bytes", get)
-                .escaped()
-                .lines("note:", session.err);
+            notes += &Step::both(
+                "this value is shown with escape sequences; to get its exact bytes",
+                get,
+            )
+            .escaped()
+            .lines("note:", session.err);
         }
     } else if stream.shown_count() == 0 {
-        notes += &Step::both("no key matches; to list what it holds", context.on_path("ls"))
+        notes += &Step::both("no key matches; to list the keys", context.on_path("ls"))
             .lines("note:", session.err);
     }
     notes.extend(

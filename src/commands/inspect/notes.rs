@@ -21,7 +21,8 @@ pub fn search_notes(streamed: &Streamed) -> String {
         let commands = words::count(streamed.keyless, "command", "commands");
         text.push_str(&format!(
             "note: left out {commands}, because raftlog does not know which keys they write. \
-             Search them with --grep, or give the data directory, which identifies the program\n"
+             Search them with --grep, or give the data directory, which identifies the \
+             application\n"
         ));
     }
     text
@@ -46,11 +47,14 @@ pub fn pattern_notes(query: &EntryQuery) -> String {
     let prefix = query.prefix.as_deref().filter(|prefix| is_like_pattern(prefix)).map(|prefix| {
         let instead = literal_start(prefix)
             .map(|start| format!("; you may mean {}", flag("--prefix", start)));
-        format!("note: --prefix is literal, and takes no pattern{}\n", instead.unwrap_or_default())
+        format!(
+            "note: --prefix is literal, and does not accept a pattern{}\n",
+            instead.unwrap_or_default()
+        )
     });
     let text = query.filter.text.as_deref().filter(|text| is_like_pattern(text)).map(|_| {
-        "note: --grep is literal, and takes no pattern. Search for one plain text at a time, or pipe \
-         --payload readable into grep -E\n"
+        "note: --grep is literal, and does not accept a pattern. Search for one fixed string at a \
+         time, or pipe --payload readable into grep -E\n"
             .to_owned()
     });
     [key.map(whole_name_note), prefix, text].into_iter().flatten().collect()
@@ -93,12 +97,13 @@ fn flag(name: &str, value: &str) -> String {
 
 /// Leads from `key`, which may be a pattern, to a search for its beginning or its longest literal part.
 fn whole_name_note(key: &str) -> String {
-    let literal = if is_like_pattern(key) { ", and is literal: it takes no pattern" } else { "" };
+    let literal =
+        if is_like_pattern(key) { ", and is literal: it does not accept a pattern" } else { "" };
     let prefix = literal_start(key)
         .map(|it| format!("For all names with a prefix, use {}. ", flag("--prefix", it)));
     let part = literal_parts(key).filter(|part| !part.is_empty()).max_by_key(|part| part.len());
     format!(
-        "note: --key takes a whole name{literal}. {}To find a part of a name, use {}\n",
+        "note: --key needs the full name{literal}. {}To find a part of a name, use {}\n",
         prefix.unwrap_or_default(),
         part.map_or("--entries".to_owned(), |part| flag("--grep", part))
     )
@@ -133,7 +138,7 @@ pub fn beginning_note(opened: &OpenStore, query: &EntryQuery) -> String {
     let node = &opened.description.path;
     let get = query.filter.key.as_ref().filter(|_| has_values && node.is_dir()).map(|key| {
         let get = format!("{} -- {}", location::command("get", node, ""), quoted(key.as_ref()));
-        Step::both("to print the value that the key has now", get)
+        Step::both("to print the current value of the key", get)
             .escaped()
             .lines("note:", Paint::PLAIN)
     });
@@ -151,6 +156,7 @@ pub fn earlier_note(opened: &mut OpenStore) -> Option<String> {
     opened.store.reach_back()?;
     let held = first(opened).filter(|held| Some(*held) != listed)?;
     Some(format!(
-        "note: the files also hold entries before the snapshot; to see them, add --index {held}..\n"
+        "note: the files also contain entries before the snapshot; to see them, add --index \
+         {held}..\n"
     ))
 }

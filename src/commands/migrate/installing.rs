@@ -119,14 +119,16 @@ fn conditions(own: &Recognised, to: Format) -> Vec<String> {
     let server = own.ownership.as_ref().map(|it| it.server);
     let Some((server, store)) = server.and_then(|it| Some((it, it.store(to)?))) else {
         return vec![format!(
-            "start only a program that opens a {to} log there: any other may begin an empty log"
+            "start only an application that opens a {to} log at this path: any other application \
+             may create an empty log"
         )];
     };
     let name = server.name;
     let release = (store.releases != Releases::All).then(|| {
         let releases = server.in_words(store.releases);
         format!(
-            "check the release: only {releases} opens {to}, and any other starts with an empty log"
+            "check the release: only {releases} opens {to}, and any other release starts with an \
+             empty log"
         )
     });
     let configure =
@@ -149,7 +151,7 @@ pub fn steps_to_replace(session: &Session, opened: &OpenStore, new: &Path) -> Re
 
 /// The step that moves a misplaced log to the path at which its server expects it.
 pub fn step_to_move_back(own: &Recognised) -> Option<Step> {
-    let say = "if the log was only moved, move it back to where the server looks for it";
+    let say = "if the log was only moved, move it back to where the server expects it";
     let command = || location::command("repair", &own.path, " --in-place");
     own.move_back.is_some().then(|| Step::both(say, command()))
 }
@@ -174,7 +176,7 @@ pub(super) fn steps_to_switch(
     }
     let mut installation = Installation::of(new);
     installation.at = Some(new.to_owned());
-    let say = format!("to let {} use the new log, set the old one aside", layout.server.name);
+    let say = format!("to let {} use the new log, move the old log aside", layout.server.name);
     let apply = step_to_apply(session, own, say, &installation)?;
     Ok(conditions(own, to).into_iter().map(Step::say).chain([apply]).collect())
 }

@@ -59,11 +59,11 @@ pub(super) fn hints(
         Vec::new()
     } else if arguments.other_tables_from.is_some() {
         vec![Step::say(
-            "give --other-tables-from the redb file that this node's state machine used last",
+            "set --other-tables-from to the redb file that this node's state machine used last",
         )]
     } else if let Some(file) = recorded_file(context, opened) {
         let command = context.rerun_with(&format!("--other-tables-from {}", quoted_path(&file)));
-        vec![Step::both("if this node's state machine has used this file last", command)]
+        vec![Step::both("if this is the file that this node's state machine used last", command)]
     } else {
         vec![Step::say(
             "add --other-tables-from, with the redb file that this node's state machine used last",

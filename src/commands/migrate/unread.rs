@@ -22,19 +22,22 @@ pub(super) fn add_hints(
         && request.redb.codec != Some(ValueCodec::Raw);
     match failure.kind {
         Kind::Refused if !unread.misfits.is_empty() => {
-            failure.hints = steps("correct what does not fit")
+            failure.hints = steps("correct the fields that do not match the data")
         }
         Kind::Refused if !unread.guesses.is_empty() => {
-            failure.hints = steps("check the reading against the program's source");
+            failure.hints =
+                steps("compare the candidate layout with the application's source code");
         }
         Kind::Loss if lacks_vote => {
             failure.docs = Some(LossName::Term.as_str().to_owned());
-            failure.hints = steps("give `current_term` and `vote` to the records that hold them");
-            let last = "only if none of these rows holds a term or a vote, add --allow-loss term";
+            failure.hints =
+                steps("assign `current_term` and `vote` to the records that contain them");
+            let last =
+                "only if none of these rows contains a term or a vote, add --allow-loss term";
             failure.hints.push(Step::say(last));
         }
         Kind::Refused if request.to == Format::Redb && has_layout(opened, request) => {
-            failure.hints.extend(steps("add or correct the field, if the layout is what is wrong"));
+            failure.hints.extend(steps("add or correct the field, if the error is in the layout"));
         }
         _ => {}
     }
@@ -53,7 +56,7 @@ pub(super) fn rollback_hints(
     if fields.is_empty() || request.to != Format::Redb || !has_layout(opened, request) {
         return Vec::new();
     }
-    let to_do = format!("add the record in which the program stores {}", fields.join(" and "));
+    let to_do = format!("add the record in which the application stores {}", fields.join(" and "));
     layout_file::steps(context, &request.redb, &to_do)
 }
 

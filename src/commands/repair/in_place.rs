@@ -146,7 +146,7 @@ fn as_member(advice: &Advice, member: Option<&String>) -> Result<Advice> {
         Kind::Refused,
         format!("the node's id must be one of {all}; nothing was changed"),
     );
-    Err(failure.hint("give the id that no other node has with --member ID"))
+    Err(failure.hint("use --member ID to specify the id that no other node uses"))
 }
 
 /// `verify` only notes such a sector, because an application may have stored the zeros itself.
@@ -180,10 +180,10 @@ impl Repairer<'_> {
         );
         if report.problem.is_some() || report.findings.errors() > 0 {
             let what = match &self.arguments.remedy {
-                Some(name) => format!("the remedy {} does not apply to it", words::escaped(name)),
-                None => "raftlog has no remedy for it that it can carry out itself".to_owned(),
+                Some(name) => format!("--remedy {} does not apply to it", words::escaped(name)),
+                None => "raftlog cannot fix it automatically".to_owned(),
             };
-            let message = format!("{node} is not sound, but {what}; nothing was changed");
+            let message = format!("{node} has errors, but {what}; nothing was changed");
             return Err(Failure::new(Kind::Refused, message).command(verify));
         }
         let (answer, paint) = (self.answer, self.session.out);
@@ -260,7 +260,7 @@ impl Repairer<'_> {
             return match self.answer.advice.clone() {
                 Some(advice) => self.refuse_unless_actions(&advice, rebuild.as_ref()),
                 None => Err(self
-                    .refusal("the new log would not make it sound")
+                    .refusal("a new log would not fix its errors")
                     .command(self.session.context(&self.arguments.source).on_path("verify"))),
             };
         };
@@ -284,7 +284,8 @@ impl Repairer<'_> {
         let Arguments { source, base, target_args, .. } = self.arguments;
         let node = damaged.description.data_dir.as_ref().unwrap_or(source);
         let why = if base.is_empty() {
-            "an entry may have a zeroed sector, and only a backup or another node has it intact"
+            "an entry may have a zeroed sector, and only a backup or another node can have an \
+             intact copy"
         } else {
             let arguments = Rewind::rebuilding(node, last, base, target_args.dry_run);
             let cut = Cut::Before(LogIndex(last.0.saturating_add(1)));
@@ -298,12 +299,13 @@ impl Repairer<'_> {
                 self.answer.advice = None;
                 return self.carry_out(&change, Vec::new());
             }
-            "no base has an intact copy of the entry with the zeroed sector"
+            "no backup given with --base has an intact copy of the entry with the zeroed sector"
         };
         let with_base = self.session.context(node).on_path("repair") + " --in-place --base BACKUP";
         let rejoin =
-            "if the cluster has other voters, let this node rejoin once they have a leader";
-        let alone = "otherwise take the entry from a backup or a saved snapshot that reaches it";
+            "if the cluster has other voters, let this node rejoin once they have elected a leader";
+        let alone =
+            "otherwise restore the entry from a backup or a saved snapshot that includes it";
         Err(self.refusal(why).hint(rejoin).hints([Step::both(alone, with_base)]))
     }
 
@@ -341,12 +343,13 @@ impl Repairer<'_> {
                 "its cluster has other voters, so the node must get a new log from them"
             }
             Remedy::StartAfterLeader { .. } => {
-                "the new log lacks entries, and nothing shows that other voters have them"
+                "entries are missing from the new log, and raftlog cannot confirm that other \
+                 voters have them"
             }
             _ if rebuild.is_some_and(|it| it.is_only_voter) => {
                 "it can be rebuilt only with a backup"
             }
-            _ => "its remedy needs a decision, a backup or another program",
+            _ => "the fix requires your decision, a backup or another program",
         };
         let mut failure = self.refusal(why).hints(better).hints(remedy_in_full(advice));
         failure.advice = Some(advice.clone());
@@ -402,8 +405,9 @@ impl Repairer<'_> {
         change.conditions.splice(..0, new_log::unless_grown(change.losses));
         self.answer.rebuilds.push(rebuild.clone());
         let mut before_consent = rebuild.opening();
-        before_consent
-            .push(Step::say(format!("The rebuilt node lacks any write after entry {last}")));
+        before_consent.push(Step::say(format!(
+            "The rebuilt node will not contain any writes after entry {last}"
+        )));
         before_consent.extend(rebuild.step_with_backup().filter(|_| last < rebuild.rescue.last));
         self.carry_out(&change, before_consent)
     }

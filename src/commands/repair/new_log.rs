@@ -181,7 +181,7 @@ fn verdict_on(
     let what = match (repair.misses_entries(), repair.unchecked) {
         (true, _) => "the missing entries",
         (false, 0) => "the vote",
-        (false, _) => "the data that the zeros have replaced",
+        (false, _) => "the data that was overwritten with zeros",
     };
     let choice = (gives_up || !is_recommended)
         .then(|| format!("to continue without {what}, stop the server and run"));
@@ -195,8 +195,9 @@ fn verdict_on(
 
 /// The condition for starting a node that goes on by itself after these `losses`.
 pub(super) fn unless_grown(losses: Losses) -> Vec<String> {
-    let condition = "Lost entries can hide that servers were added. If this cluster has other voters, do NOT \
-                     start this node, because it could lead alone and erase their logs: let it rejoin as a new member";
+    let condition = "The lost entries may have added servers to the cluster. If this cluster has \
+                     other voters, do NOT start this node, because it could elect itself leader \
+                     and erase their logs: let it rejoin as a new member";
     Vec::from_iter((losses.beyond(Losses::VOTE) != Losses::NONE).then(|| condition.to_owned()))
 }
 
@@ -232,14 +233,17 @@ fn loss_of_swap(repair: &Repair, advice: Option<&Advice>) -> Option<Vec<Step>> {
     let loss = match first {
         Some(first) => vec![
             Step::say(format!(
-                "Putting the new log in place gives up any writes that are missing from entry {first} on"
+                "Installing the new log loses any writes that are missing from entry {first} \
+                 onwards"
             )),
             Step::say(format!(
-                "A backup has some of those writes only if it reaches entry {first}"
+                "A backup contains some of those writes only if it extends to entry {first}"
             )),
         ],
         None if repair.covered_by_snapshot => return None,
-        None => vec![Step::say("With the new log in place, this node lacks the missing entries")],
+        None => vec![Step::say(
+            "After the new log is installed, this node will not have the missing entries",
+        )],
     };
     repair.misses_entries().then_some(loss)
 }

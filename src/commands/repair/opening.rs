@@ -45,7 +45,7 @@ pub(super) fn open(
         if failure.advice.take_if(|it| matches!(it.remedy, Remedy::Repair(_))).is_some() {
             let tables = is_hidden.then(|| errors::with_each_table(path, &session.context(path)));
             let last_resort =
-                Step::say(format!("if nothing of this log can be saved, {NO_LOG_LEFT}"));
+                Step::say(format!("if nothing can be recovered from this log, {NO_LOG_LEFT}"));
             failure.hints = tables.into_iter().flatten().chain([last_resort]).collect();
         }
         match found {
@@ -106,7 +106,7 @@ fn with_each_encoding(
     };
     let step = |name| {
         let command = session.context(path).rerun_with(&format!("--redb-schema {name}"));
-        Step::both(format!("if the entries are in {name}"), command)
+        Step::both(format!("if the entries use the schema {name}"), command)
     };
     let encodings = schemas::all().filter(|it| !it.known && it.codec != ValueCodec::Raw);
     encodings.map(|it| it.name()).filter(saves_entries).take(ENCODINGS_MAX).map(step).collect()

@@ -100,7 +100,7 @@ fn replace(
             failure.message =
                 format!("{}: the restore loses {lost}; nothing was changed", words::path(node));
             let keeps_more = Step::both(
-                "a repair may keep more; to see how",
+                "a repair may keep more data; to see how",
                 session.context(node).on_path("verify"),
             );
             failure.hints.splice(..0, forgone.is_node_damaged.then_some(keeps_more));
@@ -172,9 +172,13 @@ fn lost_words(forgone: &Forgone) -> Vec<String> {
         .then(|| format!("entries of {}", words::count(more, "more group", "more groups")));
     let term = forgone.term.map(|term| format!("the vote of term {term}"));
     let unread = match forgone.is_node_damaged {
-        true => "any entries and votes after the backup that damage to the node hides",
+        true => {
+            "any entries and votes from after the backup that cannot be read because the node is \
+             damaged"
+        }
         false => {
-            "all writes of the node if the backup is of another history, which raftlog cannot rule out"
+            "all writes of the node if the backup has diverged from the node, which raftlog cannot \
+             rule out"
         }
     };
     entries.chain(more).chain(term).chain(forgone.is_uncertain.then(|| unread.to_owned())).collect()
@@ -190,12 +194,12 @@ fn failure(session: &Session, arguments: &Restore, error: Error) -> Box<Failure>
         Error::Store(error) => return errors::for_store(error, &session.context(&arguments.dest)),
         Error::Incomplete(_) => "restore a backup of the whole data directory",
         Error::Foreign(_) => "restore a backup of this node",
-        Error::Misfit(_) => "name the directory that was backed up",
+        Error::Misfit(_) => "specify the directory that was backed up",
         _ => "restore an earlier backup",
     };
     let new = unused_name(session.fs.as_ref(), &beside(&arguments.dest), ".restored");
     let elsewhere = Step::both(
-        "to unpack this one into a new directory instead",
+        "to unpack this backup into a new directory instead",
         plain_restore(arguments, &new),
     );
     Failure::new(Kind::Refused, message).hint(first).hints([elsewhere])

@@ -36,9 +36,12 @@ impl Member<'_> {
         let strays: Vec<String> =
             self.strays()?.iter().map(|it| it.display().to_string()).collect();
         if !strays.is_empty() {
-            self.say(&format!("the freeze step will move away: {}", strays.join(", ")));
+            self.say(&format!(
+                "the freeze step will move these files out of the data directory: {}",
+                strays.join(", ")
+            ));
         } else if self.needs_kept_log() {
-            self.say(&format!("the freeze step will put {} back", self.kept_log().display()));
+            self.say(&format!("the freeze step will restore {}", self.kept_log().display()));
         } else if !self.is_switched()? {
             self.require_old_log()?;
             let mut line = self.conversion(&self.log, &self.new_log, self.to);
@@ -61,7 +64,7 @@ impl Member<'_> {
         }
         if self.needs_kept_log() {
             let (kept, at) = (self.kept_log(), self.log.clone());
-            self.say(&format!("putting {} back", kept.display()));
+            self.say(&format!("restoring {}", kept.display()));
             self.change(Change::of([match self.last_switch() {
                 Some(_) => Action::Install { new: kept, at },
                 None => Action::Move { from: kept, to: at },
@@ -153,8 +156,10 @@ impl Member<'_> {
         let Some((from, to)) = self.pending_state().zip(self.state.clone()) else { return Ok(()) };
         if self.exists(&to) {
             let text = format!("a server was started too early and has created {}", to.display());
-            let hint =
-                format!("the state machine is in {}: move the other file away", from.display());
+            let hint = format!(
+                "the state machine is in {}: move the newly created file out of the directory",
+                from.display()
+            );
             return Err(self.failure(Kind::Refused, &text).hint(hint));
         }
         self.change(Change::of([Action::Move { from, to }]))
@@ -188,7 +193,10 @@ impl Member<'_> {
         let log = self.current_log().display();
         match self.exit_of(command_line!["verify", self.node_path()])? {
             Exit::Findings if self.is_cured_by_copy(self.current_log()) => {
-                self.say(&format!("note: a copy of {log} leaves out what is wrong with it (R104)"));
+                self.say(&format!(
+                    "note: converting {log} removes its only errors, which are resurrected entries \
+                     (R104)"
+                ));
                 Ok(())
             }
             exit => self.accept(&format!("checking {log}"), exit),
@@ -237,7 +245,7 @@ impl Member<'_> {
         if exit == Exit::Refused && self.from.format == Format::Redb && self.state.is_none() {
             self.say(
                 "its log was not changed. If the state machine shares a redb file with the log \
-                 (other-tables), set STATE to the name of its own file",
+                 (other-tables), set STATE to the name of a separate file for the state machine",
             );
         }
         self.accept(task, exit)
@@ -318,7 +326,7 @@ impl Member<'_> {
             opened.is_ok_and(|it| !it.store.other_contents().is_empty())
         };
         if self.from.format == Format::Redb && self.state.is_none() && shares_file() {
-            let text = format!("{} also holds the state machine: set STATE", self.log.display());
+            let text = format!("{} also contains the state machine: set STATE", self.log.display());
             return Err(self.failure(Kind::Refused, &text).into());
         }
         // What an earlier script has left must not pass for the log that this switch keeps.

@@ -116,7 +116,7 @@ impl Member<'_> {
                 other.with_file_name(Path::new(usual.path).file_name().unwrap_or_default());
             if !self.has_log_at(path) && !self.is_same_path(path, &expected) {
                 let text = format!(
-                    "the server does not look for a {} log at {}",
+                    "the server does not open a {} log at {}",
                     usual.format,
                     path.display()
                 );
@@ -147,8 +147,7 @@ impl Member<'_> {
         }
         match self.recognised(self.data) {
             Ok(found) if found.store == self.data => {
-                "this is the log itself: set the data directory to the directory above it"
-                    .to_owned()
+                "this is the log itself: set the data directory to its parent directory".to_owned()
             }
             Ok(found) if found.format == self.from.format => self.setting("LOG", &found.store),
             Ok(found) if found.format == self.to.format => {
@@ -174,8 +173,8 @@ impl Member<'_> {
         let Some(state) = self.state.as_ref().filter(|it| self.exists(it) && !is_switched) else {
             return Ok(());
         };
-        let text = format!("{} exists, but STATE names a new file", state.display());
-        let hint = "if the state machine has a file of its own already, do not set STATE";
+        let text = format!("{} exists, but STATE must be a new file", state.display());
+        let hint = "if the state machine already has its own file, do not set STATE";
         Err(self.failure(Kind::Refused, &text).hint(hint))
     }
 
@@ -191,8 +190,8 @@ impl Member<'_> {
                     &format!("STATE is {}, which does not exist", state.display()),
                 )),
             None if self.was_split() => Err(self
-                .failure(Kind::Refused, "its redb file also held the state machine")
-                .hint("set STATE to the file that holds the state machine now")),
+                .failure(Kind::Refused, "its redb file also contained the state machine")
+                .hint("set STATE to the file that now contains the state machine")),
             _ => Ok(()),
         }
     }

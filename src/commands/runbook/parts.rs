@@ -49,7 +49,7 @@ pub enum Part {
 /// The script's variables, for one node.
 #[derive(Debug, Args)]
 pub struct Settings {
-    /// For the printed scripts: run this part of a step on one node
+    /// Used by the generated scripts: run this part of a step on one node
     #[arg(long, hide = true, requires_all = ["node_name", "data", "log", "new_log", "backups"])]
     pub part: Option<Part>,
     /// For --part: the name of the node
@@ -248,7 +248,7 @@ impl<'a> Member<'a> {
     pub fn recognised(&self, path: &Path) -> Result<Recognised> {
         match recognise(&self.session.fs, path, &self.session.open_options()) {
             Ok(Found::Store(found)) => Ok(*found),
-            Ok(_) => Err(self.failure(Kind::NotFound, &format!("{} is no log", path.display()))),
+            Ok(_) => Err(self.failure(Kind::NotFound, &format!("{} is not a log", path.display()))),
             Err(error) => Err(errors::for_store(error, &self.session.context(path))),
         }
     }
@@ -432,7 +432,7 @@ impl<'a> Member<'a> {
             let found = &opened.description;
             let server = found.ownership.as_ref().map(|it| it.server);
             match server.and_then(|server| server.missing_backend(found.format)) {
-                Some(reason) => format!("{shown} is opened by nobody: {reason}"),
+                Some(reason) => format!("no server would open {shown}: {reason}"),
                 None => {
                     let needed = if found.format == self.from.format { self.from } else { self.to };
                     let needs = needed.required_setting;

@@ -80,7 +80,7 @@ fn ensure_empty(session: &Session, dir: &Path) -> Result<()> {
         Ok(names) if names.is_empty() => Ok(()),
         Ok(_) => {
             let message = format!("{} is not empty", quoted_path(dir));
-            Err(Failure::new(Kind::Refused, message).hint("name a new directory"))
+            Err(Failure::new(Kind::Refused, message).hint("specify a new directory"))
         }
         Err(error) if error.kind() == ErrorKind::NotFound => {
             session.fs.create_dir(dir).map_err(session.io_failure("create", dir))

@@ -54,7 +54,7 @@ pub fn note_on_move(opened: &OpenStore, engine: Engine) -> Option<String> {
     let needs = server_of(opened)
         .and_then(|server| Some(format!(", which is opened only {}", server.store(new)?.opened)));
     let needs = needs.unwrap_or_default();
-    Some(format!("this log is {own}, so the table holds only after a move to {new}{needs}"))
+    Some(format!("this log is {own}, so the table applies only after a conversion to {new}{needs}"))
 }
 
 pub fn can_use_raft_fastlog(opened: &OpenStore) -> bool {

@@ -47,8 +47,10 @@ pub fn failure_of(problem: Problem, foreign: Option<&Foreign>, context: &Context
         Problem::Archive(error) => errors::for_backup(error, context),
         Problem::Unpacking(error) => unpacking_failure(error, foreign, context),
         Problem::GroupOfArchive => {
-            let message =
-                format!("{}: {message}; --group and --unnamed are for stores", path.display());
+            let message = format!(
+                "{}: {message}; --group and --unnamed apply only to stores",
+                path.display()
+            );
             Failure::new(Kind::Usage, message)
                 .command(context.on_path("verify"))
                 .command(format!("raftlog restore {} NEW", quoted_path(path)))
@@ -56,7 +58,8 @@ pub fn failure_of(problem: Problem, foreign: Option<&Foreign>, context: &Context
         }
         Problem::DirectoryInStream => {
             let message = format!(
-                "the pipe holds {}; raftlog can check the log inside only if you save the archive as a file first",
+                "the pipe contains {}; raftlog can check the log inside only if you save the \
+                 archive as a file first",
                 foreign.map(Foreign::words).unwrap_or_default()
             );
             Failure::new(Kind::Unsupported, message)

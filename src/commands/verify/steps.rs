@@ -58,7 +58,7 @@ fn steps_to_unpack(context: &Context, verdict: &StoreVerdict) -> Option<Vec<Step
         recorded.lack().map(|_| Step::say("make a new backup, of the whole data directory"));
     let unpack = match recorded.has_only_lack() {
         // `verify` would call these files sound.
-        true => vec![Step::both("to get the files that this one has", restore)],
+        true => vec![Step::both("to extract the files that this backup contains", restore)],
         false => vec![
             Step::run(restore),
             Step::run(format!("raftlog verify {new}{}", location::redb_flags())),
@@ -80,9 +80,11 @@ fn tidying(context: &Context, report: &Report) -> Vec<Step> {
     vec![
         remedy::backup_step(&context.path),
         Step::say(
-            "delete no snapshot, and start the server: it has all its data despite this damage",
+            "do not delete any snapshot, and start the server: no data is lost despite this damage",
         ),
-        Step::say("verify again after it has replaced the broken snapshot with newer ones"),
+        Step::say(
+            "verify again after the server has replaced the damaged snapshot with newer snapshots",
+        ),
     ]
 }
 

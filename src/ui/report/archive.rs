@@ -43,7 +43,7 @@ fn warnings_text(verdict: &Verdict) -> String {
 pub(crate) fn several_logs_text(logs: &[PathBuf]) -> String {
     let [first, _, ..] = logs else { return String::new() };
     format!(
-        "note  the source holds {} Raft logs; the line `log` describes {}\n",
+        "note  the source contains {} Raft logs; the line `log` describes {}\n",
         logs.len(),
         words::path(first)
     )
@@ -78,9 +78,9 @@ pub(crate) fn planned_text(source: &str, plan: &Planned, paint: Paint) -> String
 ///
 /// A server started on an old copy votes as if it had never seen the later entries, so a majority
 /// can elect a leader that lacks committed entries.
-const OLD_COPY: &str = "note  this copy lacks all entries and votes from after the backup. If \
-                        other nodes of the cluster kept running, do not start a server on this \
-                        copy: let the node join again\n";
+const OLD_COPY: &str = "note  this copy does not contain any entries or votes from after the \
+                        backup. If other nodes of the cluster kept running, do not start a server \
+                        on this copy: let the node rejoin the cluster\n";
 
 /// A finished restore, or the plan of one, as text.
 pub fn restore_text(archive: &str, restored: &Restored, paint: Paint) -> String {

@@ -22,11 +22,11 @@ pub fn text(
 ) -> String {
     let (verdict, label, what) = match changed.effect {
         Effect::Planned => (paint.strong("plan"), "to change", "nothing is changed in a dry run"),
-        Effect::Reverted => (paint.good("done"), "reverted", "the node has its old files again"),
+        Effect::Reverted => (paint.good("done"), "reverted", "the node's old files were restored"),
         Effect::AlreadyDone => {
-            (paint.good("done"), "", "this was done before, so nothing was changed")
+            (paint.good("done"), "", "this change was already applied, so nothing was changed")
         }
-        _ => (paint.good("done"), "changed", "the node has its new files"),
+        _ => (paint.good("done"), "changed", "the new files were installed"),
     };
     let mut text = match is_heading || changed.effect == Effect::AlreadyDone {
         true => format!("{verdict}  {}: {what}\n", words::path(node)),

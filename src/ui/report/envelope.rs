@@ -88,7 +88,7 @@ pub(crate) struct Shown {
     pub severity: Severity,
     /// What is wrong, in one sentence.
     pub message: String,
-    /// More about its cause and what follows from it; absent if the message says it all.
+    /// Details of the cause and its consequences; absent if there are none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub detail: Option<String>,
     /// The group name; null for the unnamed group, or if the finding is not specific to a group.
@@ -105,7 +105,8 @@ pub(crate) struct Shown {
     pub found: Option<String>,
     /// A command that explains the finding.
     pub hint: Option<String>,
-    /// Its precautions, and then the steps that are particular to it; absent if it has neither.
+    /// The precautions for this finding, followed by the steps that are specific to it; absent if
+    /// there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub next: Vec<Step>,
 }
@@ -266,7 +267,7 @@ impl<R, F> Envelope<R, Summary, F> {
     }
 }
 
-/// A value with a remedy beside its own fields. The released types cannot gain a field.
+/// A value with a recommended action in addition to its own fields.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 #[schemars(rename = "Advised{T}")]
 pub(crate) struct Advised<T> {
@@ -286,7 +287,7 @@ pub(crate) struct AdvisedEnvelope<R> {
     /// What the command has done to the node; absent unless it was asked to change the node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub change: Option<crate::change::Changed>,
-    /// What is worth doing next, in order; absent if nothing is.
+    /// The recommended next steps, in order; absent if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub next: Vec<Step>,
 }

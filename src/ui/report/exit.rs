@@ -23,12 +23,12 @@ macro_rules! exits {
 }
 
 exits! {
-    Ok 0 "ok" "Everything worked; a log is sound; logs are identical."
+    Ok 0 "ok" "The command succeeded; a log is intact; logs are identical."
     Findings 1 "findings" "The command finished, and found errors or differences."
     Usage 2 "usage" "A flag or argument is wrong."
     Warnings 3 "warnings" "The command finished, and found only warnings."
     Partial 4 "partial" "A part of the result is missing."
-    NotFound 10 "not-found" "The path does not exist, or holds no known format."
+    NotFound 10 "not-found" "The path does not exist, or contains no known format."
     Locked 11 "locked" "A running process uses the log."
     Refused 12 "refused" "The command would lose or overwrite something, or needs a choice."
     Mismatch 13 "mismatch" "What was written differs from its source."

@@ -69,7 +69,7 @@ pub fn brief(findings: &Findings, paint: Paint) -> String {
     let mut infos: Vec<&Finding> = infos.collect();
     infos.dedup_by_key(|info| info.code);
     if !infos.is_empty() {
-        let number = words::count(findings.infos(), "info", "infos");
+        let number = words::count(findings.infos(), "note", "notes");
         text.push_str(&format!("{number} about the source:\n"));
     }
     text.extend(infos.into_iter().map(|info| lines_of(info, paint)));
@@ -165,7 +165,7 @@ pub fn counts(findings: &Findings) -> Option<String> {
 
 pub(super) fn counts_of(errors: u64, warnings: u64, infos: u64) -> Option<String> {
     let counts =
-        [(errors, "error", "errors"), (warnings, "warning", "warnings"), (infos, "info", "infos")];
+        [(errors, "error", "errors"), (warnings, "warning", "warnings"), (infos, "note", "notes")];
     let counts = counts.into_iter().filter(|(number, ..)| *number > 0);
     let counts: Vec<_> =
         counts.map(|(number, one, many)| words::count(number, one, many)).collect();

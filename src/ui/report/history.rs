@@ -100,7 +100,7 @@ impl History {
             let (key, value) = (
                 self.name.clone(),
                 if self.is_prefix {
-                    "(ends the holder of a key with this prefix)"
+                    "(ends the session or lease of a key with this prefix)"
                 } else {
                     "(ends the session or lease that held it)"
                 },
@@ -189,10 +189,13 @@ impl History {
     /// What the rows do not show.
     pub fn notes(&self) -> String {
         let cut = match self.requests {
-            Some(_) => "note: long values are cut; --payload readable shows whole entries\n",
-            None => "note: long values are cut; --key or --json shows them whole\n",
+            Some(_) => {
+                "note: long values are truncated; --payload readable shows entries in full\n"
+            }
+            None => "note: long values are truncated; --key or --json shows them in full\n",
         };
-        let condition = "note: the log holds requests, not their results: a write with a condition may have changed nothing\n";
+        let condition = "note: the log contains requests, not their results: a conditional write \
+                         may have changed nothing\n";
         let notes = [(self.has_cut_value, cut), (self.has_condition, condition)];
         notes.into_iter().filter_map(|(is_due, note)| is_due.then_some(note)).collect()
     }

@@ -60,11 +60,12 @@ pub fn unescaped(mut text: &str) -> Option<Vec<u8>> {
 /// Why a key may be missing, or may have another value.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct Uncertain {
-    /// The entry whose outcome is not known; null if the doubt is about all keys.
+    /// The entry whose outcome is not known; null if all keys are uncertain.
     pub entry: Option<LogIndex>,
-    /// `uncommitted`, `damaged`, `unknown-request`, `release`, `unrecorded`, or `all` for a doubt about all keys.
+    /// `uncommitted`, `damaged`, `unknown-request`, `release`, `unrecorded`, or `all` if all keys
+    /// are uncertain.
     pub cause: &'static str,
-    /// The same as a sentence.
+    /// The cause as a sentence.
     pub message: String,
 }
 
@@ -85,13 +86,14 @@ pub struct KeyLine {
     /// The flags that a client has stored with it; absent if they are 0.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub flags: Option<u64>,
-    /// `lease` or `session` if it ends or is locked with one; otherwise absent.
+    /// `lease` or `session` if the key is attached to a lease or locked by a session; otherwise
+    /// absent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub held_by: Option<&'static str>,
-    /// For a kind of records: their number.
+    /// If this item stands for a kind of record, the number of such records.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub records: Option<u64>,
-    /// Null if the key is as the server had it.
+    /// Why the key is uncertain; null if it is exactly as it was on the server.
     pub uncertain: Option<Uncertain>,
 }
 
@@ -126,14 +128,15 @@ impl KeyLine {
     }
 }
 
-/// The moment whose keys were read.
+/// The point in the log at which the keys were read.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct AsOf {
     /// The server.
     pub server: &'static str,
-    /// The last entry whose effect the keys have.
+    /// The last entry that was applied to the keys.
     pub index: LogIndex,
-    /// The server's revision then; null if it counts none, or that is not known.
+    /// The server's revision at that entry; null if the server has no revisions, or the revision is
+    /// not known.
     pub revision: Option<u64>,
     /// What the field `changed` of a key counts: `revision` or `index`.
     pub change_unit: Option<&'static str>,
@@ -179,14 +182,19 @@ pub struct Got {
 /// What helps against the causes of uncertainty that an answer `has`.
 pub fn hints(has: impl Fn(Cause) -> bool) -> String {
     let all = [
-        (Cause::Uncommitted, "another node of the cluster, as --base, can show what was committed"),
+        (
+            Cause::Uncommitted,
+            "pass another node of the cluster as --base to determine what was committed",
+        ),
         (
             Cause::Release,
-            "releases differ, for example in the permissions that they check; a snapshot from after that entry has the outcome",
+            "server releases behave differently, for example in the permissions that they check; a \
+             snapshot taken after that entry contains the outcome",
         ),
         (
             Cause::Unrecorded,
-            "the files do not show the leases, alarms, permissions or catalog of that moment; an earlier state, as --base, may supply them",
+            "the files do not record the leases, alarms, permissions or catalog at that point; an \
+             earlier state passed as --base may supply them",
         ),
     ];
     let found = all.into_iter().filter(|(cause, _)| has(*cause));
@@ -236,7 +244,7 @@ impl Uncertainties {
             text.push_str(&self.lines);
         }
         if let more @ 1.. = self.count.saturating_sub(self.named_max as u64) {
-            text.push_str(&format!("  and {} more; -v names them\n", words::grouped(more)));
+            text.push_str(&format!("  and {} more; -v lists them\n", words::grouped(more)));
         }
         text.push_str(&hints(|cause| self.causes.contains(&cause)));
         let note = |it: &String| format!("note: {}\n", words::escaped_except_backslashes(it));

@@ -17,7 +17,10 @@ const HELP: &[(&str, &str)] = &[
     ("verify_exit_code", "The exit code for this path alone."),
     ("verify_timestamp_seconds", "When it was verified."),
     ("info", "The format, the server and the node."),
-    ("will_start", "1 for the answer to whether the server will start with all its data."),
+    (
+        "will_start",
+        "Whether the server will start without data loss: 1 for the answer that applies, else 0.",
+    ),
     ("findings", "Number of findings of a severity."),
     ("findings_by_code", "Number of findings with a code."),
     ("first_index", "Index of the first entry."),

@@ -141,7 +141,7 @@ fn summary(
     };
     let used_by = source.layout.as_ref().map(|layout| {
         let opened = layout.opened.as_deref().unwrap_or(match layout.product.as_str() {
-            "raftlog" => "the Rust program that embeds FastLog",
+            "raftlog" => "the Rust application that embeds FastLog",
             _ => "no server with default settings",
         });
         // `layout.opened` says which program uses the store. It may begin with "by", which is
@@ -282,7 +282,9 @@ fn snapshot(group: &GroupView, not_read: NotRead) -> String {
                 "none, although earlier entries were removed from the log".to_owned()
             }
             (Some(_), Some(applied)) => {
-                format!("none; the database next to the log holds the state up to entry {applied}")
+                format!(
+                    "none; the database next to the log contains the state up to entry {applied}"
+                )
             }
             (Some(_), None) => "none: the log is the only copy of the data".to_owned(),
         };
@@ -412,8 +414,8 @@ fn statistics(source: &Source, stats: &Stats, by_key: &Contents, paint: Paint) -
     let sizes = [sizes.total, sizes.min, sizes.p50, sizes.p90, sizes.p99, sizes.max];
     let [total, min, p50, p90, p99, max] = sizes.map(words::size);
     let payloads = format!(
-        "{total} in all   smallest {min}   half up to {p50}   90 % up to {p90}   99 % up to {p99}   \
-         largest {max}"
+        "{total} in total   smallest {min}   half up to {p50}   90 % up to {p90}   99 % up to \
+         {p99}   largest {max}"
     );
     let used = space(stats.live_bytes, stats.free_bytes);
     let of_log = match by_key.directory {
@@ -483,7 +485,7 @@ pub(super) fn sparkline(numbers: &[u64]) -> String {
 
 /// Warns about request types in this log that older releases of the server do not support.
 fn downgrade_note(source: &Source, stats: &Stats) -> String {
-    let program = source.layout.as_ref().map_or("the program", |layout| layout.name);
+    let program = source.layout.as_ref().map_or("the application", |layout| layout.name);
     // For each release, sorted by its version number: its name and the requests that it introduced.
     let mut by_release: BTreeMap<Vec<u32>, (&str, Vec<String>)> = BTreeMap::new();
     for row in &stats.by_request {

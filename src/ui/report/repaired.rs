@@ -45,7 +45,8 @@ impl Outcome {
 fn unproven_words(repair: &Repair) -> &'static str {
     match repair.format.as_str() {
         "fastlog" | "raft-engine" | "raft-fastlog" => {
-            "not proven, because the damage may have changed this part: compare with another node's log"
+            "not verified, because the damage may have changed this part: compare with another \
+             node's log"
         }
         _ => "could not be checked: the page checksum is lost, so corruption would go unnoticed",
     }
@@ -85,7 +86,7 @@ pub(crate) fn text_with_advice(
     line("entries", &format!("{run}   {saved}"));
     let format = Format::ALL.into_iter().find(|format| format.as_str() == repair.format);
     let orphans = match format.is_some_and(|format| format.puts_files_aside()) {
-        true => "recovered from files that the server had put aside",
+        true => "recovered from files that the server had moved aside",
         false => "recovered from orphaned pages",
     };
     for (count, what) in [
@@ -115,14 +116,18 @@ pub(crate) fn text_with_advice(
     if is_cut && !account.torn_end {
         line(
             "",
-            "if the file was cut, and not left by a crash, later entries or a later vote may be missing",
+            "if the file was truncated rather than left incomplete by a crash, later entries or a \
+             later vote may be missing",
         );
     }
     for kept in kept_lines(repair, account) {
         line("kept", &kept);
     }
     if let Some(term) = account.raised_term {
-        line("", &format!("the new log gets term {term}, the highest that the node's files show"));
+        line(
+            "",
+            &format!("the new log gets term {term}, the highest term recorded in the node's files"),
+        );
     }
     let lost_names = repair.lost_names();
     if let Some(first) = lost_names.first() {
@@ -144,7 +149,10 @@ pub(crate) fn text_with_advice(
         let count = entries(repair.left_in_source.iter().map(|range| range.count()).sum());
         line(
             "left out",
-            &format!("{range}   {count} after the damage: they are only in the source, so keep it"),
+            &format!(
+                "{range}   {count} after the damage: they exist only in the source, so keep the \
+                 source"
+            ),
         );
     }
     // The snapshot is only mentioned if entries are missing, because it can replace missing entries
@@ -168,7 +176,10 @@ pub(crate) fn text_with_advice(
             line(if at == 0 { "advice" } else { "" }, &words::escaped_except_backslashes(sentence));
         }
         if matches!(advice.remedy, Remedy::StartAfterLeader { .. }) {
-            line("", "until it has them, `verify` may report them as missing");
+            line(
+                "",
+                "until the node has received these entries, `verify` may report them as missing",
+            );
         }
     }
     if advice.is_none() && repair.rejoin {
@@ -188,7 +199,8 @@ pub(crate) fn text_with_advice(
         let next = match repair.beside.is_empty() {
             true => "the log needs no repair",
             false => {
-                "the log needs no repair: follow the error's advice if it has any; `verify` says whether the server starts"
+                "the log needs no repair: follow the error's advice if it has any; `verify` \
+                 reports whether the server will start"
             }
         };
         line("advice", next);
@@ -198,7 +210,9 @@ pub(crate) fn text_with_advice(
         let first = words::escaped_except_backslashes(first);
         line(
             "set aside",
-            &format!("{count} not matching the new log; keep them away from the server: {first}"),
+            &format!(
+                "{count} not matching the new log; keep them out of the data directory: {first}"
+            ),
         );
     }
     for (name, rows) in repair.other_contents.iter().filter(|_| !has_lost_all) {
@@ -224,7 +238,10 @@ pub(crate) fn text_with_advice(
         line("not sound", &format!("{count} {effect}"));
     }
     if repair.dropped_total > 0 {
-        line("left out", &words::count(repair.dropped_total, "damaged piece", "damaged pieces"));
+        line(
+            "left out",
+            &words::count(repair.dropped_total, "damaged fragment", "damaged fragments"),
+        );
     }
     text + &findings::brief(found, paint)
 }
@@ -243,13 +260,15 @@ fn zeroed_lines(repair: &Repair, account: &Account) -> Vec<String> {
         }
         let (entries, have) = if count == 1 { ("entry", "has") } else { ("entries", "have") };
         let effect = match is_covered {
-            true => "The snapshot has the result, so this node does not apply the zeros",
+            true => {
+                "The snapshot already contains the result, so this node does not apply the zeros"
+            }
             false => "The server would apply the zeros instead of what was written",
         };
         lines.push(format!(
             "{entries} {indexes} {have} a disk sector of zeros, which is copied as it is. {effect}"
         ));
-        let way = "`raftlog rewind --base BACKUP` takes an intact copy from a backup";
+        let way = "`raftlog rewind --base BACKUP` restores an intact copy from a backup";
         lines.extend((!is_covered).then(|| way.to_owned()));
     }
     let after = repair.last_index.map_or(String::new(), |last| format!(" after {last}"));
@@ -271,14 +290,14 @@ fn zeroed_lines(repair: &Repair, account: &Account) -> Vec<String> {
 fn verdict(repair: &Repair, paint: Paint) -> String {
     match repair.wholeness() {
         Wholeness::Whole | Wholeness::Noted if !repair.beside.is_empty() => {
-            paint.bad("the log is complete, but there is an error beside it")
+            paint.bad("the log is complete, but there is an error outside the log")
         }
         Wholeness::Whole => paint.good("whole"),
         Wholeness::Noted if !repair.other_contents.is_empty() => {
             paint.warning("the log appears complete; other tables were left out")
         }
         Wholeness::Noted if repair.is_exact() => {
-            paint.warning("whole: the damage did not touch the log")
+            paint.warning("whole: the damage did not affect the log")
         }
         Wholeness::Noted => paint.warning(PERHAPS_WHOLE),
         Wholeness::Unproven => {
@@ -300,7 +319,7 @@ fn snapshot_words(repair: &Repair) -> String {
         (false, false) => "no term and no vote",
         (true, _) => "no later entries",
     };
-    format!("covers the holes only: it has everything up to {last}, but {lacks}")
+    format!("covers the holes only: it contains everything up to {last}, but {lacks}")
 }
 
 /// Advice for the operator: who may have the missing entries, or how to continue without them.
@@ -319,19 +338,19 @@ fn next_step(repair: &Repair, advice: &Advice) -> Vec<String> {
     match &advice.remedy {
         Remedy::Rejoin(_) if !repair.rejoin => around(MAY_VOTE_TWICE, &[]),
         Remedy::RestoreOrContinue if !repair.misses_entries() => {
-            alone(&["this node is the only voter, so its vote does not matter: use the new log"])
+            alone(&["this node is the sole voter, so its vote does not matter: use the new log"])
         }
         Remedy::StartOnSnapshot(..) => {
-            around("no server can use this log, and this node is the only voter", &[])
+            around("no server can use this log, and this node is the sole voter", &[])
         }
         Remedy::Rejoin(_) if repair.format == Format::Redb.as_str() => around(
-            "no server can use this log: it lacks entries that it counts as its own, so `verify` reports \
-             missing entries (R101, R105 or R107) in it",
+            "no server can use this log: its metadata refers to entries that it does not contain, \
+             so `verify` reports missing entries (R101, R105 or R107) in it",
             &[ONLY_TO_READ],
         ),
         Remedy::Rejoin(_) if is_any_of([Format::FastLog, Format::Dqlite]) => around(
-            "no server can use this log without a snapshot of the missing entries, because a leader \
-             sends only later ones",
+            "no server can use this log without a snapshot of the missing entries, because a \
+             leader sends only later entries",
             &[],
         ),
         Remedy::Rejoin(_) => around(
@@ -342,14 +361,15 @@ fn next_step(repair: &Repair, advice: &Advice) -> Vec<String> {
             around(&format!("no server can use this log: {why}"), &[])
         }
         Remedy::MoveAway(..) => alone(&[
-            "do not start the node before the others have a leader: it may vote twice",
-            "It needs no new log: `raftlog verify` on the source has the step that keeps every entry",
+            "do not start the node before the other nodes have elected a leader: it may vote twice",
+            "The node does not need a new log: `raftlog verify` on the source prints a fix that \
+             keeps every entry",
         ]),
         Remedy::Procedure(_) if !repair.misses_entries() => around(MAY_VOTE_TWICE, &[]),
         Remedy::RestoreOrContinue if repair.holes_covered_to.is_some() => alone(&[
-            "the snapshot has the entries in the holes",
-            "This node is the only voter, so nobody else has any missing entries after the snapshot: \
-             restore a backup, or continue without these entries",
+            "the snapshot covers the entries in the holes",
+            "This node is the sole voter, so no other node has any entries that are missing after \
+             the snapshot: restore a backup, or continue without these entries",
         ]),
         _ => sentences_of(advice),
     }
@@ -363,12 +383,14 @@ fn do_not_start(advice: &Advice) -> Vec<String> {
 /// Names the program's own tables in the new store. They may make a restore needless.
 fn kept_lines(repair: &Repair, account: &Account) -> Vec<String> {
     let names = account.kept_tables.iter().take(GROUPS_SHOWN);
-    let whole = |name: &String| format!("table {}, whole", words::escaped_except_backslashes(name));
+    let whole =
+        |name: &String| format!("table {}, complete", words::escaped_except_backslashes(name));
     let mut lines: Vec<String> = names.map(whole).collect();
     let more = account.kept_tables.len() - lines.len();
     lines.extend((more > 0).then(|| format!("and {more} more, which --json lists")));
     if !lines.is_empty() && repair.misses_entries() && account.is_settled() {
-        let worth = "whatever the program had applied there, also from missing entries: copy that out before you restore a backup";
+        let worth = "everything that the application had applied to these tables, including the \
+                     effects of missing entries: copy this data before you restore a backup";
         lines.push(worth.to_owned());
     }
     lines
@@ -387,14 +409,17 @@ fn lost_lines(account: &Account) -> Vec<String> {
     });
     let tables = account.lost_tables.iter().map(|name| {
         let name = words::escaped_except_backslashes(name);
-        format!("table {name}: the program would take its rows for applied, and run without them")
+        format!(
+            "table {name}: the application would assume that its rows were already applied, and \
+             run without them"
+        )
     });
     let mut lost = groups.chain(tables).chain(keys);
     let mut lines: Vec<String> = lost.by_ref().take(GROUPS_SHOWN).collect();
     let more = lost.count();
     lines.extend((more > 0).then(|| format!("and {more} more, which --json lists")));
     lines.extend(account.unknown_groups.then(|| {
-        "possibly whole groups with their votes, or tables: no list of them is left".to_owned()
+        "possibly entire groups with their votes, or tables: the list of them was lost".to_owned()
     }));
     lines
 }

@@ -23,7 +23,7 @@ pub fn text(rewound: &Rewound, node: &Path, paint: Paint) -> String {
         None => (paint.strong("plan"), String::new()),
     };
     let what = skipped.map_or(format!("as it was after entry {last_index}"), |it| {
-        format!("with a no-op as entry {it}")
+        format!("with entry {it} replaced by a no-op")
     });
     let mut text = format!("{verdict}  {}{to}   {what}\n", words::path(node));
     let state = state_from.as_deref().map(words::escaped_except_backslashes);
@@ -61,7 +61,7 @@ pub fn text(rewound: &Rewound, node: &Path, paint: Paint) -> String {
     );
     text.extend(beyond.map(|it| {
         let source = words::escaped_except_backslashes(&it.source);
-        detail("", &format!("{}: not in this log, but known to {source}", it.entries.words()))
+        detail("", &format!("{}: not in this log, but recorded in {source}", it.entries.words()))
     }));
     for warning in &rewound.warnings {
         text += &paint.folded(&format!(

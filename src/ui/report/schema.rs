@@ -67,7 +67,7 @@ struct ExportedKey {
     fields: serde_json::Map<String, serde_json::Value>,
 }
 
-/// A job, in the form that the API of its server takes.
+/// A job, in the form that the API of its server accepts.
 #[derive(JsonSchema)]
 #[allow(dead_code, reason = "only its schema is used")]
 struct ExportedJob {

@@ -22,7 +22,7 @@ pub fn parts(directory: &Directory, of_log: &str) -> String {
                 return sized(bytes, &format!("log   {of_log}"));
             }
             Purpose::WaitingSegments => {
-                let segments = count("segment that waits", "segments that wait");
+                let segments = count("segment waiting", "segments waiting");
                 return format!(
                     "{:12}{} of it in {segments} for a snapshot",
                     "",
@@ -60,7 +60,7 @@ pub fn freeable(directory: &Directory) -> String {
             Waste::UnfinishedSnapshots => count("unfinished snapshot", "unfinished snapshots"),
             Waste::Segments => count("old segment", "old segments"),
             Waste::FreeInLog => "free space in the log".to_owned(),
-            Waste::History => "old revisions in the state, if they may be destroyed".to_owned(),
+            Waste::History => "old revisions in the state, if you no longer need them".to_owned(),
             Waste::FreeInState => "free pages in the state".to_owned(),
             _ => "old files".to_owned(),
         };

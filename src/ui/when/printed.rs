@@ -133,7 +133,7 @@ impl Printed {
     pub fn check_zone(&self) -> Result<(), String> {
         match (&self.zone, self.time_zone()) {
             (Some(name), None) => {
-                Err(format!("the zone {name} is unknown here: write an offset, such as +0100"))
+                Err(format!("unknown time zone {name}: write an offset, such as +0100"))
             }
             _ => Ok(()),
         }

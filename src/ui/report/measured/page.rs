@@ -55,7 +55,7 @@ fn headline(result: &BenchResult) -> String {
     };
     let verdict = match judged {
         0 => "No target was measured".to_owned(),
-        _ => format!("FastLog meets {met} of {judged} targets here"),
+        _ => format!("FastLog meets {met} of {judged} targets on this machine"),
     };
     let Some(fastlog) = ratio_of("fastlog") else { return format!("{verdict}.") };
     let redb = ratio_of("redb").map_or(String::new(), |redb| format!(" (redb: {redb} times)"));
