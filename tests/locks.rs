@@ -69,7 +69,10 @@ fn raftlog_does_not_advise_stopping_a_server_that_has_a_deleted_file_open() {
     assert!(err.contains("or stop the server first"), "{err}");
     fs::remove_file(&deleted).expect("removed");
     let err = verify();
-    assert!(err.contains("do not end the process, but pause it:\n      kill -STOP"), "{err}");
+    assert!(
+        err.contains("do not terminate the process; pause it instead:\n      kill -STOP"),
+        "{err}"
+    );
     assert!(!err.contains("or stop the server first"), "{err}");
 }
 

@@ -46,7 +46,7 @@ fn the_most_complete_node_is_kept_and_gets_its_peers_json() {
     assert_eq!(fs::read_to_string(&peers).expect("there"), report["result"]["peers"]["text"]);
     let (code, _, err) = result_of(&raftlog(["recover", text(&n3), "--member", "n9"]));
     assert!(code == 12 && err.contains("n9 is not a member; the members are n1, n2, n3"), "{err}");
-    assert!(!err.contains("say which member the node is"), "{err}");
+    assert!(!err.contains("specify the node's member id"), "{err}");
 }
 
 /// A node that cannot be read may have the newest entries. The recovery would lose them, because

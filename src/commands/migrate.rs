@@ -325,7 +325,7 @@ fn refuse_unreadable_format(
     let target = target.map_or_else(|| new_path(Path::new("converted"), ""), quoted_path);
     let more = format!(" {target} --to {} --alone", request.to);
     let command = location::command("migrate", &opened.description.store, &more);
-    let failure = Failure::new(Kind::Refused, message).hint("leave the log as it is");
+    let failure = Failure::new(Kind::Refused, message).hint("leave the log unchanged");
     Err(failure.hints([Step::both("to convert it for another application", command)]))
 }
 

@@ -347,7 +347,9 @@ fn refused(why: &Refusal, arguments: &Recover, nodes: &[Given]) -> Box<Failure> 
             "specify one of these members with --member ID. A new id requires --address \
              ID=HOST:PORT, either for this node alone or for all members",
         ),
-        Refusal::UnknownProgram => Step::say("if the nodes belong to one of these servers, specify it: --server NAME"),
+        Refusal::UnknownProgram => {
+            Step::say("if the nodes belong to one of these servers, specify it: --server NAME")
+        }
         Refusal::CanLead(nodes) if nodes.len() == 1 && arguments.compare.nodes.len() == 1 => Step::say(
             "if the id in its configuration has changed, restore the old id, or specify the new \
              id: --member ID. For a new address: --address ID=HOST:PORT",

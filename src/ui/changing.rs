@@ -360,7 +360,9 @@ pub fn failure(error: Error, context: &Context) -> Box<Failure> {
             let mut failure = errors::for_io(&error, context);
             failure.message.push_str("; nothing was changed");
             if failure.kind == Kind::NoSpace {
-                failure.hints.insert(0, Step::say("the node's disk needs enough space for both the new files and the old files"));
+                let space =
+                    "the node's disk needs enough space for both the new files and the old files";
+                failure.hints.insert(0, Step::say(space));
                 let elsewhere = "if the log is a single file, the old log can be moved to another \
                                  disk first. DIR must survive a reboot";
                 failure.hints.extend(

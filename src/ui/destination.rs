@@ -124,8 +124,8 @@ pub fn refuse_false_promise(context: &Context, source: &Path, dest: &Path) -> Re
     let Some(detour) = Detour::to(fs, source, dest) else { return Ok(()) };
     let why = match upload_to(fs, dest) {
         Some(_) => {
-            "this is a remote path, but raftlog writes only local files (if a local name contains \
-             a colon, put ./ in front of it)"
+            "this path is on another machine, but raftlog writes only local files (if a local name \
+             contains a colon, put ./ in front of it)"
                 .to_owned()
         }
         None => format!(
@@ -246,7 +246,7 @@ pub fn refuse_false_promise_of_log(fs: &dyn Fs, dest: &Path) -> Result<()> {
     });
     let ending = dest.extension().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
     let why = match is_remote {
-        true => "this is a remote path, but raftlog writes only local files",
+        true => "this path is on another machine, but raftlog writes only local files",
         false if ENCRYPTED.contains(&&*ending) => {
             "this file extension implies encryption, but raftlog does not encrypt"
         }

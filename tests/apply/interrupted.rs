@@ -86,6 +86,7 @@ fn a_node_is_not_given_up_after_a_killed_recovery() {
         assert!(said.contains(finish), "{said}");
         let wrong = [
             "give up",
+            "treat the node as lost",
             "give it up",
             "abandon it",
             "leave it out",

@@ -234,7 +234,7 @@ fn the_printed_commands_save_entries_from_a_truncated_archive() {
     archive.set_len(archive.metadata().unwrap().len() * 3 / 4).unwrap();
     let (code, _, err) = raftlog_in(dir.path(), &["restore", "a.tgz", "new"]);
     assert_eq!(code, 1, "{err}");
-    let commands = crate::support::command_after(&err, "save what is left");
+    let commands = crate::support::command_after(&err, "recover the data that is still readable");
     let binary = Path::new(RAFTLOG).parent().unwrap();
     let path = format!("{}:{}", binary.display(), std::env::var("PATH").unwrap());
     let mut shell = Command::new("sh");

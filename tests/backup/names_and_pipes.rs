@@ -70,7 +70,7 @@ fn a_pipe_can_be_given_as_a_path() {
     shell.run(0, "raftlog restore <(cat b.tgz) r && diff -r d r");
     shell.run(0, "mkfifo p; cat b.tgz > p & raftlog verify p");
     shell.says(0, "raftlog inspect <(cat b.tgz) && cat b.tgz | raftlog diff - d", "613 entries");
-    shell.says(10, "raftlog inspect <(yes)", "must hold an archive");
+    shell.says(10, "raftlog inspect <(yes)", "must be an archive");
     shell.says(12, "raftlog backup d p", "raftlog backup d - > p");
 }
 

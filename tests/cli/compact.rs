@@ -280,7 +280,7 @@ fn a_copy_that_is_not_smaller_does_not_replace_the_log() {
     let [log, new] = ["log.redb", "new.redb"].map(|name| temp.path().join(name));
     write_redb_format_2(&log, &[("my_log", openraft_json(40))], &[]);
     let (code, out, err) = result_of(&raftlog(["compact", text(&log), "--out", text(&new)]));
-    assert!(matches!(code, 0 | 3) && out.contains("nothing is gained"), "{code}: {out}{err}");
+    assert!(matches!(code, 0 | 3) && out.contains("no space is saved"), "{code}: {out}{err}");
     assert_eq!(raftlog_commands(&err), [""; 0]);
 }
 

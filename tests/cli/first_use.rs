@@ -41,7 +41,7 @@ fn restore_warns_that_a_changed_file_will_pass_for_sound() {
     shell.run(0, "raftlog backup dkron-single a.tar");
     shell.run(0, "LC_ALL=C sed -i 's/echo/ekho/' a.tar");
     let printed = shell.run(1, "raftlog restore a.tar r");
-    let order = ["named above differ", "without checksums", "raftlog repair"];
+    let order = ["listed above differ", "without checksums", "raftlog repair"];
     assert!(order.map(|it| printed.find(it).expect(&printed)).is_sorted(), "{printed}");
 }
 
@@ -74,7 +74,11 @@ fn rewind_takes_the_members_from_the_base() {
 #[test]
 fn a_backup_without_the_id_of_its_node_says_so() {
     let shell = with("nomad-bolt");
-    shell.says(0, "raftlog backup nomad-bolt/server/raft a.tar", "of the node: node-id");
+    shell.says(
+        0,
+        "raftlog backup nomad-bolt/server/raft a.tar",
+        "MISSING from the backup: node-id",
+    );
     let planned = json(&shell, 0, "backup nomad-bolt/server/raft b.tar --dry-run");
     assert!(commands(&planned)[0].starts_with("raftlog backup nomad-bolt"), "{planned}");
     assert_eq!(commands(&json(&shell, 0, "backup nomad-bolt b.tar --dry-run")).len(), 1);

@@ -132,7 +132,7 @@ fn a_flag_in_the_wrong_place_or_of_another_tool_gets_a_command_that_runs() {
 fn a_part_of_a_key_leads_to_the_search_that_finds_it() {
     let case = with_node();
     for key in ["doomed-", "doomed-*", "^doomed-.*"] {
-        case.says(&format!("inspect n1 --key {key}"), 0, &["whole name", "--grep doomed-\n"]);
+        case.says(&format!("inspect n1 --key {key}"), 0, &["full name", "--grep doomed-\n"]);
     }
     case.says("inspect n1 --grep doomed-", 0, &["doomed-1"]);
 }

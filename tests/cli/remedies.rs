@@ -106,11 +106,11 @@ fn a_lost_log_is_explained_in_these_words() {
       "steps": [
         {
           "command": "raftlog backup 'a b' 'a b.tar.gz'",
-          "say": "save the node as it is"
+          "say": "back up the node in its current state"
         },
         {
           "command": null,
-          "say": "A restore destroys every write of an only voter since its backup"
+          "say": "In a single-node cluster, a restore destroys every write made since the backup"
         },
         {
           "command": null,

@@ -992,7 +992,7 @@ fn without_a_majority_the_next_step_may_be_a_recovery() {
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, _] = three_nodes(temp.path());
     let recover =
-        format!("if the other voters are lost for good:\n      raftlog recover {}\n", text(&n1));
+        format!("if the other voters are permanently lost:\n      raftlog recover {}\n", text(&n1));
     let (_, _, err) = result_of(&raftlog(["compare", text(&n1)]));
     assert!(err.contains(&recover), "{err}");
     let (_, _, err) =

@@ -151,7 +151,7 @@ fn etcds_key_value_store_is_found_next_to_its_log() {
     let member = temp.path().join("five/m1");
     let (_, shown, _) = result_of(&raftlog(["inspect", text(&member)]));
     assert!(
-        shown.contains("none; the database next to the log holds the state up to entry 32"),
+        shown.contains("none; the database next to the log contains the state up to entry 32"),
         "{shown}"
     );
     fs::remove_file(member.join("member/snap/db")).expect("removed");

@@ -486,7 +486,7 @@ fn a_log_in_a_renamed_directory_is_not_found_by_its_server() {
     fs::write(raft.join("raft.db"), "").expect("emptied");
     let (code, _, shown) = verify(&dir);
     assert!(code == 1 && !shown.contains("--remedy rearrange"), "{shown}");
-    assert!(shown.contains("do not start a node of a cluster with it"), "{shown}");
+    assert!(shown.contains("do not start a cluster member with it"), "{shown}");
 }
 
 #[test]
@@ -685,8 +685,8 @@ fn a_server_does_not_start_if_its_only_snapshot_is_broken() {
     assert_eq!((code, findings), (1, pairs(&[(DAMAGED_SNAPSHOT, "error")])));
     for words in [
         "failed to load any existing snapshots",
-        "has every entry from 1 on",
-        "move the broken ones out of",
+        "contains every entry from index 1",
+        "move the damaged snapshots out of",
     ] {
         assert!(shown.contains(words), "{words}: {shown}");
     }

@@ -140,7 +140,7 @@ fn a_copy_of_a_snapshot_is_useless_without_the_original() {
     }
     let (code, report) = run_json(&["verify", text(&dir)]);
     assert_eq!((code, findings(&report)), (3, pairs(&[(LEFTOVER, "warning")])), "{report}");
-    assert!(report["findings"][0]["next"].to_string().contains("move the copy away"));
+    assert!(report["findings"][0]["next"].to_string().contains("move the copy out of"));
     fs::remove_dir_all(&original).expect("removed");
     let (code, report) = run_json(&["verify", text(&dir)]);
     assert_eq!((code, findings(&report)), (1, pairs(&[(DAMAGED_SNAPSHOT, "error")])), "{report}");

@@ -168,7 +168,7 @@ fn a_damaged_older_metadata_file_costs_neither_vote_nor_entries() {
     super::damage::zero(&cluster.join("n2/metadata2"), 0..32);
     let (_, report) = ask(&cluster, &["verify", "n2"]);
     // Nothing shows that it was the older one.
-    assert!(report.to_string().contains("the newest vote may be gone"), "{report}");
+    assert!(report.to_string().contains("the most recent vote may be lost"), "{report}");
     super::damage::carry_out(&report["result"]["stores"][0]["start"]["remedy"], &cluster);
     let (code, report) = ask(&cluster, &["inspect", "n2"]);
     let group = &report["result"]["groups"][0];

@@ -15,7 +15,7 @@ GIVING_UP = ("rejoin", "rejoin-swarm", "add-member-again", "restore-file", "rest
 GOING_ON = ("start", "restore-or-continue")
 # How a step that rebuilds the node says what it keeps, and how a refusal for want of consent does.
 KEEPS = re.compile(r"keep every entry up to (\d+)$")
-REBUILT = re.compile(r"^The rebuilt node lacks any write after entry (\d+)$")
+REBUILT = re.compile(r"^The rebuilt node will not contain any writes after entry (\d+)$")
 
 
 def number_in(step: dict, sentence: re.Pattern[str]) -> int | None:

@@ -85,7 +85,7 @@ fn foreign_segments_are_reported_and_no_entry_is_lost() {
         let message = |one: &Value| format!("{} {}", one["message"], one["next"]);
         let message = findings.map(message).find(|message| message.contains(text(&foreign)));
         let message = message.unwrap_or_else(|| panic!("{report:#}"));
-        assert!(message.contains(whose) && message.contains("move it away"), "{message}");
+        assert!(message.contains(whose) && message.contains("move it out of"), "{message}");
         let after = run_json(&["inspect", text(&root)]).1;
         let after = &after["result"]["groups"][0];
         for field in ["first_index", "last_index", "entries", "holes_total"] {

@@ -316,7 +316,7 @@ fn an_archive_next_to_its_log_is_not_treated_as_a_second_log() {
         log_with_archive(dir.path(), is_compressed);
         let (_, out, _) = result_of(&raftlog(["inspect", text(dir.path())]));
         assert!(out.starts_with("FastLog data directory"), "{out}");
-        assert!(out.contains("the Rust program that embeds FastLog"), "{out}");
+        assert!(out.contains("the Rust application that embeds FastLog"), "{out}");
         let (code, report) = run_json(&["inspect", text(dir.path())]);
         let group = &report["result"]["groups"][0];
         assert_eq!((code, &group["first_index"], &group["last_index"]), (0, &json!(1), &json!(60)));

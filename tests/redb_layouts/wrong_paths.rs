@@ -115,7 +115,7 @@ fn a_repair_keeps_the_intact_state_machine() {
         let report: serde_json::Value =
             serde_json::from_str(&raftlog_in(dir.path(), &plan).1).unwrap();
         assert_eq!(report["result"]["kept_tables"], serde_json::json!(["kv"]));
-        assert_eq!(out.contains("copy that out before you restore"), exit == 4, "{out}");
+        assert_eq!(out.contains("copy this data before you restore"), exit == 4, "{out}");
     }
 }
 

@@ -350,7 +350,7 @@ fn numbered_copies_of_a_single_file_are_not_groups() {
         let files = std::fs::read_dir(&node).expect("directory").count();
         let (out, err) = run(&[if files == 1 { 0 } else { 12 }], &["inspect", text(&node)]);
         assert!(files == 1 || out.is_empty() && err.contains(name), "{out}{err}");
-        assert!(files == 1 || hint(&err) == "give the path of the one you want", "{err}");
+        assert!(files == 1 || hint(&err) == "specify the path of the log that you want", "{err}");
     }
     // With `--redb-file-pattern`, the numbered files are read as groups. The same option is needed
     // to read the directory that `migrate` writes.
@@ -394,7 +394,7 @@ fn the_pattern_in_a_hint_works() {
                 let shown = result(&[0, 3], &command);
                 assert_eq!(shown["groups"].as_array().map(Vec::len), Some(2), "{shown}");
             }
-            None => assert_eq!(hint(&err), "give the path of the one you want", "{err}"),
+            None => assert_eq!(hint(&err), "specify the path of the log that you want", "{err}"),
         }
     }
 }

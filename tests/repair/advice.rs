@@ -119,7 +119,7 @@ fn repair_mentions_a_snapshot_that_covers_the_holes_even_if_the_vote_is_lost() {
     let out = dir.path().join("new");
     let output = printed_by(4, &["repair", text(&node), "--out", text(&out)]);
     let covers =
-        "covers the holes only: it has everything up to 76, but no term, no vote and no later";
+        "covers the holes only: it contains everything up to 76, but no term, no vote and no later";
     assert!(output.contains(covers) && output.contains("term and vote are lost"), "{output}");
     assert!(output.contains("This node is the sole voter"), "{output}");
     assert!(!output.contains("does not cover"), "{output}");
@@ -139,7 +139,7 @@ fn repair_lists_the_missing_entries_that_the_tikv_database_needs() {
     // the suggested commands first move the new log next to the database, and then verify the node.
     fs::remove_dir_all(&out).expect("removed");
     let output = printed_by(4, &["repair", text(&node), "--out", text(&out)]);
-    assert!(output.contains("this node lacks the missing entries\n"), "{output}");
+    assert!(output.contains("this node will not have the missing entries\n"), "{output}");
     // `apply` verifies the node, which now lacks entries.
     assert_eq!(run_printed(dir.path(), apply_command(&output)).0, 1, "{output}");
     assert!(printed_by(1, &["verify", text(&node)]).contains("the log ends at 49"));
@@ -319,7 +319,7 @@ fn a_sound_log_is_not_replaced_because_of_damaged_snapshots() {
     let (hashicorp_node, member) = (dir.path().join("badsnap"), dir.path().join(etcd::SNAP));
     fs::remove_file(member.join("member/snap/db")).expect("removed");
     for (node, advice) in [
-        (hashicorp_node, "move the broken ones out of"),
+        (hashicorp_node, "move the damaged snapshots out of"),
         (member, "move the .snap files out of the directory"),
     ] {
         let out = dir.path().join("new");

@@ -400,7 +400,7 @@ fn entries_after_damage_are_reported_with_the_command_that_shows_them() {
     let (code, report) = repair_as_text(&source, &out);
     assert_eq!(code, 4, "{report}");
     assert!(report.contains("27 … 76   50 entries after the damage"), "{report}");
-    assert!(report.contains("this node is the only voter") && !report.contains("peer"), "{report}");
+    assert!(report.contains("this node is the sole voter") && !report.contains("peer"), "{report}");
     let command = ["inspect", text(&source), "--entries", "--index", "27..76"];
     let suggested = format!(" raftlog {} --payload auto\n", command.join(" "));
     assert!(report.contains(&suggested), "{report}");

@@ -140,7 +140,7 @@ fn resurrected_entries_that_would_stop_a_server_are_dropped_when_converting_back
         expect_exit(1, &["verify", text(&cluster.data(node))]);
     }
     let (_, err) = cluster.succeed("dkron-boltdb", &[]);
-    assert!(err.contains("n2: note: a copy of ") && err.contains(&format!("({GHOST})")), "{err}");
+    assert!(err.contains("n2: note: converting ") && err.contains(&format!("({GHOST})")), "{err}");
     cluster.assert_logs("boltdb", 470);
     assert_eq!(cluster.compare().0, 0);
     // A rollback restores the old logs unchanged, including their deleted entries.

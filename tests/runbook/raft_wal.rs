@@ -281,7 +281,7 @@ fn plan_says_that_openbao_cannot_open_its_raft_wal() {
     let (code, _, err) = cluster.run("vault-wal", &["plan"], &[]);
     assert_eq!(code, 15, "{err}");
     assert!(err.contains("do not start the server until you convert its log"), "{err}");
-    assert!(err.contains("Do not start it: ") && err.contains("is opened by nobody"), "{err}");
+    assert!(err.contains("Do not start it: ") && err.contains("no server would open"), "{err}");
     assert!(!err.contains("It would open") && !err.contains("leave the log unchanged"), "{err}");
     let (_, shown, _) = result_of(&raftlog(["verify", text(&cluster.data(NODES[0]))]));
     assert!(

@@ -191,7 +191,7 @@ fn a_missing_setting_stops_the_runbook_before_it_changes_anything() {
     for steps in [&[][..], &["convert"]] {
         assert!(nodes.run(12, steps, &[LOG, NEW_LOG]).contains("set STATE"));
     }
-    assert!(nodes.run(12, &[], &[LOG, ("STATE", LOG.1)]).contains("STATE names a new file"));
+    assert!(nodes.run(12, &[], &[LOG, ("STATE", LOG.1)]).contains("STATE must be a new file"));
     assert!(nodes.cluster.files() == before);
     nodes.run(0, &["convert"], all);
     assert!(nodes.run(12, &["switch"], &[LOG, NEW_LOG]).contains("set STATE"));

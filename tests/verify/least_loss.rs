@@ -26,15 +26,15 @@ fn the_remedy_has_only_the_commands_that_keep_most() {
     assert_eq!(Case::of("only-voters").rebuild("nomad", in_place[1], ""), 37);
     let text = case.says("repair nomad --out text", 4, &[]);
     let order = [
-        "This node is the only voter",
-        "restore that instead",
+        "This node is the sole voter",
+        "restore that backup instead",
         rewinds[0],
-        "refuses a backup that reaches beyond entry 37",
+        "refuses a backup that extends beyond entry 37",
         "leaves out the entries after 37",
         rewinds[1],
-        "stop there",
+        "skip the remaining steps",
         "destroys every write",
-        "only if no `rewind` works",
+        "only if no `rewind` command succeeds",
     ];
     assert!(order.map(|it| text.find(it).unwrap()).is_sorted(), "{text}");
     assert_eq!(case.rebuild("nomad", rewinds[1], ""), 37);
@@ -114,7 +114,7 @@ fn repair_leaves_the_start_to_verify() {
     case.says(
         "repair etcd --out again",
         1,
-        &["there is an error beside it", "raftlog verify etcd"],
+        &["there is an error outside the log", "raftlog verify etcd"],
     );
 }
 

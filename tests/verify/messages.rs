@@ -108,7 +108,7 @@ fn each_of_several_nodes_keeps_its_precaution_and_its_steps() {
     for command in ["verify", "compare"] {
         let text = printed(&case.dir, &[command, "n1", "n2", "n3"]);
         assert_in_order(&text, &["Do not start the server", "raftlog backup n1", "rejoin"]);
-        assert_in_order(&text, &["Do not start it", "repair n2 --in-place", "an earlier time"]);
+        assert_in_order(&text, &["Do not start it", "repair n2 --in-place", "an outdated copy"]);
     }
     case.says("summary n1", 3, &["Do not start the server", "rejoin"]);
 }
@@ -154,7 +154,7 @@ fn a_plan_to_compact_in_place_says_which_file_is_the_old_one() {
 
 #[test]
 fn each_meaning_of_r121_has_its_cause_and_its_remedy() {
-    let meanings = ["- Sound data", "- Lost data", "- A doubtful backup"];
+    let meanings = ["- Intact data", "- Lost data", "- An unreliable backup"];
     let text = printed(Path::new("."), &["explain", "R121"]);
     assert_in_order(&text, &[&meanings[..], &["remedy"], &meanings].concat());
 }
@@ -168,7 +168,10 @@ fn a_command_with_one_result_names_the_shapes_that_it_has() {
         ("compare", "text or json"),
     ] {
         let (code, _, err) = raftlog_in(Path::new("."), &[command, "n1", "--output", "csv"]);
-        assert!(code == 2 && err.contains(&format!("--output is {shapes}\n")), "{command}: {err}");
+        assert!(
+            code == 2 && err.contains(&format!("--output must be {shapes}\n")),
+            "{command}: {err}"
+        );
     }
 }
 

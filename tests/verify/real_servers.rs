@@ -31,14 +31,14 @@ fn a_sound_directory_starts_but_a_quick_check_does_not_know() {
 #[test]
 fn the_only_voter_of_a_vault_starts_on_its_state() {
     let case = Case::of("vault-only-voter-log-deleted");
-    assert!(!case.says("verify n1", 1, &["start this one as it is"]).contains("Do not start"));
+    assert!(!case.says("verify n1", 1, &["start this node as it is"]).contains("Do not start"));
     let start = case.start("n1");
     assert_eq!((&start["answer"], &start["remedy"]["name"]), (&json!("yes"), &json!("start")));
     assert_eq!(start["remedy"]["lost"], json!([{"first": 292, "last": null}]));
     fs::copy(case.dir.join("n1/vault.db"), case.dir.join("saved.db")).unwrap();
     case.says("verify saved.db", 0, &["vault-state", "291 applied entries"]);
     fs::write(case.dir.join("n1/raft/raft.db"), vec![0; 1 << 20]).unwrap();
-    case.says("verify n1", 1, &["move the log away", "only entries after 291 are lost"]);
+    case.says("verify n1", 1, &["move the log aside", "only entries after 291 are lost"]);
     case.says("repair n1 --in-place --remedy start", 12, &["--allow-loss entries,vote"]);
 }
 
@@ -81,7 +81,7 @@ fn a_tail_that_a_later_leader_replaced_is_no_loss() {
 fn an_only_voter_goes_on_under_a_new_id() {
     let case = Case::of("vault-node-id-changed");
     case.says("recover vault --member vault-new", 0, &[r#""id": "vault-new""#]);
-    case.says("recover vault", 12, &["set it back"]);
+    case.says("recover vault", 12, &["restore the old id"]);
     case.says("verify vault-with-peers", 3, &["guesses"]);
 }
 

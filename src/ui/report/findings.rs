@@ -253,10 +253,10 @@ mod tests {
         let brief = brief(&findings, Paint::PLAIN);
         assert!(brief.contains("R119  … and 1,190 more\n"), "{brief}");
         assert!(
-            brief.ends_with("1 info about the source:\ninfo    R126  begins at 7\n"),
+            brief.ends_with("1 note about the source:\ninfo    R126  begins at 7\n"),
             "{brief}"
         );
-        assert_eq!(counts(&findings).as_deref(), Some("1,200 errors, 1 info"));
+        assert_eq!(counts(&findings).as_deref(), Some("1,200 errors, 1 note"));
         assert_eq!(explain_commands(&findings), ["raftlog explain R119", "raftlog explain R126"]);
     }
 

@@ -131,7 +131,8 @@ mod tests {
     #[test]
     fn a_page_starts_with_the_headline_and_ends_with_the_command() {
         let html = html(&result(), "raftlog bench --workload 'A'");
-        let headline = html.find("FastLog meets 1 of 2 targets here; with an entry of 1 KiB");
+        let headline =
+            html.find("FastLog meets 1 of 2 targets on this machine; with an entry of 1 KiB");
         let (chart, table) = (html.find("<svg"), html.find("<table"));
         let command = html.find("<pre>raftlog bench --workload &#39;A&#39;</pre>");
         assert!(
