@@ -1,6 +1,6 @@
 //! Checks the rules of `docs/architecture.md` that Cargo cannot enforce.
 
-mod house;
+mod boundaries;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -8,16 +8,16 @@ use std::path::{Path, PathBuf};
 
 use sha2::{Digest, Sha256};
 
-/// The floors of a crate, lowest first. A module may use only those on lower floors. `compat` is
-/// outside the house: it may use everything, and others re-export from it.
-type Floors = &'static [&'static [&'static str]];
+/// The layers of a crate, lowest first. A module may use only modules in lower layers. `compat` is
+/// in no layer: it may use every module, and other modules re-export from it.
+type Layers = &'static [&'static [&'static str]];
 
-const HOUSES: [(&str, Floors); 4] = [
+const ARCHITECTURE: [(&str, Layers); 4] = [
     (
         "crates/store-core/src",
         &[&["codec"], &["api"], &["io"], &["target"], &["salvage"], &["containers"], &["formats"]],
     ),
-    // Its lowest floor is the crate above.
+    // Its lowest layer is the previous crate.
     (
         "crates/store/src",
         &[
@@ -108,25 +108,25 @@ fn unwrapped(text: &str) -> String {
 }
 
 /// The modules that the file `path` uses although they are not below it.
-fn forbidden_modules<'t>(floors: Floors, path: &str, text: &'t str) -> Vec<&'t str> {
+fn forbidden_modules<'t>(layers: Layers, path: &str, text: &'t str) -> Vec<&'t str> {
     let module = path.split(['/', '.']).next().expect("a name");
-    let floor_of = |name: &str| floors.iter().position(|floor| floor.contains(&name));
+    let layer_of = |name: &str| layers.iter().position(|layer| layer.contains(&name));
     if matches!(module, "lib" | "main") {
         return Vec::new();
     }
-    let floor = floor_of(module).unwrap_or_else(|| panic!("{path}: `{module}` has no floor"));
+    let layer = layer_of(module).unwrap_or_else(|| panic!("{path}: `{module}` has no layer"));
     let used = used_modules(text).into_iter().filter(|name| *name != module);
-    used.filter(|name| floor_of(name).is_some_and(|at| at >= floor)).collect()
+    used.filter(|name| layer_of(name).is_some_and(|at| at >= layer)).collect()
 }
 
 #[test]
 fn no_import_runs_upwards() {
-    for (dir, floors) in HOUSES {
+    for (dir, layers) in ARCHITECTURE {
         for (path, text) in code(dir) {
-            assert_eq!(forbidden_modules(floors, &path, &text), [""; 0], "{dir}/{path}");
+            assert_eq!(forbidden_modules(layers, &path, &text), [""; 0], "{dir}/{path}");
         }
     }
-    let [_, (_, store), (_, jobs), _] = HOUSES;
+    let [_, (_, store), (_, jobs), _] = ARCHITECTURE;
     assert_eq!(forbidden_modules(store, "formats/x.rs", "use crate::servers::all;"), ["servers"]);
     assert_eq!(
         forbidden_modules(jobs, "inspect.rs", "let x = crate::migrate::plan(y);"),
@@ -134,15 +134,15 @@ fn no_import_runs_upwards() {
     );
 }
 
-/// A name from the crate's root could come from any floor.
+/// A name from the crate's root could come from any layer.
 #[test]
-fn the_store_has_at_most_a_dozen_rooms_and_every_import_names_one() {
-    let rooms = fs::read_dir(root().join("crates/store/src")).expect("the store").count();
-    assert!(rooms <= 12, "{rooms}");
-    let [_, (dir, floors), ..] = HOUSES;
+fn the_store_has_at_most_a_dozen_modules_and_every_import_names_one() {
+    let modules = fs::read_dir(root().join("crates/store/src")).expect("the store").count();
+    assert!(modules <= 12, "{modules}");
+    let [_, (dir, layers), ..] = ARCHITECTURE;
     for (path, text) in code(dir).into_iter().filter(|(path, _)| path != "lib.rs") {
-        let is_room = |name: &&str| *name == "compat" || floors.concat().contains(name);
-        assert_eq!(used_modules(&text).into_iter().find(|name| !is_room(name)), None, "{path}");
+        let is_module = |name: &&str| *name == "compat" || layers.concat().contains(name);
+        assert_eq!(used_modules(&text).into_iter().find(|name| !is_module(name)), None, "{path}");
     }
 }
 
@@ -200,9 +200,9 @@ fn each_command_has_its_file() {
 }
 
 #[test]
-fn old_names_stand_in_the_compat_module_of_each_crate() {
+fn old_names_are_in_the_compat_module_of_each_crate() {
     for dir in libraries().into_iter().chain(["src".to_owned()]) {
-        // A method of a trait cannot stand anywhere else.
+        // A method of a trait cannot be defined anywhere else.
         for (path, text) in code(&dir).iter().filter(|(path, _)| path != "api/store.rs") {
             assert!(!text.contains("#[deprecated"), "{dir}/{path}");
         }

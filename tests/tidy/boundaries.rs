@@ -1,4 +1,5 @@
-//! Checks that there is one finding, that servers keep to their folder, and that adapters stay light.
+//! Checks the boundaries between modules: a finding carries its own remedy, knowledge of a server stays
+//! in `servers`, and the adapters have few dependencies.
 
 use std::collections::BTreeSet;
 use std::process::Command;
@@ -168,7 +169,7 @@ fn no_code_outside_servers_picks_one() {
 /// These sentences give a server as an example. The list must not grow.
 #[test]
 fn few_sentences_outside_servers_name_one() {
-    // The formats of these are their own, so their readers speak of them.
+    // Each of these servers has its own format, whose reader may mention the server.
     let has_own_format =
         |name: &str| ["etcd", "TiKV", "Dgraph", "dqlite"].iter().any(|own| name.starts_with(own));
     let names = servers::all().filter(|server| server.is_known).map(|server| server.name());
