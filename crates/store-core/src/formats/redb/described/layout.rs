@@ -11,7 +11,7 @@ use crate::formats::redb::described::field::Field;
 use crate::formats::redb::described::file_section::FileSection;
 use crate::formats::redb::described::reading::{Given, print};
 
-/// Each row of a table is held against each record, so their number needs a limit.
+/// Each row of a table is compared with each record, so their number needs a limit.
 pub const RECORDS_MAX: usize = 256;
 
 /// The contents of a layout file.
@@ -57,7 +57,7 @@ pub struct Record {
 
 macro_rules! roles {
     ($($role:ident $name:literal,)*) => {
-        /// What a field of a record holds. `docs/redb.md` explains each.
+        /// What a field of a record holds. `docs/layout-file.md` explains each.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
         pub enum Role { $(#[serde(rename = $name)] $role,)* }
 
