@@ -8,20 +8,21 @@ use clap::Args;
 use crate::compare::nodes::{Comparison, START_IN_ORDER, Standing};
 use crate::compare::nodes::{Conflict, ConflictKind};
 use crate::compare::recover::Refusal;
-use crate::model::{Finding, Remedy};
+use crate::model::{Finding, Remedy, Severity};
 use crate::store::servers::Recovers;
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
+use crate::ui::finding_parts;
 use crate::ui::flags::*;
 use crate::ui::location;
 use crate::ui::nodes::{Given, Located, Stored};
 use crate::ui::opening::source_at;
 use crate::ui::quote::group_flag;
 use crate::ui::remedy;
-use crate::ui::report::findings::explain_commands;
+use crate::ui::report::cluster::brief;
 use crate::ui::report::{Exit, Sources, cluster, words};
 use crate::ui::session::Session;
-use crate::ui::step::{Next, Step};
+use crate::ui::step::{Next, Rank, Step};
 use crate::vfs::{FileKind, Metadata};
 
 #[derive(Debug, Args)]
@@ -48,21 +49,29 @@ pub fn run(session: &Session, arguments: &Compare) -> Result<Exit> {
         };
         answer.advice = nodes.iter().find_map(|node| node.read.as_ref().err()?.advice.clone());
         answer.next = next_steps(arguments, &comparison, &nodes);
-        let untold = std::mem::take(&mut comparison.untold);
-        let Comparison { outcome, joint_groups, obstacles, compared_state, .. } = comparison;
-        answer.text = cluster::full_text(
-            &outcome.cluster,
-            &joint_groups,
-            &obstacles,
-            &outcome.findings,
-            session.out,
-        );
+        let (paint, untold) = (session.out, std::mem::take(&mut comparison.untold));
+        let Comparison { outcome, joint_groups, obstacles, .. } = &comparison;
+        answer.text = brief::headline(&comparison, paint);
+        answer.text += &match paint.is_brief {
+            true => brief::text(&comparison, paint),
+            false => cluster::full_text(
+                &outcome.cluster,
+                joint_groups,
+                obstacles,
+                &outcome.findings,
+                paint,
+            ),
+        };
+        if paint.is_brief && !session.flags.output.is_json() {
+            answer.next.0 = with_steps_of_causes(&comparison, std::mem::take(&mut answer.next.0));
+        }
+        let Comparison { outcome, compared_state, .. } = comparison;
         answer.findings = outcome.findings;
         let located = Located {
             also_compared: compared_state,
             ..Located::new(outcome.cluster, &nodes, untold)
         };
-        answer.text += &located.text();
+        answer.text += &if paint.is_brief { located.limits() } else { located.text() };
         answer.result = Some(located);
         Ok(())
     })
@@ -161,17 +170,19 @@ fn next_steps(arguments: &Compare, comparison: &Comparison, nodes: &[Given]) -> 
                 comparison.outcome.cluster.nodes.iter().filter(|node| node.left_out.is_none());
             let compared: Vec<_> =
                 compared.filter_map(|node| node_called(nodes, &node.path)).collect();
-            next.steps(verify_steps(if compared.is_empty() {
-                nodes.iter().collect()
-            } else {
-                compared
-            }));
+            let checks =
+                verify_steps(if compared.is_empty() { nodes.iter().collect() } else { compared });
+            // A summary has the findings of its node already.
+            let is_done =
+                |step: &Step| step.say.is_some() && comparison.standing() == Standing::Sound;
+            let rank = |step: &Step| if is_done(step) { Rank::Reference } else { Rank::Main };
+            next.steps(checks.into_iter().map(|step| Step { rank: rank(&step), ..step }));
             next.steps(
                 recover_step(arguments, comparison, nodes).filter(|_| comparison.lacks_majority()),
             );
         }
     }
-    next.extend(explain_commands(&comparison.outcome.findings));
+    next.explain(&comparison.outcome.findings);
     // The hints for a path without a log would not help with the cluster.
     let failures = nodes.iter().filter_map(|node| node.read.as_ref().err());
     let failures =
@@ -182,6 +193,20 @@ fn next_steps(arguments: &Compare, comparison: &Comparison, nodes: &[Given]) -> 
     let unopened = nodes.iter().filter(|node| node.read.is_ok() && node.server().is_none());
     next.steps(unopened.map(|node| node.at_home("verify", "")));
     next
+}
+
+/// The short report has no steps below its findings, so those of its only cause come first. With several
+/// causes, the steps for one node may assume that the others are healthy.
+fn with_steps_of_causes(comparison: &Comparison, plan: Vec<Step>) -> Vec<Step> {
+    let mut causes = brief::causes(comparison);
+    // Whether a repair is the best remedy is for `verify` to say.
+    causes.retain(|it| {
+        it.severity > Severity::Info && !matches!(it.remedy(), Some(Remedy::Repair(_)))
+    });
+    if causes.len() > 1 && causes.iter().any(|it| it.file().is_some()) {
+        causes.clear();
+    }
+    finding_parts::before_plan(&causes, &comparison.outcome.findings, plan)
 }
 
 /// The steps that make the nodes with an unfinished change readable again.

@@ -32,7 +32,7 @@ use crate::ui::quote::{group_flag, quoted_path};
 use crate::ui::range;
 use crate::ui::remedy;
 use crate::ui::report::contents::Inspected;
-use crate::ui::report::findings::{counts, explain_commands};
+use crate::ui::report::findings::counts;
 use crate::ui::report::history::History;
 use crate::ui::report::output::{Output, Stopped, tell};
 use crate::ui::report::overview::{self, View};
@@ -280,7 +280,11 @@ fn show_overview(
     let layout = source.layout.as_mut().filter(|layout| layout.node.is_none());
     if let (Some(layout), Some(identity)) = (layout, outcome.identity) {
         layout.node = Some(identity.id);
-        layout.node_by_name_only = identity.evidence == Evidence::Directory;
+        // A follower votes for another member, so a vote confirms a name only in a cluster of one.
+        let mut members = outcome.overview.groups.iter().filter_map(|it| it.membership.as_ref());
+        let has_peers = members.any(|it| it.servers.len() > 1);
+        layout.node_by_name_only = identity.evidence == Evidence::Directory
+            || identity.evidence == Evidence::Vote && has_peers;
         source.evidence.push(identity.why);
     }
     let (overview, findings) = (outcome.overview, outcome.findings);
@@ -318,7 +322,7 @@ fn show_overview(
         }));
     }
     answer.next.extend(layout_file::suggestion(opened.store.as_ref(), &context));
-    answer.next.extend(explain_commands(&findings));
+    answer.next.explain(&findings);
     answer.sources = Sources::One(source);
     answer.result = Some(Inspected { overview, contents, state: None, changes });
     answer.findings = findings;

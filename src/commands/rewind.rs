@@ -18,7 +18,7 @@ use crate::ui::quote::{new_path, quoted, quoted_path};
 use crate::ui::report::rewound::{SHOWN_MAX, text};
 use crate::ui::report::{Exit, Sources, words};
 use crate::ui::session::{Answer, Session, chown_command, exit_for_severity};
-use crate::ui::step::Step;
+use crate::ui::step::{Rank, Step};
 use crate::ui::when::When;
 use crate::ui::{errors, remedy};
 use crate::vfs::Clock;
@@ -141,12 +141,21 @@ fn write_copy(
             {
                 command.push_str(&session.flags_of_apply(rewound.losses()));
             }
+            if let Some(first) = rewound.first_alternative {
+                steps.iter_mut().skip(first).for_each(|step| step.rank = Rank::Alternative);
+                let warning = "do not start the copy before you have read its steps with -v: if it \
+                    joins the cluster, the cluster can lose data";
+                if session.out.is_brief {
+                    answer.text += &format!("{} {warning}\n", session.out.warning("warning:"));
+                }
+            }
             if rewound.needs_stop {
                 steps.push(again_when_stopped(session, out));
             } else if !rewound.replaces_node && !session.flags.wal_dir.is_empty() {
                 let own_log = "Start the copy without --wal-dir, which points to the original log. \
                                The copy has its own log";
-                steps.insert(0, Step::say(own_log));
+                let rank = rewound.first_alternative.map_or(Rank::Main, |_| Rank::Alternative);
+                steps.insert(0, Step::say(own_log).ranked(rank));
             }
             answer.next.steps(steps);
             answer.chown = rewound
@@ -241,7 +250,9 @@ fn report(session: &Session, arguments: &Rewind, rewound: &Rewound, answer: &mut
         |range: &IndexRange| range.count() > SHOWN_MAX as u64 && !rewound.left_out.is_empty();
     if let Some(range) = rewound.left_out_range.filter(is_long) {
         let list = session.context(node).on_path("inspect");
-        answer.next.push(format!("{list} --entries --index {}..", range.first()));
+        let list = format!("{list} --entries --index {}..", range.first());
+        let rank = if answer.is_plan { Rank::Main } else { Rank::Reference };
+        answer.next.steps([Step::run(list).ranked(rank)]);
     }
 }
 

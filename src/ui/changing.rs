@@ -17,8 +17,9 @@ use crate::store::servers::usual_place_of_log;
 use crate::store::{RedbSchema, StoreError};
 use crate::ui::failure::{Context, Failure, Kind, Result};
 use crate::ui::quote::{quoted_path, redb_flags};
+use crate::ui::report::status::Status as Verdict;
 use crate::ui::report::table::detail;
-use crate::ui::report::{Exit, changed, findings, start, words};
+use crate::ui::report::{Exit, changed, diagnosis, findings, start, words};
 use crate::ui::session::{Answer, Session, exit_for_severity};
 use crate::ui::step::Step;
 use crate::ui::{errors, location};
@@ -254,10 +255,7 @@ impl InPlace<'_> {
             answer.next.0.clear();
             // The job's heading is about its result, which is gone now.
             if let Some((_, details)) = answer.text.split_once('\n') {
-                let verdict = self.session.out.bad("not changed");
-                let node = words::path(&self.path);
-                answer.text =
-                    format!("{verdict}  {node}: this result was not installed\n{details}");
+                answer.text = format!("the result would have been:\n{details}");
             }
             self.failure(error)
         })?;
@@ -316,17 +314,22 @@ impl InPlace<'_> {
             return answer.next.push(again);
         }
         let worst = report.findings.worst().filter(|worst| *worst > Severity::Info);
-        let verdict = match worst {
-            None => session.out.good("sound"),
-            Some(Severity::Error) => session.out.bad("NOT SOUND"),
-            Some(_) => session.out.warning("sound, with warnings"),
-        };
-        answer.text += &detail("verify", &verdict);
-        if let Some(start) = &report.start {
-            answer.text += &start::answer_line(start, session.out);
+        let (paint, start) = (session.out, report.start.as_ref());
+        let status = diagnosis::status_of(&report.findings, start);
+        let outlook = diagnosis::outlook(&report.findings, start);
+        if status == Verdict::Damaged {
+            let outlook = outlook.as_deref().unwrap_or("the log has errors");
+            let node = words::path(checked);
+            let meaning = format!("{node}: the change was made, but {outlook}");
+            answer.text.insert_str(0, &status.line(meaning, paint));
         }
+        let outlook = outlook.map_or(String::new(), |it| format!(": {it}"));
+        answer.text += &detail("verify", &(status.word(paint) + &outlook));
+        answer.text.extend(start.filter(|_| !paint.is_brief).map(|it| start::text(it, paint)));
         if worst.is_some() {
             answer.text += &findings::text(&report.findings, session.out);
+        }
+        if status != Verdict::Ok {
             answer.next.push(again);
         }
         answer.exit = answer.exit.more_serious(exit_for_severity(worst, false));

@@ -9,7 +9,7 @@ use crate::model::{Finding, Findings, Place};
 use crate::store::{Found, Recognised};
 use crate::ui::quote::{REDB_FLAGS, quoted, quoted_path};
 use crate::ui::report::{ErrorNote, Exit, Paint, findings, words};
-use crate::ui::step::Step;
+use crate::ui::step::{self, Step};
 use crate::ui::{finding_parts, location, remedy};
 use crate::vfs::Fs;
 use std::sync::Arc;
@@ -199,6 +199,11 @@ impl Failure {
     }
 
     pub fn text(&self, paint: Paint) -> String {
+        self.message_text(paint) + &self.hints_text(paint)
+    }
+
+    /// What has failed, and why.
+    pub fn message_text(&self, paint: Paint) -> String {
         let message = words::escaped_except_backslashes(&self.message);
         let mut text = format!("{} {message}\n", paint.bad("error:"));
         let mut fact = |label: &str, value: &str| {
@@ -208,7 +213,7 @@ impl Failure {
                 words::escaped_except_backslashes(value)
             ));
         };
-        if let Some(place) = &self.place {
+        if let Some(place) = self.place.as_ref().filter(|_| !paint.is_brief) {
             let bytes = words::count(place.len_bytes, "byte", "bytes");
             fact("place", &format!("offset {}, {bytes}", words::grouped(place.offset_bytes)));
         }
@@ -224,9 +229,13 @@ impl Failure {
                 &paint.folded(&format!("cause: {}\n", words::escaped_except_backslashes(cause))),
             );
         }
-        text.extend(
-            self.steps().iter().map(|hint| hint.escaped().lines(&paint.strong("hint:"), paint)),
-        );
+        text
+    }
+
+    /// What to do about it.
+    pub fn hints_text(&self, paint: Paint) -> String {
+        let line = |hint: &Step| hint.escaped().lines(&paint.strong("hint:"), paint);
+        let mut text: String = step::shown(&self.steps(), true, paint).iter().map(line).collect();
         if let Some(topic) = &self.docs {
             text.push_str(&format!("docs: raftlog explain {topic}\n"));
         }

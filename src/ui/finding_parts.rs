@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use crate::model::remedy::{Precaution, Remedy};
-use crate::model::{Finding, Findings};
+use crate::model::{Finding, Findings, Severity};
 use crate::ui::remedy;
 pub use crate::ui::remedy::remedy_in_full;
 use crate::ui::step::Step;
@@ -64,4 +64,17 @@ pub fn without_planned(findings: &Findings, plan: &[Step]) -> Findings {
         }
     });
     findings
+}
+
+/// `plan` after the steps of the `causes` and the precautions of all errors and warnings, each once.
+pub fn before_plan(causes: &[&Finding], findings: &Findings, plan: Vec<Step>) -> Vec<Step> {
+    let serious = findings.iter().filter(|it| it.severity > Severity::Info);
+    let own = serious.flat_map(precautions).chain(causes.iter().copied().flat_map(steps));
+    let mut all: Vec<Step> = Vec::new();
+    for step in own.map(|step| step.escaped()).chain(plan) {
+        if !all.contains(&step) {
+            all.push(step);
+        }
+    }
+    all
 }

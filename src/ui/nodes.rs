@@ -77,6 +77,25 @@ impl<T> Located<T> {
         }
     }
 
+    /// The short form of [`Located::text`]: only what could change the operator's decision.
+    pub fn limits(&self) -> String {
+        let is_live = self.homes.iter().any(|home| home.live);
+        let has_backup = self.homes.iter().any(|home| home.kind == "backup" && !home.live);
+        let lines = [
+            (is_live, "a server was running, and may have written more since"),
+            (has_backup, "a backup shows its node only if the server has not run since"),
+            (
+                !self.cannot_tell.is_empty(),
+                "summaries do not show everything; -v lists the entries in question",
+            ),
+        ];
+        lines
+            .iter()
+            .filter(|(is_due, _)| *is_due)
+            .map(|(_, line)| format!("note: {line}\n"))
+            .collect()
+    }
+
     /// The lines about the summaries and backups.
     pub fn text(&self) -> String {
         const SHOWN: usize = 6;

@@ -183,6 +183,13 @@ impl Session {
 
     /// Prints the [`lock_note`], if it is due.
     pub fn warn_of_lock(&self, description: &Recognised, prints_stream: bool) {
+        // Only the reader of a pipe can hold up a stream.
+        let output = rustix::fs::fstat(std::io::stdout());
+        let is_pipe =
+            |it: rustix::fs::Stat| rustix::fs::FileType::from_raw_mode(it.st_mode).is_fifo();
+        if prints_stream && !output.is_ok_and(is_pipe) {
+            return;
+        }
         let note = lock_note(self.fs.as_ref(), description, prints_stream);
         if let Some(note) = note.filter(|_| !self.flags.messages.quiet) {
             tell(&self.err.folded(&format!("note: {note}\n")));

@@ -392,7 +392,7 @@ fn procedure_steps(
     let step = |ProcedureStep { say, command, .. }: &ProcedureStep| Step {
         say: say.clone(),
         command: (!command.is_empty()).then(|| command.iter().map(word).collect()),
-        in_text: None,
+        ..Step::default()
     };
     steps.iter().map(step).collect()
 }

@@ -12,7 +12,7 @@ use crate::ui::location;
 use crate::ui::quote::new_path;
 use crate::ui::remedy::{LostEntries, WordedRemedy, beside};
 use crate::ui::session::Session;
-use crate::ui::step::Step;
+use crate::ui::step::{Rank, Step};
 
 /// The advice of the first error by which an only voter loses writes.
 pub fn costly_advice(findings: &Findings) -> Option<&Advice> {
@@ -94,8 +94,13 @@ impl Rebuild {
     /// The rewinds, and then the `usual` steps. Those cannot harm a rebuilt node, because each command
     /// that changes a node first checks that it still applies.
     pub fn before(&self, usual: Vec<Step>) -> Vec<Step> {
-        let usual = usual.into_iter().map(|step| self.fallback(step)).collect();
+        let rank = self.rank_of_fallback();
+        let usual = usual.into_iter().map(|step| self.fallback(step).ranked(rank)).collect();
         [self.opening(), self.rewinds(), usual].concat()
+    }
+
+    fn rank_of_fallback(&self) -> Rank {
+        if self.surely_keeps().is_some() { Rank::Alternative } else { Rank::Main }
     }
 
     /// Whoever runs or pastes every command must not end with a way that keeps less.
@@ -230,7 +235,10 @@ impl Rebuild {
                 "A restore destroys every write after its backup, so continue only if {otherwise}"
             ),
         ];
-        steps.extend(then.map(Step::say));
+        let [stop, restore] = then.map(Step::say);
+        let is_choice = steps.len() > 1;
+        steps.push(stop.ranked(if is_choice { Rank::Main } else { self.rank_of_fallback() }));
+        steps.push(restore.ranked(self.rank_of_fallback()));
         steps
     }
 }

@@ -27,7 +27,7 @@ use crate::ui::report::{
     Color, Envelope, Exit, Paint, Progress, Sources, Stream, document, progress, words,
 };
 use crate::ui::rescue::Rebuild;
-use crate::ui::step::{Next, Step};
+use crate::ui::step::{self, Next, Step};
 use crate::vfs::os::{OsClock, OsFs};
 use crate::vfs::{Clock, Fs, Owner};
 
@@ -116,7 +116,8 @@ impl Session {
     }
 
     pub fn with_flags(&self, flags: &StoreArgs) -> Session {
-        Session { flags: flags.clone(), ..self.clone() }
+        let [out, err] = [self.out, self.err].map(|it| it.verbose(flags.messages.verbose));
+        Session { flags: flags.clone(), out, err, ..self.clone() }
     }
 
     /// As [`Session::with_flags`], for a command that reads a fastlog and its archive as one log.
@@ -253,7 +254,7 @@ impl Session {
             "discard",
         ];
         /// Commands whose result has text to copy, which must keep its lines.
-        const UNFOLDED: [&str; 1] = ["recover"];
+        const UNFOLDED: [&str; 2] = ["recover", "verify"];
         let exit = answer.exit;
         let is_quiet = self.flags.messages.quiet;
         let is_silent =
@@ -262,6 +263,11 @@ impl Session {
         // is explained on standard error. JSON is written in any case.
         let has_answer = !exit.is_failure() || answer.is_plan || answer.has_results;
         let is_json = self.flags.output.is_json();
+        // The reason for a failure is the verdict, so it comes before any report on the attempt.
+        let is_text = !is_json && !self.flags.output.is_prometheus();
+        let fails_first = is_text && !answer.is_plan && !answer.has_results;
+        let leading_failure = answer.failure.as_ref().filter(|_| fails_first);
+        leading_failure.iter().for_each(|failure| tell(&failure.message_text(self.err)));
         let written = match is_json {
             true => write_out(&self.envelope(command, &answer)),
             false if self.flags.output.is_prometheus() => write_out(&answer.text),
@@ -278,8 +284,10 @@ impl Session {
         if !is_json && !has_answer && !self.flags.output.is_prometheus() {
             tell(&self.err.folded(&answer.text));
         }
-        if let Some(failure) = &answer.failure {
-            self.print_failure(failure);
+        match &answer.failure {
+            Some(failure) if fails_first => tell(&failure.hints_text(self.err)),
+            Some(failure) => tell(&failure.text(self.err)),
+            None => {}
         }
         if let Some(chown) = &answer.chown {
             let step =
@@ -288,9 +296,8 @@ impl Session {
         }
         if !is_quiet {
             answer.undo.iter().for_each(|step| tell(&step.lines("undo:", self.err)));
-            for (at, next) in answer.next.0.iter().enumerate() {
-                tell(&next.lines(if at == 0 { "next:" } else { "     " }, self.err));
-            }
+            let steps = step::shown(&answer.next.0, exit != Exit::Ok, self.err);
+            tell(&step::block("next:", &steps, self.err));
         }
         self.print_duration();
         self.exit_after(written, exit)

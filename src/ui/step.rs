@@ -5,6 +5,8 @@ use std::fmt::{self, Display};
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use crate::model::Findings;
+use crate::ui::report::findings::explain_commands;
 use crate::ui::report::{Paint, words};
 
 /// One thing to do.
@@ -17,6 +19,20 @@ pub struct Step {
     /// What the text shows instead.
     #[serde(skip)]
     pub in_text: Option<Box<Step>>,
+    #[serde(skip)]
+    pub rank: Rank,
+}
+
+/// How prominent a step is in text. JSON has all steps, in their given order.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Rank {
+    /// Part of the best course of action.
+    #[default]
+    Main,
+    /// Another course of action, which `-v` shows.
+    Alternative,
+    /// A command that only gives more information, which `-v` shows.
+    Reference,
 }
 
 impl Step {
@@ -35,7 +51,16 @@ impl Step {
     /// A step that only a person may choose. A script finds no `command` in it.
     pub fn for_a_person(self) -> Step {
         let say = if self.say.is_some() { self.to_string() } else { format!("or run {self}") };
-        Step { say: Some(say), command: None, in_text: Some(Box::new(self)) }
+        Step { say: Some(say), command: None, rank: self.rank, in_text: Some(Box::new(self)) }
+    }
+
+    /// The same step, at most as prominent as `rank`.
+    pub fn ranked(self, rank: Rank) -> Step {
+        Step { rank: self.rank.max(rank), ..self }
+    }
+
+    pub fn is_main(&self) -> bool {
+        self.rank == Rank::Main
     }
 
     /// The step after a `label` of five columns.
@@ -61,7 +86,7 @@ impl Step {
         let escaped =
             |text: &Option<String>| text.as_deref().map(words::escaped_except_backslashes);
         let in_text = self.in_text.as_ref().map(|step| Box::new(step.escaped()));
-        Step { say: escaped(&self.say), command: escaped(&self.command), in_text }
+        Step { say: escaped(&self.say), command: escaped(&self.command), in_text, rank: self.rank }
     }
 }
 
@@ -80,6 +105,38 @@ pub fn append_remedy(steps: &mut Vec<Step>, mut more: Vec<Step>) {
     steps.append(&mut more);
 }
 
+/// The steps that text shows, the best first. `has_problem` says that the operator needs a next step, if
+/// only one that gives more information.
+pub fn shown(steps: &[Step], has_problem: bool, paint: Paint) -> Vec<Step> {
+    /// A view of the damage, and the explanation of its code.
+    const REFERENCES_MAX: usize = 2;
+    let mut steps = steps.to_vec();
+    steps.sort_by_key(|step| step.rank);
+    if !paint.is_brief {
+        return steps;
+    }
+    let has_alternative = steps.iter().any(|step| step.rank == Rank::Alternative);
+    match steps.first().map(|step| step.rank) {
+        Some(Rank::Main) => {
+            steps.retain(Step::is_main);
+            steps.extend(has_alternative.then(|| Step::say("(-v shows other options)")));
+        }
+        Some(Rank::Alternative) => steps.retain(|step| step.rank == Rank::Alternative),
+        _ => steps.truncate(if has_problem { REFERENCES_MAX } else { 0 }),
+    }
+    steps
+}
+
+/// `steps` under one `label`.
+pub fn block(label: &str, steps: &[Step], paint: Paint) -> String {
+    let blank = " ".repeat(label.len());
+    let line = |(at, step): (usize, &Step)| {
+        let label = if at == 0 { label } else { &blank };
+        format!("{label} {}\n", step.indented(label.len() + 1, paint))
+    };
+    steps.iter().enumerate().map(line).collect()
+}
+
 /// What is worth doing after a command.
 #[derive(Default)]
 pub struct Next(pub Vec<Step>);
@@ -91,6 +148,12 @@ impl Next {
 
     pub fn extend(&mut self, commands: impl IntoIterator<Item = String>) {
         self.0.extend(commands.into_iter().map(Step::run));
+    }
+
+    /// Adds the commands that explain the most severe `findings`.
+    pub fn explain(&mut self, findings: &Findings) {
+        let commands = explain_commands(findings).into_iter();
+        self.0.extend(commands.map(|command| Step::run(command).ranked(Rank::Reference)));
     }
 
     pub fn steps(&mut self, steps: impl IntoIterator<Item = Step>) {

@@ -115,7 +115,7 @@ fn replace(
     } else {
         let mut text =
             archive::in_place_text(&arguments.archive.to_string_lossy(), &restored, session.out);
-        text.extend(lost_words(&forgone).iter().map(|lost| detail("gives up", lost)));
+        text.extend(lost_words(&forgone).iter().map(|lost| detail("discards", lost)));
         answer.text = text;
         in_place.carry_out(&change, allowed, answer).inspect_err(|_| answer.text.clear())?;
     }

@@ -16,20 +16,29 @@ use crate::ui::failure::{Failure, Kind};
 use crate::ui::finding_parts;
 use crate::ui::opening::source_found;
 use crate::ui::quote::quoted_path;
-use crate::ui::report::findings::explain_commands;
+use crate::ui::report::diagnosis::Diagnosis;
 use crate::ui::report::metrics::{self, Sample};
 use crate::ui::report::output::tell;
 use crate::ui::report::start::{self, BackupNote, VerdictWithStart, VerdictsWithStart};
+use crate::ui::report::status::Status;
 use crate::ui::report::table::detail;
-use crate::ui::report::{Exit, Length, Source, SourceFile, Sources, StoreVerdict, words};
+use crate::ui::report::{Exit, Paint, Source, SourceFile, Sources, StoreVerdict, words};
 use crate::ui::rescue::{self, Rebuild};
 use crate::ui::session::{Answer, Session, exit_for_severity};
-use crate::ui::step::Step;
+use crate::ui::step::{self, Next, Step};
 use crate::verify::{Problem, Report};
 use crate::vfs::Clock;
 
-/// With a suggested command.
-const SOUND_LINES_MAX: usize = 5;
+const STOP_FIRST: &str =
+    "these steps need a stopped server. It may not start again, so back it up with --live first";
+
+/// The text about one path.
+struct Block {
+    status: Status,
+    /// `None` if the path could not be checked.
+    text: Option<String>,
+    is_node: bool,
+}
 
 /// The answer so far, and what can be decided only after the last path.
 pub struct Listing<'l> {
@@ -39,6 +48,7 @@ pub struct Listing<'l> {
     verdicts: VerdictsWithStart,
     sources: Vec<Source>,
     failures: Vec<Failure>,
+    blocks: Vec<Block>,
     samples: Vec<(String, Vec<Sample>)>,
     /// The steps for each path that needs any, with its worst finding.
     plans: Vec<(Option<Severity>, Vec<Step>)>,
@@ -67,6 +77,7 @@ impl<'l> Listing<'l> {
             samples,
             plans,
             compact,
+            blocks: Vec::new(),
             discard: None,
             forbids_start,
         }
@@ -101,19 +112,19 @@ impl<'l> Listing<'l> {
 
         let manifest = report.archive.as_ref().and_then(|it| it.manifest.as_ref());
         let backup = manifest.map(|manifest| BackupNote::of(manifest, now));
-        let is_verbose = session.flags.messages.verbose;
-        let lines = report.start.as_ref().map(|it| start::text(it, is_verbose, session.out));
-        let lines = lines.or(backup.as_ref().map(BackupNote::text)).unwrap_or_default();
+        let (findings, start) = (&report.findings, report.start.as_ref());
+        let diagnosis =
+            Diagnosis { path, verdict: &verdict, findings, start, backup: backup.as_ref() };
         // Damage is a verdict.
-        let rebuild =
-            match failure.filter(|it| it.kind != Kind::Damaged || report.findings.total() == 0) {
-                None => self.show(path, &report, &verdict, lines, elapsed_ms),
-                Some(failure) => {
-                    self.answer.text.push_str(&lines);
-                    self.failures.push(*failure);
-                    None
-                }
-            };
+        let rebuild = match failure.filter(|it| it.kind != Kind::Damaged || findings.total() == 0) {
+            None => self.show(&report, diagnosis, elapsed_ms),
+            Some(failure) => {
+                let (status, is_node) = (Status::Incomplete, start.is_some());
+                self.blocks.push(Block { status, text: None, is_node });
+                self.failures.push(*failure);
+                None
+            }
+        };
 
         let mut verdict = VerdictWithStart::new(verdict, report.start, rebuild.as_ref());
         verdict.backup = backup;
@@ -123,16 +134,14 @@ impl<'l> Listing<'l> {
         self.sources.push(source);
     }
 
-    /// Adds the text of a verdict with these `lines`, and plans its steps.
+    /// Adds the text of a verdict, and plans its steps.
     fn show(
         &mut self,
-        path: &Path,
         report: &Report,
-        verdict: &StoreVerdict,
-        mut lines: String,
+        diagnosis: Diagnosis<'_>,
         elapsed_ms: u64,
     ) -> Option<Rebuild> {
-        let (session, findings) = (self.session, &report.findings);
+        let (session, Diagnosis { path, verdict, findings, .. }) = (self.session, diagnosis);
         if let (Some(saving), Some(Found::Store(found))) = (report.saving, &report.found)
             && findings.is_sound()
         {
@@ -148,37 +157,75 @@ impl<'l> Listing<'l> {
             self.discard = step_for_unfinished(session, path, report)
                 .or_else(|| step_to_discard(&session.context(path), report));
         }
-        lines.extend(rebuild.as_ref().map(|it| detail("first", &it.pointer())));
+        let has_remedy = rebuild.is_some() || usual.iter().any(Step::is_main);
         let plan = rebuild.as_ref().map_or(usual.clone(), |it| it.before(usual.clone()));
-        let [plan, usual] = [plan, usual].map(|it| finding_parts::after_precautions(findings, it));
-        // Of several stores, only the worst gets its steps at the end.
-        let is_at_end = self.arguments.paths.len() == 1 && !session.flags.messages.quiet;
-        let listed = finding_parts::without_planned(findings, if is_at_end { &usual } else { &[] });
-        let length = match session.flags.messages.verbose {
-            true => Length::Full { elapsed_ms },
-            false => Length::Brief(SOUND_LINES_MAX - usize::from(self.compact.is_some())),
-        };
-        if !self.answer.text.is_empty() {
-            self.answer.text.push('\n');
-        }
-        let text = verdict.text_with(&lines, &listed, length, session.out);
-        // `--quiet` prints only because of another path, whose findings must not drown.
-        let is_brief = session.flags.messages.quiet && findings.is_sound() && report.lets_start();
-        let line_count = if is_brief { 1 } else { usize::MAX };
-        self.answer.text.extend(text.split_inclusive('\n').take(line_count));
-        self.answer.has_results = true;
+        let [mut plan, usual] =
+            [plan, usual].map(|it| finding_parts::after_precautions(findings, it));
         let is_changed =
             journal::concerning(session.fs.as_ref(), path).is_ok_and(|it| !it.is_empty());
         let node = is_changed.then(|| session.node(path).ok()).flatten();
-        let conditions =
-            node.iter().flat_map(Node::conditions_of_start).map(|it| Step::say(it).escaped());
-        let plan: Vec<Step> = plan.into_iter().chain(conditions).collect();
+        plan.extend(
+            node.iter().flat_map(Node::conditions_of_start).map(|it| Step::say(it).escaped()),
+        );
+
+        let (paint, is_quiet) = (session.out, session.flags.messages.quiet);
+        let is_at_end = self.has_steps_at_end();
+        let mut text = diagnosis.headline(paint);
+        if paint.is_brief {
+            // `--quiet` prints only because of another path, whose findings must not drown.
+            if !(is_quiet && findings.is_sound() && report.lets_start()) {
+                text += &diagnosis.brief_lines(paint);
+            }
+        } else {
+            let lines = report.start.as_ref().map(|it| start::text(it, paint));
+            let mut lines = lines.or(diagnosis.backup.map(BackupNote::text)).unwrap_or_default();
+            lines.extend(rebuild.as_ref().map(|it| detail("first", &it.pointer())));
+            let listed = finding_parts::without_planned(findings, &usual);
+            text += &verdict.details(&lines, &listed, elapsed_ms, paint);
+        }
+        let mut text = paint.folded(&text);
+        // The short report has no steps below its findings, so the plan must have them.
+        let is_from_findings = paint.is_brief && !has_remedy && !session.flags.output.is_json();
+        if is_from_findings {
+            plan = finding_parts::before_plan(&diagnosis.causes(), findings, plan);
+        }
+        if !is_at_end && !(is_quiet && findings.is_sound() && report.lets_start()) {
+            let mut own = Next(self.after_stop(plan.clone()));
+            own.explain(findings);
+            let steps = step::shown(&own.0, !findings.is_sound(), paint);
+            text += &step::block("  next:", &steps, paint);
+        }
+        let (status, is_node) = (diagnosis.status(), report.start.is_some());
+        self.blocks.push(Block { status, text: Some(text), is_node });
+        self.answer.has_results = true;
         self.plans.extend((!plan.is_empty()).then(|| (findings.worst(), plan)));
         rebuild
     }
 
-    pub fn finish(self) {
+    /// Whether the steps of the worst path end the output. Otherwise each path is followed by its own.
+    fn has_steps_at_end(&self) -> bool {
+        let flags = &self.session.flags;
+        flags.output.is_json()
+            || flags.output.is_prometheus()
+            || self.arguments.paths.len() == 1 && !flags.messages.quiet
+    }
+
+    /// `steps` for a server that may be running.
+    fn after_stop(&self, mut steps: Vec<Step>) -> Vec<Step> {
+        if let Some(rank) = steps.iter().map(|it| it.rank).min().filter(|_| self.session.live.live)
+        {
+            steps.insert(0, Step::say(STOP_FIRST).ranked(rank));
+        }
+        steps
+    }
+
+    pub fn finish(mut self) {
+        let is_at_end = self.has_steps_at_end();
+        // `min_by_key` picks the first store if several are equally bad.
+        let worst = self.plans.drain(..).min_by_key(|(severity, _)| Reverse(*severity));
+        let steps = self.after_stop(worst.filter(|_| is_at_end).unwrap_or_default().1);
         let Listing { session, arguments, answer, mut sources, .. } = self;
+        answer.text = text_of(self.blocks, session.out);
         if arguments.before_start && !self.forbids_start {
             answer.exit = Exit::Ok;
         }
@@ -193,16 +240,10 @@ impl<'l> Listing<'l> {
         if session.flags.output.is_prometheus() {
             answer.text = metrics::text(&self.samples);
         }
-        // `min_by_key` picks the first store if several are equally bad.
-        let worst = self.plans.into_iter().min_by_key(|(severity, _)| Reverse(*severity));
-        let steps: Vec<Step> = worst.into_iter().flat_map(|(_, steps)| steps).collect();
-        if session.live.live && !steps.is_empty() {
-            answer.next.steps([Step::say("these steps need a stopped server. It may not start again, so back it up with --live first")]);
-        }
         answer.next.steps(steps.into_iter().chain(self.discard));
         answer.next.extend(self.compact.filter(|_| !session.live.live));
-        if session.flags.messages.verbose || !answer.findings.is_sound() {
-            answer.next.extend(explain_commands(&answer.findings));
+        if is_at_end && (session.flags.messages.verbose || !answer.findings.is_sound()) {
+            answer.next.explain(&answer.findings);
         }
         answer.sources = match (arguments.paths.len(), sources.pop()) {
             (1, Some(source)) => Sources::One(source),
@@ -210,6 +251,31 @@ impl<'l> Listing<'l> {
         };
         answer.result = Some(self.verdicts);
     }
+}
+
+/// The total, if there are several paths, and then the paths from worst to best.
+fn text_of(mut blocks: Vec<Block>, paint: Paint) -> String {
+    const KINDS: [(Status, &str); 5] = [
+        (Status::Damaged, "damaged"),
+        (Status::Incomplete, "not checked"),
+        (Status::Warning, "with warnings"),
+        (Status::Unknown, "unknown"),
+        (Status::Ok, "ok"),
+    ];
+    blocks.sort_by_key(|block| Reverse(block.status));
+    let texts = blocks.iter().filter_map(|block| block.text.as_deref());
+    let texts = texts.collect::<Vec<_>>().join(if paint.is_brief { "" } else { "\n" });
+    let [worst, _, ..] = blocks.as_slice() else { return texts };
+    if texts.is_empty() {
+        return texts;
+    }
+    let counts = KINDS.into_iter().filter_map(|(status, words)| {
+        let count = blocks.iter().filter(|block| block.status == status).count();
+        (count > 0).then(|| format!("{count} {words}"))
+    });
+    let noun = if blocks.iter().all(|block| block.is_node) { "nodes" } else { "paths" };
+    let total = format!("{} {noun}: {}", blocks.len(), counts.collect::<Vec<_>>().join(", "));
+    paint.folded(&worst.status.line(total, paint)) + &texts
 }
 
 /// Says that the archives in `dir` were not checked, unless the `failure` does. `--quiet` does not

@@ -13,7 +13,7 @@ use crate::ui::location;
 use crate::ui::quote::{group_flag, new_path, quoted_path};
 use crate::ui::report::{StoreVerdict, space};
 use crate::ui::session::Session;
-use crate::ui::step::{Step, append_remedy};
+use crate::ui::step::{Rank, Step, append_remedy};
 use crate::ui::{finding_parts, remedy};
 use crate::verify::{Answer, Report, SNAPSHOT_FORMAT};
 
@@ -33,14 +33,25 @@ pub fn next_steps(context: &Context, report: &Report, verdict: &StoreVerdict) ->
         _ => verdict.error.is_none() || advice.is_untold(),
     };
     let steps = advice.filter(is_new).map(finding_parts::remedy_in_full);
-    let first = steps_to_unpack(context, verdict).unwrap_or_else(|| {
-        next_step(context, report, verdict).map(Step::run).into_iter().collect()
-    });
+    let first = steps_to_unpack(context, verdict)
+        .unwrap_or_else(|| Vec::from_iter(next_step(context, report, verdict)));
     let mut steps: Vec<_> = first.into_iter().chain(steps.into_iter().flatten()).collect();
     for then in report.start.iter().flat_map(|start| &start.then) {
         append_remedy(&mut steps, finding_parts::remedy_in_full(then));
     }
-    if steps.is_empty() && report.archive.is_none() { tidying(context, report) } else { steps }
+    match (steps.is_empty(), &report.archive) {
+        (true, None) => tidying(context, report),
+        (true, Some(_)) => Vec::from_iter(step_for_bad_archive(report)),
+        (false, _) => steps,
+    }
+}
+
+/// For an archive with errors that nothing can correct.
+fn step_for_bad_archive(report: &Report) -> Option<Step> {
+    let has_no_steps = report.findings.iter().all(|it| finding_parts::steps(it).is_empty());
+    (report.findings.errors() > 0 && has_no_steps).then(|| {
+        Step::say("make a new backup if you can; otherwise use another copy, or an older backup")
+    })
 }
 
 /// Whether a change was interrupted, so that not even the server can be recognised.
@@ -148,7 +159,7 @@ fn local_advice(report: &Report) -> Option<&Advice> {
 /// The command to suggest next. The command either salvages the log, fixes the most severe finding,
 /// or shows the part of the log that this finding is about. `None` if there is nothing to do, or if
 /// no command would help.
-fn next_step(context: &Context, report: &Report, verdict: &StoreVerdict) -> Option<String> {
+fn next_step(context: &Context, report: &Report, verdict: &StoreVerdict) -> Option<Step> {
     let (path, findings) = (&context.path, &report.findings);
     let is_store = verdict.error.is_none() && verdict.format.as_deref() != Some("archive");
     // A repair would build on the file of another cluster. The plan has it later, if it is needed.
@@ -160,7 +171,7 @@ fn next_step(context: &Context, report: &Report, verdict: &StoreVerdict) -> Opti
     let salvage =
         remedy::repair_command(findings).filter(|_| verdict.format.as_deref() != Some("archive"));
     if salvage.is_some() || !is_store || findings.is_sound() {
-        return salvage;
+        return salvage.map(Step::run);
     }
     if report.start.is_none() && local_advice(report).is_some() {
         return None;
@@ -171,7 +182,7 @@ fn next_step(context: &Context, report: &Report, verdict: &StoreVerdict) -> Opti
     let is_cured = worst.remedy().is_some_and(is_copy);
     let copy = remedy::command_for(findings, is_copy);
     if copy.is_some() && (is_cured || findings.errors() == 0) {
-        return copy;
+        return copy.map(Step::run);
     }
     let view_flags = match (worst.code, worst.index) {
         // Faults in the term, the vote, the commit index or other state values.
@@ -199,10 +210,14 @@ fn next_step(context: &Context, report: &Report, verdict: &StoreVerdict) -> Opti
             format!("--entries --index {first}..{}", index.0.saturating_add(1))
         }
     };
+    let view = |more: &str| {
+        let command = format!("raftlog inspect {}{more}{flags}", quoted_path(path));
+        Step::run(command).ranked(Rank::Reference)
+    };
     let group = worst.group.as_ref().filter(|group| group.name().is_some());
     if group.is_some_and(|group| !report.groups.contains(group)) {
-        return Some(format!("raftlog inspect {}{flags}", quoted_path(path)));
+        return Some(view(""));
     }
     let group = group_flag(group);
-    Some(format!("raftlog inspect {} {view_flags}{group}{flags}", quoted_path(path)))
+    Some(view(&format!(" {view_flags}{group}")))
 }

@@ -17,16 +17,16 @@ pub(crate) fn packed_text(source: &str, backup: &Packed, found: &Findings, paint
     let checked = if result.archive == "-" { "streamed" } else { "read back and compared" };
     let sha256 = result.sha256.as_ref();
     format!(
-        "{}  {} -> {}   {} in an archive of {}, {checked}\n{}      store   {}\n{}{}{}",
+        "{}  {} -> {}   {} in an archive of {}, {checked}\n      store   {}\n{}{}{}{}",
         paint.good("done"),
         words::escaped_except_backslashes(source),
         words::escaped_except_backslashes(&result.archive),
         files_text(result.files, result.bytes),
         words::size(result.archive_bytes.unwrap_or_default()),
-        sha256.map_or(String::new(), |sha256| format!("      sha256  {sha256}\n")),
         recorded_verdict_text(&backup.verdict),
         warnings_text(&backup.verdict),
         groups_text(&result.groups),
+        sha256.map_or(String::new(), |sha256| format!("      sha256  {sha256}\n")),
         findings::text(found, paint)
     )
 }

@@ -1,6 +1,8 @@
 //! Shows the result of `compare` as text: how far the logs of a cluster's nodes agree, who can be
 //! elected, and what happens to each log when the cluster starts.
 
+pub(crate) mod brief;
+
 use std::collections::BTreeSet;
 
 use crate::compare::nodes::Obstacles;
@@ -41,14 +43,16 @@ pub(crate) fn full_text(
         }
         let joint = joint_groups.get(&verdict.group);
         let obstacle = |node: &NodeView| obstacles.get(&(node.path.clone(), node.group.clone()));
-        let starts: String =
-            nodes.iter().map(|node| after_start(node, verdict, obstacle(node), damage)).collect();
+        let starts: String = nodes
+            .iter()
+            .map(|node| after_start(node, verdict, obstacle(node), damage, paint))
+            .collect();
         text.push_str(&verdict_text((verdict, joint), &nodes, has_left_out, &starts, paint));
     }
     let fields = cluster.not_comparable.iter().map(String::as_str);
     let (payload, fields): (Vec<_>, Vec<_>) = fields.partition(|field| *field == "payload");
     if !payload.is_empty() {
-        text.push_str("compared: index, term and kind, but not the contents, which each node encrypts by itself\n");
+        text.push_str("compared: index, term and kind, but not the contents, which each node encrypts with its own key\n");
     }
     if !fields.is_empty() {
         let fields = super::difference::fields_in_words(&fields);
@@ -68,7 +72,7 @@ fn table(cluster: &Cluster, with_group: bool, paint: Paint) -> String {
         ">last term",
         ">term",
         "vote",
-        "agrees with the majority",
+        "log agrees with the majority",
     ];
     // If no group has a name, there is no column for groups.
     let first_column = usize::from(!with_group);
@@ -143,10 +147,10 @@ fn verdict_text(
     paint: Paint,
 ) -> String {
     let mut text = format!(
-        "{}{}{}{}may lead: {}\n{}   on all of these nodes: {}   known to be committed: {}\n",
+        "{}{}{}{}can be leader: {}\n{}   on all of these nodes: {}   known to be committed: {}\n",
         most_complete((verdict, joint), nodes, paint),
         joint.map(voter_sets).unwrap_or_default(),
-        missing_voters((verdict, joint), nodes, has_left_out, paint),
+        missing_voters((verdict, joint), nodes, has_left_out),
         possibly_missing_voters(verdict, nodes),
         possible_leaders((verdict, joint), nodes),
         entries_on_majority(verdict, joint),
@@ -253,21 +257,21 @@ fn most_complete(
     let sound_voters = nodes.iter().filter(|node| node.votes && !is_faulty(node)).count() as u64;
     let lacks = match first.lacks.as_slice() {
         [] if let Some(later) = later => format!(
-            "lacks the later entries of {}, which is damaged: repair that node first",
+            "is missing the later entries of {}, which is damaged: repair that node first",
             words::escaped_except_backslashes(&later.path)
         ),
         [] if is_unproven && let Some(faulty) = faulty.clone().next() => format!(
-            "may lack entries that {} had before it was damaged",
+            "may be missing entries that {} had before it was damaged",
             words::escaped_except_backslashes(&faulty.path)
         ),
         [] if is_faulty(first) && sound_voters < verdict.majority => {
-            "may lack later entries, because the node has an error".to_owned()
+            "may be missing later entries, because the node has an error".to_owned()
         }
         [] if verdict.is_majority_given(joint) && verdict.voters.is_some() => {
-            "lacks nothing that may be committed".to_owned()
+            "has every entry that may be committed".to_owned()
         }
         [] => "has every entry that the other given nodes have".to_owned(),
-        ranges => format!("lacks {}", ranges_text(ranges)),
+        ranges => format!("is missing {}", ranges_text(ranges)),
     };
     let no_vote = match first.votes || unknown_member_reason(first).is_some() {
         true => "",
@@ -284,7 +288,6 @@ fn missing_voters(
     (verdict, joint): (&GroupVerdict, Option<&Joint>),
     nodes: &[&NodeView],
     has_left_out: bool,
-    paint: Paint,
 ) -> String {
     let GroupVerdict { servers, given, majority, .. } = *verdict;
     // A node may be given on the command line, but then left out of the comparison. In that case it
@@ -307,25 +310,23 @@ fn missing_voters(
     // During joint consensus, having enough voters does not guarantee a majority of each set.
     if given >= majority {
         return format!(
-            "{}: {given} of {servers} voters were {verb}, but they are not known to be a majority \
-             of both sets. The missing voters may have committed more entries\n",
-            paint.warning("NO MAJORITY")
+            "{given} of {servers} voters were {verb}, but they are not known to be a majority \
+             of both sets. The missing voters may have committed more entries\n"
         );
     }
     let part = if given == 0 { "none".to_owned() } else { format!("only {given}") };
     let was = if given > 1 { "were" } else { "was" };
     let voters = match (given, servers) {
-        (0, 1) => format!("the only voter was not {verb}"),
+        (0, 1) => format!("the sole voter was not {verb}"),
         _ => format!("{part} of {servers} voters {was} {verb}, but {majority} must agree"),
     };
     let doubt = match nodes.iter().any(|node| unknown_member_reason(node).is_some()) {
-        true => " (other given nodes may be voters, but their files do not prove it)",
+        true => " (other given nodes may be voters, but their files do not confirm it)",
         false => "",
     };
     format!(
-        "{}: {voters}{doubt}. These nodes cannot elect a leader, and the missing voters may have \
-         committed more entries\n",
-        paint.warning("NO MAJORITY")
+        "{voters}{doubt}. These nodes cannot elect a leader, and the missing voters may have \
+         committed more entries\n"
     )
 }
 
@@ -367,6 +368,7 @@ fn after_start(
     verdict: &GroupVerdict,
     obstacle: Option<&Fault>,
     damage: &Findings,
+    paint: Paint,
 ) -> String {
     let path = words::escaped_except_backslashes(&node.path);
     let mut text = log_after_start(node, verdict);
@@ -384,10 +386,11 @@ fn after_start(
         let listed = obstacle.filter(|fault| is_hindered && findings::is_listed(damage, fault));
         let reason =
             match listed.and_then(|fault| damage.iter().find(|it| Fault::from(*it) == *fault)) {
-                Some(finding) => format!("see {} below", finding.code),
-                None => words::escaped_except_backslashes(&why.reason),
+                Some(_) if paint.is_brief => None,
+                Some(finding) => Some(format!("see {} below", finding.code)),
+                None => Some(words::escaped_except_backslashes(&why.reason)),
             };
-        text.push_str(&format!("{path}{cannot_lead}: {reason}\n"));
+        text.extend(reason.map(|reason| format!("{path}{cannot_lead}: {reason}\n")));
     }
     // Without an error of its own, a node is hindered by its `peers.json`.
     let is_peers_file =
@@ -404,7 +407,7 @@ fn after_start(
                 "the earlier members may have committed them: back the node up"
             }
             _ if node.no_member_since.is_some() => {
-                "the earlier members may have committed them: back the node up before you move it away"
+                "the earlier members may have committed them: back the node up before you move it aside"
             }
             true => {
                 "the missing voters may have committed them: back the node up before another \
@@ -463,11 +466,9 @@ fn uncertain_members(nodes: &[&NodeView]) -> String {
     }
     for (node, other) in nodes.iter().filter_map(|node| Some((node, node.same_as.as_ref()?))) {
         text.push_str(&format!(
-            "{}: its log has the same bytes as that of {}. Both count as voters, because two \
-             followers can write identical logs. If one is a copy, leave it out and compare \
-             again\n",
-            words::escaped_except_backslashes(&node.path),
-            words::escaped_except_backslashes(other)
+            "{} and {} have identical log files: if one is a copy, compare again without it\n",
+            words::escaped_except_backslashes(other),
+            words::escaped_except_backslashes(&node.path)
         ));
     }
     text
@@ -531,7 +532,7 @@ fn log_after_start(node: &NodeView, verdict: &GroupVerdict) -> String {
             let is_safe = verdict.majority_through >= verdict.committed_through;
             let is_sent = has_leader && is_safe && starts && node.lacks.iter().all(is_after_end);
             let sent = if is_sent { "; the leader will send the missing entries" } else { "" };
-            format!("{path} lacks {}{sent}\n", ranges_text(&node.lacks))
+            format!("{path} is missing {}{sent}\n", ranges_text(&node.lacks))
         }
         _ => String::new(),
     }
@@ -551,28 +552,28 @@ fn conflict_text(conflict: &Conflict, paint: Paint) -> String {
             b.term
         ),
         ConflictKind::Forked => format!(
-            "{}  at index {index}: term {} in {path_a}, term {} in {path_b}, and each side may have \
-             committed entries that the other lacks. This happens after a forced recovery \
+            "{} at index {index}: term {} in {path_a}, term {} in {path_b}, and each side may have \
+             committed entries that the other does not have. This happens after a forced recovery \
              (peers.json or --force-new-cluster), or when nodes were started without their logs. \
              Back up every node, do not run any two of them at the same time, and choose a side \
-             before you move a data directory away\n",
-            paint.bad("TWO HISTORIES"),
+             before you move a data directory aside\n",
+            paint.bad("two histories"),
             a.term,
             b.term
         ),
         ConflictKind::Impossible if a.term != b.term => format!(
-            "{}  at index {index}: term {} in {path_a}, term {} in {path_b}. Raft has not caused this: \
-             see the error below\n",
-            paint.bad("CONFLICT"),
+            "{} at index {index}: term {} in {path_a}, term {} in {path_b}. Raft did not cause this: \
+             see the error\n",
+            paint.bad("conflict"),
             a.term,
             b.term
         ),
         ConflictKind::Impossible => format!(
-            "{}  at index {index}: {path_a} and {path_b} both have an entry of term {}, but their \
-             logs differ here or before. Raft cannot cause this: one log was modified, \
+            "{} at index {index}: {path_a} and {path_b} both have an entry of term {}, but their \
+             logs differ at or before that entry. Raft cannot cause this: one log was modified, \
              belongs to another cluster, or is from before a recovery (peers.json, etcd's \
              --force-new-cluster). Do not start both\n",
-            paint.bad("CONFLICT"),
+            paint.bad("conflict"),
             a.term
         ),
     }

@@ -3,11 +3,12 @@
 
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use crate::model::{Fault, FaultKind, Finding, Findings, Rule, Severity};
 use crate::ui::finding_parts;
 use crate::ui::report::words::wrap;
-use crate::ui::report::{Paint, words};
+use crate::ui::report::{Paint, causes, words};
 use crate::ui::step::Step;
 
 /// Maximum number of findings per code in text output. JSON lists up to 1,000.
@@ -26,6 +27,9 @@ const LINE_COLUMNS: usize = 120;
 /// The findings as text, sorted by severity (highest first), file, offset and index. After the
 /// first 10 of each code, the rest are only counted.
 pub fn text(findings: &Findings, paint: Paint) -> String {
+    if paint.is_brief {
+        return causes::text(findings, Path::new(""), paint);
+    }
     let mut faults = findings.by_place();
     faults.sort_by_key(|fault| std::cmp::Reverse(fault.severity));
     let mut listed: BTreeMap<Rule, u64> = BTreeMap::new();
@@ -64,6 +68,9 @@ pub use crate::compat::findings::*;
 
 /// Like [`text`], but of the info-level findings only the first of each code is listed.
 pub fn brief(findings: &Findings, paint: Paint) -> String {
+    if paint.is_brief {
+        return text(findings, paint);
+    }
     let mut text = text(&findings.clone().without_infos(), paint);
     let infos = findings.iter().filter(|fault| fault.severity == Severity::Info);
     let mut infos: Vec<&Finding> = infos.collect();
@@ -185,7 +192,6 @@ pub fn explain_commands(findings: &Findings) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use crate::model::Code;
-    use std::path::Path;
     use std::sync::Arc;
 
     use super::*;
@@ -215,7 +221,7 @@ mod tests {
         assert_eq!(
             lines(&checksum(), Paint::PLAIN),
             "error   R119  group \"evil\\x1b[31m\", index 7: checksum mismatch in a leaf page   \
-             a\\x1b.redb @ 8,192 + 4,096\n\
+             a\\x1b.redb, bytes 8192-12287\n\
              \x20             expected  aa\n\
              \x20             found     bb\n"
         );
@@ -228,7 +234,7 @@ mod tests {
         insta::assert_snapshot!(lines(&checksum(), narrow), @r#"
         error   R119  group "evil\x1b[31m", index 7:
                       checksum mismatch in a leaf page
-                      place     a\x1b.redb @ 8,192 + 4,096
+                      place     a\x1b.redb, bytes 8192-12287
                       expected  aa
                       found     bb
         "#);

@@ -5,8 +5,9 @@ use std::path::Path;
 use crate::inspect::Contents;
 use crate::keys::LoneState;
 use crate::model::Findings;
-use crate::ui::report::overview::{labelled_lines, member, with_findings};
-use crate::ui::report::{Paint, contents, findings, words};
+use crate::ui::report::overview::{labelled_lines, member, under_headline};
+use crate::ui::report::status::Status;
+use crate::ui::report::{Paint, contents, words};
 
 pub fn text(
     (path, is_packed): (&Path, bool),
@@ -24,8 +25,6 @@ pub fn text(
         Some(keys) => words::count(keys, "key", "keys"),
         None => words::count(state.by_kind.iter().map(|it| it.count).sum(), "record", "records"),
     };
-    let damage = findings::counts(found)
-        .map(|counts| format!("   {}", paint.bad(format!("DAMAGED: {counts}"))));
     let headline = paint.strong(format!("{} {}{at}", state.server, state.kind));
     let members: Vec<String> = state.members.iter().map(member).collect();
     let notes = words::escaped_except_backslashes(&state.notes.join("; "));
@@ -39,17 +38,18 @@ pub fn text(
         ("members", (!members.is_empty()).then(|| members.join("\n"))),
         ("note", (!notes.is_empty()).then_some(notes)),
     ];
-    let summary = format!(
-        "{headline}   {count}{}\n{}",
-        damage.unwrap_or_default(),
-        labelled_lines(paint, lines)
-    );
+    let headline = match Status::of(found) {
+        Status::Ok => format!("{headline}   {count}\n"),
+        status => status.line(format!("{headline}   {count}"), paint),
+    };
+    let summary = labelled_lines(paint, lines);
     // The tables of a store with revisions have the same figures, and more.
     let tables = match of_store.store {
         Some(_) => contents::text(of_store, paint),
         None => contents::of_state(state, paint),
     };
-    with_findings(
+    under_headline(
+        &headline,
         if tables.is_empty() { summary } else { format!("{summary}\n{tables}") },
         found,
         paint,

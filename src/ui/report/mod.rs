@@ -2,9 +2,11 @@
 //! explanations. Nothing here reads a log.
 
 pub mod archive;
+pub(crate) mod causes;
 pub(crate) mod changed;
 pub mod cluster;
 pub(crate) mod contents;
+pub(crate) mod diagnosis;
 pub mod difference;
 mod envelope;
 pub(crate) mod escapes;
@@ -29,6 +31,7 @@ pub mod schema;
 pub mod simulation;
 pub(crate) mod space;
 pub(crate) mod start;
+pub(crate) mod status;
 pub mod stream;
 mod style;
 pub(crate) mod table;
@@ -46,5 +49,4 @@ pub use formats::{FormatLimits, FormatLine, Formats, Groups, SchemaLine};
 pub use output::Output;
 pub use progress::Progress;
 pub use style::{Color, Paint, Stream};
-pub(crate) use verdict::Length;
 pub use verdict::{StoreVerdict, Verdicts};

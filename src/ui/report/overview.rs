@@ -11,6 +11,7 @@ use crate::store::redb::described::RecordedLayout;
 use crate::store::redb::other_tables::other_keys;
 use crate::store::redb::was_read_without_terms;
 use crate::store::{Format, Store};
+use crate::ui::report::status::Status;
 use crate::ui::report::stream::shown_time;
 use crate::ui::report::table::{Grid, bar, labelled};
 use crate::ui::report::{Paint, Source, contents, findings, space, words};
@@ -93,7 +94,8 @@ pub(crate) fn text_with_gaps(
 ) -> String {
     let text = match (view, &overview.stats) {
         (View::Overview, _) => {
-            summary(source, (overview, not_read, directory), found, paint, shows_evidence)
+            let body = summary(source, (overview, not_read, directory), paint, shows_evidence);
+            return under_headline(&headline(source, overview, found, paint), body, found, paint);
         }
         (View::State, _) => {
             overview.groups.iter().map(|group| state_text(group, not_read, paint)).collect()
@@ -116,18 +118,34 @@ pub(crate) fn statistics_text(
     with_findings(text.unwrap_or_default(), found, paint)
 }
 
-pub(super) fn with_findings(mut text: String, found: &Findings, paint: Paint) -> String {
-    let found = findings::text(found, paint);
-    if !found.is_empty() {
-        text.push('\n');
+/// `text` with the findings of a view that has no headline of its own.
+fn with_findings(text: String, found: &Findings, paint: Paint) -> String {
+    match Status::of(found) {
+        Status::Damaged => {
+            let headline = Status::Damaged.line("what follows may be incomplete or wrong", paint);
+            under_headline(&headline, text, found, paint)
+        }
+        _ => under_headline("", text, found, paint),
     }
-    text + &found
+}
+
+/// A cause belongs next to its verdict. The long form, and mere notes, come after the `body`.
+pub(super) fn under_headline(
+    headline: &str,
+    body: String,
+    found: &Findings,
+    paint: Paint,
+) -> String {
+    let listed = findings::text(found, paint);
+    match listed.is_empty() || paint.is_brief && !found.is_sound() {
+        true => [headline, &listed, &body].concat(),
+        false => [headline, &body, "\n", &listed].concat(),
+    }
 }
 
 fn summary(
     source: &Source,
     (overview, not_read, directory): (&Overview, NotRead, Option<&Directory>),
-    found: &Findings,
     paint: Paint,
     shows_evidence: bool,
 ) -> String {
@@ -177,12 +195,7 @@ fn summary(
     let of_log = space(overview.space.live_bytes, overview.space.free_bytes);
     lines.extend(space_lines(directory, of_log));
     lines.push(("other", (!other.is_empty()).then(|| format!("data of other programs: {other}"))));
-    let mut text = format!(
-        "{}   {}\n{}",
-        paint.strong(headline(source, format)),
-        health(overview, found, paint),
-        labelled_lines(paint, lines)
-    );
+    let mut text = labelled_lines(paint, lines);
     if overview.groups.len() > 1 {
         text.push('\n');
         text.push_str(&group_table(&overview.groups, paint));
@@ -190,22 +203,22 @@ fn summary(
     text
 }
 
-fn headline(source: &Source, format: &str) -> String {
-    let Some(layout) = &source.layout else { return format!("Raft log in {format}") };
-    let node = layout.node.as_ref();
-    let node = node.map_or(String::new(), |node| format!(", node {}", words::escaped(node)));
-    let by_name = if layout.node_by_name_only { " (a guess from the directory name)" } else { "" };
-    format!("{} data directory{node}{by_name}", layout.name)
-}
-
-fn health(overview: &Overview, found: &Findings, paint: Paint) -> String {
+/// `inspect` reads only a part of a node, so it reports damage, but never its absence.
+fn headline(source: &Source, overview: &Overview, found: &Findings, paint: Paint) -> String {
+    let what = paint.strong(match &source.layout {
+        None => format!("Raft log in {}", source.format.as_deref().unwrap_or("unknown")),
+        Some(layout) => {
+            let node = layout.node.as_ref().map(|node| format!(", node {}", words::escaped(node)));
+            let guess = layout.node_by_name_only.then_some(" (a guess from the directory name)");
+            let (node, guess) = (node.unwrap_or_default(), guess.unwrap_or_default());
+            format!("{} data directory{node}{guess}", layout.name)
+        }
+    });
     let has_holes = overview.groups.iter().any(|group| group.holes_total > 0);
-    match findings::counts(found) {
-        None if has_holes => paint.warning("no damage found, but indexes are missing"),
-        None => paint.good("looks sound"),
-        Some(counts) if found.errors() > 0 => paint.bad(format!("DAMAGED: {counts}")),
-        Some(counts) if found.warnings() > 0 => paint.warning(counts),
-        Some(counts) => format!("looks sound, {counts}"),
+    match Status::of(found) {
+        Status::Ok if has_holes => format!("{what}   (not verified; indexes are missing)\n"),
+        Status::Ok => format!("{what}   (not verified)\n"),
+        status => status.line(what, paint),
     }
 }
 

@@ -17,8 +17,7 @@ pub use crate::compat::repaired::*;
 
 /// Maximum number of groups that are described; the others are only counted.
 const GROUPS_SHOWN: usize = 10;
-const PERHAPS_WHOLE: &str = "whole, as far as raftlog can tell";
-const DOUBTFUL_END: &str = "readable to its end, but the last writes may be missing";
+const PERHAPS_COMPLETE: &str = "complete, as far as raftlog can tell";
 
 /// The `result` field in the JSON output of `repair`.
 #[derive(Serialize, JsonSchema)]
@@ -64,26 +63,19 @@ pub(crate) fn text_with_advice(
         (words::escaped_except_backslashes(source), words::escaped_except_backslashes(out));
     // A file that was cut looks like an incomplete write.
     let is_cut = found.count(Code::TORN_WRITE) > 0 && repair.wholeness() == Wholeness::Whole;
-    let seems_whole = matches!(repair.wholeness(), Wholeness::Whole | Wholeness::Noted);
-    let verdict = match account.is_settled() {
-        false => paint.bad("PARTIAL"),
-        true if seems_whole && account.torn_end => paint.warning(DOUBTFUL_END),
-        true if seems_whole && !account.zeroed_entries.is_empty() => {
-            paint.warning("an entry may be damaged, but the snapshot covers it")
-        }
-        true if is_cut => paint.warning(PERHAPS_WHOLE),
-        true if seems_whole && account.ends_on_sector_boundary && repair.beside.is_empty() => {
-            paint.good("no entry is known to be missing")
-        }
-        true => verdict(repair, paint),
-    };
     let paths = if source == out { source.to_string() } else { format!("{source} -> {out}") };
-    let mut text = format!("{verdict}   {paths}   {}\n", repair.format);
+    let (word, meaning) = verdict(repair, account, is_cut, paint);
+    let mut text = format!("{word}  {paths}: {meaning}\n");
     let mut line = |label: &str, value: &str| text.push_str(&detail(label, value));
     let entries = |count| words::count(count, "entry", "entries");
-    let run = words::index_span(repair.first_index, repair.last_index);
-    let saved = words::entries_with_payload(repair.entries, repair.payload_bytes);
-    line("entries", &format!("{run}   {saved}"));
+    // The verdict on a complete log has its size.
+    let has_details =
+        !paint.is_brief || repair.wholeness() != Wholeness::Whole || !account.is_settled();
+    if has_details || repair.from_commit_before + repair.from_orphans > 0 {
+        let run = words::index_span(repair.first_index, repair.last_index);
+        let saved = words::entries_with_payload(repair.entries, repair.payload_bytes);
+        line("entries", &format!("{run}   {saved}   {}", repair.format));
+    }
     let format = Format::ALL.into_iter().find(|format| format.as_str() == repair.format);
     let orphans = match format.is_some_and(|format| format.puts_files_aside()) {
         true => "recovered from files that the server had moved aside",
@@ -104,14 +96,14 @@ pub(crate) fn text_with_advice(
     }
     let effect = if repair.misses_entries() { "" } else { "; no entry is missing because of it" };
     for renewed in &repair.renewed {
-        line("renewed", &(words::escaped_except_backslashes(&renewed.reason) + effect));
+        line("recreated", &(words::escaped_except_backslashes(&renewed.reason) + effect));
     }
     let has_lost_all = repair.groups.is_empty() && !account.is_settled();
-    for state in state_lines(repair).into_iter().filter(|_| !has_lost_all) {
+    for state in state_lines(repair).into_iter().filter(|_| !has_lost_all && has_details) {
         line("state", &state);
     }
     for doubt in zeroed_lines(repair, account) {
-        line("in doubt", &doubt);
+        line("uncertain", &doubt);
     }
     if is_cut && !account.torn_end {
         line(
@@ -209,7 +201,7 @@ pub(crate) fn text_with_advice(
         let count = words::count(repair.set_aside.len() as u64, ".snap file", ".snap files");
         let first = words::escaped_except_backslashes(first);
         line(
-            "set aside",
+            "unusable",
             &format!(
                 "{count} not matching the new log; keep them out of the data directory: {first}"
             ),
@@ -235,7 +227,7 @@ pub(crate) fn text_with_advice(
             }
             false => "carried over from the source; repair cannot correct such errors",
         };
-        line("not sound", &format!("{count} {effect}"));
+        line("errors", &format!("{count} {effect}"));
     }
     if repair.dropped_total > 0 {
         line(
@@ -287,24 +279,45 @@ fn zeroed_lines(repair: &Repair, account: &Account) -> Vec<String> {
     lines
 }
 
-fn verdict(repair: &Repair, paint: Paint) -> String {
+/// The first word of the report, and what it means. `is_cut` says that the source ends in a torn write.
+fn verdict(repair: &Repair, account: &Account, is_cut: bool, paint: Paint) -> (String, String) {
+    let seems_complete = matches!(repair.wholeness(), Wholeness::Whole | Wholeness::Noted);
+    let done = match (&repair.out, repair.is_needed()) {
+        (None, _) => "plan",
+        (_, true) => "repaired",
+        (_, false) => "copied",
+    };
+    let entries = words::count(repair.entries, "entry", "entries");
+    let bad = |word: &str, meaning: &str| (paint.bad(word), meaning.to_owned());
+    let doubtful = |meaning: &str| (paint.warning(done), format!("{entries}; {meaning}"));
     match repair.wholeness() {
-        Wholeness::Whole | Wholeness::Noted if !repair.beside.is_empty() => {
-            paint.bad("the log is complete, but there is an error outside the log")
+        _ if !account.is_settled() => bad("PARTIAL", "a part of the store could not be recovered"),
+        _ if seems_complete && account.torn_end => {
+            doubtful("readable to its end, but the last writes may be missing")
         }
-        Wholeness::Whole => paint.good("whole"),
+        _ if seems_complete && !account.zeroed_entries.is_empty() => {
+            doubtful("an entry may be damaged, but the snapshot covers it")
+        }
+        _ if is_cut => doubtful(PERHAPS_COMPLETE),
+        _ if seems_complete && !repair.beside.is_empty() => {
+            bad("DAMAGED", "the log is complete, but there is an error outside the log")
+        }
+        _ if seems_complete && account.ends_on_sector_boundary => {
+            (paint.good(done), format!("{entries}; no entry is known to be missing"))
+        }
+        Wholeness::Whole => {
+            (paint.good(done), format!("the log is complete, with {entries}, term and vote"))
+        }
         Wholeness::Noted if !repair.other_contents.is_empty() => {
-            paint.warning("the log appears complete; other tables were left out")
+            doubtful("the log appears complete, but other tables were left out")
         }
-        Wholeness::Noted if repair.is_exact() => {
-            paint.warning("whole: the damage did not affect the log")
-        }
-        Wholeness::Noted => paint.warning(PERHAPS_WHOLE),
+        Wholeness::Noted if repair.is_exact() => doubtful("the damage did not affect the log"),
+        Wholeness::Noted => doubtful(PERHAPS_COMPLETE),
         Wholeness::Unproven => {
-            paint.bad("NOT PROVEN: nothing seems to be missing, but a part could not be checked")
+            bad("UNVERIFIED", "nothing seems to be missing, but a part could not be checked")
         }
-        Wholeness::Unsound => paint.bad("NOT SOUND, like the source"),
-        Wholeness::Holes => paint.bad("PARTIAL"),
+        Wholeness::Unsound => bad("DAMAGED", "the new log has the same errors as the source"),
+        Wholeness::Holes => bad("PARTIAL", "the new log is incomplete"),
     }
 }
 

@@ -10,11 +10,11 @@ use crate::ui::report::{Paint, findings, words};
 
 /// So many of the entries that are left out are shown as text.
 pub const SHOWN_MAX: usize = 20;
+/// Fewer are enough for a copy, because the node itself keeps them.
+const BRIEF_MAX: usize = 3;
 
 pub fn text(rewound: &Rewound, node: &Path, paint: Paint) -> String {
-    let Rewound {
-        out, skipped, last_index, state_from, state_index, earliest_index, left_out, ..
-    } = rewound;
+    let Rewound { out, skipped, last_index, left_out, .. } = rewound;
     let (verdict, to) = match out {
         Some(out) if Path::new(out) == node => (paint.good("done"), String::new()),
         Some(out) => {
@@ -22,41 +22,42 @@ pub fn text(rewound: &Rewound, node: &Path, paint: Paint) -> String {
         }
         None => (paint.strong("plan"), String::new()),
     };
-    let what = skipped.map_or(format!("as it was after entry {last_index}"), |it| {
-        format!("with entry {it} replaced by a no-op")
-    });
-    let mut text = format!("{verdict}  {}{to}   {what}\n", words::path(node));
-    let state = state_from.as_deref().map(words::escaped_except_backslashes);
-    text += &detail(
-        "state",
-        &state.map_or("none: the server replays the whole log".to_owned(), |it| {
-            format!("up to entry {state_index}, from {it}")
-        }),
-    );
-    let every = rewound.every_index_from.filter(|it| Some(*it) != *earliest_index);
-    let every = every.map_or(String::new(), |it| format!(", and every index from {it} on"));
-    text.extend(
-        earliest_index.map(|index| detail("earliest", &format!("--before {index}{every}"))),
-    );
+    let first = left_out.iter().find(|it| Some(it.index) == skipped.or(last_index.next()));
+    let request = first.map_or(String::new(), |it| format!(" ({})", request_of(it)));
+    let what = match (skipped, rewound.left_out_range) {
+        (Some(index), _) => format!("entry {index}{request} is replaced by a no-op"),
+        (None, Some(_)) => {
+            format!("the node as it was before entry {}{request}", last_index.0.saturating_add(1))
+        }
+        (None, None) => format!("rebuilt with the entries up to {last_index}"),
+    };
+    let mut text = format!("{verdict}  {}{to}: {what}\n", words::path(node));
+    // A plan is how the operator finds out which rewind points are possible.
+    if !paint.is_brief || out.is_none() {
+        text += &sources_text(rewound);
+    }
+    let shown_max = if paint.is_brief && out.is_some() && !rewound.replaces_node {
+        BRIEF_MAX
+    } else {
+        SHOWN_MAX
+    };
     let beyond = rewound.beyond_log.as_ref();
     let beyond_count = beyond.map_or(0, |it| it.entries.count());
     let cut_off = rewound.left_out_range.filter(|_| skipped.is_none());
     let count = cut_off
         .map_or(beyond_count, |range| range.count())
         .saturating_add(rewound.emptied.len() as u64);
-    text += &detail("left out", &words::count(count, "entry", "entries"));
-    for LeftOut { index, appended_at, request, keys, deleted, .. } in
-        left_out.iter().take(SHOWN_MAX)
-    {
-        let time = appended_at.map_or(String::new(), |it| shown_time(&it.to_string()) + "  ");
-        let headline =
-            Headline { request: request.clone(), keys: keys.clone(), deleted: deleted.clone() };
-        text += &detail("", &format!("{index}  {time}{}", words::escaped(&headline.to_string())));
+    if count > 0 || !paint.is_brief {
+        text += &detail("left out", &words::count(count, "entry", "entries"));
+    }
+    for entry in left_out.iter().take(shown_max) {
+        let time = entry.appended_at.map_or(String::new(), |it| shown_time(&it.to_string()) + "  ");
+        text += &detail("", &format!("{}  {time}{}", entry.index, request_of(entry)));
     }
     text.extend(
         count
             .saturating_sub(beyond_count)
-            .checked_sub(SHOWN_MAX as u64 + 1)
+            .checked_sub(shown_max as u64 + 1)
             .map(|more| detail("", &format!("and {} more", more + 1))),
     );
     text.extend(beyond.map(|it| {
@@ -71,4 +72,24 @@ pub fn text(rewound: &Rewound, node: &Path, paint: Paint) -> String {
         ));
     }
     text + &findings::text(&rewound.findings, paint)
+}
+
+fn request_of(LeftOut { request, keys, deleted, .. }: &LeftOut) -> String {
+    let headline =
+        Headline { request: request.clone(), keys: keys.clone(), deleted: deleted.clone() };
+    words::escaped(&headline.to_string())
+}
+
+/// Where the state comes from, and how far back these sources allow a rewind.
+fn sources_text(rewound: &Rewound) -> String {
+    let Rewound { state_from, state_index, earliest_index, every_index_from, .. } = rewound;
+    let state = match state_from.as_deref().map(words::escaped_except_backslashes) {
+        Some(source) => format!("up to entry {state_index}, from {source}"),
+        None => "none: the server replays the whole log".to_owned(),
+    };
+    let every = every_index_from.filter(|it| Some(*it) != *earliest_index);
+    let every = every.map_or(String::new(), |it| format!(", and every index from {it} on"));
+    let earliest =
+        earliest_index.map(|index| detail("earliest", &format!("--before {index}{every}")));
+    detail("state", &state) + &earliest.unwrap_or_default()
 }

@@ -70,6 +70,15 @@ impl BackupNote {
         }
     }
 
+    /// What was backed up, and when.
+    pub(crate) fn origin(&self) -> String {
+        words::escaped(&format!("of {}, made {}", self.source, self.created_at))
+    }
+
+    pub(crate) fn last_entry(&self) -> Option<String> {
+        self.last_index.map(|last| format!("last entry {}", words::grouped(last)))
+    }
+
     pub(crate) fn text(&self) -> String {
         let node = self.node.as_ref().map_or(String::new(), |node| format!(", node {node}"));
         let last = self
@@ -114,47 +123,45 @@ impl VerdictWithStart {
     }
 }
 
-/// The line that says whether the server will start.
-pub(crate) fn answer_line(start: &Start, paint: Paint) -> String {
-    let mut server = start.server.unwrap_or("the program").to_owned();
+/// The server, and its directory if that is not the path that the operator named.
+pub(crate) fn server(start: &Start) -> String {
+    let mut server = start.server.unwrap_or("the application").to_owned();
     server.extend(start.directory.as_ref().map(|dir| format!(" on {}", words::path(dir))));
-    let answer = match (start.answer, start.starts) {
-        (Answer::Yes, _) if !start.values_proven => {
-            format!("{}: {server} will start, but not every value can be proven", paint.good("yes"))
-        }
-        (Answer::Yes, _) => {
-            format!("{}: {server} will start, with all its data", paint.good("yes"))
-        }
-        (Answer::No, Answer::No) => format!("{}: {server} will not start", paint.bad("NO")),
-        (Answer::No, Answer::Yes) => {
-            let no = paint.bad("NO");
-            format!("{no}, not with all its data: {server} will start, but some of it is missing")
-        }
+    server
+}
+
+/// Whether the server will start, as a clause.
+pub(crate) fn prediction(start: &Start) -> String {
+    let server = server(start);
+    match (start.answer, start.starts) {
+        (Answer::Yes, _) => format!("{server} will start"),
+        (Answer::No, Answer::No) => format!("{server} will not start"),
+        (Answer::No, Answer::Yes) => format!("{server} will start, but with data missing"),
         (Answer::No, Answer::Unknown) => {
-            format!("{}: {server} will either not start, or not have all its data", paint.bad("NO"))
+            format!("{server} will not start, or will start with data missing")
         }
-        (Answer::Unknown, Answer::Yes) => {
-            format!("{}: {server} will start, but {}", paint.warning("unknown"), start.caveat)
-        }
-        (Answer::Unknown, _) => {
-            let unknown = paint.warning("unknown");
-            format!("{unknown}: raftlog cannot tell whether {server} starts with all its data")
-        }
+        (Answer::Unknown, Answer::Yes) => format!("{server} will start, but {}", start.caveat),
+        (Answer::Unknown, _) => format!("raftlog cannot tell whether {server} will start"),
+    }
+}
+
+/// The answer with its reason, and all that was not checked.
+pub(crate) fn text(start: &Start, paint: Paint) -> String {
+    let answer = match start.answer {
+        Answer::Yes => paint.good("yes"),
+        Answer::No => paint.bad("NO"),
+        Answer::Unknown => paint.warning("unknown"),
     };
-    let condition = start.condition.as_ref().map(|it| format!("this holds {it}"));
+    let values = match (start.answer, start.values_proven) {
+        (Answer::Yes, true) => ", with all its data",
+        (Answer::Yes, false) => ", but not every value can be verified",
+        _ => "",
+    };
+    let condition = start.condition.as_ref().map(|it| format!("this is true {it}"));
     let reason = start.reason.as_ref().or(condition.as_ref());
     let reason = reason.map(String::as_str).map(words::escaped_except_backslashes);
     let reason = reason.map_or(String::new(), |reason| format!(" ({reason})"));
-    detail("start", &(answer + &reason))
-}
-
-pub(crate) fn text(start: &Start, is_verbose: bool, paint: Paint) -> String {
-    let mut text = answer_line(start, paint);
-    if !is_verbose {
-        let own = start.own_not_checked();
-        return text
-            + &if own.is_empty() { String::new() } else { detail("unchecked", &own.join("; ")) };
-    }
+    let mut text = detail("start", &format!("{answer}: {}{values}{reason}", prediction(start)));
     for (at, what) in start.not_checked.iter().enumerate() {
         text += &detail(if at == 0 { "unchecked" } else { "" }, what);
     }

@@ -9,7 +9,7 @@ use anstyle::{AnsiColor, Style};
 use clap::ValueEnum;
 use rustix::termios::tcgetwinsize;
 
-use crate::ui::report::{findings, words};
+use crate::ui::report::{causes, findings, words};
 
 /// When colour is used. `Auto` obeys `NO_COLOR` and `CLICOLOR_FORCE`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
@@ -36,6 +36,8 @@ pub enum Stream {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Paint {
     colored: bool,
+    /// Whether secondary findings, offsets and alternatives are left to `-v`.
+    pub(crate) is_brief: bool,
     /// Terminal width in columns. `None` if the stream is not a terminal, in which case nothing is
     /// truncated or wrapped.
     pub width: Option<usize>,
@@ -43,7 +45,7 @@ pub struct Paint {
 
 impl Paint {
     /// No colour, no width: for files and pipes.
-    pub const PLAIN: Paint = Paint { colored: false, width: None };
+    pub const PLAIN: Paint = Paint { colored: false, is_brief: false, width: None };
 
     /// Detects the colour support and width of `stream`.
     pub fn of(stream: Stream, color: Color) -> Paint {
@@ -63,7 +65,7 @@ impl Paint {
             Ok(size) if size.ws_col > 0 => usize::from(size.ws_col),
             _ => 80,
         };
-        Paint { colored, width: stream.is_terminal().then(columns) }
+        Paint { colored, is_brief: false, width: stream.is_terminal().then(columns) }
     }
 
     /// Breaks the lines that are wider than the terminal between words, and indents their rest. The
@@ -74,7 +76,8 @@ impl Paint {
         let fold = |line: &str| {
             let rest = line.trim_start_matches(' ');
             let (own, _) = line.split_at(line.len() - rest.len());
-            if own.len() >= findings::INDENT || textwrap::core::display_width(line) <= width {
+            let is_laid_out = own.len() >= findings::INDENT || own.len() == causes::STEP_INDENT;
+            if is_laid_out || textwrap::core::display_width(line) <= width {
                 return line.to_owned();
             }
             let further = if own.len() < INDENT.len() { INDENT } else { own };
@@ -84,6 +87,11 @@ impl Paint {
             )
         };
         text.split('\n').map(fold).collect::<Vec<_>>().join("\n")
+    }
+
+    /// The same style, with or without the details of `-v`.
+    pub(crate) fn verbose(self, is_verbose: bool) -> Paint {
+        Paint { is_brief: !is_verbose, ..self }
     }
 
     /// Whether colour is used.
@@ -133,7 +141,7 @@ mod tests {
     #[test]
     fn long_lines_are_folded_between_words_on_a_terminal_only() {
         let text = "the quick brown fox jumps over the lazy dog\n";
-        let narrow = Paint { colored: false, width: Some(20) };
+        let narrow = Paint { width: Some(20), ..Paint::PLAIN };
         assert_eq!(
             narrow.folded(text),
             "the quick brown fox\n      jumps over the\n      lazy dog\n"

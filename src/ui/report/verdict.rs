@@ -1,13 +1,14 @@
 //! The verdict of `verify` on a store or an archive.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::backup::{self, Foreign};
 use crate::model::{Findings, Rule};
-use crate::ui::finding_parts;
+use crate::ui::report::diagnosis::Diagnosis;
 use crate::ui::report::table::detail;
 use crate::ui::report::{ErrorNote, Paint, findings, words};
 use crate::verify;
@@ -50,16 +51,6 @@ pub struct StoreVerdict {
     pub foreign: Option<String>,
     /// Why there is no verdict; null if there is one.
     pub error: Option<ErrorNote>,
-}
-
-/// How much a verdict says.
-#[derive(Clone, Copy)]
-pub(crate) enum Length {
-    /// No counts of pages. A sound store gets only as many infos as fit into so many lines.
-    Brief(usize),
-    Full {
-        elapsed_ms: u64,
-    },
 }
 
 impl StoreVerdict {
@@ -117,36 +108,39 @@ impl StoreVerdict {
 
     /// The verdict as text, with the findings; `elapsed_ms` is how long this PATH took.
     pub fn text(&self, found: &Findings, elapsed_ms: u64, paint: Paint) -> String {
-        self.text_with("", found, Length::Full { elapsed_ms }, paint)
+        let path = Path::new(&self.path);
+        let diagnosis =
+            Diagnosis { path, verdict: self, findings: found, start: None, backup: None };
+        diagnosis.headline(paint) + &self.details("", found, elapsed_ms, paint)
     }
 
-    /// Like [`StoreVerdict::text`], with more `lines` before the findings.
-    pub(crate) fn text_with(
+    /// Whether it is about a log, and not about an archive or a file with a server's state.
+    pub(super) fn has_entries(&self) -> bool {
+        self.groups > 0 || !self.format.as_deref().is_some_and(has_no_entries)
+    }
+
+    pub(super) fn entries_in_groups(&self) -> String {
+        let entries = words::count(self.entries, "entry", "entries");
+        match self.groups {
+            0 | 1 => entries,
+            groups => format!("{entries} in {} groups", words::grouped(groups)),
+        }
+    }
+
+    /// All that was checked and found, with more `lines` before the findings.
+    pub(crate) fn details(
         &self,
         lines: &str,
         found: &Findings,
-        length: Length,
+        elapsed_ms: u64,
         paint: Paint,
     ) -> String {
-        let is_brief = matches!(length, Length::Brief(_));
-        let format = self.format.as_ref().map_or(String::new(), |format| format!("   {format}"));
-        let path = paint.strong(words::escaped_except_backslashes(&self.path));
-        let is_store_unchecked =
-            self.recorded.as_ref().is_some_and(|recorded| recorded.sound.is_none());
-        let answer = match found.errors() {
-            0 if is_store_unchecked => {
-                paint.warning("the archive is complete, but its store was not checked")
-            }
-            _ => answer(found, paint),
-        };
-        let head = format!("{path}{format}   {answer}");
-        let mut text = "\n".to_owned();
         if self.error.is_some() {
-            text.push_str(match found.iter().any(|it| it.code == Rule::UNFINISHED_CHANGE) {
-                true => "  nothing else can be read until the change is finished or reverted\n",
-                false => "  because of this damage, nothing else can be read\n",
-            });
-            return head + &text + lines + &findings::text(found, paint);
+            let why = match found.with_code(Rule::UNFINISHED_CHANGE) {
+                0 => "  because of this damage, nothing else can be read\n",
+                _ => "  nothing else can be read until the change is finished or reverted\n",
+            };
+            return [why, lines, &findings::text(found, paint)].concat();
         }
         let count = |(plural, number): (&String, &u64)| {
             let singular = match (plural.strip_suffix("ies"), plural.strip_suffix("ches")) {
@@ -164,81 +158,35 @@ impl StoreVerdict {
             _ => "",
         };
         let checksum_note = match self.format.as_deref() {
-            // Without checksums, a changed byte may go unnoticed. The lines about a start say that too.
-            Some("boltdb") if lines.is_empty() || !is_brief => "; BoltDB has no checksums",
+            Some("boltdb") => "; BoltDB has no checksums",
             _ => "",
         };
-        let checked = words::size(self.checked_bytes);
+        let (checked, format) = (words::size(self.checked_bytes), self.format.as_deref());
+        let mut text = String::new();
         let mut line = |label: &str, value: &str| text.push_str(&detail(label, value));
-        let mut notes = format!("{level_note}{checksum_note}");
-        let has_entries = self.groups > 0 || !self.format.as_deref().is_some_and(has_no_entries);
-        if !is_brief || !has_entries || self.recorded.is_some() {
-            line(
-                "contents",
-                &format!("{counts}; {checked} verified{}", std::mem::take(&mut notes)),
-            );
-        }
+        let path = words::escaped_except_backslashes(&self.path);
+        line("path", &format!("{path}   {}", format.unwrap_or("unknown")));
+        line("contents", &format!("{counts}; {checked} verified{level_note}{checksum_note}"));
         if let Some(foreign) = &self.foreign {
             line("archive", &words::escaped_except_backslashes(foreign));
         }
         match &self.recorded {
             // A warning among the findings says why the store was not verified.
-            Some(_) if is_store_unchecked => {}
+            Some(recorded) if recorded.sound.is_none() => {}
             Some(recorded) => line("store", &recorded_verdict_text(recorded)),
             // Nothing is known about the entries in an archive without a manifest.
-            None if !has_entries => {}
+            None if !self.has_entries() => {}
             None => {
-                let entries = words::count(self.entries, "entry", "entries");
-                let groups = words::count(self.groups, "group", "groups");
                 let payload = words::size(self.payload_bytes);
-                line("entries", &format!("{entries} of {groups}, {payload} of payload{notes}"));
+                line("entries", &format!("{}, {payload} of payload", self.entries_in_groups()));
             }
         }
         if self.torn_bytes > 0 {
             line("torn tail", &words::size(self.torn_bytes));
         }
-        text += lines;
-        match length {
-            Length::Brief(lines_max) if found.is_sound() => {
-                let mut unfolded = paint;
-                unfolded.width = None;
-                const MORE: &str = " (-v shows all)";
-                let (mut shown, mut is_cut) = (0, false);
-                // Advice is never cut to keep a report short.
-                let (advised, plain): (Vec<_>, Vec<_>) =
-                    found.iter().partition(|it| !finding_parts::steps(it).is_empty());
-                shown += advised.len() as u64;
-                text += &findings::text(&advised.into_iter().cloned().collect(), paint);
-                for info in plain.into_iter().map(|it| findings::lines_of(it, unfolded)) {
-                    let first = info.split_inclusive('\n').next().unwrap_or_default();
-                    if paint.folded(&format!("{head}{MORE}{text}{first}")).lines().count()
-                        > lines_max
-                    {
-                        break;
-                    }
-                    text += first;
-                    (shown, is_cut) = (shown + 1, is_cut || first != info);
-                }
-                head + if is_cut || shown < found.total() { MORE } else { "" } + &text
-            }
-            Length::Brief(_) => head + &text + &findings::text(found, paint),
-            Length::Full { elapsed_ms } => {
-                let elapsed = paint.faint(format!("in {}", words::duration(elapsed_ms)));
-                head + &text + &findings::text(found, paint) + &format!("  {elapsed}\n")
-            }
-        }
-    }
-}
-
-fn answer(found: &Findings, paint: Paint) -> String {
-    match findings::counts(found) {
-        None => paint.good("sound"),
-        Some(counts) if found.errors() > 0 => paint.bad(format!("NOT SOUND: {counts}")),
-        // Some warnings mean that certain server releases will not start, so do not reassure.
-        Some(counts) if found.warnings() > 0 => {
-            paint.warning(format!("findings to look at: {counts}"))
-        }
-        Some(counts) => format!("{}, {counts}", paint.good("sound")),
+        line("findings", findings::counts(found).as_deref().unwrap_or("none"));
+        let elapsed = paint.faint(format!("in {}", words::duration(elapsed_ms)));
+        text + lines + &findings::text(found, paint) + &format!("  {elapsed}\n")
     }
 }
 
@@ -251,23 +199,21 @@ pub(super) fn recorded_verdict_text(recorded: &backup::Verdict) -> String {
         );
     }
     if recorded.has_only_lack() {
-        let store = if recorded.warnings == 0 { "sound" } else { "without errors" };
-        return format!("{store} when it was backed up, but the backup LACKS a part of it");
+        let store = if recorded.warnings == 0 { "intact" } else { "without errors" };
+        return format!("{store} when it was backed up, but the backup is INCOMPLETE");
     }
     if recorded.lack().is_some() {
-        return "the backup LACKS a part of it, and the packed files alone are NOT SOUND"
-            .to_owned();
+        return "the backup is INCOMPLETE, and the packed files alone are DAMAGED".to_owned();
     }
-    // The wording matches that of `answer`.
     match findings::counts_of(recorded.errors, recorded.warnings, 0) {
         None => {
             let level = recorded.level.as_deref().unwrap_or("unknown");
-            format!("sound when it was backed up (verified {level})")
+            format!("intact when it was backed up (verified {level})")
         }
         Some(counts) if recorded.errors > 0 => {
-            format!("NOT SOUND when it was backed up: {counts}")
+            format!("DAMAGED when it was backed up: {counts}")
         }
-        Some(counts) => format!("findings to look at when it was backed up: {counts}"),
+        Some(counts) => format!("readable when it was backed up, with {counts}"),
     }
 }
 

@@ -158,12 +158,11 @@ pub fn place(place: &Place) -> String {
     if (place.offset_bytes, place.len_bytes) == (0, 0) {
         return path(&place.file);
     }
-    format!(
-        "{} @ {} + {}",
-        path(&place.file),
-        grouped(place.offset_bytes),
-        grouped(place.len_bytes)
-    )
+    let (file, first) = (path(&place.file), place.offset_bytes);
+    match place.len_bytes {
+        0 | 1 => format!("{file}, byte {first}"),
+        len => format!("{file}, bytes {first}-{}", first.saturating_add(len - 1)),
+    }
 }
 
 /// Breaks `text` at spaces into lines of at most `width` columns. Words are never broken, so a

@@ -509,6 +509,7 @@ fn compare_logs(
         }
     }
     let mut outcome = Outcome { cluster, findings, unreadable };
+    let wrong_data = objections.iter().flat_map(|it| it.unfit.iter().cloned()).collect();
     objections.into_iter().for_each(|objection| objections::apply(objection, &mut outcome));
     let own_recovery =
         nodes.iter().find_map(|node| match node.content.server?.operation.recovers {
@@ -529,6 +530,7 @@ fn compare_logs(
         outcome,
         joint_groups,
         obstacles,
+        wrong_data,
         untold,
         compared_state: server
             .and_then(|server| server.operation.compared_state)

@@ -130,7 +130,7 @@ fn infer_identity(logs: &[Log], dir_names: &[&str]) -> Option<Identity> {
         vote.and_then(|vote| vote.term) <= log.recency().map(|(term, _)| term);
     let (server, evidence, why) = match (servers.as_slice(), dir_names.iter().find_map(named)) {
         (_, Some(server)) if got_vote(server) => {
-            (server, Evidence::Vote, "matches the directory name, and it voted for itself".into())
+            (server, Evidence::Vote, "matches the directory name and the last vote".into())
         }
         ([only], _) if got_vote(only) && knows_members_at_vote => {
             (only, Evidence::Vote, "the sole member of its cluster, and it voted for itself".into())

@@ -29,8 +29,8 @@ pub fn watching<T>(
 /// only if reading may take a while: when a large log is opened, or before the entries of a small one
 /// are streamed to a reader that may be slow.
 pub fn lock_note(fs: &dyn Fs, description: &Recognised, before_stream: bool) -> Option<String> {
-    /// Bytes that a slow disk reads in a second.
-    const LARGE_LOG_BYTES: u64 = 64 << 20;
+    /// Smaller logs are read within a second or two, and much of a raft-wal log is only preallocated.
+    const LARGE_LOG_BYTES: u64 = 256 << 20;
     // Copies and archives are read without a lock.
     let is_locked = |file: &StoreFile| matches!(fs.system_file(&file.path), Ok(Some(_)));
     let server =

@@ -78,6 +78,10 @@ pub struct Rewound {
     #[serde(skip)]
     #[doc(hidden)]
     pub apply_step: Option<usize>,
+    /// The position among `steps` from which they are alternatives to the earlier ones.
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub first_alternative: Option<usize>,
     /// What the operator must observe when starting the server on the new files, in sentences.
     #[serde(skip)]
     #[doc(hidden)]
@@ -188,6 +192,7 @@ impl Rewound {
             steps: Vec::new(),
             missing_owner: None,
             apply_step: None,
+            first_alternative: None,
             conditions: Vec::new(),
             has_other_voters: plan.has_other_voters(),
             hidden: match chain.node.damage.iter().any(|it| it.code == Rule::OLDER_COMMIT) {

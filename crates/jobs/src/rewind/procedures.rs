@@ -82,7 +82,7 @@ fn start_as_usual(plan: &Plan<'_>) -> String {
 }
 
 /// For a copy that runs beside the cluster.
-fn steps_for_copy(plan: &Plan<'_>, rewound: &Rewound, out: &Path) -> Vec<ProcedureStep> {
+fn steps_for_copy(plan: &Plan<'_>, rewound: &mut Rewound, out: &Path) -> Vec<ProcedureStep> {
     let (steps, name, undo) =
         (Procedure::new("rewind", Loss::LaterWrites), plan.server.name, plan.undo);
     let id = rewound.member.as_ref().map_or(String::new(), |id| format!(", as the member {id}"));
@@ -98,6 +98,8 @@ fn steps_for_copy(plan: &Plan<'_>, rewound: &Rewound, out: &Path) -> Vec<Procedu
     let source = format!("{} --live", quoted_path(out));
     let exports_keys = plan.server.operation.keys.is_some_and(|it| it.restore.is_some());
     let steps = if exports_keys { restore_keys(steps, &source, &undone) } else { steps };
+    // The last of these steps overwrites a key.
+    rewound.first_alternative = steps.steps.len().checked_sub(1);
     let only_for_cluster =
         exports_keys.then_some("you need to start the copy only for the following steps");
     let sentences =

@@ -22,6 +22,8 @@ use crate::vfs::Fs;
 
 pub use report::{Problem, Report, Sizes};
 pub use request::Request;
+#[doc(hidden)]
+pub use start::Cause;
 pub use start::{Answer, Start};
 
 #[doc(hidden)]

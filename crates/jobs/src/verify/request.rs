@@ -8,6 +8,7 @@ use crate::backup::{self, Checked, Foreign, Innermost, Spooled};
 use crate::event::{Event, Observer};
 use crate::model::GroupId;
 use crate::model::remedy::Advice;
+use crate::model::{AppendInstant, IndexRange, LogIndex};
 use crate::node::{Log, lock_note, watching};
 use crate::store::open::{Opener, recognise, snapshot_folders};
 use crate::store::servers::Advisor;
@@ -218,7 +219,11 @@ impl Check<'_> {
             node.broken.push(finding);
         }
         let start = Start::of_node(fs, source.description, &node, is_partial, now_unix_s)
-            .map(|start| start.with_place(fs, source.description, self.request.before_start));
+            .map(|start| start.with_place(fs, source.description, self.request.before_start))
+            .map(|start| Start {
+                end_of_sole_voter: end_of_sole_voter(source, &node.logs),
+                ..start
+            });
         // Files that differ from their backup may be the ones that the server needs.
         report.start = start.filter(|start| unpacked.is_sound() || start.answer != Answer::Yes);
         (report.verdict, report.findings) = (Some(outcome.verdict), outcome.findings);
@@ -298,4 +303,13 @@ fn sizes(fs: &dyn Fs, source: Input<'_>, logs: &[Log]) -> Sizes {
         disk_free_bytes: fs.free_bytes(store).ok().flatten(),
         snapshot_unix_s: logs.iter().filter_map(written).collect(),
     }
+}
+
+/// The last entry of a node that is the only voter of its only log, and when it was appended.
+fn end_of_sole_voter(source: Input<'_>, logs: &[Log]) -> Option<(LogIndex, Option<AppendInstant>)> {
+    let [log] = logs else { return None };
+    let (_, last) = log.recency().filter(|_| log.is_only_voter() == Some(true))?;
+    let entries = source.store.entries(&log.group, IndexRange::single(last));
+    let entry = entries.ok().and_then(|mut entries| entries.next()?.ok());
+    Some((last, entry.and_then(|it| it.entry.extra.appended_at.instant().cloned())))
 }

@@ -9,10 +9,11 @@ use std::sync::Arc;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::model::remedy::{Advice, Loss, Procedure, Remedy};
-use crate::model::{Finding, Findings, Rule, Severity};
+use crate::model::remedy::{Advice, Loss, Obstacle, Procedure, Remedy, RepairEffect};
+use crate::model::{AppendInstant, Finding, Findings, LogIndex, Rule, Severity};
 use crate::node::files::log_folder;
 use crate::node::{Log, NodeState};
+use crate::store::etcd_wal::rebuilds_without_backup;
 use crate::store::servers::questions::{Case, Checkup, Effect};
 use crate::store::servers::{differ_in_one_byte, is_uuid};
 use crate::store::snapshots::{corrects_state, ends_mix_up, mixed_up_path};
@@ -72,6 +73,15 @@ pub struct Start {
     #[serde(skip)]
     #[doc(hidden)]
     pub condition: Option<String>,
+    /// The finding that decides the answer; `None` if `reason` is not about a finding.
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub cause: Option<Cause>,
+    /// The last entry of a sole voter, and when it was appended. No other node can show that its log
+    /// is an older copy, but the operator may see that from these.
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub end_of_sole_voter: Option<(LogIndex, Option<AppendInstant>)>,
     /// The first thing to do.
     #[serde(skip)]
     pub advice: Option<Advice>,
@@ -83,10 +93,26 @@ pub struct Start {
     pub(crate) is_first_the_reason: bool,
 }
 
+/// The finding behind an answer.
+#[derive(Clone, Debug)]
+#[doc(hidden)]
+pub struct Cause {
+    pub finding: Finding,
+    /// What the finding means for this node, if its message does not say that.
+    pub meaning: Option<&'static str>,
+}
+
+impl Cause {
+    fn of(finding: &Finding, meaning: Option<&'static str>) -> Option<Cause> {
+        Some(Cause { finding: finding.clone(), meaning })
+    }
+}
+
 /// One thing that speaks against a start.
 struct Doubt {
     effect: Effect,
     reason: String,
+    cause: Option<Cause>,
     advice: Option<Advice>,
 }
 
@@ -96,6 +122,35 @@ impl Start {
     pub fn own_not_checked(&self) -> &[&'static str] {
         let own = self.not_checked.strip_suffix(&NEVER_CHECKED).unwrap_or(&self.not_checked);
         own.get(usize::from(self.is_first_the_reason)..).unwrap_or_default()
+    }
+
+    /// Whether the answer is unknown only because of something that raftlog never checks.
+    #[doc(hidden)]
+    pub fn is_only_unchecked(&self) -> bool {
+        self.answer == Answer::Unknown && self.is_first_the_reason
+    }
+
+    /// Whether the plan certainly fixes the node without a backup, and with all its data.
+    #[doc(hidden)]
+    pub fn has_lossless_fix(&self, findings: &Findings) -> bool {
+        let restores_all = |remedy: &Remedy| {
+            rebuilds_without_backup(remedy)
+                || matches!(
+                    remedy.clone().released(),
+                    Remedy::Repair(RepairEffect::Completes)
+                        | Remedy::MoveAway(
+                            Obstacle::EtcdStore
+                                | Obstacle::EtcdSnapshots { .. }
+                                | Obstacle::BrokenSnapshots,
+                            _
+                        )
+                )
+        };
+        let may_lose = |it: &Finding| {
+            it.code == Rule::TORN_WRITE || it.remedy().is_some_and(|it| it.loses() != Loss::Nothing)
+        };
+        self.advice.as_ref().is_some_and(|it| restores_all(&it.remedy))
+            && !findings.iter().filter(|it| it.severity > Severity::Info).any(may_lose)
     }
 
     /// The answer for a node that was read, or of which only a part was. `None` if a log was named
@@ -140,10 +195,12 @@ impl Start {
                     doubt.advice.take_if(|it| !ends_mix_up(&it.remedy) && !is_chown(it));
                 }
                 let cause = checkup.cases.iter().find(|it| it.is_cause_of(case.finding));
-                Some(match cause.map(|it| reason_of(it.finding)) {
-                    Some(cause) => {
-                        Doubt { reason: format!("{cause}, and so {}", doubt.reason), ..doubt }
-                    }
+                Some(match cause.map(|it| it.finding) {
+                    Some(cause) => Doubt {
+                        reason: format!("{}, and so {}", reason_of(cause), doubt.reason),
+                        cause: Cause::of(cause, None),
+                        ..doubt
+                    },
                     None => doubt,
                 })
             })
@@ -244,10 +301,21 @@ impl Start {
         }
         if !server.is_known {
             let (reason, advice) = (Some(reason_of(finding)), finding.advice.clone());
-            let fails = Start { answer: Answer::No, reason, advice, ..Start::of_unknown() };
+            let fails = Start {
+                answer: Answer::No,
+                reason,
+                cause: Cause::of(finding, None),
+                advice,
+                ..Start::of_unknown()
+            };
             return Some(if effect == Effect::Fails { fails } else { Start::of_unknown() });
         }
-        let doubt = Doubt { effect, reason: reason_of(finding), advice: None };
+        let doubt = Doubt {
+            effect,
+            reason: reason_of(finding),
+            cause: Cause::of(finding, None),
+            advice: None,
+        };
         let mut start = Start::of(fs.as_ref(), description, server, outlook.unread, vec![doubt]);
         if effect == Effect::Loses {
             start.starts = Answer::Unknown;
@@ -305,8 +373,12 @@ impl Start {
         let (server, claim) = error.remains.as_deref()?;
         let remains = claim.remains.as_ref()?;
         let advice = Some(Advice::usual(remains.remedy.clone(), path.into()));
-        let doubts =
-            vec![Doubt { effect: Effect::Fails, reason: remains.reason.to_owned(), advice }];
+        let doubts = vec![Doubt {
+            effect: Effect::Fails,
+            reason: remains.reason.to_owned(),
+            cause: None,
+            advice,
+        }];
         let description = Recognised::of(path, server.log.stores.first()?.format);
         Some(Start {
             evidence: Some(claim.evidence),
@@ -328,6 +400,8 @@ impl Start {
             directory: None,
             caveat: "",
             condition: None,
+            cause: None,
+            end_of_sole_voter: None,
             advice: None,
             then: Vec::new(),
             is_first_the_reason: true,
@@ -355,7 +429,7 @@ impl Start {
         // What was found says more than what was not read, unless any crash leaves it.
         let found =
             doubts.iter().rev().filter(|it| it.effect > Effect::Torn).max_by_key(|it| it.effect);
-        let found = found.map(|doubt| doubt.reason.clone());
+        let (found, cause) = found.map(|it| (it.reason.clone(), it.cause.clone())).unzip();
         let is_first_the_reason = found.is_none() && !unread.is_empty();
         doubts.extend(unread.first().map(not_read));
         // `max_by_key` returns the last of equals.
@@ -392,6 +466,8 @@ impl Start {
                 _ => "may be missing its last entries",
             },
             condition: None,
+            cause: cause.unwrap_or_else(|| worst?.cause.clone()),
+            end_of_sole_voter: None,
             advice: plan.next(),
             then: plan.collect(),
             is_first_the_reason,
@@ -545,7 +621,7 @@ fn known_server(description: &Recognised) -> Option<Owner> {
 }
 
 fn unknown(reason: String) -> Doubt {
-    Doubt { effect: Effect::Unknown, reason, advice: None }
+    Doubt { effect: Effect::Unknown, reason, cause: None, advice: None }
 }
 
 fn reason_of(finding: &Finding) -> String {
@@ -562,7 +638,10 @@ fn doubt_of(
     effect: Effect,
     log: Option<&Log>,
 ) -> Option<Doubt> {
-    let doubt = Doubt { effect, reason: reason_of(finding), advice: finding.advice.clone() };
+    const TORN: &str = "if a crash caused this, the last write was never acknowledged, but if the \
+        file was truncated later, an acknowledged write is lost";
+    let (reason, cause) = (reason_of(finding), Cause::of(finding, None));
+    let doubt = Doubt { effect, reason, cause, advice: finding.advice.clone() };
     match effect {
         // The leader sends what was cut off, and a state file has it.
         Effect::Torn if log.is_some_and(|log| log.is_only_voter() == Some(false)) => None,
@@ -575,11 +654,8 @@ fn doubt_of(
         }
         Effect::Torn => Some(Doubt {
             effect: Effect::Torn,
-            reason: format!(
-                "{}: if a crash caused this, the last write was never acknowledged, but if the \
-                 file was truncated later, an acknowledged write is lost",
-                doubt.reason
-            ),
+            reason: format!("{}: {TORN}", doubt.reason),
+            cause: Cause::of(finding, Some(TORN)),
             advice: doubt.advice.or(log.map(|log| start_as_it_is(description, log))),
         }),
         _ => Some(doubt),
@@ -604,6 +680,7 @@ fn short_log(server: Owner, description: &Recognised, log: &Log) -> Option<Doubt
     let is_alone = log.is_only_voter() != Some(false) && !server.members.has_regions;
     (is_short && is_alone && server.files.state_file.is_none()).then(|| Doubt {
         effect: Effect::Torn,
+        cause: None,
         reason: "its log ends too early for a leader: the file may be an older copy, or may have \
             been emptied"
             .to_owned(),
@@ -618,17 +695,16 @@ fn unfinished_snapshot(
     log: &Log,
     findings: &Findings,
 ) -> Option<Doubt> {
+    const AHEAD: &str = "the unfinished snapshot extends beyond the log, so the log is an older \
+        copy, or a restore was interrupted";
     let notes = findings.iter().filter(|it| it.code == Rule::STRAY_FILES);
     let case = notes
         .map(|it| Case::in_log(it, log))
         .find(|it| it.is_only_voter && it.is_unfinished_snapshot_ahead(fs))?;
     Some(Doubt {
         effect: Effect::Torn,
-        reason: format!(
-            "{}: the unfinished snapshot extends beyond the log, so the log is an older copy, or a \
-             restore was interrupted",
-            reason_of(case.finding)
-        ),
+        reason: format!("{}: {AHEAD}", reason_of(case.finding)),
+        cause: Cause::of(case.finding, Some(AHEAD)),
         advice: Some(start_as_it_is(description, log)),
     })
 }
@@ -656,6 +732,7 @@ fn lost_id(
     let remedy = Remedy::WriteNodeId(file, vec![only.id.clone()]);
     (is_lost && is_uuid(&only.id) && !log.is_damaged && node.recovery.is_none()).then(|| Doubt {
         effect: Effect::Fails,
+        cause: None,
         reason: "node-id does not contain the id of the cluster's sole member, so the node is \
             never elected"
             .to_owned(),
@@ -678,6 +755,7 @@ fn unknown_id(
     let remedy = Remedy::WriteNodeId(file, members.iter().map(|one| one.id.clone()).collect());
     (!has_id && was_in_file).then(|| Doubt {
         effect: Effect::Unknown,
+        cause: None,
         reason:
             "node-id contains no id. Unless its configuration sets an id, the server generates \
             a new id, which is not a member of the cluster"

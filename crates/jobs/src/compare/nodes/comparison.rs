@@ -27,6 +27,9 @@ pub struct Comparison {
     pub joint_groups: JointGroups,
     /// Why nodes do not start.
     pub obstacles: Obstacles,
+    /// The paths of the nodes whose state machine may hold wrong data.
+    #[doc(hidden)]
+    pub wrong_data: Vec<String>,
     /// What the summaries among the nodes cannot tell.
     pub untold: Vec<Untold>,
     /// What was compared besides the logs.

@@ -54,6 +54,8 @@ pub(crate) use misplaced::misplaced_leaves;
 pub(crate) use past::version_in;
 #[doc(hidden)]
 pub use procedures::RESTORE_FILE;
+#[doc(hidden)]
+pub use procedures::rebuilds_without_backup;
 pub use read::EtcdWalStore;
 pub(crate) use renamed::{DERIVED_NAMES_MAX, needed_names};
 pub use salvage::{EtcdWalSalvage, store_without_log};

@@ -5,11 +5,12 @@ use std::path::{Path, PathBuf};
 use crate::io::shell::quoted_path;
 use raftlog_model::IndexRange;
 use raftlog_model::change::Action;
-use raftlog_model::remedy::{Loss, Lost, Procedure, Word};
+use raftlog_model::remedy::{Loss, Lost, Procedure, Remedy, Word};
 use raftlog_vfs::parent_of;
 
 /// The name of the procedure that joins a backup with the log.
 pub const RESTORE_FILE: &str = "restore-file";
+const WITH_BACKUP: &str = " --base BACKUP";
 const RESTORE_AGAIN: &str =
     "restore the snapshot again into a new directory, and use its log as well as its store";
 
@@ -17,29 +18,42 @@ const RESTORE_AGAIN: &str =
 pub(super) fn from_backup_and_log(store: &Path, enough: IndexRange, loses: Loss) -> Procedure {
     let member = parent_of(parent_of(store));
     let (node, first) = (parent_of(member), enough.first());
-    let mut sentences =
-        vec!["This is a single-node cluster, so no other node has the data".to_owned()];
-    let base = if first.0 == 0 { "" } else { " --base BACKUP" };
+    let command = [Word::shell("raftlog repair "), Word::Node(node.to_owned())];
+    let command = command.into_iter().chain([Word::shell(" --in-place")]);
     if first.0 == 0 {
-        sentences.push("But the log has every entry, so nothing is lost".to_owned());
-    } else {
-        sentences.push(format!(
+        let say = "rebuild the key-value store from the log, which has every entry";
+        return Procedure::new(RESTORE_FILE, loses)
+            .ending(". The log has every entry, so the key-value store can be rebuilt from it")
+            .step(say, Vec::from_iter(command))
+            .local();
+    }
+    let mut sentences = vec![
+        "This is a single-node cluster, so no other node has the data".to_owned(),
+        format!(
             "But the log has every entry after {first}, so with a backup or a saved snapshot of \
              this cluster that includes entry {first}, nothing is lost"
-        ));
-        let older: &[&str] = match loses {
-            Loss::Nothing => &["An older backup is refused"],
-            _ => &[
-                "It must have been taken after this cluster was restored or downgraded",
-                "An older backup is refused, including the one that this cluster was restored \
-                 from, and restoring that backup instead loses every later write",
-            ],
-        };
-        sentences.extend(older.iter().copied().map(str::to_owned));
-    }
-    let flags = Word::Shell(format!(" --in-place{base}"));
-    let command = [Word::shell("raftlog repair "), Word::Node(node.to_owned()), flags];
+        ),
+    ];
+    let older: &[&str] = match loses {
+        Loss::Nothing => &["An older backup is refused"],
+        _ => &[
+            "It must have been taken after this cluster was restored or downgraded",
+            "An older backup is refused, including the one that this cluster was restored from, \
+             and restoring that backup instead loses every later write",
+        ],
+    };
+    sentences.extend(older.iter().copied().map(str::to_owned));
+    let command = Vec::from_iter(command.chain([Word::shell(WITH_BACKUP)]));
     Procedure::sentences(RESTORE_FILE, loses, sentences).step("Rebuild the member", command).local()
+}
+
+/// Whether `remedy` rebuilds the key-value store from the log alone.
+pub fn rebuilds_without_backup(remedy: &Remedy) -> bool {
+    let Remedy::Procedure(procedure) = remedy else { return false };
+    let mut words = procedure.steps.iter().flat_map(|step| &step.command);
+    (procedure.name, procedure.loses) == (RESTORE_FILE, Loss::Nothing)
+        && procedure.is_local
+        && !words.any(|word| *word == Word::shell(WITH_BACKUP))
 }
 
 /// Bytes of the log that belong at an offset of the key-value store.

@@ -149,8 +149,8 @@ pub(super) fn without_log(LoneStore { store, release, .. }: &LoneStore) -> Proce
 pub(crate) fn moving_away(obstacle: Obstacle, paths: &[PathBuf]) -> Option<Remedy> {
     let why = match obstacle {
         Obstacle::EtcdStore => vec![
-            "The log contains all entries from 1 on: move this file out of the directory, and \
-             etcd applies these entries again"
+            "The log contains all entries from 1 on: move db out of the directory, and etcd \
+             applies these entries again"
                 .to_owned(),
         ],
         Obstacle::EtcdSnapshots { from, are_newer } => {
@@ -171,10 +171,10 @@ pub(crate) fn moving_away(obstacle: Obstacle, paths: &[PathBuf]) -> Option<Remed
         _ => return None,
     };
     let joint = if matches!(obstacle, Obstacle::EtcdStore) { ". " } else { "; " };
-    let procedure = Procedure::sentences(MOVE_AWAY, Loss::Nothing, &why)
+    let procedure = Procedure::new(MOVE_AWAY, Loss::Nothing)
         .ending(format!("{joint}{}", why.join(". ")))
         .change(
-            "Move these files out of the data directory",
+            why.first()?,
             paths.iter().cloned().map(Action::SetAside),
         )
         .local();

@@ -1,0 +1,118 @@
+//! The short form of findings: each cause once, without offsets. One fault often breaks several rules,
+//! and `-v` shows them all.
+
+use std::cmp::Reverse;
+use std::path::Path;
+
+use crate::model::{FaultKind, Finding, Findings, Rule, Severity};
+use crate::ui::finding_parts;
+use crate::ui::report::{Paint, words};
+use crate::ui::step::{self, Step};
+
+/// The indentation of the steps below a cause. [`Paint::folded`] leaves such lines alone.
+pub(super) const STEP_INDENT: usize = 8;
+
+/// Hundreds of files may be damaged in the same way.
+const CAUSES_MAX: usize = 5;
+
+/// The messages of these rules contain the indexes that they are about.
+const HAVE_OWN_INDEXES: [Rule; 6] = [
+    Rule::HOLE,
+    Rule::GAP_AFTER_SNAPSHOT,
+    Rule::STATE_MISMATCH,
+    Rule::MISSING_TERM,
+    Rule::LOST_COMMIT,
+    Rule::UNCHECKED,
+];
+
+/// The first error of each file, and the first of the other findings for each code and file. The most
+/// severe come first.
+pub fn distinct<'f>(findings: impl IntoIterator<Item = &'f Finding>) -> Vec<&'f Finding> {
+    let mut all: Vec<&Finding> = findings.into_iter().collect();
+    all.sort_by_key(|it| Reverse(it.severity));
+    let mut causes: Vec<&Finding> = Vec::new();
+    for finding in all {
+        let covers = |cause: &&Finding| match cause.severity {
+            Severity::Error if finding.is_error() => cause.file() == finding.file(),
+            Severity::Error => cause.file().is_some() && cause.file() == finding.file(),
+            // Without a file, nothing shows that two findings have one cause.
+            _ if cause.file().is_none() => {
+                (cause.code, &cause.facts) == (finding.code, &finding.facts)
+            }
+            _ => (cause.code, cause.file()) == (finding.code, finding.file()),
+        };
+        if causes.len() < CAUSES_MAX && !causes.iter().any(covers) {
+            causes.push(finding);
+        }
+    }
+    causes
+}
+
+/// What is wrong and where, with the code. A file is named by its path below `subject`, if it is there.
+pub fn sentence(finding: &Finding, subject: &Path) -> String {
+    let (message, detail) = finding.message_and_detail();
+    // The message about a stray file begins with its path.
+    let file = finding.file().filter(|_| finding.code != Rule::STRAY_FILES);
+    let file = file.map(|file| file.strip_prefix(subject).unwrap_or(file));
+    let group = finding.group.as_ref().filter(|group| group.name().is_some());
+    let place = [
+        file.filter(|file| !file.as_os_str().is_empty()).map(words::path),
+        group.map(|group| format!("group {}", words::group(group))),
+        finding
+            .index
+            .filter(|_| !HAVE_OWN_INDEXES.contains(&finding.code))
+            .map(|index| format!("index {index}")),
+    ];
+    let place = place.into_iter().flatten().collect::<Vec<_>>().join(", ");
+    let place = if place.is_empty() { place } else { place + ": " };
+    // A field's value alone does not show what is wrong with it.
+    let expected = match &finding.facts {
+        FaultKind::Field { expected, .. } => format!("; expected {expected}"),
+        _ => String::new(),
+    };
+    let detail = detail.map_or(String::new(), |detail| format!(". {detail}"));
+    let facts = format!("{message}{expected} ({}){detail}", finding.code);
+    place + &words::escaped_except_backslashes(&facts)
+}
+
+/// The line below a verdict.
+pub fn line(finding: &Finding, subject: &Path) -> String {
+    format!("  {}\n", sentence(finding, subject))
+}
+
+/// The line that counts what is left out, if `shown` is less than `total`.
+pub fn rest(total: u64, shown: usize, paint: Paint) -> String {
+    match total.saturating_sub(shown as u64) {
+        0 => String::new(),
+        more => {
+            let more = words::count(more, "more finding", "more findings");
+            format!("  {}\n", paint.faint(format!("(-v shows {more})")))
+        }
+    }
+}
+
+/// The findings in the report of a job, each with its own steps.
+pub fn text(found: &Findings, subject: &Path, paint: Paint) -> String {
+    // Notes about what a format cannot show are the same for every log.
+    let is_relevant = |it: &&Finding| {
+        it.severity > Severity::Info
+            || found.errors() == 0
+                && (it.code != Rule::UNCHECKED || !finding_parts::steps(it).is_empty())
+    };
+    let causes = distinct(found.by_place().into_iter().filter(is_relevant));
+    let (mut text, mut said) = (String::new(), Vec::<Step>::new());
+    for cause in &causes {
+        let label = match cause.severity {
+            Severity::Error => paint.bad("cause:"),
+            Severity::Warning => paint.warning("warning:"),
+            Severity::Info => "note:".to_owned(),
+        };
+        text += &paint.folded(&format!("{label} {}\n", sentence(cause, subject)));
+        let steps: Vec<Step> = finding_parts::steps(cause).iter().map(Step::escaped).collect();
+        if steps != said {
+            text += &step::block(&" ".repeat(STEP_INDENT - 1), &steps, paint);
+            said = steps;
+        }
+    }
+    if causes.is_empty() { text } else { text + &rest(found.total(), causes.len(), paint) }
+}

@@ -1,0 +1,299 @@
+//! The verdict of `compare`, its causes, and one row for each node.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use super::{
+    after_start, conflict_text, missing_voters, most_complete, possibly_missing_voters,
+    uncertain_members,
+};
+use crate::compare::nodes::{
+    Comparison, ConflictKind, GroupVerdict, NodeView, Standing, WhyNotKind,
+};
+use crate::model::{Fault, Finding, Rule, Severity};
+use crate::ui::report::status::Status;
+use crate::ui::report::table::Grid;
+use crate::ui::report::{Paint, causes, words};
+
+/// A store of TiKV has thousands of groups, and one fault affects most of them.
+const GROUPS_SHOWN: usize = 3;
+
+pub fn headline(comparison: &Comparison, paint: Paint) -> String {
+    let (status, meaning) = verdict(comparison);
+    status.line(meaning, paint)
+}
+
+fn verdict(comparison: &Comparison) -> (Status, String) {
+    let findings = &comparison.outcome.findings;
+    let paths = |is_wanted: &dyn Fn(&NodeView) -> bool| {
+        let nodes = comparison.outcome.cluster.nodes.iter().filter(|node| is_wanted(node));
+        Vec::from_iter(nodes.map(|node| node.path.as_str()).collect::<BTreeSet<_>>())
+    };
+    let (compared, left_out) =
+        (paths(&|it| it.left_out.is_none()), paths(&|it| it.left_out.is_some()));
+    let (wrong, right): (Vec<&str>, Vec<&str>) =
+        compared.iter().partition(|path| comparison.wrong_data.iter().any(|it| it == *path));
+    let damaged = paths(&|node| error_of(comparison, node).is_some());
+    let election = election(comparison);
+    let then = election.map_or(String::new(), |it| format!("; {it}"));
+
+    if let Some(conflict) = comparison.serious_conflict() {
+        let (sides, index) = (list(&[&conflict.a.path, &conflict.b.path]), conflict.index);
+        return (Status::Diverged, format!("{sides} have conflicting logs at entry {index}"));
+    }
+    if comparison.lost_commit().is_some() {
+        let meaning = "committed entries will be lost unless the nodes start in the right order";
+        return (Status::AtRisk, meaning.to_owned());
+    }
+    if findings.with_code(Rule::STATES_DIFFER) > 0 {
+        let meaning = match (wrong.as_slice(), right.as_slice()) {
+            ([], _) | (_, []) => {
+                "the nodes have different data, and no majority decides".to_owned()
+            }
+            _ => format!("the data of {} differs from that of {}", list(&wrong), list(&right)),
+        };
+        return (Status::Diverged, meaning);
+    }
+    match comparison.standing() {
+        Standing::Damaged if damaged.is_empty() => {
+            (Status::Damaged, format!("the comparison found an error{then}"))
+        }
+        Standing::Damaged => {
+            let verb = if damaged.len() == 1 { "is" } else { "are" };
+            (Status::Damaged, format!("{} {verb} damaged{then}", list(&damaged)))
+        }
+        Standing::Partial => {
+            (Status::Incomplete, format!("{} could not be compared", list(&left_out)))
+        }
+        Standing::Doubtful if comparison.lacks_majority() && left_out.is_empty() => {
+            let may = if comparison.joint_groups.is_empty() { "are" } else { "may be" };
+            (Status::NoQuorum, format!("these nodes {may} too few to elect a leader"))
+        }
+        Standing::Doubtful => {
+            let odd = paths(&|node| {
+                relation(comparison, node) > Relation::Behind || node.why_not.is_some()
+            });
+            let what = if odd.is_empty() { "the cluster".to_owned() } else { list(&odd) };
+            let verb = if odd.len() > 1 { "need" } else { "needs" };
+            (Status::Warning, format!("{what} {verb} attention{then}"))
+        }
+        _ if findings.iter().any(|it| it.advice.is_some() && it.code == Rule::UNCHECKED) => (
+            Status::Warning,
+            "the newest entries may be lost unless the nodes start in the right order".to_owned(),
+        ),
+        _ => (Status::Ok, agreement(comparison, compared.len())),
+    }
+}
+
+/// Whether the nodes can elect a leader in every group. `None` if their files do not show that.
+fn election(comparison: &Comparison) -> Option<&'static str> {
+    let cluster = &comparison.outcome.cluster;
+    let mut compared = cluster.nodes.iter().filter(|node| node.left_out.is_none());
+    let is_known = compared.clone().all(|it| it.may_lead.is_some())
+        && compared.any(|it| it.last_index.is_some());
+    is_known.then(|| match cluster.groups.iter().all(|group| !group.may_lead.is_empty()) {
+        true => "the nodes can elect a leader",
+        false => "the nodes cannot elect a leader",
+    })
+}
+
+/// The verdict on `count` nodes without a problem.
+fn agreement(comparison: &Comparison, count: usize) -> String {
+    let (cluster, nodes) =
+        (&comparison.outcome.cluster, words::count(count as u64, "node", "nodes"));
+    let can_elect = cluster.groups.iter().all(|group| !group.may_lead.is_empty());
+    let (common, lead) = match cluster.groups.as_slice() {
+        [] => return "none of the stores holds a log".to_owned(),
+        [only] => (
+            only.common_through.map(|it| format!(" up to entry {}", words::grouped(it.0))),
+            "a leader",
+        ),
+        groups => (Some(format!(" in {} groups", words::grouped(groups.len() as u64))), "leaders"),
+    };
+    let is_undecided = cluster.groups.len() > 1 && cluster.conflict.is_some();
+    match (common.filter(|_| count > 1 && !is_undecided), can_elect) {
+        (Some(common), true) => format!("{nodes} agree{common}, and can elect {lead}"),
+        (Some(common), false) => format!("{nodes} agree{common}"),
+        (None, true) => format!("{nodes} can elect {lead}"),
+        (None, false) => format!("no conflict was found in {nodes}"),
+    }
+}
+
+fn list(paths: &[&str]) -> String {
+    let paths: Vec<String> = paths.iter().map(|it| words::escaped_except_backslashes(it)).collect();
+    match paths.split_last() {
+        Some((last, rest)) if !rest.is_empty() => format!("{} and {last}", rest.join(", ")),
+        _ => paths.concat(),
+    }
+}
+
+/// The first error in the files of `node`.
+fn error_of<'c>(comparison: &'c Comparison, node: &NodeView) -> Option<&'c Finding> {
+    let obstacle = comparison.obstacles.get(&(node.path.clone(), node.group.clone()));
+    let is_its = |it: &&Finding| {
+        it.file().is_some_and(|file| file.starts_with(&node.path))
+            && it.group.as_ref().is_none_or(|group| *group == node.group)
+            || obstacle.is_some_and(|fault| Fault::from(*it) == *fault)
+    };
+    comparison.outcome.findings.iter().filter(|it| it.is_error()).find(is_its)
+}
+
+/// The findings that the short report shows.
+pub fn causes(comparison: &Comparison) -> Vec<&Finding> {
+    let (findings, nodes) = (&comparison.outcome.findings, &comparison.outcome.cluster.nodes);
+    let mut paths = BTreeSet::new();
+    let damaged = nodes.iter().filter_map(|node| Some((node, error_of(comparison, node)?)));
+    let of_nodes: Vec<&Finding> =
+        damaged.filter(|(node, _)| paths.insert(&node.path)).map(|it| it.1).collect();
+    // Damage in a node explains why its data differs.
+    let is_explained =
+        comparison.wrong_data.iter().all(|path| paths.contains(path)) && !paths.is_empty();
+    let is_in_node = |it: &Finding| {
+        it.file().is_some_and(|file| paths.iter().any(|path| file.starts_with(path)))
+    };
+    let others = findings.by_place().into_iter().filter(|it| match it.severity {
+        _ if is_in_node(it) || of_nodes.contains(it) => false,
+        Severity::Error => it.code != Rule::STATES_DIFFER || !is_explained,
+        Severity::Warning => findings.errors() == 0,
+        // These say what could not be compared.
+        Severity::Info => findings.is_sound() && it.code == Rule::UNCHECKED && it.place.is_none(),
+    });
+    let mut others: Vec<&Finding> = others.collect();
+    others.sort_by_key(|it| it.code != Rule::LOST_COMMIT);
+    let (first, later) =
+        others.split_at(others.iter().take_while(|it| it.code == Rule::LOST_COMMIT).count());
+    causes::distinct([first, &of_nodes, later].concat())
+}
+
+/// The lines below the headline.
+pub fn text(comparison: &Comparison, paint: Paint) -> String {
+    let (cluster, findings) = (&comparison.outcome.cluster, &comparison.outcome.findings);
+    let shown = causes(comparison);
+    let mut notes: Vec<String> =
+        Vec::from_iter(comparison.serious_conflict().map(|it| conflict_text(it, paint)));
+    notes.extend(shown.iter().map(|it| causes::sentence(it, Path::new(""))));
+    for node in &cluster.nodes {
+        let reason =
+            node.left_out.as_ref().map(|it| format!("{} is left out: {}", node.path, it.reason));
+        notes.extend(reason.as_deref().map(words::escaped_except_backslashes));
+    }
+    let of_groups =
+        cluster.groups.iter().map(|group| (group, group_notes(comparison, group, paint)));
+    let mut of_groups = of_groups.filter(|(_, lines)| !lines.is_empty());
+    for (verdict, lines) in of_groups.by_ref().take(GROUPS_SHOWN) {
+        let group =
+            verdict.group.name().map(|_| format!("group {}: ", words::group(&verdict.group)));
+        notes.extend(lines.lines().map(|line| format!("{}{line}", group.as_deref().unwrap_or(""))));
+    }
+    let more = of_groups.count() as u64;
+    notes.extend(
+        (more > 0)
+            .then(|| format!("(-v shows {})", words::count(more, "more group", "more groups"))),
+    );
+    if cluster.not_comparable.iter().any(|field| field == "payload") {
+        notes.push("the contents of the entries are encrypted, and were not compared".to_owned());
+    }
+    let notes: String = notes.iter().map(|note| format!("  {}\n", note.trim_end())).collect();
+    let serious = shown.iter().filter(|it| it.severity > Severity::Info).count();
+    notes
+        + &causes::rest(findings.errors() + findings.warnings(), serious, paint)
+        + &table(comparison, paint)
+}
+
+/// What the operator must know about one group before starting its nodes.
+fn group_notes(comparison: &Comparison, verdict: &GroupVerdict, paint: Paint) -> String {
+    let (all, damage) = (&comparison.outcome.cluster.nodes, &comparison.outcome.findings);
+    let is_compared = |node: &&NodeView| node.group == verdict.group && node.left_out.is_none();
+    let mut nodes: Vec<&NodeView> = all.iter().filter(is_compared).collect();
+    nodes.sort_by(|a, b| a.path.cmp(&b.path));
+    let group = (verdict, comparison.joint_groups.get(&verdict.group));
+    let has_left_out = all.iter().any(|node| node.left_out.is_some());
+    let mut text =
+        missing_voters(group, &nodes, has_left_out) + &possibly_missing_voters(verdict, &nodes);
+    if verdict.may_lead.is_empty() && nodes.len() > 1 {
+        text += &most_complete(group, &nodes, paint);
+    }
+    for node in &nodes {
+        let obstacle = comparison.obstacles.get(&(node.path.clone(), node.group.clone()));
+        text += &after_start(node, verdict, obstacle, damage, paint);
+    }
+    let is_told = |it: &&_| Some(*it) == comparison.serious_conflict();
+    let conflict =
+        verdict.conflict.as_ref().filter(|it| it.kind != ConflictKind::Diverged && !is_told(it));
+    text + &uncertain_members(&nodes)
+        + &conflict.map_or(String::new(), |it| conflict_text(it, paint))
+}
+
+/// How a node relates to the others in one group. The worst comes last.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Relation {
+    Agrees,
+    NothingInCommon,
+    Behind,
+    NoMember,
+    CannotStart,
+    LogDiffers(u64),
+    Damaged(Rule),
+    DataDiffers,
+    LeftOut,
+}
+
+fn relation(comparison: &Comparison, node: &NodeView) -> Relation {
+    let cluster = &comparison.outcome.cluster;
+    let peers =
+        || cluster.nodes.iter().filter(|it| it.group == node.group && it.left_out.is_none());
+    let is_hindered = node.why_not.as_ref().is_some_and(|why| why.kind == WhyNotKind::Fault);
+    let is_ahead = |it: &NodeView| it.differs_from.is_none() && it.last_index > node.last_index;
+    match (error_of(comparison, node), node.differs_from) {
+        _ if node.left_out.is_some() => Relation::LeftOut,
+        _ if comparison.wrong_data.contains(&node.path) => Relation::DataDiffers,
+        (Some(error), _) => Relation::Damaged(error.code),
+        (_, Some(index)) => Relation::LogDiffers(index.0),
+        _ if is_hindered => Relation::CannotStart,
+        _ if node.no_member_since.is_some() => Relation::NoMember,
+        _ if !node.lacks.is_empty() || node.last_index.is_some() && peers().any(is_ahead) => {
+            Relation::Behind
+        }
+        _ if node.agrees_through.is_none() || peers().nth(1).is_none() => Relation::NothingInCommon,
+        _ => Relation::Agrees,
+    }
+}
+
+fn table(comparison: &Comparison, paint: Paint) -> String {
+    let cluster = &comparison.outcome.cluster;
+    let has_groups = cluster.groups.len() > 1;
+    let mut grid = match has_groups {
+        true => Grid::new(&["node", ">groups", "status"]),
+        false => Grid::new(&["node", ">last entry", ">last term", "status"]),
+    };
+    // In a conflict, nothing shows that the larger side is the right one.
+    let agrees = match comparison.serious_conflict() {
+        Some(_) => "one side of the conflict",
+        None => "agrees",
+    };
+    let mut paths = BTreeSet::new();
+    for node in cluster.nodes.iter().filter(|node| paths.insert(&node.path)) {
+        let logs = || cluster.nodes.iter().filter(|it| it.path == node.path);
+        let status = match logs().map(|it| relation(comparison, it)).max() {
+            Some(Relation::Agrees) | None => agrees.to_owned(),
+            Some(Relation::NothingInCommon) => "no entries in common with another node".to_owned(),
+            Some(Relation::Behind) => "behind".to_owned(),
+            Some(Relation::NoMember) => "NOT A MEMBER".to_owned(),
+            Some(Relation::CannotStart) => "CANNOT START".to_owned(),
+            Some(Relation::LogDiffers(_)) if has_groups => "LOG DIFFERS".to_owned(),
+            Some(Relation::LogDiffers(index)) => format!("LOG DIFFERS from entry {index}"),
+            Some(Relation::Damaged(code)) => format!("DAMAGED ({code})"),
+            Some(Relation::DataDiffers) => "DATA DIFFERS".to_owned(),
+            Some(Relation::LeftOut) => "NOT COMPARED".to_owned(),
+        };
+        let path = words::escaped_except_backslashes(&node.path);
+        match has_groups {
+            true => grid.row([path, words::grouped(logs().count() as u64), status]),
+            false => {
+                let last = words::or_dash(node.last_index.map(|it| words::grouped(it.0)));
+                grid.row([path, last, words::or_dash(node.last_term), status]);
+            }
+        }
+    }
+    if grid.is_empty() { String::new() } else { grid.render(paint, "") }
+}

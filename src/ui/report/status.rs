@@ -1,0 +1,47 @@
+//! The word with which a verdict begins.
+
+use std::fmt::Display;
+
+use crate::model::{Findings, Severity};
+use crate::ui::report::Paint;
+
+/// From best to worst.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Status {
+    Ok,
+    Unknown,
+    Warning,
+    NoQuorum,
+    Incomplete,
+    AtRisk,
+    Diverged,
+    Damaged,
+}
+
+impl Status {
+    pub fn of(findings: &Findings) -> Status {
+        match findings.worst() {
+            Some(Severity::Error) => Status::Damaged,
+            Some(Severity::Warning) => Status::Warning,
+            Some(Severity::Info) | None => Status::Ok,
+        }
+    }
+
+    pub fn word(self, paint: Paint) -> String {
+        match self {
+            Status::Ok => paint.good("ok"),
+            Status::Unknown => paint.warning("UNKNOWN"),
+            Status::Warning => paint.warning("WARNING"),
+            Status::NoQuorum => paint.warning("NO QUORUM"),
+            Status::Incomplete => paint.warning("INCOMPLETE"),
+            Status::AtRisk => paint.bad("AT RISK"),
+            Status::Diverged => paint.bad("DIVERGED"),
+            Status::Damaged => paint.bad("DAMAGED"),
+        }
+    }
+
+    /// The first line of a report.
+    pub fn line(self, meaning: impl Display, paint: Paint) -> String {
+        format!("{}  {meaning}\n", self.word(paint))
+    }
+}
