@@ -30,7 +30,11 @@ fn a_layout_file_is_read_however_it_was_saved() {
     let sample = Sample::named("unixwal");
     let windows = format!("\u{feff}{}", LAYOUT.replace('\n', "\r\n"));
     let wide = |unit: fn(u16) -> [u8; 2]| windows.encode_utf16().flat_map(unit).collect();
-    for bytes in [windows.clone().into_bytes(), wide(u16::to_le_bytes), wide(u16::to_be_bytes)] {
+    let windows_1252 =
+        [b"# gepr\xfcft \x96 \x80\n", LAYOUT.as_bytes(), b"# \"J\xfcrgen\""].concat();
+    for bytes in
+        [windows_1252, windows.clone().into_bytes(), wide(u16::to_le_bytes), wide(u16::to_be_bytes)]
+    {
         let (dir, _) = sample.unpack();
         let (code, output) = migrate_with(dir.path(), &bytes);
         assert_eq!(code, 0, "{output}");
@@ -49,6 +53,31 @@ fn a_file_that_is_no_layout_is_refused_with_its_cause() {
     ] {
         let (code, output) = migrate_with(dir.path(), contents.as_bytes());
         assert!(code == 2 && output.contains(cause), "{code}: {output}");
+    }
+}
+
+#[test]
+fn an_error_in_a_layout_file_has_its_line_and_stays_short() {
+    let (dir, _) = Sample::named("unixwal").unpack();
+    let huge = "x y".repeat(14_000);
+    for (old, new, hint) in [
+        ("current_term =", b"curent_term =".to_vec(), "did you mean current_term"),
+        ("[log]", b"[lgo]".to_vec(), "did you mean log"),
+        ("current_term =", b"vote_term = 7 #".to_vec(), ""),
+        ("current_term =", format!("current_term = \"{huge}\" #").into(), ""),
+        ("current_term =", format!("\"{huge}\" =").into(), ""),
+        ("current_term =", b"current_term = \"#\xfc\" #".to_vec(), "UTF-8"),
+        ("\nterm =", format!("\ncodec = \"{huge}\"\nterm =").into(), "--redb-codec"),
+    ] {
+        let (before, after) = LAYOUT.split_once(old).unwrap();
+        let line = before.matches('\n').count() + usize::from(old.starts_with('\n')) + 1;
+        let (code, output) =
+            migrate_with(dir.path(), &[before.as_bytes(), &new, after.as_bytes()].concat());
+        assert!(code == 2 && output.len() < 1_000, "{code}: {output}");
+        assert!(
+            output.contains(&format!("line {line} ")) && output.contains(hint),
+            "{line}: {output}"
+        );
     }
 }
 

@@ -1,11 +1,19 @@
 //! Parses a layout file, which the user names or a program has stored in its FastLog.
 
+use toml::de::{DeTable, DeValue};
+
 use crate::model::LogState;
-use crate::store::redb::described::LogLayout;
+use crate::store::redb::described::{LayoutPart, LogLayout};
 use crate::store::redb::other_tables::LAYOUT_KEY;
 
 /// The longest layout that raftlog prints has a tenth of this.
 pub const BYTES_MAX: u64 = 1 << 20;
+/// An error shows so many characters of a line.
+const LINE_CHARS_MAX: usize = 80;
+/// The same for its explanation, which may repeat a value.
+const MESSAGE_CHARS_MAX: usize = 400;
+/// A known key is suggested if it is at least so similar, on a scale from 0 to 1.
+const SIMILARITY_MIN: f64 = 0.6;
 
 /// The layout file that the program has given to a group.
 pub fn text_in(state: &LogState) -> Option<&[u8]> {
@@ -18,43 +26,130 @@ pub fn parse(bytes: &[u8]) -> Result<LogLayout, String> {
     if bytes.len() as u64 > BYTES_MAX {
         return Err("expected a layout of at most 1 MiB, found a larger file".to_owned());
     }
-    let text =
-        text_of(bytes).ok_or("expected a layout as text in UTF-8 or UTF-16, found other bytes")?;
+    let text = text_of(bytes)?;
     if text.trim().is_empty() {
         return Err("expected a layout, found an empty file".to_owned());
     }
-    let in_line = |error: toml::de::Error| {
-        let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
-        let line = before.matches('\n').count();
-        let found: String = text.lines().nth(line).unwrap_or_default().chars().take(100).collect();
-        format!("line {} ({:?}): {}", line + 1, found.trim(), error.message().escape_debug())
+    let of_toml = |error: toml::de::Error| {
+        in_line(&text, error.span().map_or(0, |span| span.start), error.message())
     };
+    let root = DeTable::parse(&text).map_err(of_toml)?.into_inner();
     // A newer version may have other keys, so it is named before these are refused.
-    let version = text
-        .parse::<toml::Table>()
-        .map_err(in_line)?
-        .get("version")
-        .and_then(toml::Value::as_integer);
-    if let Some(version) = version.filter(|version| *version != i64::from(LogLayout::VERSION)) {
-        return Err(format!(
-            "expected version {}, found {version}: use a newer raftlog",
-            LogLayout::VERSION
-        ));
+    if let Some(version) = root.get("version")
+        && let Some(number) = version.get_ref().as_integer()
+        && u32::from_str_radix(number.as_str(), number.radix()) != Ok(LogLayout::VERSION)
+    {
+        let what =
+            format!("expected version {}, found {number}: use a newer raftlog", LogLayout::VERSION);
+        return Err(in_line(&text, version.span().start, &what));
     }
-    let layout: LogLayout = toml::from_str(&text).map_err(in_line)?;
-    layout.check().map(|()| layout)
+    if let Some((offset, what)) = unknown_key(&root, "") {
+        return Err(in_line(&text, offset, &what));
+    }
+    let layout: LogLayout = toml::from_str(&text).map_err(of_toml)?;
+    match layout.flaw() {
+        Some((part, what)) => Err(in_line(&text, offset_of(&root, &part).unwrap_or(0), &what)),
+        None => Ok(layout),
+    }
 }
 
-/// The text of a file, however an editor or a shell has saved it. `>` in PowerShell writes UTF-16.
-fn text_of(bytes: &[u8]) -> Option<String> {
+/// The error for the line that has the byte at `offset`.
+fn in_line(text: &str, offset: usize, what: &str) -> String {
+    let number = text.bytes().take(offset).filter(|byte| *byte == b'\n').count();
+    let line = shortened(text.lines().nth(number).unwrap_or_default().trim(), LINE_CHARS_MAX);
+    let escape = |it: char| if it.is_control() { it.escape_debug().to_string() } else { it.into() };
+    let what: String = shortened(what, MESSAGE_CHARS_MAX).chars().map(escape).collect();
+    format!("line {} ({line:?}): {what}", number + 1)
+}
+
+/// `text` without its middle, if it is too long.
+fn shortened(text: &str, chars_max: usize) -> String {
+    let (count, half) = (text.chars().count(), chars_max / 2);
+    if count <= chars_max {
+        return text.to_owned();
+    }
+    text.chars().take(half).chain("...".chars()).chain(text.chars().skip(count - half)).collect()
+}
+
+/// The offset of the first unknown key in the `section` or below it, and the error for that key.
+fn unknown_key(table: &DeTable<'_>, section: &str) -> Option<(usize, String)> {
+    let known = LogLayout::keys_of(section);
+    let errors = table.iter().filter_map(|(key, value)| {
+        let name: &str = key.get_ref();
+        if !known.contains(&name) {
+            return Some((key.span().start, suggestion(&shortened(name, LINE_CHARS_MAX), &known)));
+        }
+        let items = value.get_ref().as_array().map_or(std::slice::from_ref(value), |it| &**it);
+        let is_section = section.is_empty() && !LogLayout::keys_of(name).is_empty();
+        let tables = items.iter().filter_map(|it| it.get_ref().as_table()).filter(|_| is_section);
+        tables.filter_map(|table| unknown_key(table, name)).min()
+    });
+    errors.min()
+}
+
+fn suggestion(unknown: &str, known: &[&str]) -> String {
+    let lower = unknown.to_lowercase();
+    let scores = known.iter().map(|it| (strsim::normalized_damerau_levenshtein(&lower, it), it));
+    match scores.max_by(|a, b| a.0.total_cmp(&b.0)).filter(|it| it.0 >= SIMILARITY_MIN) {
+        Some((_, near)) => format!("unknown key {unknown}; did you mean {near}?"),
+        None => format!("unknown key {unknown}; expected one of {}", known.join(", ")),
+    }
+}
+
+fn offset_of(root: &DeTable<'_>, part: &LayoutPart) -> Option<usize> {
+    let value = match part {
+        LayoutPart::Record(at) => root.get("record")?.get_ref().as_array()?.get(*at)?,
+        LayoutPart::Value(keys) => {
+            let (last, outer) = keys.split_last()?;
+            let mut table = root;
+            for key in outer {
+                let DeValue::Table(inner) = table.get(key.as_str())?.get_ref() else { return None };
+                table = inner;
+            }
+            table.get(last.as_str())?
+        }
+        _ => return None,
+    };
+    Some(value.span().start)
+}
+
+/// The text of a file, however an editor or a shell has saved it. `>` in PowerShell writes UTF-16, and
+/// older editors write Windows-1252, which matters only outside comments.
+fn text_of(bytes: &[u8]) -> Result<String, String> {
+    const EXPECTED: &str = "expected a layout as text in UTF-8 or UTF-16, found other bytes";
     let wide = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
         let (pairs, []) = bytes.as_chunks() else { return None };
         char::decode_utf16(pairs.iter().copied().map(unit)).collect::<Result<String, _>>().ok()
     };
-    let text = match bytes {
-        [0xff, 0xfe, rest @ ..] => wide(rest, u16::from_le_bytes)?,
-        [0xfe, 0xff, rest @ ..] => wide(rest, u16::from_be_bytes)?,
-        _ => String::from_utf8(bytes.to_vec()).ok()?,
+    let (text, is_lossy) = match bytes {
+        [0xff, 0xfe, rest @ ..] => (wide(rest, u16::from_le_bytes).ok_or(EXPECTED)?, false),
+        [0xfe, 0xff, rest @ ..] => (wide(rest, u16::from_be_bytes).ok_or(EXPECTED)?, false),
+        _ => (String::from_utf8_lossy(bytes).into_owned(), std::str::from_utf8(bytes).is_err()),
     };
-    Some(text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n"))
+    let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n");
+    if is_lossy {
+        let mut offset = 0;
+        for line in text.split_inclusive('\n') {
+            if without_comment(line).contains(char::REPLACEMENT_CHARACTER) {
+                return Err(in_line(&text, offset, EXPECTED));
+            }
+            offset += line.len();
+        }
+    }
+    Ok(text)
+}
+
+fn without_comment(line: &str) -> &str {
+    let (mut quote, mut is_escaped) = (None, false);
+    for (at, letter) in line.char_indices() {
+        match (quote, letter) {
+            _ if std::mem::take(&mut is_escaped) => {}
+            (None, '#') => return line.split_at(at).0,
+            (None, '"' | '\'') => quote = Some(letter),
+            (Some('"'), '\\') => is_escaped = true,
+            (Some(open), _) if open == letter => quote = None,
+            _ => {}
+        }
+    }
+    line
 }

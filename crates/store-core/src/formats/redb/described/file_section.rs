@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::api::RedbFormat;
+use crate::formats::redb::described::layout::LayoutPart;
 use crate::formats::redb::types::{StoredType, TableTypes};
 
 const ARROW: &str = " -> ";
@@ -62,7 +63,15 @@ impl FileSection {
 
     /// The types of each table, or what is wrong with the section.
     pub(super) fn types(&self) -> Result<BTreeMap<String, TableTypes>, String> {
-        let format = self.format()?;
+        self.located_types().map_err(|(_, what)| what)
+    }
+
+    /// As [`FileSection::types`], with the part that is wrong.
+    pub(super) fn located_types(
+        &self,
+    ) -> Result<BTreeMap<String, TableTypes>, (LayoutPart, String)> {
+        let format =
+            self.format().map_err(|what| (LayoutPart::value(&["file", "format"]), what))?;
         let stored = |words: &str| {
             let Some((name, rest)) = words.rsplit_once(CLASS) else {
                 return StoredType::built_in(words.trim(), format);
@@ -78,7 +87,8 @@ impl FileSection {
                 Some((table.clone(), TableTypes { key: stored(key)?, value: stored(value)? }))
             });
             types.ok_or_else(|| {
-                format!("expected types such as \"u64 -> &[u8]\" for the table {table:?}, found {line:?}")
+                let what = format!("expected types such as \"u64 -> &[u8]\" for the table {table:?}, found {line:?}");
+                (LayoutPart::value(&["file", "types", table]), what)
             })
         };
         self.types.iter().map(table).collect()

@@ -1,9 +1,10 @@
 //! The layout of a log: which table holds its entries, and where its terms and its vote are.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
+use std::fmt::{self, Write as _};
 
-use serde::{Deserialize, Serialize};
+use serde::de::{self, IntoDeserializer, MapAccess, Visitor};
+use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::api::{PrintedLayout, RedbSchema};
 use crate::codec::ValueCodec;
@@ -47,12 +48,78 @@ pub struct Log {
 }
 
 /// A row that is no entry, but goes with the log.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Record {
     pub table: String,
     pub key: String,
     #[serde(flatten)]
     pub fields: BTreeMap<Role, Field>,
+}
+
+/// The derived code would buffer the fields, and so lose the position of an error in a layout file.
+impl<'de> Deserialize<'de> for Record {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Record, D::Error> {
+        deserializer.deserialize_map(RecordVisitor)
+    }
+}
+
+struct RecordVisitor;
+
+#[derive(Deserialize)]
+#[serde(try_from = "String")]
+enum RecordKey {
+    Table,
+    Key,
+    Field(Role),
+}
+
+impl TryFrom<String> for RecordKey {
+    type Error = de::value::Error;
+
+    fn try_from(name: String) -> Result<RecordKey, Self::Error> {
+        match name.as_str() {
+            "table" => Ok(RecordKey::Table),
+            "key" => Ok(RecordKey::Key),
+            role => Role::deserialize(role.into_deserializer()).map(RecordKey::Field),
+        }
+    }
+}
+
+impl<'de> Visitor<'de> for RecordVisitor {
+    type Value = Record;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a record with a table and a key")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Record, A::Error> {
+        let (mut table, mut key, mut fields) = (None, None, BTreeMap::new());
+        while let Some(name) = map.next_key()? {
+            match name {
+                RecordKey::Table => table = Some(map.next_value()?),
+                RecordKey::Key => key = Some(map.next_value()?),
+                RecordKey::Field(role) => _ = fields.insert(role, map.next_value()?),
+            }
+        }
+        let table = table.ok_or_else(|| de::Error::missing_field("table"))?;
+        Ok(Record { table, key: key.ok_or_else(|| de::Error::missing_field("key"))?, fields })
+    }
+}
+
+/// A part of a layout file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum LayoutPart {
+    /// The value under these nested keys.
+    Value(Vec<String>),
+    /// The record at this position.
+    Record(usize),
+}
+
+impl LayoutPart {
+    pub(super) fn value(keys: &[&str]) -> LayoutPart {
+        LayoutPart::Value(keys.iter().copied().map(str::to_owned).collect())
+    }
 }
 
 macro_rules! roles {
@@ -62,6 +129,8 @@ macro_rules! roles {
         pub enum Role { $(#[serde(rename = $name)] $role,)* }
 
         impl Role {
+            const NAMES: &[&str] = &[$($name,)*];
+
             pub fn as_str(self) -> &'static str {
                 match self { $(Role::$role => $name,)* }
             }
@@ -168,18 +237,42 @@ impl LogLayout {
     /// # Errors
     /// What was expected and what was found, in one line.
     pub fn check(&self) -> Result<(), String> {
+        self.flaw().map_or(Ok(()), |(_, what)| Err(what))
+    }
+
+    /// The error of [`LogLayout::check`], and the part that it is about.
+    #[doc(hidden)]
+    pub fn flaw(&self) -> Option<(LayoutPart, String)> {
         if self.records.len() > RECORDS_MAX {
             let count = self.records.len();
-            return Err(format!("expected at most {RECORDS_MAX} records, found {count}"));
+            let what = format!("expected at most {RECORDS_MAX} records, found {count}");
+            return Some((LayoutPart::Record(RECORDS_MAX), what));
         }
         if let Some(name) = self.log.codec.as_ref().filter(|_| self.codec().is_none()) {
-            return Err(format!("expected a value of --redb-codec as the codec, found {name:?}"));
+            let what = format!("expected a value of --redb-codec as the codec, found {name:?}");
+            return Some((LayoutPart::value(&["log", "codec"]), what));
         }
-        self.file.as_ref().map(FileSection::types).transpose()?;
+        if let Some(flaw) = self.file.as_ref().and_then(|it| it.located_types().err()) {
+            return Some(flaw);
+        }
         let mut seen = BTreeSet::new();
-        match self.records.iter().find(|record| !seen.insert(record.stable_key())) {
-            Some(twice) => Err(format!("expected each record once, found {} twice", twice.words())),
-            None => Ok(()),
+        let (at, twice) =
+            self.records.iter().enumerate().find(|(_, it)| !seen.insert(it.stable_key()))?;
+        Some((
+            LayoutPart::Record(at),
+            format!("expected each record once, found {} twice", twice.words()),
+        ))
+    }
+
+    /// The keys that a section of a layout file may have. The name of the top level is empty.
+    #[doc(hidden)]
+    pub fn keys_of(section: &str) -> Vec<&'static str> {
+        match section {
+            "" => vec!["version", "file", "log", "record"],
+            "file" => vec!["format", "types", "incomplete", "no_commit"],
+            "log" => vec!["table", "key", "term", "index", "leader", "codec"],
+            "record" => [&["table", "key"], Role::NAMES].concat(),
+            _ => Vec::new(),
         }
     }
 

@@ -26,6 +26,8 @@ mod salvage;
 mod way_back;
 mod write;
 
+#[doc(hidden)]
+pub use layout::LayoutPart;
 pub use layout::LogLayout;
 pub use recorded::{RecordedLayout, SCHEMA_NAME};
 pub use way_back::{Obstacle, obstacles};
