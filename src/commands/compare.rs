@@ -39,7 +39,7 @@ pub struct Compare {
 pub fn run(session: &Session, arguments: &Compare) -> Result<Exit> {
     session.run("compare", |answer| {
         let (mut comparison, mut nodes) =
-            open_and_compare(session, arguments, &mut answer.sources)?;
+            open_and_compare(session, arguments, &mut answer.sources, Kind::NotFound)?;
         nodes.sort_by(|a, b| a.name.cmp(&b.name));
         answer.exit = match comparison.standing() {
             Standing::Sound => Exit::Ok,
@@ -77,11 +77,13 @@ pub fn run(session: &Session, arguments: &Compare) -> Result<Exit> {
     })
 }
 
-/// Opens and compares the nodes. Also returns them, in their order.
+/// Opens and compares the nodes. Also returns them, in their order. A summary that cannot be read is a
+/// failure of the kind `without_summary`.
 pub fn open_and_compare(
     session: &Session,
     arguments: &Compare,
     sources: &mut Sources,
+    without_summary: Kind,
 ) -> Result<(Comparison, Vec<Given>)> {
     let (paths, mut seeing) = (&arguments.nodes, session.clone());
     let mut described: Vec<_> = paths.iter().map(|path| source_at(path)).collect();
@@ -102,6 +104,9 @@ pub fn open_and_compare(
     *sources = Sources::Many(described);
     if let Some(exit) = session.interruption.exit() {
         return Err(Failure::cancelled(Some(exit)));
+    }
+    if let Some(failure) = session.unusable_summary(&mut nodes, without_summary) {
+        return Err(failure);
     }
     // A mistyped path is reported first, wherever it stands.
     let rank = |node: &Given| {

@@ -82,8 +82,12 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
             return Err(Failure::new(Kind::Usage, "--address lists a member twice")
                 .hint("give each id once"));
         }
-        let (comparison, nodes) =
-            compare::open_and_compare(session, &arguments.compare, &mut answer.sources)?;
+        let (comparison, nodes) = compare::open_and_compare(
+            session,
+            &arguments.compare,
+            &mut answer.sources,
+            Kind::Refused,
+        )?;
         if let Some(node) = nodes.iter().find(|node| node.is_partly_changed()) {
             answer.advice = node.read.as_ref().err().and_then(|failure| failure.advice.clone());
             let name = words::path(&node.name);
@@ -240,7 +244,8 @@ fn plan(
     let (verdict, best) = match renamed {
         _ if !arguments.address.is_empty() => comparison.node_to_move(),
         Some(renamed) => Ok(renamed),
-        None => comparison.node_to_keep(),
+        None => recover::lone_copy(&comparison.outcome.cluster, &comparison.outcome.findings)
+            .map_or_else(|| comparison.node_to_keep(), Ok),
     }
     .map_err(refused)?;
     let kept = node_called(nodes, &best.path).ok_or_else(|| refused(Refusal::NoLog))?;

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::backup::{self, Foreign};
+use crate::compare::summary::Summary;
 use crate::migrate::{self, ACCEPTABLE};
 use crate::model::remedy::Remedy;
 use crate::model::{Code, FaultKind, Finding, Findings, GroupId, IoError};
@@ -23,13 +24,14 @@ use crate::ui::failure::{Context, Failure, Kind};
 use crate::ui::finding_parts;
 use crate::ui::flags::time_form_word;
 use crate::ui::location;
+use crate::ui::nodes::HEAD_BYTES;
 use crate::ui::quote::{exclude_flag, new_path, quoted, quoted_path};
 use crate::ui::remedy::{self, NO_LOG_LEFT};
 use crate::ui::report::{explain, words};
 use crate::ui::session::Session;
 use crate::ui::step::Step;
 use crate::vfs::os::OsFs;
-use crate::vfs::{FileKind, Fs, Holder, parent_of};
+use crate::vfs::{FileKind, Fs, Holder, OpenMode, parent_of};
 use crate::{bench, compare, inspect, live, repair, simulate};
 
 pub fn for_io(error: &IoError, context: &Context) -> Box<Failure> {
@@ -301,6 +303,14 @@ pub fn for_store(error: impl Into<OpenError>, context: &Context) -> Box<Failure>
 
 /// Adds the hints to the `failure` for a `path` without a log.
 fn not_found(mut failure: Box<Failure>, path: &Path, context: &Context) -> Box<Failure> {
+    if is_summary(context.fs.as_ref(), path) {
+        let message = format!("{}: this is a summary of a node, not a log", words::path(path));
+        let compare = location::command("compare", path, "");
+        return Failure::new(Kind::NotFound, message).hints([Step::both(
+            "to read it, alone or with the summaries of the other nodes",
+            compare,
+        )]);
+    }
     let is_repair = context.arguments.iter().any(|argument| argument == "repair");
     failure.advice.take_if(|advice| is_repair && matches!(advice.remedy, Remedy::Repair(_)));
     if let Some(advice) = &failure.advice {
@@ -330,6 +340,14 @@ fn not_found(mut failure: Box<Failure>, path: &Path, context: &Context) -> Box<F
     } else {
         failure.hint(NO_LOG_LEFT)
     }
+}
+
+fn is_summary(fs: &dyn Fs, path: &Path) -> bool {
+    let mut head = vec![0; HEAD_BYTES];
+    let is_file = fs.metadata(path).is_ok_and(|it| it.kind == FileKind::File);
+    let count = is_file.then(|| fs.open(path, OpenMode::Read)?.read_at(0, &mut head));
+    head.truncate(count.and_then(Result::ok).unwrap_or(0));
+    Summary::begins(&head)
 }
 
 /// The command again for the whole data directory, if `file` is the store of an etcd member that has

@@ -15,10 +15,14 @@ use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::location;
 use crate::ui::opening::{source_at, source_of};
 use crate::ui::pipe::is_piped;
+use crate::ui::quote::quoted_path;
 use crate::ui::report::{Source, words};
 use crate::ui::session::Session;
 use crate::ui::step::Step;
-use crate::vfs::OpenMode;
+use crate::vfs::{FileKind, OpenMode};
+
+/// So many bytes show whether a file is a summary.
+pub const HEAD_BYTES: usize = 32 << 10;
 
 /// A node that the operator named.
 pub struct Given {
@@ -26,6 +30,8 @@ pub struct Given {
     pub read: Result<Stored>,
     /// `None` for a directory of this machine.
     pub home: Option<Home>,
+    /// Whether its name or its first bytes show that it is meant to be a summary.
+    is_summary: bool,
 }
 
 pub enum Stored {
@@ -198,12 +204,60 @@ fn in_utc(unix_s: u64) -> Option<String> {
     Some(jiff::Timestamp::from_second(unix_s.try_into().ok()?).ok()?.to_string())
 }
 
+fn is_named_as_summary(path: &Path) -> bool {
+    path.extension().is_some_and(|end| end == "summary")
+}
+
+fn step_to_summarise(path: &Path) -> Step {
+    let target = if is_piped(path) { String::new() } else { format!(" > {}", quoted_path(path)) };
+    Step::both("create the summary again", format!("ssh HOST raftlog summary DIR{target}"))
+}
+
 impl Session {
+    /// The failure for the first of `nodes` that stands for a summary, but cannot be read as one. That
+    /// says nothing about the node itself, so it must not count as lost. `kind` is that of the failure,
+    /// unless raftlog or this machine is the cause.
+    pub fn unusable_summary(&self, nodes: &mut Vec<Given>, kind: Kind) -> Option<Box<Failure>> {
+        let has_summaries = nodes.iter().any(|node| node.is_summary);
+        let size_of = |path: &Path| {
+            self.fs
+                .metadata(path)
+                .ok()
+                .filter(|it| it.kind == FileKind::File)
+                .map(|it| it.size_bytes)
+        };
+        let is_unusable = |node: &Given| {
+            let Err(failure) = &node.read else { return false };
+            let is_named_as_log =
+                node.name.extension().is_some_and(|it| it == "db" || it == "redb");
+            let size_bytes = size_of(&node.name).filter(|_| has_summaries && !is_named_as_log);
+            let is_no_log = size_bytes.is_some_and(|it| it == 0 || failure.kind == Kind::NotFound);
+            let is_directory = self.fs.list(&node.name).is_ok();
+            (node.is_summary && !is_directory) || is_no_log
+        };
+        let Given { name, read, .. } = nodes.swap_remove(nodes.iter().position(is_unusable)?);
+        let failure = read.err()?;
+        let path = words::path(&name);
+        let what = match size_of(&name) {
+            _ if matches!(failure.kind, Kind::Io | Kind::Unsupported) => return Some(failure),
+            Some(0) => format!("{path} is empty"),
+            Some(_) if failure.kind == Kind::NotFound => {
+                format!("{path} does not contain a summary")
+            }
+            _ => failure.message,
+        };
+        let message = format!("{what}; nothing is known about that node");
+        Some(Failure::new(kind, message).hints([step_to_summarise(&name)]))
+    }
+
     /// Opens a node and describes it. From then on, this session sees the files in its backup.
     pub fn open_node(&mut self, name: &Path) -> (Given, Source) {
         let (mut source, mut home, node) =
             (source_at(name), None, name.to_string_lossy().into_owned());
-        let read = self.read_summary(name).and_then(|summary| {
+        let summary = self.read_summary(name);
+        let is_summary = is_named_as_summary(name)
+            || summary.as_ref().map_or_else(|failure| failure.kind != Kind::Io, Option::is_some);
+        let read = summary.and_then(|summary| {
             if let Some(summary) = summary {
                 if let Ok((_, description)) = summary.node_state() {
                     source = Source { path: source.path.clone(), ..source_of(description) };
@@ -230,12 +284,11 @@ impl Session {
             self.fs = reached.session.fs.clone();
             Ok(Stored::Opened(Box::new(reached.open(name, &mut source, &options)?)))
         });
-        (Given { name: name.to_owned(), read, home }, source)
+        (Given { name: name.to_owned(), read, home, is_summary }, source)
     }
 
     /// The summary at `path`. `None` if this is something else.
-    pub fn read_summary(&self, path: &Path) -> Result<Option<Summary>> {
-        const HEAD_BYTES: u64 = 32 << 10;
+    fn read_summary(&self, path: &Path) -> Result<Option<Summary>> {
         let mut file = match (is_piped(path), self.fs.open(path, OpenMode::Read)) {
             (true, _) => self.open_pipe(path)?,
             (_, Ok(file)) => Box::new(FileReader::new(file)),
@@ -243,20 +296,13 @@ impl Session {
         };
         let (mut bytes, name) = (Vec::new(), words::path(path));
         file.by_ref()
-            .take(HEAD_BYTES)
+            .take(HEAD_BYTES as u64)
             .read_to_end(&mut bytes)
             .map_err(self.io_failure("read", path))?;
-        let again =
-            [Step::both("create the summary again on the node's machine", "raftlog summary DIR")];
         if !Summary::begins(&bytes) {
-            let is_named = path.extension().is_some_and(|end| end == "summary");
-            let what = if bytes.is_empty() {
-                "is empty: the command that should have written a summary has failed"
-            } else {
-                "does not contain a summary"
-            };
-            return match is_piped(path) || is_named {
-                true => Err(Failure::new(Kind::NotFound, format!("{name} {what}")).hints(again)),
+            let what = if bytes.is_empty() { "is empty" } else { "does not contain a summary" };
+            return match is_piped(path) || is_named_as_summary(path) {
+                true => Err(Failure::new(Kind::NotFound, format!("{name} {what}"))),
                 false => Ok(None),
             };
         }
@@ -266,7 +312,7 @@ impl Session {
         Summary::from_json(&bytes).map(Some).map_err(|error| match error {
             NoSummary::Newer(_) => Failure::new(Kind::Unsupported, format!("{name}: {error}"))
                 .hint("use the version of raftlog that created the summary"),
-            _ => Failure::new(Kind::Damaged, format!("{name}: {error}")).hints(again),
+            _ => Failure::new(Kind::Damaged, format!("{name}: {error}")),
         })
     }
 }

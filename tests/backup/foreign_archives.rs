@@ -86,7 +86,7 @@ fn snapshots_saved_by_consul_nomad_and_vault_are_verified_by_their_checksums() {
     fs::write(dir.path().join("state.bin"), state).unwrap();
     fs::write(dir.path().join("meta.json"), meta).unwrap();
     let pack = "sha256sum meta.json state.bin > SHA256SUMS; \
-                tar czf backup.snap meta.json state.bin SHA256SUMS";
+                tar -b1 -czf backup.snap meta.json state.bin SHA256SUMS";
     shell(dir.path(), pack);
     let (code, out, err) = raftlog_in(dir.path(), &["verify", "--strict", "backup.snap"]);
     assert_eq!(code, 0, "{out}{err}");
@@ -118,8 +118,9 @@ fn a_saved_snapshot_without_its_checksums_is_not_sound() {
     fs::write(dir.path().join("meta.json"), meta.replace('}', r#","CRC":"AAAAAAAAAAA="}"#))
         .unwrap();
     shell(dir.path(), "tar czf b meta.json state.bin");
-    let (code, out, err) = raftlog_in(dir.path(), &["verify", "b"]);
-    assert_eq!(code, 0, "{out}{err}");
+    let (_, out, _) = raftlog_in(dir.path(), &["verify", "b", "--json"]);
+    // Its data is intact, but no server restores it.
+    assert_eq!(support::problem_codes(&serde_json::from_str(&out).unwrap()), ["R121"]);
 }
 
 /// Packs the `node` directory into `a.tar`, along with an empty file for each of `names`.
@@ -373,7 +374,8 @@ fn a_sparse_snapshot_state_file_is_checked_against_its_crc() {
         let (code, out, err) = raftlog_in(dir.path(), &["verify", "b"]);
         assert!(code == expected && out.contains(words), "{code} {out}{err}");
     };
-    verify(0, "sound");
+    // Only an archive with intact data gets the finding about its packing.
+    verify(1, "R121");
     state.write_all_at(b"b", 1 << 20).unwrap();
     verify(1, "crc64");
     state.set_len(17 << 30).unwrap();

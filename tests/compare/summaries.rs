@@ -62,12 +62,46 @@ fn a_summary_is_read_as_people_save_it_but_not_if_it_is_cut_or_edited() {
     let text = fs::read_to_string(shell.path("s1.summary")).unwrap();
     for (code, saved) in [
         (0, format!("\u{feff}{}\r\n", text.trim_end())),
-        (4, text[..text.len() / 2].to_owned()),
-        (4, text.replace("\"entries\":31", "\"entries\":32")),
-        (4, String::new()),
+        (10, text[..text.len() / 2].to_owned()),
+        (10, text.replace("\"entries\":31", "\"entries\":32")),
+        (10, String::new()),
     ] {
         fs::write(shell.path("s1.summary"), saved).unwrap();
         shell.run(code, "raftlog compare s1.summary s2.summary s3.summary");
+    }
+}
+
+#[test]
+fn a_summary_that_did_not_arrive_is_an_error_and_no_lost_voter() {
+    let shell = with_cluster();
+    let text = fs::read_to_string(shell.path("s1.summary")).unwrap();
+    let lengths = [0, 1, 9, 18, 20, 200, text.len() / 2, text.len() - 2];
+    let others = ["ssh: connect to host s1 port 22: Connection refused\n", "\n"];
+    for saved in lengths.map(|len| &text[..len]).into_iter().chain(others) {
+        for name in ["s1.summary", "s1.json"] {
+            fs::write(shell.path(name), saved).unwrap();
+            for (command, code) in [("compare", 10), ("recover", 12)] {
+                let printed = shell
+                    .run(code, &format!("raftlog {command} {name} s3.summary --json 2>/dev/null"));
+                let report: Value = serde_json::from_str(&printed).unwrap();
+                assert!(report["result"].is_null() && report["remedy"].is_null(), "{report}");
+                let again = format!("ssh HOST raftlog summary DIR > {name}");
+                assert!(report["error"]["hint"].as_str().unwrap().ends_with(&again), "{report}");
+            }
+        }
+    }
+    shell.says(10, "head -c 200 s2.summary > cut && raftlog compare cut s3", "after 200 bytes");
+    shell.run(10, "raftlog compare missing.summary s2.summary s3.summary");
+    shell.run(10, "raftlog compare <(head -c 200 s2.summary) s3.summary");
+    // An emptied log is still a fact about its node.
+    shell.run(4, ": > raft.db && raftlog compare raft.db s2.summary s3.summary");
+}
+
+#[test]
+fn inspect_and_verify_of_a_summary_lead_to_compare() {
+    let shell = with_cluster();
+    for command in ["inspect", "verify"] {
+        shell.says(10, &format!("raftlog {command} s1.summary"), "raftlog compare s1.summary");
     }
 }
 

@@ -5,6 +5,7 @@
 //! term 1, a vote for member 7 and commit index 24. `log.marker(45, 1)` writes the marker for a
 //! snapshot through entry 45, term 1.
 
+mod backup_copies;
 mod damaged_records;
 mod histories;
 mod key_value_store;
@@ -15,6 +16,7 @@ mod passwords;
 mod reading;
 mod segments;
 mod snapshots;
+mod v2_data;
 mod verdicts;
 
 use std::fs;

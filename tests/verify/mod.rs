@@ -9,6 +9,7 @@ mod messages;
 mod other_files;
 mod other_servers;
 mod real_servers;
+mod repacked_snapshots;
 mod secured_servers;
 mod stale_pages;
 mod vault;

@@ -45,7 +45,27 @@ fn the_key_of_another_certificate_is_noticed() {
     let case = Case::of("etcd-secured");
     let key = |node: &str| case.dir.join(node).join("fixtures/peer/key.pem");
     fs::copy(key("n1"), key("only")).unwrap();
-    assert_eq!(case.verdict("only"), "unknown unknown move-away nothing");
+    assert_eq!(case.verdict("only"), "no no move-away nothing");
+}
+
+#[test]
+fn a_changed_private_key_is_noticed() {
+    let case = Case::of("etcd-peer-key");
+    assert_eq!(problem_codes(&case.json("verify member1")), ["R121"]);
+    assert_eq!(case.verdict("member1"), "no no move-away nothing");
+    mend(&case, "member1");
+}
+
+#[test]
+fn only_the_copy_of_the_public_key_in_a_private_key_may_change() {
+    // The positions in the PEM text of the version, the private number, the curve and that copy.
+    for (at, answer) in [(38, "unknown"), (70, "no"), (140, "no"), (250, "yes")] {
+        let case = Case::of("etcd-secured");
+        case.edit("only/fixtures/peer/key.pem", |pem| {
+            pem[at] = if pem[at] == b'A' { b'Q' } else { b'A' }
+        });
+        assert_eq!(case.start("only")["answer"], answer, "{at}");
+    }
 }
 
 #[test]

@@ -177,3 +177,21 @@ fn a_torn_batch_is_harmless_only_if_the_members_show_who_has_its_writes() {
         assert_eq!(outcome(&case, "n1"), wanted);
     }
 }
+
+#[test]
+fn the_directory_of_ha_storage_and_its_backup_have_a_note_about_the_missing_secrets() {
+    let notes = |case: &Case, command: &str| {
+        let report = case.json(command);
+        assert_eq!(report["exit_code"], 0, "{report}");
+        let findings = report["findings"].as_array().unwrap().iter();
+        // Only a note with a precaution is shown by default.
+        findings.filter(|it| it["code"] == "R121" && it["next"][0].is_object()).count()
+    };
+    let case = Case::of("vault-ha-only");
+    for command in ["verify ha", "backup ha ha.tar.gz", "verify ha.tar.gz"] {
+        assert_eq!(notes(&case, command), 1, "{command}");
+    }
+    assert_eq!(case.verdict("ha"), "yes yes");
+    assert_eq!(notes(&Case::of("vault-never-initialised"), "verify vault --before-start"), 0);
+    assert_eq!(notes(&Case::of("vault-writes"), "verify good"), 0);
+}

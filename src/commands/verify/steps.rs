@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use crate::backup::{Checked, Foreign};
 use crate::change::kept_bytes;
 use crate::model::remedy::{Advice, Obstacle, Remedy};
 use crate::model::{Finding, Rule, Severity};
@@ -153,7 +154,9 @@ fn local_advice(report: &Report) -> Option<&Advice> {
     let is_local = |it: &&Advice| matches!(&it.remedy, Remedy::Procedure(it) if it.is_local);
     let errors = report.findings.iter().filter(|it| it.is_error());
     let advice = errors.filter_map(|it| it.advice.as_ref()).find(is_local);
-    advice.filter(|_| report.archive.is_none())
+    // A saved snapshot is repacked into a new file. No step changes the files in any other archive.
+    let is_snapshot = |it: &Checked| matches!(it.foreign, Some(Foreign::Snapshot { .. }));
+    advice.filter(|_| report.archive.as_ref().is_none_or(is_snapshot))
 }
 
 /// The command to suggest next. The command either salvages the log, fixes the most severe finding,

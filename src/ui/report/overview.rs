@@ -441,7 +441,7 @@ fn statistics(source: &Source, stats: &Stats, by_key: &Contents, paint: Paint) -
             paint,
             lines.into_iter().chain(space_lines(by_key.directory.as_ref(), of_log)),
         ),
-        request_table(stats, paint) + &downgrade_note(source, stats),
+        request_table(stats, paint) + &downgrade_note(source, stats) + &upgrade_note(by_key),
         contents::text(by_key, paint),
         histogram(&stats.size_histogram, paint),
         term_table(stats, paint),
@@ -519,6 +519,12 @@ fn downgrade_note(source: &Source, stats: &Stats) -> String {
         text.push_str(&format!("{program} before {release} {verb} {}\n", requests.join(", ")));
     }
     text
+}
+
+/// Warns about data with which newer releases of the server do not start.
+fn upgrade_note(contents: &Contents) -> String {
+    let lines = contents.blocks_upgrade.iter();
+    lines.map(|line| format!("\ncheck before you upgrade: {}\n", words::escaped(line))).collect()
 }
 
 fn histogram(buckets: &[SizeBucket], paint: Paint) -> String {

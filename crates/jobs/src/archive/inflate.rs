@@ -48,8 +48,8 @@ pub(super) struct Span {
 
 /// What the decompressing thread sends.
 enum WorkerMessage {
-    Block { bytes: Vec<u8>, from: Span, is_compressed: bool },
-    End(End),
+    Block { bytes: Vec<u8>, from: Span, packing: Option<Packing> },
+    End { end: End, has_trailing_zeros: bool },
     Failed(Error),
 }
 
@@ -72,12 +72,14 @@ pub(super) struct Inflater {
 /// The reader's position in the archive.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct ReaderState {
-    /// Whether the archive is compressed.
-    pub is_compressed: bool,
+    /// How the archive is compressed, if it is.
+    pub packing: Option<Packing>,
     /// The byte range of the current gzip member, or of the current block if uncompressed.
     pub span: Span,
     /// Set once the whole archive has been read.
     pub end: Option<End>,
+    /// Whether zeros follow the compressed data. Set together with `end`.
+    pub has_trailing_zeros: bool,
 }
 
 /// The decompressed contents of `source`, which is the file `path`.
@@ -101,6 +103,7 @@ impl Inflater {
             send,
             spare_blocks,
             skips_content: Arc::clone(&skips_content),
+            has_trailing_zeros: false,
         };
         // Not joined: the thread exits at the end of `source`, or when the `Inflater` is dropped.
         thread::Builder::new().name("gunzip".to_owned()).spawn(move || worker.run())?;
@@ -126,13 +129,13 @@ impl Inflater {
         let _not_needed = self.spare.try_send(used);
         let state = self.state.get();
         match self.messages.recv() {
-            Ok(WorkerMessage::Block { bytes, from, is_compressed }) => {
+            Ok(WorkerMessage::Block { bytes, from, packing }) => {
                 self.block = bytes;
-                self.state.set(ReaderState { is_compressed, span: from, end: None });
+                self.state.set(ReaderState { packing, span: from, ..state });
                 Ok(())
             }
-            Ok(WorkerMessage::End(end)) => {
-                self.state.set(ReaderState { end: Some(end), ..state });
+            Ok(WorkerMessage::End { end, has_trailing_zeros }) => {
+                self.state.set(ReaderState { end: Some(end), has_trailing_zeros, ..state });
                 Ok(())
             }
             Ok(WorkerMessage::Failed(error)) => Err(io::Error::other(error)),
@@ -247,6 +250,7 @@ struct Worker {
     spare_blocks: Receiver<Vec<u8>>,
     /// Set if no more content is needed.
     skips_content: Arc<AtomicBool>,
+    has_trailing_zeros: bool,
 }
 
 /// Why the thread exits early: reading failed, or the `Inflater` was dropped.
@@ -276,10 +280,13 @@ impl Worker {
             Err(error) => Err(Stop::Failed(self.error_from(error, 0))),
         };
         let last = match read {
-            Ok(()) => WorkerMessage::End(End {
-                archive_bytes: self.source.read_bytes,
-                sha256: Sha(self.source.sha256.finalize().into()),
-            }),
+            Ok(()) => WorkerMessage::End {
+                end: End {
+                    archive_bytes: self.source.read_bytes,
+                    sha256: Sha(self.source.sha256.finalize().into()),
+                },
+                has_trailing_zeros: self.has_trailing_zeros,
+            },
             Err(Stop::Failed(error)) => WorkerMessage::Failed(error),
             Err(Stop::InflaterDropped) => return,
         };
@@ -301,7 +308,10 @@ impl Worker {
                     let last = Span { offset_bytes: offset, len_bytes };
                     return Err(Stop::Failed(truncation_fault(&self.path, last).into()));
                 }
-                Ok(_) => return self.read_rest(offset, Rest::Zeros),
+                Ok(_) => {
+                    self.has_trailing_zeros = true;
+                    return self.read_rest(offset, Rest::Zeros);
+                }
                 Err(error) => return Err(Stop::Failed(self.error_from(error, offset))),
             }
         }
@@ -339,7 +349,7 @@ impl Worker {
             };
             bytes.truncate(filled);
             let from = Span { offset_bytes, len_bytes: filled as u64 };
-            let message = WorkerMessage::Block { bytes, from, is_compressed: false };
+            let message = WorkerMessage::Block { bytes, from, packing: None };
             self.send.send(message).map_err(|_| Stop::InflaterDropped)?;
         }
     }
@@ -366,7 +376,7 @@ impl Worker {
             bytes.truncate(filled);
             let len_bytes = decoder.get_ref().offset().saturating_sub(start);
             let from = Span { offset_bytes: start, len_bytes };
-            let message = WorkerMessage::Block { bytes, from, is_compressed: true };
+            let message = WorkerMessage::Block { bytes, from, packing: Some(packing) };
             if filled > 0 && self.send.send(message).is_err() {
                 return Err(Stop::InflaterDropped);
             }

@@ -44,6 +44,7 @@ pub use header::{Extent, MTIME_S_MAX, Member, MemberKind, check_name, fits_spars
 pub(crate) use inflate::decompressing;
 pub use pack::Packer;
 pub use stream::{FileReader, FileSink, HashingWriter};
+pub(crate) use unpack::Framing;
 pub use unpack::{Content, End, Piece, Unpacker, member_place};
 pub(crate) use zipped::{ReadBytes, Zip, ZipRefusal};
 

@@ -15,6 +15,7 @@ use crate::archive::inflate::{Inflater, ReaderState, place, truncation_fault};
 use crate::archive::{Error, Member};
 use crate::model::bytes::first_nonzero;
 use crate::model::{Code, Fault, FaultKind, IoError, Place};
+use crate::store::detect::Packing;
 
 pub use crate::archive::inflate::End;
 
@@ -68,6 +69,32 @@ pub enum Piece {
     End,
 }
 
+/// The details of an archive that make no difference to `tar`, but do to a stricter reader.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Framing {
+    /// `None` if it is not compressed.
+    pub packing: Option<Packing>,
+    /// The first name that is stored differently from [`Member::name`], such as `./a`, or that belongs to
+    /// a global header.
+    pub odd_name: Option<String>,
+    /// The number of zeros after the first block of the end marker, which has two blocks.
+    pub end_zeros: u64,
+    /// Whether zeros follow the compressed data.
+    pub has_trailing_zeros: bool,
+}
+
+impl Framing {
+    /// Whether zeros follow the end marker.
+    pub fn is_padded(&self) -> bool {
+        self.end_zeros > TAR_BLOCK_BYTES as u64
+    }
+
+    /// Whether the archive ends inside the second block of the end marker.
+    pub fn has_partial_end(&self) -> bool {
+        (1..TAR_BLOCK_BYTES as u64).contains(&self.end_zeros)
+    }
+}
+
 /// Values from extension headers that apply to the next member.
 #[derive(Default)]
 struct Extensions {
@@ -96,14 +123,23 @@ impl Unpacker {
     /// Any error from `visit`, [`Error::NoArchive`] or [`Error::Io`]. [`Error::Fault`] if the
     /// archive is damaged, is truncated (R114 with severity error) or has trailing data.
     pub fn read<E: From<Error>>(
-        mut self,
+        self,
         visit: &mut dyn FnMut(&Member, &mut Content<'_>) -> Result<(), E>,
     ) -> Result<End, E> {
+        self.read_with_framing(visit).map(|(end, _)| end)
+    }
+
+    /// As [`Unpacker::read`], and also says how the archive was packed.
+    pub(crate) fn read_with_framing<E: From<Error>>(
+        mut self,
+        visit: &mut dyn FnMut(&Member, &mut Content<'_>) -> Result<(), E>,
+    ) -> Result<(End, Framing), E> {
+        let mut odd_name = None;
         let mut extensions = Extensions::default();
         let mut is_first = true;
         while let Some(block) = self.next_block(is_first)? {
             if block == [0; TAR_BLOCK_BYTES] {
-                return Ok(self.read_end()?);
+                return Ok(self.read_end(odd_name)?);
             }
             let header = match verified_header(&block) {
                 Ok(header) => header,
@@ -124,14 +160,17 @@ impl Unpacker {
                         extensions.name = name.map(<[u8]>::to_vec);
                     }
                     b'x' => extensions.read(&content),
-                    // Long link targets (`K`) and global pax headers (`g`) are not needed.
+                    b'g' => _ = odd_name.get_or_insert_with(|| lossy(&header.path_bytes())),
+                    // Long link targets (`K`) are not needed.
                     _ => {}
                 }
                 continue;
             }
             let extension = std::mem::take(&mut extensions);
+            let stored_name = lossy(extension.name.as_deref().unwrap_or(&header.path_bytes()));
             let member = member_of(&header, extension.name);
             let mut member = member.map_err(|fault| self.position.header_fault(fault))?;
+            odd_name = odd_name.or((stored_name != member.name).then_some(stored_name));
             let mut stored = extension.size_bytes.unwrap_or(member.size_bytes);
             member.size_bytes = stored;
             let whole = Extent { offset_bytes: 0, len_bytes: stored };
@@ -284,13 +323,17 @@ impl Unpacker {
     }
 
     /// Checks that only zeros follow the last member.
-    fn read_end(mut self) -> Result<End, Error> {
+    fn read_end(mut self, odd_name: Option<String>) -> Result<(End, Framing), Error> {
         let mut buffer = vec![0; SMALL_BUFFER_BYTES];
         let mut zeros = 0u64;
         loop {
             let count = self.position.read(&mut self.inflater, &mut buffer)?;
-            if let Some(end) = self.position.state.get().end {
-                return Ok(end);
+            let ReaderState { end, packing, has_trailing_zeros, .. } = self.position.state.get();
+            if let Some(end) = end {
+                return Ok((
+                    end,
+                    Framing { packing, odd_name, end_zeros: zeros, has_trailing_zeros },
+                ));
             }
             let bytes = buffer.get(..count).unwrap_or_default();
             if first_nonzero(bytes).is_some() {
@@ -306,6 +349,10 @@ impl Unpacker {
             }
         }
     }
+}
+
+fn lossy(name: &[u8]) -> String {
+    String::from_utf8_lossy(name).into_owned()
 }
 
 /// Whether the extents are sorted, lie within `size_bytes`, and add up to `stored` bytes.
@@ -442,7 +489,7 @@ impl Position {
     }
 
     fn no_archive(&self, head: &[u8]) -> Error {
-        let is_compressed = self.state.get().is_compressed;
+        let is_compressed = self.state.get().packing.is_some();
         Error::NoArchive { head: head.to_vec(), is_compressed }
     }
 

@@ -10,7 +10,7 @@ use crate::backup::progress::Progress;
 use crate::backup::read::{Halt, Input, ReadResult, read_through};
 use crate::backup::{Checked, Error, Foreign, Innermost, io_error};
 use crate::event::{Meter, Observer, Phase};
-use crate::model::{Finding, IoError, Rule};
+use crate::model::{Finding, Findings, IoError, Rule};
 use crate::store::etcd_wal::{check_etcdctl_backup, read_etcdctl_backup};
 use crate::store::{Level, StoreError};
 use crate::vfs::{FileKind, Fs, OpenMode};
@@ -32,6 +32,16 @@ pub fn verify(
 }
 
 impl Innermost {
+    /// As [`Innermost::verify`], for a file that only raftlog is going to read.
+    pub(crate) fn verify_data(
+        mut self,
+        level: Level,
+        observer: &mut dyn Observer,
+    ) -> Result<Checked, Error> {
+        self.read.refusal = None;
+        self.verify(level, observer)
+    }
+
     /// What [`verify`] says about this file.
     pub(crate) fn verify(
         self,
@@ -92,8 +102,10 @@ fn verify_input(
 }
 
 fn checked_of(read: ReadResult, archive_bytes: Option<u64>) -> Checked {
+    let mut findings: Findings = read.refusal.into_iter().collect();
+    findings.merge(read.findings);
     Checked {
-        findings: read.findings,
+        findings,
         foreign: read.foreign,
         manifest: read.manifest,
         archive_bytes: archive_bytes.or(read.end.map(|end| end.archive_bytes)).unwrap_or_default(),

@@ -1,29 +1,16 @@
-//! Recognises archives that are not raftlog backups, and verifies them if they contain checksums.
-//! One kind is a snapshot archive, which `consul snapshot save` and similar commands write. The
-//! files in a tar archive are its members.
+//! Recognises archives that are not raftlog backups. The files in a tar archive are its members.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use crate::archive::{MemberKind, member_place};
+use crate::archive::member_place;
 use crate::backup::manifest::{DATA_NAME, END_NAME};
-use crate::backup::read::{HOLES_DIGESTED_MAX, MemberSummary};
+use crate::backup::read::MemberSummary;
 use crate::model::bytes::first_nonzero;
 use crate::model::{Code, Fault, FaultKind, Findings, LogIndex, Severity, Term};
 use crate::store::detect::Packing;
 use crate::store::etcd_wal::EtcdctlBackup as EtcdDatabase;
 use crate::store::servers::{Owner, SavedForm, all, names};
-use crate::store::snapshots::read_meta;
-
-/// Members of a snapshot archive: the metadata, the state machine's data, and the SHA-256 of both.
-const META_NAME: &str = "meta.json";
-const STATE_NAME: &str = "state.bin";
-const SUMS_NAME: &str = "SHA256SUMS";
-/// Vault and OpenBao add a second copy of `SHA256SUMS`, encrypted with a cluster key.
-const SEALED_NAME: &str = "SHA256SUMS.sealed";
-
-/// They also give every snapshot this id.
-const SEALED_ID: &str = "bolt-snapshot";
 
 /// The magic number at offset 16 of every BoltDB file.
 const BOLT_MAGIC: [u8; 4] = [0xed, 0xda, 0x0c, 0xed];
@@ -73,11 +60,6 @@ pub enum Foreign {
     },
 }
 
-/// Whether a member with this name holds metadata or checksums for other members.
-pub(super) fn describes_members(name: &str) -> bool {
-    matches!(name, META_NAME | SUMS_NAME)
-}
-
 /// Whether a file begins like a BoltDB file.
 pub(super) fn is_bolt(head: &[u8]) -> bool {
     head.get(16..20) == Some(&BOLT_MAGIC)
@@ -108,11 +90,6 @@ pub(super) fn is_in_place_of_log(member: &str) -> bool {
         place.contains('/') && Path::new(member).ancestors().take(2).any(|it| it.ends_with(place))
     };
     all().any(|server| server.log.homes.iter().any(|home| is_at(home.path)))
-}
-
-/// Whether a member holds a snapshot's state machine data.
-pub(super) fn is_snapshot_state_file(member: &str) -> bool {
-    member.rsplit('/').next() == Some(STATE_NAME)
 }
 
 impl Foreign {
@@ -192,14 +169,11 @@ impl Foreign {
         Foreign::Other { what, is_compressed }
     }
 
-    /// Identifies a manifest-less archive by its member names, and verifies any checksums in it.
-    pub(super) fn of(
+    /// Describes a tar archive that is neither a backup nor a snapshot.
+    pub(super) fn of_tree(
         path: &Path,
         members: &BTreeMap<String, MemberSummary>,
     ) -> (Foreign, Findings) {
-        if let Some(snapshot) = Snapshot::of(path, members) {
-            return snapshot.verify();
-        }
         let has_member = |name: &str| {
             let ending = format!("/{name}");
             members.keys().any(|member| member == name || member.ends_with(&ending))
@@ -213,129 +187,5 @@ impl Foreign {
             findings.add(fault.at(member_place(path, name, 0)).as_severity(Severity::Info));
         }
         (Foreign::Tree { was_backup }, findings)
-    }
-}
-
-/// A snapshot archive.
-struct Snapshot<'s> {
-    path: &'s Path,
-    members: &'s BTreeMap<String, MemberSummary>,
-    /// The directory that holds the members, with a trailing slash; empty at the archive root.
-    prefix: &'s str,
-}
-
-impl<'s> Snapshot<'s> {
-    /// Returns `None` if the members are not those of a snapshot archive. A snapshot archive has
-    /// `meta.json` and `state.bin` in one directory, and no other files except checksum lists.
-    fn of(path: &'s Path, members: &'s BTreeMap<String, MemberSummary>) -> Option<Snapshot<'s>> {
-        let state = members.keys().find(|name| is_snapshot_state_file(name))?;
-        let prefix = state.strip_suffix(STATE_NAME)?;
-        let known = [META_NAME, STATE_NAME, SUMS_NAME, SEALED_NAME];
-        let has_only_known = members.iter().all(|(name, member)| {
-            let inside = name.strip_prefix(prefix);
-            // macOS adds files whose names begin with `._`.
-            let is_known = |name: &str| known.contains(&name) || name.starts_with("._");
-            member.kind != MemberKind::File || inside.is_some_and(is_known)
-        });
-        let snapshot = Snapshot { path, members, prefix };
-        (has_only_known && snapshot.member(META_NAME).is_some()).then_some(snapshot)
-    }
-
-    fn member(&self, name: &str) -> Option<&'s MemberSummary> {
-        self.members.get(&format!("{}{name}", self.prefix))
-    }
-
-    fn verify(&self) -> (Foreign, Findings) {
-        let mut findings = Findings::default();
-        let mut add_fault = |name: &str, kind| {
-            let size_bytes = self.member(name).map_or(0, |member| member.size_bytes);
-            let place = member_place(self.path, &format!("{}{name}", self.prefix), size_bytes);
-            findings.add(Fault::new(Code::BROKEN_SNAPSHOT, kind).at(place));
-        };
-        let text = |name| self.member(name).and_then(|member| member.text.as_deref());
-        let sums = text(SUMS_NAME).unwrap_or_default();
-        let meta = read_meta(text(META_NAME).unwrap_or_default());
-        let seal_bytes = self.member(SEALED_NAME).map(|seal| seal.size_bytes);
-        let sealed = seal_bytes.is_some() || meta.as_ref().is_ok_and(|meta| meta.id == SEALED_ID);
-        if sealed && seal_bytes.unwrap_or_default() == 0 {
-            let found = format!(
-                "{SEALED_NAME} is {}.\nAn ordinary restore of such a file crashes {} with a panic{}",
-                if seal_bytes.is_some() { "empty" } else { "missing" },
-                SavedForm::Sealed.servers().first().map_or("the server", |it| it.name),
-                if seal_bytes.is_some() { "" } else { "; only a restore with -force succeeds" },
-            );
-            let expected = format!("{SUMS_NAME}, encrypted with a key of the cluster");
-            add_fault(SEALED_NAME, FaultKind::Rule { expected, found });
-        }
-        let mut unlisted = vec![META_NAME, STATE_NAME];
-        for line in String::from_utf8_lossy(sums).lines() {
-            let Some((expected, name)) = line.split_once(char::is_whitespace) else { continue };
-            // `sha256sum` writes a space or `*` before the name.
-            let name = name.trim_start_matches([' ', '*']);
-            unlisted.retain(|other| *other != name);
-            let Some(member) = self.member(name) else {
-                let name = name.to_owned();
-                add_fault(SUMS_NAME, FaultKind::Missing { what: "file", name });
-                continue;
-            };
-            let found =
-                member.content_digest.and_then(|digest| digest.sha256).map(|sha| sha.to_string());
-            if let Some(found) = found.filter(|found| !found.eq_ignore_ascii_case(expected)) {
-                let expected = expected.to_owned();
-                add_fault(name, FaultKind::Checksum { what: "a file's SHA-256", expected, found });
-            }
-        }
-        // A server's snapshot directory, packed with `tar`, has a CRC-64 instead of `SHA256SUMS`.
-        let has_sums = self.member(SUMS_NAME).is_some();
-        let is_directory = !has_sums && meta.as_ref().is_ok_and(|meta| meta.crc.is_some());
-        if !is_directory && !unlisted.is_empty() {
-            let expected = format!("the SHA-256 of {META_NAME} and {STATE_NAME} in {SUMS_NAME}");
-            // This was tried with the first of them.
-            let refuses = SavedForm::Plain.servers().first().filter(|_| !sealed).map(|it| it.name);
-            let refuses =
-                refuses.map_or(String::new(), |name| format!(", and {name} refuses to restore it"));
-            let found = format!(
-                "the archive has no checksum of {}, so it cannot be verified{refuses}",
-                unlisted.join(" and ")
-            );
-            add_fault(SUMS_NAME, FaultKind::Rule { expected, found });
-        }
-        if self.member(STATE_NAME).is_some_and(|state| state.content_digest.is_none()) {
-            let expected =
-                format!("a regular file with at most {} GiB of holes", HOLES_DIGESTED_MAX >> 30);
-            let found = format!(
-                "{STATE_NAME} cannot be verified, because it is not a regular file or its holes \
-                 are too large: pack it again, with `tar --dereference` and without `--sparse`"
-            );
-            add_fault(STATE_NAME, FaultKind::Rule { expected, found });
-        }
-        let (mut index, mut term) = (LogIndex(0), Term(0));
-        match meta {
-            Err(found) => {
-                let expected = "valid snapshot metadata".to_owned();
-                add_fault(META_NAME, FaultKind::Field { what: META_NAME, expected, found });
-            }
-            Ok(meta) => {
-                (index, term) = (meta.index, meta.term);
-                let state = self.member(STATE_NAME);
-                let found = state.map_or(0, |state| state.size_bytes);
-                // Consul writes the metadata before it knows the size, and records 0.
-                if found != meta.size_bytes && meta.size_bytes != 0 {
-                    let (what, expected) =
-                        ("size of the snapshot's state in bytes", meta.size_bytes);
-                    add_fault(STATE_NAME, FaultKind::Count { what, expected, found });
-                }
-                if let (Some(expected), Some(found)) =
-                    (meta.crc, state.and_then(|state| state.crc64))
-                    && expected != found
-                {
-                    let what = "the state of a snapshot";
-                    let (expected, found) =
-                        (format!("crc64 {expected:016x}"), format!("crc64 {found:016x}"));
-                    add_fault(STATE_NAME, FaultKind::Checksum { what, expected, found });
-                }
-            }
-        }
-        (Foreign::Snapshot { index, term, sealed }, findings)
     }
 }

@@ -10,14 +10,13 @@ use std::io::{Cursor, Read};
 use std::path::Path;
 
 use crate::archive::{
-    self, BLOCK_BYTES, Content, ContentDigester, Digest, Digester, End, Member, MemberKind,
-    NameFault, Piece, Unpacker, check_name, member_place,
+    self, BLOCK_BYTES, Content, ContentDigester, Digest, Digester, End, Framing, Member,
+    MemberKind, NameFault, Piece, Unpacker, check_name, member_place,
 };
 use crate::backup::codec::{self, Refusal};
 use crate::backup::content::SPARSE_HOLE_BYTES_MIN;
 use crate::backup::foreign::{
-    BOLT_HEAD_BYTES, Foreign, HEAD_BYTES, describes_members, is_bolt, is_in_place_of_log,
-    is_snapshot_state_file, is_wiped, may_hold_snapshot,
+    BOLT_HEAD_BYTES, Foreign, HEAD_BYTES, is_bolt, is_in_place_of_log, is_wiped, may_hold_snapshot,
 };
 use crate::backup::manifest::{
     Additions, DATA_NAME, END_NAME, FileLine, MANIFEST_BYTES_MAX, MANIFEST_NAME, MANIFEST_VERSION,
@@ -25,9 +24,10 @@ use crate::backup::manifest::{
 };
 use crate::backup::own_paths::OwnPaths;
 use crate::backup::progress::Progress;
+use crate::backup::saved::{Snapshot, Verified, describes_members, is_snapshot_state_file};
 use crate::backup::{Error, etcd, findings_of};
 use crate::model::bytes::{Crc64, first_nonzero};
-use crate::model::{Code, Fault, FaultKind, Findings, IoError, Severity};
+use crate::model::{Code, Fault, FaultKind, Finding, Findings, IoError, Severity};
 use crate::store::Level;
 use crate::store::etcd_wal::EtcdctlBackup as EtcdDatabase;
 
@@ -71,6 +71,8 @@ pub(super) struct ReadResult {
     pub prefix: String,
     /// What the archive is, if it is not a raftlog backup.
     pub foreign: Option<Foreign>,
+    /// The error for a snapshot that raftlog can read, but that its server refuses.
+    pub refusal: Option<Finding>,
     /// Size and digest of the archive, if it was read to its end.
     pub end: Option<End>,
     /// Number of undamaged files.
@@ -112,7 +114,7 @@ pub(super) struct MemberSummary {
     /// The content itself, kept only for metadata files such as `SHA256SUMS`.
     pub text: Option<Vec<u8>>,
     /// Whether another member has the same name.
-    is_duplicate: bool,
+    pub is_duplicate: bool,
     /// Whether it begins like a snapshot or a container, or may have done so.
     may_hold_snapshot: bool,
 }
@@ -147,13 +149,14 @@ pub(super) fn read_through(
         zero_bytes: 0,
         buffer: vec![0; BLOCK_BYTES],
     };
-    let read = unpacker.read(&mut |member, content| reader.read_member(member, content));
-    let (end, fault) = match read {
-        Ok(end) => (Some(end), None),
-        Err(Halt::Fault(fault)) => (None, Some(*fault)),
+    let read =
+        unpacker.read_with_framing(&mut |member, content| reader.read_member(member, content));
+    let (end, framing, fault) = match read {
+        Ok((end, framing)) => (Some(end), framing, None),
+        Err(Halt::Fault(fault)) => (None, Framing::default(), Some(*fault)),
         Err(halt) => return Err(halt.into_error(path)),
     };
-    reader.finish(end, fault)
+    reader.finish(end, &framing, fault)
 }
 
 /// Calls `visit` for each file of a verified archive, in archive order, and returns the number of
@@ -442,7 +445,12 @@ impl ArchiveReader<'_, '_> {
     }
 
     /// Compares the members with the manifest. `fault` is the damage that stopped reading, if any.
-    fn finish(self, end: Option<End>, fault: Option<Fault>) -> Result<ReadResult, Error> {
+    fn finish(
+        self,
+        end: Option<End>,
+        framing: &Framing,
+        fault: Option<Fault>,
+    ) -> Result<ReadResult, Error> {
         let ArchiveReader {
             path,
             members,
@@ -463,7 +471,14 @@ impl ArchiveReader<'_, '_> {
             None => match fault {
                 Some(fault) => result.findings.add(fault),
                 None => {
-                    let (foreign, findings) = Foreign::of(path, &members);
+                    let (foreign, findings) = match Snapshot::of(path, &members) {
+                        Some(snapshot) => {
+                            let Verified { foreign, findings, refusal } = snapshot.verify(framing);
+                            result.refusal = refusal;
+                            (foreign, findings)
+                        }
+                        None => Foreign::of_tree(path, &members),
+                    };
                     (result.foreign, result.findings) = (Some(foreign), findings);
                     result.may_wrap = members.values().any(|member| member.may_hold_snapshot)
                         && !members.keys().any(|name| is_in_place_of_log(name));

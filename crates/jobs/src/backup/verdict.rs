@@ -7,6 +7,7 @@ use crate::event::Observer;
 use crate::model::remedy::Wording;
 use crate::model::{Finding, Findings, Rule, Severity};
 use crate::node::NodeState;
+use crate::store::servers::recorded_without_secrets;
 use crate::store::{Input, Level, StoreError};
 use crate::vfs::Fs;
 
@@ -52,7 +53,7 @@ impl Verdict {
 
 impl Packed {
     /// The findings about the archive, and the errors of its store. Those count as warnings, because
-    /// the archive was made.
+    /// the archive was made. The note that the store holds no secrets is included.
     #[doc(hidden)]
     pub fn all_findings(&self) -> Findings {
         let recorded = self.verdict.findings.iter().map(VerdictFinding::read);
@@ -62,6 +63,8 @@ impl Packed {
         let errors = recorded.filter(|it| it.is_error() && !is_told(it));
         let mut findings = self.findings.clone();
         findings.extend(errors.map(|it| it.as_severity(Severity::Warning)));
+        let recorded = self.verdict.findings.iter().map(VerdictFinding::read);
+        findings.extend(recorded.filter_map(|it| recorded_without_secrets(&it)));
         findings
     }
 }
@@ -72,7 +75,8 @@ impl Checked {
     pub fn all_findings(&self) -> Findings {
         let mut findings = self.findings.clone();
         let Some(manifest) = &self.manifest else { return findings };
-        findings.extend(manifest.verdict.findings.iter().map(VerdictFinding::read));
+        let recorded = manifest.verdict.findings.iter().map(VerdictFinding::read);
+        findings.extend(recorded.map(|it| recorded_without_secrets(&it).unwrap_or(it)));
         if manifest.verdict.sound.is_none() {
             let reason = manifest.verdict.not_judged.as_deref();
             let reason = reason.unwrap_or("the manifest records no reason");

@@ -9,9 +9,10 @@ use serde::Serialize;
 use crate::compare::nodes::{
     Cluster, ConflictKind, GroupVerdict, JointGroups, LeftOut, LeftOutKind, NodeView, WhyNotKind,
 };
-use crate::model::remedy::{Advice, Loss, Lost, Procedure};
-use crate::model::{IndexRange, LogIndex, Server, Suffrage, Term};
+use crate::model::remedy::{Advice, Loss, Lost, Procedure, Remedy};
+use crate::model::{Finding, Findings, IndexRange, LogIndex, Server, Suffrage, Term};
 use crate::node::{Evidence, Log, NodeState};
+use crate::store::etcd_wal::START_FROM_COPY;
 use crate::store::servers::questions::{Kept, PeersJson};
 use crate::store::servers::questions::{Means, RecoveryStep};
 use crate::store::servers::{self, Recovers, UNKNOWN_PROGRAM};
@@ -275,6 +276,27 @@ pub fn renamed_voter<'c>(
         .then_some((verdict, node))
 }
 
+/// The node, if it is the only one given, and its only error is that it is a copy which needs a recovery
+/// before its first start. `findings` are those of the comparison.
+#[doc(hidden)]
+pub fn lone_copy<'c>(
+    cluster: &'c Cluster,
+    findings: &Findings,
+) -> Option<(&'c GroupVerdict, &'c NodeView)> {
+    let ([verdict], [node]) = (cluster.groups.as_slice(), cluster.nodes.as_slice()) else {
+        return None;
+    };
+    let is_copy = findings.errors() == 1 && findings.iter().any(|it| start_from_copy(it).is_some());
+    is_copy.then_some((verdict, node))
+}
+
+fn start_from_copy(finding: &Finding) -> Option<&Procedure> {
+    match finding.remedy()? {
+        Remedy::Procedure(procedure) if procedure.name == START_FROM_COPY => Some(procedure),
+        _ => None,
+    }
+}
+
 /// The node from which a cluster is recovered.
 pub struct Survivor<'s> {
     /// The verdict on its group.
@@ -416,7 +438,15 @@ impl Survivor<'_> {
         let backup = "back up every remaining node before you start any of them".to_owned();
         let by_person = |say: String| RecoveryStep::new(say, Means::Person);
         let last = [join].into_iter().chain(server.operation.after_start.map(str::to_owned));
-        let steps = [backup, way.start].map(by_person).into_iter().chain(way.then);
+        let findings = node.findings();
+        let of_copy = findings.iter().find_map(start_from_copy);
+        // The store of a copy has the entries that its log seems to lack.
+        let lacks = view.lacks.iter().copied().filter(|_| of_copy.is_none());
+        let start = match of_copy {
+            Some(own) => own.steps.iter().filter_map(|step| step.say.clone()).collect(),
+            None => vec![way.start],
+        };
+        let steps = [backup].into_iter().chain(start).map(by_person).chain(way.then);
         let steps: Vec<RecoveryStep> = steps.chain(last.map(by_person)).collect();
         let in_words = |RecoveryStep { say, means, .. }: &RecoveryStep| match means {
             Means::Command(command) => format!("{say}: {command}"),
@@ -428,7 +458,7 @@ impl Survivor<'_> {
             keep: view.path.clone(),
             last_index: view.last_index,
             last_term: view.last_term,
-            lost: discarded.into_iter().chain(view.lacks.iter().copied()).collect(),
+            lost: discarded.into_iter().chain(lacks).collect(),
             missing_voters: verdict.servers.saturating_sub(verdict.given),
             peers,
             steps: steps.iter().map(in_words).collect(),

@@ -9,8 +9,9 @@ use crate::inspect::{
     Error, GroupView, Outcome, Overview, RequestStats, SizeBucket, SizeStats, SpaceView, Stats,
     TermStats, TimesView, chosen_groups, fault_or_error, requests,
 };
-use crate::model::{EntryHead, EntryKind, GroupId, IndexRange};
+use crate::model::{EntryHead, EntryKind, Finding, GroupId, IndexRange, Remedy};
 use crate::node::{HeadVisitor, Log, NodeState, advise};
+use crate::store::etcd_wal::BEFORE_UPGRADE;
 use crate::store::{Input, Level, Store};
 
 /// Maximum number of rows in the per-term statistics.
@@ -55,6 +56,7 @@ pub(super) fn counted_overview(
     let mut findings = node.damage;
     // `node.broken` holds all findings that are not in `node.damage`. Those of severity `Info` are
     // dropped, because the overview shows the same facts.
+    counts.blocks_upgrade = node.broken.iter().filter_map(blocks_upgrade).collect();
     findings.merge(node.broken.without_infos());
     findings.extend(store.space_findings());
     advise(source, &mut findings);
@@ -73,9 +75,16 @@ pub(super) fn counted_overview(
     Ok((Outcome { overview, findings, identity: node.identity }, counts))
 }
 
+/// The message of `finding`, if it is about data with which a newer release of the server stops.
+fn blocks_upgrade(finding: &Finding) -> Option<String> {
+    let is_so = matches!(finding.remedy()?, Remedy::Procedure(it) if it.name == BEFORE_UPGRADE);
+    is_so.then(|| finding.message_and_detail().0)
+}
+
 /// Counters for the statistics.
 #[derive(Default)]
 pub(super) struct Counts {
+    pub blocks_upgrade: Vec<String>,
     sizes: Histogram,
     /// Entry counts by payload size, where each size is rounded up to a power of two. These counts
     /// cannot be derived from `sizes`, because that histogram puts a power of two into the same

@@ -26,6 +26,9 @@ pub struct Contents {
     /// What fills the data directory. Absent for a log that is in none, with `--alone` and with `--state`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub directory: Option<Directory>,
+    /// Only with `--stats`: the newer releases of the server that would stop on this node, and why.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub blocks_upgrade: Vec<String>,
 }
 
 /// The overview of the log that the server would use, and statistics that include the entries before
@@ -43,6 +46,7 @@ pub fn statistics_of(
     let with_counts = true;
     let (mut outcome, mut counts) =
         counted_overview((&*opened).into(), group, with_counts, observer)?;
+    let blocks_upgrade = std::mem::take(&mut counts.blocks_upgrade);
     let groups = chosen_groups(opened.store.as_ref(), group)?;
     if opened.store.reach_back().is_some() {
         counts = Counts::of(opened.store.as_ref(), &groups, observer)?;
@@ -53,7 +57,7 @@ pub fn statistics_of(
     let server = source.description.server();
     let requests = requests::count(source.store, &groups, server, visit, observer)?;
     outcome.overview.stats = Some(counts.stats(outcome.overview.space, requests));
-    let mut contents = Contents { keys: keys.stats(), ..Contents::default() };
+    let mut contents = Contents { keys: keys.stats(), blocks_upgrade, ..Contents::default() };
     if let Some(fs) = beside
         && let Some(path) = KeyValueFile::beside(fs, &source.description.store)
     {

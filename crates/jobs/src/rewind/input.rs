@@ -193,7 +193,7 @@ impl Input {
         let path = file.path.clone();
         self.fs = Arc::clone(&file.fs);
         let unread = |error| Error::Archive(path.clone(), Box::new(error));
-        let checked = file.verify(Level::Full, observer).map_err(unread)?;
+        let checked = file.verify_data(Level::Full, observer).map_err(unread)?;
         if checked.findings.errors() > 0 {
             return Err(unread(backup::Error::Damaged {
                 path: path.clone(),

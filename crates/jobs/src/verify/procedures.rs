@@ -2,15 +2,13 @@
 
 use std::path::Path;
 
+use crate::backup::procedures::name_for_tar;
 use crate::model::remedy::{Advice, Loss, Procedure, Word};
-use crate::store::quoted_path;
 
 /// The way to the remedies of a node in `archive`.
 pub(super) fn unpacking(archive: &Path, is_tar: bool) -> Advice {
     let dir = || Word::Unused(archive.to_owned(), ".unpacked");
-    // GNU tar takes a colon before the first slash for the end of a host's name.
-    let has_colon = archive.as_os_str().as_encoded_bytes().contains(&b':');
-    let name = quoted_path(&Path::new(if has_colon { "." } else { "" }).join(archive));
+    let name = name_for_tar(archive);
     let unpack = match archive.extension() {
         _ if is_tar => Some(format!(" && tar -xf {name} -C ")),
         Some(extension) if extension == "zip" => Some(format!(" && unzip -q {name} -d ")),

@@ -4,6 +4,7 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crate::backup::procedures::repack_as_file;
 use crate::backup::{self, Checked, Foreign, Innermost, Spooled};
 use crate::event::{Event, Observer};
 use crate::model::GroupId;
@@ -246,6 +247,11 @@ impl Check<'_> {
         archive.archive_bytes = fs.metadata(path).map_or(archive.archive_bytes, |it| it.size_bytes);
         if inner_path != path {
             archive.sha256 = None;
+            if matches!(archive.foreign, Some(Foreign::Snapshot { .. })) {
+                archive
+                    .findings
+                    .update(|it| it.advice = it.advice.take().map(|_| repack_as_file(path)));
+            }
             if let Some(Found::Archive(evidence)) = &mut report.found {
                 evidence.push(format!("read as {}", inner_path.display()));
             }

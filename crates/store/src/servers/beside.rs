@@ -4,8 +4,6 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use data_encoding::BASE64;
-
 use crate::api::{StoreError, place_of};
 use crate::containers::bolt::{Pages, read_metas, survey};
 use crate::io::files::bytes_at;
@@ -90,28 +88,4 @@ pub(super) fn is_damaged_sqlite(fs: &dyn Fs, path: &Path) -> bool {
         Some(is_cut || !head.starts_with(b"SQLite format 3\0"))
     };
     check() == Some(true)
-}
-
-/// The first block of a PEM file.
-pub(super) struct Pem {
-    headers: Vec<(String, String)>,
-    pub bytes: Vec<u8>,
-}
-
-impl Pem {
-    pub fn read(file: &[u8]) -> Option<Pem> {
-        let (_, rest) = std::str::from_utf8(file).ok()?.split_once("-----BEGIN ")?;
-        let lines = rest.split_once("-----END ")?.0.lines().skip(1);
-        let (headers, body): (Vec<_>, Vec<_>) = lines.partition(|line| line.contains(':'));
-        let header = |line: &str| {
-            line.split_once(':').map(|(name, value)| (name.into(), value.trim().into()))
-        };
-        let body: String = body.into_iter().map(str::trim).collect();
-        let bytes = BASE64.decode(body.as_bytes()).ok().filter(|bytes| !bytes.is_empty())?;
-        Some(Pem { headers: headers.into_iter().filter_map(header).collect(), bytes })
-    }
-
-    pub fn header(&self, wanted: &str) -> Option<&str> {
-        self.headers.iter().find(|(name, _)| name == wanted).map(|(_, value)| value.as_str())
-    }
 }

@@ -23,6 +23,7 @@ pub mod keys;
 mod logs;
 mod node_id;
 mod owner;
+mod pem;
 mod procedures;
 #[doc(hidden)]
 pub mod questions;
@@ -71,6 +72,8 @@ pub use set_aside::original_of;
 pub(crate) use unknown::IN_RAFT_FOLDER;
 #[doc(hidden)]
 pub use unknown::UNKNOWN_PROGRAM;
+#[doc(hidden)]
+pub use vault::ha_storage::recorded_without_secrets;
 #[doc(hidden)]
 pub use {dkron::jobs, questions::Questions, undo::Undo};
 #[doc(hidden)]

@@ -10,8 +10,8 @@ use crate::servers::families::{by_commands, is_unclaimed};
 use crate::servers::questions::{Claim, Observation, Problem};
 use crate::servers::releases::{LogStore, PeersFile, Release, Releases, refuses_times};
 use crate::servers::vault::{
-    RESERVED_BYTES, STATE_FILE, UNPROVEN_VALUES, VAULT, is_vault_command, keep_node_id, lost_state,
-    undo, values,
+    RESERVED_BYTES, STATE_FILE, UNPROVEN_VALUES, VAULT, ha_storage, is_vault_command, keep_node_id,
+    lost_state, undo, values,
 };
 use crate::servers::{Commands, Facts, IdFile, Owner, Questions, Recovers, decoders};
 use crate::servers::{Saved, SavedForm};
@@ -47,7 +47,7 @@ static FACTS: Facts = Facts {
             refuses_nonvoters: None,
         }),
         state_file: Some(STATE_FILE),
-        checks: &[lost_state],
+        checks: &[lost_state, ha_storage::without_secrets],
         changed_values: Some(values::changed_values),
         ..Facts::NONE.files
     },

@@ -3,6 +3,7 @@
 mod barrier;
 mod deletions;
 mod flaws;
+pub(super) mod ha_storage;
 pub(super) mod keys;
 pub(super) mod request;
 mod seal;
@@ -86,7 +87,7 @@ static FACTS: Facts = Facts {
         }),
         raft_state: &["raft/raft.db", STATE, "node-id"],
         state_file: Some(STATE_FILE),
-        checks: &[lost_state],
+        checks: &[lost_state, ha_storage::without_secrets],
         removal: Some(removal),
         changed_values: Some(values::changed_values),
         ..Facts::NONE.files

@@ -29,7 +29,10 @@ pub const BYTES_MAX: usize = 64 << 20;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum NoSummary {
-    /// It was cut or edited.
+    /// It ends too early, after this many bytes.
+    #[error("the summary is truncated after {0} {unit}", unit = if *.0 == 1 { "byte" } else { "bytes" })]
+    Truncated(usize),
+    /// It was edited or damaged.
     #[error("the summary is damaged or incomplete: {0}")]
     Damaged(String),
     /// A later raftlog wrote it.
@@ -102,7 +105,7 @@ impl Summary {
     /// See [`NoSummary`].
     pub fn from_json(bytes: &[u8]) -> Result<Summary, NoSummary> {
         let decoded = text::text_of(bytes);
-        let (version, json) = text::locate(&decoded)?;
+        let (version, json) = text::locate(&decoded, bytes.len())?;
         if version != VERSION {
             return Err(NoSummary::Newer(format!("version {version}")));
         }

@@ -8,6 +8,7 @@
 
 mod auth;
 mod changed;
+mod copied;
 mod covered;
 mod db;
 mod driver;
@@ -36,6 +37,7 @@ mod settings;
 mod start;
 mod tail;
 mod usage;
+pub(crate) mod v2;
 mod values;
 #[doc(hidden)]
 pub mod write;
@@ -53,9 +55,7 @@ pub(crate) use member::{REFUSALS, is_cut_segment, reads_snap_files};
 pub(crate) use misplaced::misplaced_leaves;
 pub(crate) use past::version_in;
 #[doc(hidden)]
-pub use procedures::RESTORE_FILE;
-#[doc(hidden)]
-pub use procedures::rebuilds_without_backup;
+pub use procedures::{BEFORE_UPGRADE, RESTORE_FILE, START_FROM_COPY, rebuilds_without_backup};
 pub use read::EtcdWalStore;
 pub(crate) use renamed::{DERIVED_NAMES_MAX, needed_names};
 pub use salvage::{EtcdWalSalvage, store_without_log};

@@ -1,9 +1,12 @@
 //! What a log shows of its member's past. That decides whether the log alone can rebuild the
 //! key-value store.
 
+use std::collections::VecDeque;
+
 use crate::api::release::Release;
 use crate::formats::etcd_wal::db::parse_release;
 use crate::formats::etcd_wal::format::EntryParts;
+use crate::formats::etcd_wal::v2::is_refused_request;
 use raftlog_model::bytes::{Field, fields};
 use raftlog_model::{IndexRange, LogIndex};
 
@@ -11,6 +14,8 @@ use raftlog_model::{IndexRange, LogIndex};
 const VERSION_ENTRY_BYTES_MAX: usize = 128;
 /// So many changes of the version are kept. A cluster has one for each upgrade.
 const VERSIONS_MAX: usize = 256;
+/// So many of the newest requests of the v2 API are kept, because a new leader may replace some.
+const V2_REQUESTS_MAX: usize = 256;
 const NORMAL_ENTRY: u64 = 0;
 
 /// Collected while the records are read.
@@ -18,6 +23,8 @@ const NORMAL_ENTRY: u64 = 0;
 pub struct Past {
     /// The entries that set the cluster's version, by ascending index.
     versions: Vec<(u64, Release)>,
+    /// The last entries with a request of the v2 API, by ascending index.
+    v2_requests: VecDeque<u64>,
     /// The last entry that changes the members, or 0.
     pub members_changed_at: u64,
     /// If the member was restored from a saved snapshot: the entry up to which its store stands in
@@ -30,10 +37,15 @@ impl Past {
     pub fn see_entry(&mut self, entry: &EntryParts, record: &[u8]) {
         // A new leader has replaced the entries from here on.
         while self.versions.pop_if(|(index, _)| *index >= entry.index).is_some() {}
+        while self.v2_requests.pop_back_if(|index| *index >= entry.index).is_some() {}
+        let payload = entry.payload.clone().and_then(|it| record.get(it)).unwrap_or_default();
         if entry.code != NORMAL_ENTRY {
             self.members_changed_at = entry.index;
+        } else if is_refused_request(payload) {
+            self.v2_requests.drain(..self.v2_requests.len().saturating_sub(V2_REQUESTS_MAX));
+            self.v2_requests.push_back(entry.index);
         } else if record.len() < VERSION_ENTRY_BYTES_MAX
-            && let Some(version) = entry.payload.clone().and_then(|it| version_in(record.get(it)?))
+            && let Some(version) = version_in(payload)
         {
             self.versions.drain(..self.versions.len().saturating_sub(VERSIONS_MAX));
             self.versions.push((entry.index, version));
@@ -45,6 +57,11 @@ impl Past {
         if term == 1 && index > 0 {
             self.restored_at.get_or_insert(index);
         }
+    }
+
+    /// The last entry with a request of the v2 API that is not one of etcd's own.
+    pub fn last_v2_request(&self) -> Option<u64> {
+        self.v2_requests.back().copied()
     }
 
     /// The newest version of the cluster, if the log still has the entry that set it.

@@ -11,6 +11,12 @@ use raftlog_vfs::parent_of;
 /// The name of the procedure that joins a backup with the log.
 pub const RESTORE_FILE: &str = "restore-file";
 const WITH_BACKUP: &str = " --base BACKUP";
+/// The name of the procedure that makes a cluster from a copy which is no member of any.
+pub const START_FROM_COPY: &str = "start-from-copy";
+/// The name of the procedure for data with which the next release does not start.
+pub const BEFORE_UPGRADE: &str = "before-upgrade";
+const LATER_WRITES_LOST: &str =
+    "The new cluster does not have the writes that were made after the copy";
 const RESTORE_AGAIN: &str =
     "restore the snapshot again into a new directory, and use its log as well as its store";
 
@@ -156,6 +162,54 @@ pub(super) fn join_after_removal(id: u64) -> Procedure {
         .step(&check, [])
         .step(join, [])
         .step(alone, [])
+}
+
+/// For a copy of `etcdctl backup`, whose store may be empty.
+pub(super) fn force_new_cluster(is_empty: bool) -> Procedure {
+    let loss = match is_empty {
+        true => {
+            "The new cluster has no v3 keys, so restore a snapshot from `etcdctl snapshot save` \
+             instead if you need them"
+        }
+        false => LATER_WRITES_LOST,
+    };
+    Procedure::new(START_FROM_COPY, Loss::LaterWrites)
+        .say(loss)
+        .say("start etcd on this directory with its usual flags and --force-new-cluster")
+        .say("when etcd responds, restart it without that flag")
+        .say("set the member's peer URL with `etcdctl member update` before you add other members")
+        .local()
+}
+
+/// For such a copy whose store is ahead of its log.
+pub(super) fn new_cluster_from_store() -> Procedure {
+    Procedure::new(START_FROM_COPY, Loss::LaterWrites)
+        .say(
+            "Do not use --force-new-cluster with this copy: its store is ahead of its log, so etcd \
+             would drop new writes",
+        )
+        .say(&format!("{LATER_WRITES_LOST}, or any keys of the v2 API"))
+        .say(
+            "in this directory, run `ETCDCTL_API=3 etcdctl snapshot restore member/snap/db \
+             --skip-hash-check --data-dir NEW` with the member's --name, --initial-cluster and \
+             --initial-advertise-peer-urls, and start etcd on NEW",
+        )
+        .local()
+}
+
+/// For data of the v2 API.
+pub(super) fn remove_v2_data(has_keys: bool) -> Procedure {
+    let first = match has_keys {
+        true => {
+            "before you upgrade to 3.6, copy the v2 keys that you need to the v3 API, delete all \
+             v2 keys, users and roles, and stop all v2 clients"
+        }
+        false => "before you upgrade to 3.6, stop all v2 clients, and delete any v2 keys",
+    };
+    Procedure::new(BEFORE_UPGRADE, Loss::Nothing).say(first).say(
+        "then let every member take a new snapshot, which a lower --snapshot-count speeds up, and \
+         verify it again",
+    )
 }
 
 /// For an only member that has `lost` entries, of which only its `snapshots` still tell.

@@ -12,6 +12,7 @@ use crate::api::{
     StoreFile, fault_with_message, reject_named_group,
 };
 use crate::formats::etcd_wal::changed::{PutReader, Puts, Rows, ValueCheck};
+use crate::formats::etcd_wal::copied::unforced_copy;
 use crate::formats::etcd_wal::db::{self, Database};
 use crate::formats::etcd_wal::follow::{EtcdWalFollower, Position};
 use crate::formats::etcd_wal::format::{SEGMENT_BYTES, State};
@@ -25,7 +26,7 @@ use crate::formats::etcd_wal::segments::{
 };
 use crate::formats::etcd_wal::start::{self, Start};
 use crate::formats::etcd_wal::tail::written_bytes;
-use crate::formats::etcd_wal::{CLUSTER_ID_KEY, NODE_ID_KEY, PROFILE, auth, settings};
+use crate::formats::etcd_wal::{CLUSTER_ID_KEY, NODE_ID_KEY, PROFILE, auth, settings, v2};
 use crate::io::sparse_index::FilePosition;
 use raftlog_model::remedy::{LostFile, Obstacle, Remedy, RepairEffect, WithoutBackup};
 use raftlog_model::{
@@ -236,7 +237,9 @@ impl EtcdWalStore {
             _lock: lock,
         };
         let database = store.database.as_ref().filter(|_| !has_wrong_index);
-        findings.extend(database.and_then(|it| store.database_ahead_finding(it)));
+        // The store of such a copy is ahead of its log without any loss.
+        let copy = database.map(|it| unforced_copy(it, &store.log, &store.start)).transpose()?;
+        findings.extend(copy.flatten().or_else(|| store.database_ahead_finding(database?)));
         findings.into_iter().for_each(|finding| store.add(finding.in_group(&GroupId::Unnamed)));
         Ok(store)
     }
@@ -301,6 +304,8 @@ impl EtcdWalStore {
             self.findings.iter().cloned().chain(later).chain(changed).collect();
         self.without_damaged_store(&mut findings);
         findings.extend(database.map(|it| removal(it, &self.log)).transpose()?.flatten());
+        let fs = self.fs.as_ref();
+        findings.extend(database.and_then(|it| v2::note(fs, it, &self.log, &self.start)));
         Ok(Examined {
             findings,
             checked_bytes,

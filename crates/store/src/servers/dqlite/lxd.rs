@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use crate::servers::beside::{Pem, do_without, is_damaged_sqlite, read, refused};
+use crate::servers::beside::{do_without, is_damaged_sqlite, read, refused};
+use crate::servers::pem::Pem;
 use crate::servers::{Commands, Recognised};
 use raftlog_model::Finding;
 use raftlog_vfs::Fs;

@@ -1,4 +1,5 @@
-//! The form of a certificate (RFC 5280, 4.1) in DER. Releases of Go differ in how much of it they check.
+//! The form of a certificate (RFC 5280, 4.1) and of a private key in DER. Releases of Go differ in how
+//! much of it they check.
 
 const BOOLEAN: u8 = 0x01;
 const INTEGER: u8 = 0x02;
@@ -11,6 +12,7 @@ const GENERALIZED_TIME: u8 = 0x18;
 const SEQUENCE: u8 = 0x30;
 const SET: u8 = 0x31;
 const VERSION: u8 = 0xa0;
+const CURVE: u8 = 0xa0;
 const EXTENSIONS: u8 = 0xa3;
 /// The bit of a tag whose content is elements.
 const CONSTRUCTED: u8 = 0x20;
@@ -108,4 +110,31 @@ pub(super) fn is_sound_certificate(bytes: &[u8]) -> Option<bool> {
         is_sound &= is_well_formed(value);
     }
     Some(is_sound)
+}
+
+/// A private key on an elliptic curve.
+pub(super) struct EcKey<'d> {
+    /// The object id of the curve.
+    pub curve: &'d [u8],
+    /// The private number, big-endian.
+    pub private: &'d [u8],
+}
+
+impl<'d> EcKey<'d> {
+    /// Reads a key that stands alone (RFC 5915), or is wrapped in PKCS #8 (RFC 5208).
+    pub fn read(mut bytes: &'d [u8]) -> Option<EcKey<'d>> {
+        let mut key = expect(&mut bytes, SEQUENCE)?;
+        let mut outer_curve = None;
+        let mut version = expect(&mut key, INTEGER)?;
+        if version == [0] {
+            let algorithm = &mut expect(&mut key, SEQUENCE)?;
+            expect(algorithm, OBJECT_ID)?;
+            outer_curve = Some(expect(algorithm, OBJECT_ID)?);
+            key = expect(&mut expect(&mut key, OCTET_STRING)?, SEQUENCE)?;
+            version = expect(&mut key, INTEGER)?;
+        }
+        let private = expect(&mut key, OCTET_STRING).filter(|_| version == [1])?;
+        let curve = outer_curve.or_else(|| expect(&mut expect(&mut key, CURVE)?, OBJECT_ID))?;
+        Some(EcKey { curve, private })
+    }
 }

@@ -22,8 +22,8 @@ use crate::containers::bolt::is_overlooked;
 use crate::containers::btree::KEY_OF_PAGE;
 use crate::formats::etcd_wal::format::SEGMENT_BYTES;
 use crate::formats::etcd_wal::{
-    Alarm, CLUSTER_ID_KEY, REFUSALS, RESTORE_FILE, alarms, is_cut_segment, lone_store,
-    misplaced_leaves, request, snap_dir,
+    Alarm, CLUSTER_ID_KEY, REFUSALS, RESTORE_FILE, START_FROM_COPY, alarms, is_cut_segment,
+    lone_store, misplaced_leaves, request, snap_dir,
 };
 use crate::servers::facts::{
     EntryFacts, Expected, FileFacts, LogFacts, MemberFacts, OperationFacts, Spot, StartupFacts,
@@ -237,6 +237,8 @@ fn effect(case: Case<'_>) -> Effect {
         Some(Remedy::Procedure(procedure)) => [MOVE_AWAY, RESTORE_FILE].contains(&procedure.name),
         remedy => matches!(remedy, Some(Remedy::RestoreFile(..) | Remedy::MoveAway(..))),
     };
+    let is_copy =
+        matches!(case.finding.remedy(), Some(Remedy::Procedure(it)) if it.name == START_FROM_COPY);
     // The reader gives a damaged meta page an index only if the log has every entry from there on.
     let is_replayed = case.file_name() == "db" && case.finding.index.is_some();
     // An only voter begins its term with an empty entry, so the store then skips no write.
@@ -263,6 +265,7 @@ fn effect(case: Case<'_>) -> Effect {
         {
             Effect::Fails
         }
+        (Rule::DOUBTFUL_MEMBERS, true) if is_copy => Effect::Fails,
         (Rule::REMOVED_NODE, true) => Effect::Fails,
         // It ignores a snapshot that its log does not name.
         (Rule::STATE_MISMATCH, true) if case.file_name().ends_with(".snap") => Effect::Loses,

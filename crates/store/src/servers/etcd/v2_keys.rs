@@ -3,17 +3,13 @@
 
 use std::path::Path;
 
-use crate::servers::etcd::request::bytes_in;
+use crate::formats::etcd_wal::v2::{KEYS, has_path, method_and_path};
 use raftlog_model::{Entry, EntryKind};
-use raftlog_vfs::{Fs, OpenMode, parent_of, read_exact_at};
+use raftlog_vfs::{Fs, parent_of};
 
 /// For a step that makes a member from a store, where nobody has looked for such keys.
 pub(super) const NOT_IN_STORE: &str =
     "If clients use etcd's v2 API, its keys are lost too, because they are not in the store";
-
-/// How a key of a client begins in the JSON of a `.snap` file. In a value, the quotes would be escaped.
-const IN_SNAPSHOT: &[u8] = br#""Path":"/1/"#;
-const BLOCK_BYTES: usize = 1 << 20;
 
 pub(super) fn find(
     fs: &dyn Fs,
@@ -22,34 +18,17 @@ pub(super) fn find(
 ) -> Option<&'static str> {
     let files = fs.list(parent_of(store)).unwrap_or_default();
     let mut newest_first = files.iter().rev().filter(|it| it.extension() == Some("snap".as_ref()));
-    let has_keys = newest_first.find_map(|it| has_key(fs, it).ok()).unwrap_or(false)
+    let has_keys = newest_first
+        .find_map(|it| has_path(fs, it, |path| path.starts_with(KEYS)).ok())
+        .unwrap_or(false)
         || entries
             .filter(|it| it.kind == EntryKind::Command)
             .any(|it| sets_key(it.payload_bytes()));
     has_keys.then_some("the keys of etcd's v2 API")
 }
 
-fn has_key(fs: &dyn Fs, snapshot: &Path) -> std::io::Result<bool> {
-    let size_bytes = fs.metadata(snapshot)?.size_bytes;
-    let file = fs.open(snapshot, OpenMode::Read)?;
-    let mut block = Vec::new();
-    // The blocks overlap, so that no match is split.
-    for at in (0..size_bytes).step_by(BLOCK_BYTES - IN_SNAPSHOT.len()) {
-        block.resize(usize::try_from(size_bytes - at).unwrap_or(BLOCK_BYTES).min(BLOCK_BYTES), 0);
-        read_exact_at(file.as_ref(), at, &mut block)?;
-        if block.windows(IN_SNAPSHOT.len()).any(|it| it == IN_SNAPSHOT) {
-            return Ok(true);
-        }
-    }
-    Ok(false)
-}
-
-/// Such a request is stored as it is, and not inside an `InternalRaftRequest`, whose field 2 is no method.
 fn sets_key(request: &[u8]) -> bool {
-    const METHOD: u64 = 2;
-    const PATH: u64 = 3;
-    matches!(bytes_in(request, METHOD), Some(b"PUT" | b"POST"))
-        && bytes_in(request, PATH).is_some_and(|path| path.starts_with(b"/1/"))
+    matches!(method_and_path(request), Some((b"PUT" | b"POST", path)) if path.starts_with(KEYS))
 }
 
 #[cfg(test)]

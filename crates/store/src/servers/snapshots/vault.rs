@@ -195,6 +195,19 @@ pub(crate) fn has_value(fs: &dyn Fs, path: &Path, key: &[u8]) -> bool {
     found().is_some()
 }
 
+/// Whether the state file at `path` has a value for `key`, and for no other key.
+pub(crate) fn has_only_key(fs: &dyn Fs, path: &Path, key: &[u8]) -> bool {
+    let found = || {
+        let (pages, metas) = open(fs, path).ok()?;
+        let (all, _) = buckets(&pages, Root::Page(metas.used.root)).ok()?;
+        let root = all.into_iter().find(|it| it.name == DATA)?.root;
+        // A bucket with one key has no branch page.
+        let Visit::Leaf(leaf) = Walk::new(&pages, root).step()?.ok()? else { return None };
+        Some(leaf.element_count() == 1 && leaf.key(0) == key)
+    };
+    found() == Some(true)
+}
+
 /// Describes the last applied entry as a snapshot, leaving `size_bytes` and `verify_method` unset.
 /// `None` if no entry was applied.
 fn applied_snapshot(pages: &Pages, root: Root) -> Result<Option<Snapshot>, StoreError> {

@@ -1,6 +1,7 @@
 //! Finds a summary in text that has passed through a login, a terminal, an editor or `jq`.
 
 use serde::Deserialize;
+use serde_json::error::Category;
 
 use crate::compare::summary::file::NoSummary;
 
@@ -19,6 +20,11 @@ const BRACES_MAX: usize = 32;
 /// Whether `head`, the beginning of a file, is that of a summary.
 pub(super) fn begins(head: &[u8]) -> bool {
     let text = text_of(head.get(..HEAD_BYTES).unwrap_or(head));
+    // It may be truncated before the end of the mark.
+    let packed: String = text.trim_start_matches('\u{feff}').split_whitespace().collect();
+    if packed.strip_prefix('{').is_some_and(|rest| MARK.starts_with(rest)) {
+        return true;
+    }
     let is_reordered = head.len() >= HEAD_BYTES && INNER_KEYS.iter().any(|key| text.contains(key));
     let key = text.find(MARK).or(text.find(LARGE_KEY).filter(|_| is_reordered));
     // A log may have a summary among its payloads.
@@ -37,8 +43,9 @@ pub(super) fn text_of(bytes: &[u8]) -> String {
     }
 }
 
-/// The version of the summary in `text`, and the text from its opening brace on.
-pub(super) fn locate(text: &str) -> Result<(u64, &str), NoSummary> {
+/// The version of the summary in `text`, and the text from its opening brace on. `file_bytes` is the size
+/// of the file.
+pub(super) fn locate(text: &str, file_bytes: usize) -> Result<(u64, &str), NoSummary> {
     #[derive(Deserialize)]
     struct Version {
         raftlog_summary: u64,
@@ -53,11 +60,12 @@ pub(super) fn locate(text: &str) -> Result<(u64, &str), NoSummary> {
     // The last brace before the mark is the right one, unless the keys were reordered.
     from(braces().next_back().unwrap_or_default()).or_else(|error| {
         let reordered = braces().take(BRACES_MAX).find_map(|at| from(at).ok());
-        reordered.ok_or_else(|| match error.is_data() {
-            true => NoSummary::Damaged(
+        reordered.ok_or_else(|| match error.classify() {
+            Category::Eof => NoSummary::Truncated(file_bytes),
+            Category::Data => NoSummary::Damaged(
                 "it is not a complete JSON object with a version field".to_owned(),
             ),
-            false => NoSummary::Damaged(error.to_string()),
+            Category::Io | Category::Syntax => NoSummary::Damaged(error.to_string()),
         })
     })
 }
