@@ -371,7 +371,7 @@ fn a_sparse_snapshot_state_file_is_checked_against_its_crc() {
     fs::write(dir.path().join("meta.json"), meta).unwrap();
     let verify = |expected: i32, words: &str| {
         shell(dir.path(), "tar -Sczf b meta.json state.bin");
-        let (code, out, err) = raftlog_in(dir.path(), &["verify", "b"]);
+        let (code, out, err) = raftlog_in(dir.path(), &["verify", "-v", "b"]);
         assert!(code == expected && out.contains(words), "{code} {out}{err}");
     };
     // Only an archive with intact data gets the finding about its packing.
