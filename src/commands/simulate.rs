@@ -24,15 +24,19 @@ use crate::simulate::{
     self, Case, DiskModel, Engine, Flushing, Mode, Options, Order, Outcome, ShapeText, Simulated,
     StepList, TargetJob,
 };
+use crate::store::Format;
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::flags::*;
+use crate::ui::location;
 use crate::ui::opening::source_of;
 use crate::ui::quote::quoted_path;
-use crate::ui::report::output::{Output, tell};
+use crate::ui::report::output::tell;
 use crate::ui::report::simulation::{Answer, Setting};
 use crate::ui::report::{Exit, Source, document, simulation, words};
 use crate::ui::session::{Session, write_out};
+use crate::ui::step::Step;
+use crate::vfs::os::reader_has_left;
 use crate::vfs::sim::{Profile, Seed, Torn};
 
 pub use jobs::job_or_none;
@@ -46,9 +50,11 @@ pub struct Simulate {
     /// A store whose entry sizes and peak write rate are used for the simulation; it is only read
     pub path: Option<PathBuf>,
     /// The log engine to test: FastLog, or the raft-fastlog of Dkron Pro
-    #[arg(long, value_name = "ENGINE", default_value = "fastlog")]
+    ///
+    /// The default is raft-fastlog if the server of PATH can use it, and otherwise fastlog.
+    #[arg(long, value_name = "ENGINE")]
     #[arg(value_parser = one_of(&Engine::ALL, Engine::as_str))]
-    pub engine: Engine,
+    pub engine: Option<Engine>,
     /// Durability levels to test: -1 (low), 0 (mid), 1 (high) [default: all]
     #[arg(long, value_name = "LEVEL", value_delimiter = ',', allow_negative_numbers = true)]
     #[arg(allow_hyphen_values = true, value_parser = durability(), visible_alias = "raft-duration")]
@@ -153,11 +159,11 @@ pub struct Simulate {
     /// With --replay: write the files that the simulated crash left into a new directory
     #[arg(long, value_name = "DIR", requires = "replay", help_heading = ADVANCED)]
     pub keep: Option<PathBuf>,
-    /// Test every crash point, mode, device fault and job, and print each before the table
+    /// Test every crash point, mode, device fault and job, and print the results after the table
     #[arg(long)]
     pub details: bool,
     /// Also exit with 1 on dangerous losses that the level allows, such as a lost vote
-    #[arg(long)]
+    #[arg(long, help_heading = ADVANCED)]
     pub strict: bool,
     #[command(flatten)]
     pub live: LiveArgs,
@@ -172,10 +178,10 @@ pub fn run(session: &Session, arguments: &Simulate) -> Result<Exit> {
     }
     session.flags.output.refuse_stream("simulate")?;
     let is_json = session.flags.output.is_json();
-    let mut output = Output::stdout();
     let mut setting = Setting {
         each_mode: arguments.flush.is_some(),
         is_short_run: !shows_cases(session, arguments) && !asks_for_a_test(arguments),
+        is_strict: arguments.strict,
         ..Setting::default()
     };
     if setting.is_short_run {
@@ -188,21 +194,23 @@ pub fn run(session: &Session, arguments: &Simulate) -> Result<Exit> {
             return Ok((process::run(session, &options, count, dir)?, None));
         }
         let source = imitate_store(session, arguments, &mut options, &mut setting)?;
+        if let Some(server) = server_without_levels(arguments, &setting) {
+            let outcome = Outcome { result: Simulated::default(), findings: Vec::new() };
+            return Ok(((outcome, simulation::nothing_to_choose(server, session.out)), source));
+        }
         if session.context(Path::new("")).has_flag("--raft-duration")
             && options.engine == Engine::Fastlog
             // Otherwise the server is known, and may not be able to use raft-fastlog.
             && setting.server_note.is_none()
         {
-            let note =
-                "a server's --raft-duration is for raft-fastlog, but the table is for fastlog";
+            let note = "a server's --raft-duration is a setting of raft-fastlog, not of FastLog";
             setting.server_note = Some(note.to_owned());
             setting.raft_fastlog_command = setting::raft_fastlog_command(arguments, &options);
         }
         let done = match &arguments.replay {
             Some(case) => replay(session, arguments, &options, case)?,
             None => {
-                let (outcome, text) =
-                    simulate(session, arguments, &options, &mut setting, &mut output)?;
+                let (outcome, text) = simulate(session, arguments, &options, &mut setting)?;
                 answer = Some(Answer::of(&outcome, &setting));
                 (outcome, text)
             }
@@ -220,16 +228,16 @@ pub fn run(session: &Session, arguments: &Simulate) -> Result<Exit> {
         }
     };
     // A signal takes precedence over any finding. Broken guarantees are errors. Hazards (dangerous
-    // losses that the durability level allows) are warnings, and matter only with `--strict`.
+    // losses that the durability level allows) are warnings, and matter only with `--strict`. So do
+    // the known defects of raft-fastlog if nobody asked to test it: they are the answer, not a failure.
     let worst = outcome.findings.iter().map(|finding| finding.severity).max();
     let exit = match (session.interruption.exit(), worst) {
         (Some(exit), _) => exit,
-        (None, Some(Severity::Error)) => Exit::Findings,
-        (None, Some(Severity::Warning)) if arguments.strict => Exit::Findings,
+        (None, Some(Severity::Error)) if !setting.is_engine_of_store => Exit::Findings,
+        (None, Some(Severity::Error | Severity::Warning)) if arguments.strict => Exit::Findings,
         (None, _) => Exit::Ok,
     };
-    let has_reader = output.flush().is_continue();
-    let _reported_by_finish = output.write(&match is_json {
+    let written = write_out(&match is_json {
         true => document(&simulation::envelope_with(
             &outcome,
             answer,
@@ -239,7 +247,7 @@ pub fn run(session: &Session, arguments: &Simulate) -> Result<Exit> {
         )),
         false => text,
     });
-    let written = output.finish();
+    let has_reader = written.is_ok();
     if let Some(page) = &arguments.report
         && has_reader
         && !session.flags.messages.quiet
@@ -251,12 +259,39 @@ pub fn run(session: &Session, arguments: &Simulate) -> Result<Exit> {
     let first = outcome.findings.iter().find(|finding| Some(finding.severity) == worst);
     let first = first.filter(|_| exit != Exit::Ok || arguments.details);
     let explain = first.map(|finding| format!("raftlog explain {}", finding.code));
-    let next: Vec<String> = setting.raft_fastlog_command.into_iter().chain(explain).collect();
-    if !next.is_empty() && has_reader && !session.flags.messages.quiet {
-        tell(&format!("next: {}\n", next.join("\n      ")));
+    let next = next_step(session, arguments, &setting).into_iter().chain(explain.map(Step::run));
+    for (at, step) in next.enumerate().filter(|_| has_reader && !session.flags.messages.quiet) {
+        tell(&step.lines(if at == 0 { "next:" } else { "     " }, session.err));
     }
     session.print_duration();
     Ok(session.exit_after(written, exit))
+}
+
+/// The server of the store, if it can use neither engine and only a table was asked for.
+fn server_without_levels(arguments: &Simulate, setting: &Setting) -> Option<&'static str> {
+    let has_no_engine = arguments.engine.is_none() && setting.raft_fastlog_command.is_none();
+    setting.other_server.filter(|_| has_no_engine && setting.is_short_run)
+}
+
+/// What to do after reading the table, if the first line does not already say it.
+fn next_step(session: &Session, arguments: &Simulate, setting: &Setting) -> Option<Step> {
+    if let Some(command) = &setting.raft_fastlog_command {
+        return Some(Step::run(command));
+    }
+    let path = arguments.path.as_ref().filter(|_| arguments.replay.is_none())?;
+    let context = session.context(path);
+    if server_without_levels(arguments, setting).is_some() {
+        let say = "to see how an application that embeds FastLog would handle the same load";
+        Some(Step::both(say, context.rerun_with("--engine fastlog")))
+    } else if setting.format == Some(Format::RaftFastlog) {
+        let plan = location::command("migrate", path, " --to boltdb --in-place --dry-run");
+        Some(Step::both("to plan the move to BoltDB, stop the server and run", plan))
+    } else {
+        let is_estimate = arguments.disk.is_some() && !context.has_flag("--disk");
+        let is_choosing = setting.is_short_run && setting.server_note.is_none();
+        let say = "to measure the speeds, choose a directory on the disk of the log";
+        (is_estimate && is_choosing).then(|| Step::both(say, context.rerun_with("--dir DIR")))
+    }
 }
 
 /// Whether the output has more than the table: every mode, fault, job and failed case.
@@ -283,18 +318,27 @@ fn shorten(options: &mut Options, setting: &Setting) {
     options.jobs.clear();
 }
 
+/// The first of the given flags that raft-fastlog does not support.
+fn fastlog_flag(arguments: &Simulate) -> Option<&'static str> {
+    let flushings = arguments.flush.as_deref().unwrap_or_default();
+    match arguments {
+        Simulate { process: Some(_), .. } => Some("--process"),
+        given if given.strategy.contains(&Order::MemFirst) => Some("--strategy mem-first"),
+        _ if flushings.iter().any(|it| *it != Flushing::Immediate) => Some("--flush batch"),
+        _ => None,
+    }
+}
+
+/// Whether the store decides the engine. A case, a job and the flags of FastLog all imply FastLog.
+fn leaves_engine_open(arguments: &Simulate) -> bool {
+    let is_for_fastlog = arguments.replay.is_some() || arguments.jobs.iter().any(Option::is_some);
+    arguments.engine.is_none() && !is_for_fastlog && fastlog_flag(arguments).is_none()
+}
+
 /// Rejects FastLog-only flags if the engine under test is raft-fastlog.
 fn refuse_fastlog_flags(arguments: &Simulate) -> Result<()> {
-    if arguments.engine == Engine::Fastlog {
-        return Ok(());
-    }
-    let flushings = arguments.flush.as_deref().unwrap_or_default();
-    let flag = match arguments {
-        Simulate { process: Some(_), .. } => "--process",
-        given if given.strategy.contains(&Order::MemFirst) => "--strategy mem-first",
-        _ if flushings.iter().any(|flushing| *flushing != Flushing::Immediate) => "--flush batch",
-        _ => return Ok(()),
-    };
+    let flag = fastlog_flag(arguments).filter(|_| arguments.engine == Some(Engine::RaftFastlog));
+    let Some(flag) = flag else { return Ok(()) };
     let message = format!("--engine raft-fastlog has no {flag}");
     let command = "raftlog simulate --engine raft-fastlog --durability -1,0,1";
     Err(Failure::new(Kind::Usage, message).hint(command))
@@ -309,7 +353,7 @@ fn options_of(arguments: &Simulate) -> Options {
     let flushings = arguments.flush.as_deref().unwrap_or_default();
     let flushings = or_all(flushings, &[Flushing::Immediate, Flushing::SMALL_BATCH]);
     let options = Options {
-        engine: arguments.engine,
+        engine: Engine::Fastlog,
         modes: Mode::grid(&levels, &orders, &flushings),
         profiles: or_all(&arguments.profile, &[Profile::StrictPosix]),
         torn: arguments.torn,
@@ -328,8 +372,8 @@ fn options_of(arguments: &Simulate) -> Options {
         ..Options::default()
     };
     match arguments.engine {
-        Engine::Fastlog => options,
-        Engine::RaftFastlog => options.of_raft_fastlog(),
+        None | Some(Engine::Fastlog) => options,
+        Some(Engine::RaftFastlog) => options.of_raft_fastlog(),
     }
 }
 
@@ -360,6 +404,11 @@ fn imitate_store(
         .open(path, &session.open_options())
         .map_err(|error| session.opening_failure(path, error))?;
     session.refuse_set_aside(&opened)?;
+    if leaves_engine_open(arguments) && setting::can_use_raft_fastlog(&opened) {
+        *options = options.clone().of_raft_fastlog();
+        setting.is_engine_of_store = true;
+    }
+    setting.raft_fastlog_users = setting::raft_fastlog_users(&opened);
     let failed = |error| errors::for_store(error, &session.context(path));
     let log = opened.store.as_ref();
     let shape = simulate::shape_of(log, options.shape.steps).map_err(failed)?;
@@ -389,14 +438,12 @@ fn imitate_store(
     Ok(Some(source))
 }
 
-/// Simulates all modes. If `--details` was given, prints a row for each mode as it finishes.
-/// Returns the result, and the text that remains to be printed.
+/// Simulates all modes. Returns the result and its text.
 fn simulate(
     session: &Session,
     arguments: &Simulate,
     options: &Options,
     setting: &mut Setting,
-    output: &mut Output,
 ) -> Result<(Outcome, String)> {
     let replace_partial = true;
     let report = arguments.report.as_deref();
@@ -404,14 +451,7 @@ fn simulate(
     if arguments.disk.is_none() {
         setting.measured = Some(setting::measure(session, arguments, options, setting)?);
     }
-    let mut rows = simulation::Rows::new(options);
-    let groups = options.shape.groups.len() as u64;
     let prints_modes = !session.flags.output.is_json() && arguments.details;
-    if prints_modes {
-        let _reported_by_finish = output.write(&simulation::header(options, session.out));
-        let _reported_by_finish = output.write(&rows.heading(session.out));
-        let _reported_by_finish = output.flush();
-    }
     let watch = RefCell::new(session.watch());
     let closed = Cell::new(false);
     let mut observer = StopWhenClosed { watch: &watch, closed: &closed };
@@ -419,15 +459,8 @@ fn simulate(
         true => simulate::simulate,
         false => simulate::simulate_without_cases,
     };
-    let outcome = run(options, &session.clock, &mut observer, &mut |mode| {
-        if prints_modes && !closed.get() {
-            let row = rows.row(mode, groups);
-            let written = watch.borrow().print_above_bar(|| match output.write(&row) {
-                ControlFlow::Continue(()) => output.flush(),
-                stop => stop,
-            });
-            closed.set(written.is_break());
-        }
+    let outcome = run(options, &session.clock, &mut observer, &mut |_mode| {
+        closed.set(prints_modes && reader_has_left(std::io::stdout()));
     });
     drop(watch);
     let answer = Answer::of(&outcome, setting);
@@ -435,9 +468,11 @@ fn simulate(
         let command = session.context(target.path()).command_line();
         session.write_file(target, &simulation::page_with(&outcome, &answer, &command))?;
     }
-    let details = prints_modes.then(|| simulation::footer(&outcome, session.out) + "\n");
-    let answer = answer.text(&outcome.result, session.out);
-    Ok((outcome, details.unwrap_or_default() + &answer))
+    let mut text = answer.text(&outcome.result, session.out, session.flags.messages.verbose);
+    if prints_modes {
+        text = text + "\n" + &simulation::details(options, &outcome, session.out);
+    }
+    Ok((outcome, text))
 }
 
 /// Stops a simulation when nobody reads what it prints.

@@ -192,6 +192,8 @@ fn the_table_describes_the_workload_and_stderr_estimates_time_and_space() {
     let arguments = format!("--workload A --engine limit,redb --value-size 64KiB {SHORT}");
     let (code, stdout, stderr) = temp.bench(&arguments);
     assert_eq!(code, 0, "{stderr}");
+    let verdict = stdout.lines().next().expect("a line");
+    assert!(verdict.contains("speed target"), "{stdout}");
     assert!(stdout.contains("A   one writer, one entry per sync: level 1"), "{stdout}");
     for engine in ["limit ", "redb "] {
         assert!(stdout.lines().any(|line| line.contains(engine)), "{stdout}");

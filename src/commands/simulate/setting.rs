@@ -39,9 +39,7 @@ pub fn other_server(opened: &OpenStore, engine: Engine) -> Option<(&'static str,
         "{} cannot use {simulated}, so the table does not apply to this {own} log",
         server.name
     )];
-    lines.extend(
-        server.log.stores.iter().map(|it| format!("{} is opened {}", it.format, it.opened)),
-    );
+    lines.extend(server.log.stores.iter().map(|it| format!("{} is used {}", it.format, it.opened)));
     Some((server.name, lines.join("\n")))
 }
 
@@ -52,7 +50,7 @@ pub fn note_on_move(opened: &OpenStore, engine: Engine) -> Option<String> {
         return None;
     }
     let needs = server_of(opened)
-        .and_then(|server| Some(format!(", which is opened only {}", server.store(new)?.opened)));
+        .and_then(|server| Some(format!(", which is used only {}", server.store(new)?.opened)));
     let needs = needs.unwrap_or_default();
     Some(format!("this log is {own}, so the table applies only after a conversion to {new}{needs}"))
 }
@@ -60,6 +58,11 @@ pub fn note_on_move(opened: &OpenStore, engine: Engine) -> Option<String> {
 pub fn can_use_raft_fastlog(opened: &OpenStore) -> bool {
     opened.description.format == Format::RaftFastlog
         || server_of(opened).is_some_and(|server| server.store(Format::RaftFastlog).is_some())
+}
+
+/// Which server uses raft-fastlog, and with which settings, if the log's server can.
+pub fn raft_fastlog_users(opened: &OpenStore) -> Option<&'static str> {
+    Some(server_of(opened)?.store(Format::RaftFastlog)?.opened)
 }
 
 /// The command that simulates raft-fastlog with the same log, levels and disk, unless this one does.

@@ -19,6 +19,7 @@ p.faint, figcaption { color: var(--faint); font-size: .9rem; }
 figure { margin: 0; }
 svg { display: block; width: 100%; max-width: 34rem; height: auto; }
 svg text { fill: var(--ink); font: 11px system-ui, sans-serif; }
+svg text.name { font-weight: 600; paint-order: stroke; stroke: var(--ground); stroke-width: 4px; }
 svg text.faint { fill: var(--faint); font-size: 10px; }
 .scroll { overflow-x: auto; }
 table { border-collapse: collapse; font-size: .85rem; font-variant-numeric: tabular-nums; }

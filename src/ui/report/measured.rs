@@ -15,7 +15,8 @@ pub use page::html;
 
 /// The figures as tables, one for each workload or log.
 pub fn text(result: &BenchResult, paint: Paint) -> String {
-    let mut text = format!("{}\n", machine(&result.machine, result.rounds));
+    let machine = machine(&result.machine, result.rounds);
+    let mut text = format!("{}\n{machine}\n", verdict(result, paint));
     text.push_str(&workloads::text(result, paint));
     let mut logs: Vec<&str> = result.jobs.iter().map(|row| row.log.as_str()).collect();
     logs.dedup();
@@ -41,6 +42,20 @@ pub fn text(result: &BenchResult, paint: Paint) -> String {
         text.extend(rows.iter().filter_map(|row| peer(row)));
     }
     text
+}
+
+/// Whether the measurements meet their speed targets.
+fn verdict(result: &BenchResult, paint: Paint) -> String {
+    let of_jobs = result.jobs.iter().flat_map(|row| {
+        [row.met, row.pace.as_ref().map(|it| it.met), row.peer.as_ref().map(|it| it.met)]
+    });
+    let met: Vec<bool> = result.rows.iter().map(|row| row.met).chain(of_jobs).flatten().collect();
+    let targets = words::count(met.len() as u64, "speed target", "speed targets");
+    match met.iter().filter(|is_met| !**is_met).count() {
+        _ if met.is_empty() => "measured  no speed target applies to these figures".to_owned(),
+        0 => format!("{}  {} of {targets} met on this machine", paint.good("ok"), met.len()),
+        missed => format!("{}  {missed} of {targets} on this machine", paint.warning("MISSED")),
+    }
 }
 
 /// The figures of `--ageing`, with a column for each engine.

@@ -1,5 +1,4 @@
-//! Shows the result of `simulate`: a row for each mode as soon as its result is known, a chart, and
-//! findings.
+//! Shows the result of `simulate`: the conclusion, a row for each mode, a chart, and findings.
 //!
 //! A mode is a durability level with a strategy and a flush policy. Its promise bounds what a crash
 //! may lose. A point is a moment at which the power is cut. An image is a disk state that a power
@@ -7,6 +6,7 @@
 
 mod advice;
 mod answer;
+mod charts;
 mod levels;
 mod page;
 
@@ -34,7 +34,7 @@ const LINES_SHOWN: usize = 40;
 
 /// Tells the columns of the table of modes apart.
 const SAMPLES: &str =
-    "`may lose` is a guarantee; `lost` and `window ms` are only what this run saw";
+    "`can lose` is a guarantee; `lost` and `oldest ms` are only what this run observed";
 
 /// The JSON output of `simulate`.
 pub fn envelope(
@@ -81,6 +81,23 @@ pub fn failed(
     Envelope { error: Some(error), ..Envelope::empty("simulate", summary, Vec::new(), exit) }
 }
 
+/// The whole answer for a `server` that can use neither engine.
+pub(crate) fn nothing_to_choose(server: &str, paint: Paint) -> String {
+    paint.folded(&format!(
+        "There is no level to choose: {server} can use neither FastLog nor raft-fastlog, the two \
+         engines that raftlog simulates.\n"
+    ))
+}
+
+/// Every mode, fault, job and finding.
+pub(crate) fn details(options: &Options, outcome: &Outcome, paint: Paint) -> String {
+    let mut rows = Rows::new(options);
+    let mut text = header(options, paint) + &rows.heading(paint);
+    let groups = options.shape.groups.len() as u64;
+    text.extend(modes_by_guarantee(&outcome.result).into_iter().map(|mode| rows.row(mode, groups)));
+    text + &footer(outcome, paint)
+}
+
 /// The lines above the table: what is simulated, and what is assumed.
 pub fn header(options: &Options, paint: Paint) -> String {
     let engine = match options.engine {
@@ -123,10 +140,10 @@ impl Rows {
             (">states", 7),
             (">recovered", 9),
             ("lost min/p50/p99/max", 20),
-            (">window ms", 9),
-            ("may lose", 17),
+            (">oldest ms", 9),
+            ("can lose", 17),
             ("groups", 6),
-            ("promise kept", 0),
+            ("guarantee kept", 0),
         ]);
         let sync_us = match options.disk {
             DiskModel::Measured { sync_us, .. } => sync_us,
@@ -177,7 +194,7 @@ fn promise_cell(mode: &ModeResult) -> String {
 fn stopped_note(result: &Simulated, paint: Paint) -> String {
     match result.complete {
         true => String::new(),
-        false => format!("{}\n", paint.warning("stopped: these are the results so far")),
+        false => format!("{}\n", paint.warning("stopped early: these are the results so far")),
     }
 }
 
@@ -213,15 +230,17 @@ pub fn footer(outcome: &Outcome, paint: Paint) -> String {
     let effects = if is_raft_fastlog(result) {
         let resurrected = words::grouped(sum(|mode| mode.resurrected));
         format!(
-            "the loader rejects {refused} disk states and resurrects deleted entries in {resurrected} \
-             of them; votes lost in {}",
+            "the log failed to load in {refused} disk states; deleted entries reappeared in \
+             {resurrected}; a vote was lost in {}",
             words::count(votes, "disk state", "disk states")
         )
     } else {
         let lost = match sum(ModeResult::hazards) {
             // A lost vote counts as a hazard only if its mode did not promise to keep it. So if
             // more votes were lost than there are hazards, a promise was broken.
-            hazards if votes > hazards => "a PROMISED vote was lost".to_owned(),
+            hazards if votes > hazards => {
+                "a vote was LOST although the level guarantees it".to_owned()
+            }
             0 => "no vote lost in these disk states".to_owned(),
             hazards => {
                 format!(
@@ -231,10 +250,10 @@ pub fn footer(outcome: &Outcome, paint: Paint) -> String {
             }
         };
         let torn = words::grouped(sum(|mode| mode.torn_tails));
-        format!("torn tails removed: {torn}   logs refused as damaged: {refused}   {lost}")
+        format!("torn writes removed: {torn}   logs rejected as damaged: {refused}   {lost}")
     };
     format!(
-        "{SAMPLES}\n\n{effects}\n{}{}{}\n{}{}{} disk states recovered and checked, {} a second\n",
+        "{SAMPLES}\n\n{effects}\n{}{}{}\n{}{}{} disk states recovered and checked, {} per second\n",
         chart(result, paint),
         faults(result, paint),
         jobs(result, paint),
@@ -246,7 +265,8 @@ pub fn footer(outcome: &Outcome, paint: Paint) -> String {
 }
 
 fn fault_table(result: &Simulated) -> Grid {
-    let mut grid = Grid::new(&["fault", ">tried", ">masked", ">refused", ">ambiguous", ">silent"]);
+    let mut grid =
+        Grid::new(&["fault", ">tried", ">harmless", ">reported", ">ambiguous", ">silent loss"]);
     for row in &result.faults {
         let counts = [row.tried, row.masked, row.refused, row.ambiguous, row.silent];
         grid.row([vec![row.fault.to_owned()], counts.map(words::grouped).to_vec()].concat());
@@ -262,7 +282,7 @@ fn faults(result: &Simulated, paint: Paint) -> String {
         (true, false) => "at each call (level 1, disk-first) or at random calls (other modes)",
         (false, _) => "at random calls",
     };
-    let title = format!("device faults injected {calls}, and damage done to the closed log");
+    let title = format!("device faults injected {calls}, and damage to the closed log");
     titled_table(&title, &fault_table(result), paint)
 }
 
@@ -283,7 +303,7 @@ fn jobs(result: &Simulated, paint: Paint) -> String {
         true => format!(", under {profile}"),
         false => String::new(),
     };
-    let title = format!("other jobs, with a power cut at each call{with_profile}");
+    let title = format!("other jobs, with a power cut at each file system call{with_profile}");
     titled_table(&title, &job_table(result), paint)
 }
 
@@ -304,7 +324,7 @@ fn clusters(result: &Simulated, paint: Paint) -> String {
         ">level",
         "strategy",
         "flush",
-        ">cuts",
+        ">power cuts",
         ">with loss",
         "committed lost p50/p99/max",
         ">lost a vote",
@@ -346,13 +366,13 @@ fn levels_text(result: &Simulated) -> String {
             && modes.clone().all(|mode| mode.promise.power.entries == Some(0));
         let lost = match lost {
             0 if is_safe => "loses no committed entry".to_owned(),
-            0 => "may lose committed entries (none in these cuts)".to_owned(),
+            0 => "can lose committed entries (none in this run)".to_owned(),
             _ => {
-                format!("may lose committed entries (up to {} in these cuts)", words::grouped(lost))
+                format!("can lose committed entries (up to {} in this run)", words::grouped(lost))
             }
         };
         let may_vote_twice = modes.clone().any(|mode| levels::may_vote_twice(mode, result));
-        let twice = if may_vote_twice { ", and a node may vote twice" } else { "" };
+        let twice = if may_vote_twice { ", and a node can vote twice" } else { "" };
         Some(format!("level {level} {lost}{twice}"))
     };
     let levels: Vec<String> = [1, 0, -1].into_iter().filter_map(level).collect();
@@ -362,7 +382,7 @@ fn levels_text(result: &Simulated) -> String {
         let has_profiles = result.profile.contains(',');
         let profile = if has_profiles { ", under the worst profile" } else { "" };
         return format!(
-            "FastLog, {strategy}{profile}: {cut}.\nDkron's --raft-duration is for another format: \
+            "FastLog, {strategy}{profile}: {cut}.\nDkron's --raft-duration is a setting of another engine. To simulate that engine, run:\n\
              raftlog simulate --engine raft-fastlog --cluster"
         );
     }
@@ -372,14 +392,16 @@ fn levels_text(result: &Simulated) -> String {
 /// Renders the result of a run that kills processes instead of simulating power cuts.
 pub fn processes(outcome: &Outcome, paint: Paint) -> String {
     let Some(process) = &outcome.result.process else { return String::new() };
-    let kept = match process.violations {
-        0 => "no kill lost more than its mode allows",
-        _ => "a promise for killed processes was BROKEN",
+    let kills = words::count(process.rounds, "process kill", "process kills");
+    let verdict = match process.violations {
+        0 if outcome.findings.iter().all(|it| it.severity != Severity::Error) => format!(
+            "{}  FastLog kept its guarantees in {kills} (this does not test power cuts)",
+            paint.good("ok")
+        ),
+        _ => format!("{}  not all of {kills} passed the test", paint.bad("FAILED")),
     };
     format!(
-        "{}   {} acknowledged, {} recovered, {} lost\n{kept}\n{}{}this does not test power cuts: the \
-         system keeps unwritten data when a process dies, so a missing sync never shows here\n",
-        paint.strong(words::count(process.rounds, "process killed", "processes killed")),
+        "{verdict}\n  {} acknowledged, {} recovered, {} lost\n{}{}",
         words::count(process.acknowledged, "operation", "operations"),
         words::grouped(process.recovered),
         words::grouped(process.lost),
@@ -395,15 +417,15 @@ fn speed_words(mode: &ModeResult, unit: &str) -> String {
 /// Describes the load under which `entries_per_s` was measured.
 fn callers_text(result: &Simulated) -> String {
     match is_raft_fastlog(result) {
-        true => "one caller".to_owned(),
-        false => format!("{CALLERS} callers at once, with the default queue"),
+        true => "one writer".to_owned(),
+        false => format!("{CALLERS} concurrent writers, with the default queue"),
     }
 }
 
-/// The modes, sorted so that those that lose the least come first.
-fn modes_by_loss(result: &Simulated) -> Vec<&ModeResult> {
+/// The modes, the one with the strongest guarantee first. What a run observed does not matter.
+fn modes_by_guarantee(result: &Simulated) -> Vec<&ModeResult> {
     let mut modes: Vec<&ModeResult> = result.modes.iter().collect();
-    modes.sort_by_key(|mode| (mode.lost.p99, mode.entries_per_s));
+    modes.sort_by_key(|mode| levels::rank_of(mode, result));
     modes
 }
 
@@ -425,7 +447,7 @@ fn chart(result: &Simulated, paint: Paint) -> String {
         disk.sync_us,
         callers_text(result),
     );
-    for mode in modes_by_loss(result) {
+    for mode in modes_by_guarantee(result) {
         let share = (speed(mode) / slowest).ln() / scale;
         let column = (share.clamp(0.0, 1.0) * CHART_COLUMNS as f64) as usize;
         text.push_str(&format!(
@@ -444,7 +466,7 @@ fn findings_text(findings: &[Finding], paint: Paint) -> String {
     for finding in findings {
         let label = match finding.severity {
             Severity::Error => paint.bad("error:"),
-            _ => paint.warning("hazard:"),
+            _ => paint.warning("warning:"),
         };
         let place = finding.index.map_or(String::new(), |index| {
             let group = words::or_dash(finding.group.as_ref().map(words::group));
@@ -466,12 +488,16 @@ fn findings_text(findings: &[Finding], paint: Paint) -> String {
 
 /// A replayed case with all its details.
 pub fn replayed(replayed: &Replayed, findings: &[Finding], paint: Paint) -> String {
-    let mut text = format!(
-        "{}   profile {}   {}\n",
-        paint.strong(format!("case {}", replayed.case)),
-        replayed.profile,
-        replayed.mode,
-    );
+    let (word, summary) = match findings.iter().max_by_key(|finding| finding.severity) {
+        None => (paint.good("ok"), "every guarantee was kept"),
+        Some(it) if it.severity == Severity::Error => {
+            (paint.bad("FAILED"), advice::failure(it.code))
+        }
+        Some(it) => (paint.warning("warning"), advice::failure(it.code)),
+    };
+    let Replayed { case, mode, profile, .. } = replayed;
+    let mut text =
+        format!("{word}  case {case}: {summary}\n  mode:      {mode}, profile {profile}\n");
     if let Some(fault) = &replayed.fault {
         text.push_str(&format!("  fault:     {fault}\n"));
     }
@@ -480,16 +506,17 @@ pub fn replayed(replayed: &Replayed, findings: &[Finding], paint: Paint) -> Stri
     // rightly refused.
     if replayed.job.is_none() && (replayed.recovered.is_some() || !findings.is_empty()) {
         let recovered =
-            replayed.recovered.map_or_else(|| "no allowed part".to_owned(), words::grouped);
+            replayed.recovered.map_or_else(|| "no valid prefix".to_owned(), words::grouped);
         text.push_str(&format!(
-            "  recovered: {recovered} of {} operations, {} promised\n",
+            "  recovered: {recovered} of {} operations, {} guaranteed\n",
             words::grouped(replayed.accepted),
             words::grouped(replayed.promised),
         ));
     }
-    text.push_str(&format!("  verdict:   {}\n", words::escaped(&replayed.verdict)));
+    text.push_str(&format!("  outcome:   {}\n", words::escaped(&replayed.verdict)));
     if let Some(bad) = &replayed.first_bad {
-        let heading = format!("truncated at: {} @ {}", bad.file, words::grouped(bad.offset_bytes));
+        let heading =
+            format!("truncated: {} at offset {}", bad.file, words::grouped(bad.offset_bytes));
         text.push_str(&format!("{}\n", paint.strong(heading)));
         // A line shows 16 bytes, with two digits each.
         for line in bad.hex.as_bytes().chunks(32) {
@@ -498,8 +525,8 @@ pub fn replayed(replayed: &Replayed, findings: &[Finding], paint: Paint) -> Stri
         }
     }
     for (title, lines) in [
-        ("last calls before the crash", &replayed.calls),
-        ("what the disk did", &replayed.decisions),
+        ("last file system calls before the crash", &replayed.calls),
+        ("what the disk kept and lost", &replayed.decisions),
     ] {
         text.push_str(&format!("{}\n", paint.strong(title)));
         let hidden = lines.len().saturating_sub(LINES_SHOWN);

@@ -3,6 +3,8 @@
 use serde_json::{Value, json};
 
 use super::{json, run};
+use crate::support::case::Case;
+use crate::support::scripts::Shell;
 use crate::support::{archives, raftlog_in, text};
 
 /// So few crashes that they show no loss.
@@ -39,7 +41,7 @@ fn the_rows_do_not_depend_on_the_crashes_that_were_tried() {
     assert_eq!(column(&other, "may_vote_twice"), [true; 3]);
     assert_eq!(column(&other, "may_not_load"), [true; 3]);
     let (_, out, _) = run(&format!("simulate {TINY} --durability -1 --cluster"));
-    assert!(out.contains("may lose committed") && out.contains("a node may vote twice"), "{out}");
+    assert!(out.contains("can lose committed") && out.contains("a node can vote twice"), "{out}");
 }
 
 #[test]
@@ -74,7 +76,7 @@ fn the_short_help_has_the_flags_of_the_usual_questions() {
 fn the_busiest_second_is_held_against_every_level() {
     let (temp, node) = unpacked("dkron-single");
     let page = temp.path().join("page.html");
-    let on_hdd = answer(&format!("{node} --disk hdd --report {}", text(&page)));
+    let on_hdd = answer(&format!("{node} --engine fastlog --disk hdd --report {}", text(&page)));
     for row in on_hdd["levels"].as_array().expect("rows") {
         let figure = |name: &str| row[name].as_f64().expect("a figure");
         assert!((figure("entries_per_s") / figure("times_busiest_second") - 47.0).abs() < 0.01);
@@ -82,11 +84,11 @@ fn the_busiest_second_is_held_against_every_level() {
     assert_eq!(on_hdd["levels"][3]["entries_per_s"], 1024 * 1_000_000 / 8_300, "a queue a sync");
     assert_eq!(on_hdd["log"]["is_whole"], true);
     let page = std::fs::read_to_string(page).expect("a page");
-    assert!(page.contains("on an HDD, 20 times that") && page.contains("Dkron cannot"), "{page}");
+    assert!(page.contains("estimates for an HDD") && page.contains("Dkron cannot"), "{page}");
     for engine in ["fastlog", "raft-fastlog"] {
         let slow = &answer(&format!("{node} --disk 20,400000 --engine {engine}"))["advice"];
         let says = |words: &str| slow.to_string().contains(words);
-        assert!(says("too slow") && says("Level 0, disk-first, keeps up"), "{slow}");
+        assert!(says("too slow") && says("Level 0 with disk-first is fast enough"), "{slow}");
     }
 }
 
@@ -101,8 +103,9 @@ fn a_log_without_append_times_says_so() {
 #[test]
 fn a_dkron_operator_is_led_to_the_engine_that_dkron_can_use() {
     let (_temp, node) = unpacked("dkron-single");
+    let on_fastlog = format!("{node} --engine fastlog");
     for (flags, levels) in
-        [(node.as_str(), 3), ("--raft-duration -1", 1), ("--raft-duration=-1,0", 2)]
+        [(on_fastlog.as_str(), 3), ("--raft-duration -1", 1), ("--raft-duration=-1,0", 2)]
     {
         let first = answer(flags);
         assert!(note(&first, "server").and(note(&first, "risk")).is_some(), "{first}");
@@ -112,7 +115,65 @@ fn a_dkron_operator_is_led_to_the_engine_that_dkron_can_use() {
         assert_eq!(second["next"], Value::Null);
         let needs_move =
             note(&second, "server").map(|it| it.contains("boltdb") && it.contains("Pro"));
-        assert_eq!(needs_move, (flags == node).then_some(true), "{second}");
+        assert_eq!(needs_move, (flags == on_fastlog).then_some(true), "{second}");
+    }
+}
+
+#[test]
+fn a_dkron_directory_gets_one_table_for_the_engine_that_dkron_can_use() {
+    let (_temp, node) = unpacked("dkron-single");
+    let (code, out, err) = run(&format!("simulate {node} --progress never"));
+    let lines: Vec<&str> = out.lines().collect();
+    assert_eq!((code, lines.len(), err.as_str()), (0, 10, ""), "{out}");
+    assert!(lines[0].starts_with("Stay on BoltDB") && lines[0].contains("Dkron Pro"), "{out}");
+    assert!(lines[2].starts_with("--raft-duration"), "{out}");
+    for (line, level) in lines[4..].iter().zip(["1", "0", "-1"]) {
+        assert!(line.trim_start().starts_with(&format!("{level}  the whole log")), "{out}");
+    }
+}
+
+#[test]
+fn the_defects_of_raft_fastlog_fail_only_a_run_that_asks_for_a_test() {
+    let (_temp, node) = unpacked("dkron-single");
+    let small = format!("simulate {node} --points 6 --states 4 --durability 1 --no-faults");
+    for (flags, engine, code) in [
+        ("", "raft-fastlog", 0),
+        ("--strict", "raft-fastlog", 1),
+        ("--engine raft-fastlog", "raft-fastlog", 1),
+        ("--engine fastlog --jobs none", "fastlog", 0),
+        ("--strategy mem-first --jobs none", "fastlog", 0),
+    ] {
+        let value = json(&format!("{small} {flags}"), code);
+        assert_eq!(value["result"]["engine"], engine, "{flags}");
+        assert_eq!(value["summary"]["promise_kept"], engine == "fastlog", "{flags}");
+    }
+}
+
+#[test]
+fn a_log_in_raft_fastlog_leads_to_its_conversion() {
+    let shell = Shell::new();
+    archives::unpack("dkron-fastlog", shell.0.path());
+    let printed = shell.run(0, &format!("raftlog simulate fast-healthy {TINY}"));
+    assert!(printed.starts_with("Move to BoltDB, or use --raft-duration 1"), "{printed}");
+    shell.says(0, printed.lines().last().expect("a command"), "raft-fastlog -> boltdb");
+}
+
+#[test]
+fn a_server_that_can_use_neither_engine_gets_no_table() {
+    for (fixture, node, server) in [
+        ("boltdb/nomad-bolt", "nomad-bolt", "Nomad"),
+        ("etcd/etcd34-basic", "etcd34-basic", "etcd"),
+    ] {
+        let case = Case::at(fixture);
+        let (code, out, err) = raftlog_in(&case.dir, &["simulate", node]);
+        assert_eq!((code, out.lines().count()), (0, 1), "{out}");
+        assert!(out.starts_with(&format!("There is no level to choose: {server} ")), "{out}");
+        assert!(err.ends_with(&format!("raftlog simulate {node} --engine fastlog\n")), "{err}");
+        let table =
+            case.says(&format!("simulate {node} --engine fastlog {TINY}"), 0, &["disk-first"]);
+        assert!(table.starts_with(&format!("This table does not apply to {server}")), "{table}");
+        let levels = &case.json(&format!("simulate {node} {TINY}"))["result"]["answer"]["levels"];
+        assert_eq!(levels.as_array().map(Vec::len), Some(6));
     }
 }
 
@@ -129,7 +190,7 @@ fn every_way_to_raft_fastlog_names_its_risk() {
     let (temp, _) = unpacked("dkron-single");
     let migrate = "migrate dkron-single new --to raft-fastlog --allow-loss appended-at";
     for command in [
-        format!("simulate {TINY} --engine raft-fastlog").as_str(),
+        format!("simulate {TINY} --engine raft-fastlog -v").as_str(),
         &format!("{migrate} --dry-run"),
         migrate,
         "runbook dkron-fastlog",
@@ -167,7 +228,8 @@ fn a_measured_disk_gives_every_level_a_real_figure() {
 #[test]
 fn the_table_alone_takes_a_short_run_and_says_so() {
     let (code, out, _) = run("simulate --durability 1 --strategy disk-first");
-    let crashes = out.split_whitespace().nth(1).and_then(|count| count.parse::<u64>().ok());
+    let crashes =
+        out.split(" simulated").next().and_then(|it| it.rsplit(' ').next()?.parse::<u64>().ok());
     assert!(code == 0 && matches!(crashes, Some(64..1000)) && out.contains("--details"), "{out}");
 }
 

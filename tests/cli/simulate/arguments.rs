@@ -22,7 +22,10 @@ fn a_real_store_shapes_the_workload_and_is_only_read() {
     assert_eq!(value["result"]["replayed"]["case"], "7f3a:12:0");
     let (_, stdout, _) =
         run(&format!("{SMALL} {path} --no-faults --jobs none --durability 1 --details"));
-    assert!(stdout.lines().next().is_some_and(|line| line.contains(path)), "{stdout}");
+    assert!(
+        stdout.lines().any(|line| line.starts_with("profile ") && line.contains(path)),
+        "{stdout}"
+    );
     let (code, stdout, _) = run("simulate /no/such/store");
     assert_eq!((code, stdout.as_str()), (10, ""));
 }

@@ -1,7 +1,7 @@
 //! Tests what `simulate` prints, the report that it writes, and what it does if either cannot be
 //! written.
 
-use std::io::{BufRead, BufReader, Read};
+use std::io::Read;
 use std::process::{Command, Stdio};
 
 use serde_json::Value;
@@ -12,16 +12,13 @@ use crate::support;
 #[test]
 fn each_level_has_a_row_and_one_sentence_recommends_a_level() {
     let small = format!("{SMALL} --no-faults --jobs none");
-    let store = tempfile::tempdir().expect("a directory");
-    support::archives::unpack("dkron-single", store.path());
-    let log = store.path().join("dkron-single/raft/raft.db");
-    // The busiest second of this store had 47 entries. Level 0 can lose the entries of slightly
-    // more than one second, which are 48 entries.
+    let log = support::fixtures().join("dkron/raft.redb");
     let (code, stdout, stderr) = run(&format!("{small} {}", log.display()));
     assert_eq!(code, 0, "{stdout}{stderr}");
     let lines: Vec<&str> = stdout.lines().collect();
-    assert_eq!(lines.len(), 23, "{stdout}");
-    assert!(lines[0].contains("no level lost more than the table says"), "{stdout}");
+    assert_eq!(lines.len(), 14, "{stdout}");
+    assert!(lines[0].starts_with("Use level 1 with disk-first"), "{stdout}");
+    assert!(lines[1].contains("FastLog kept its guarantees"), "{stdout}");
     let cells = |line: &str| {
         line.split("  ")
             .map(str::trim)
@@ -31,27 +28,29 @@ fn each_level_has_a_row_and_one_sentence_recommends_a_level() {
     };
     let rows = [
         ["1", "disk-first", "nothing", "nothing", "no"],
-        ["0", "disk-first", "1 s + 1 sync", "nothing", "no"],
-        ["-1", "disk-first", "all unsynced", "nothing", "yes"],
         ["1", "mem-first", "1,024 entries", "1,024 entries", "no"],
+        ["0", "disk-first", "1 s + 1 sync", "nothing", "no"],
+        ["0", "mem-first", "1 s + 3 syncs", "1,024 entries", "no"],
+        ["-1", "disk-first", "all unsynced", "nothing", "yes"],
     ];
-    for (line, row) in lines[11..].iter().zip(rows) {
+    for (line, row) in lines[5..].iter().zip(rows) {
         assert_eq!(cells(line)[..5], row, "{stdout}");
     }
-    assert!(lines[8..17].iter().all(|line| line.len() <= 80), "{stdout}");
-    assert_eq!(lines[8], "for a program on fastlog, NOT for Dkron");
-    assert!(lines[18].starts_with("Do not use this table to choose a level for Dkron"), "{stdout}");
-    assert!(lines[19].contains("had 47 entries") && lines[19].contains("about 48"), "{stdout}");
-    assert!(lines[20].starts_with("In a program on FastLog, use level 1, disk-first"), "{stdout}");
+    assert!(lines[1..11].iter().all(|line| line.len() <= 80), "{stdout}");
+    assert!(lines[12].starts_with("Your peak is 47 entries/s"), "{stdout}");
+    // Level 0 can lose the entries of slightly more than one second.
+    let (_, verbose, _) = run(&format!("{small} {} -v", log.display()));
+    assert!(verbose.starts_with(lines[0]) && verbose.contains("about 48 entries"), "{verbose}");
+    assert!(verbose.contains("\ndisk     a model of an NVMe drive"), "{verbose}");
     // What mem-first can lose is bounded by the default queue length.
     let (_, stdout, _) = run(&format!("{small} --durability 1 --strategy mem-first,disk-first"));
     assert!(stdout.contains("1,024 entries"), "{stdout}");
-    let warning = "even a kill can lose a vote";
+    let warning = "even a process kill can lose a vote";
     assert!(!stdout.contains(warning), "{stdout}");
     let (_, stdout, _) = run(&format!("{small} --durability -1 --strategy mem-first"));
     assert!(stdout.contains(warning), "{stdout}");
     let (code, stdout, _) = run("simulate --engine raft-fastlog --points 6 --images 4");
-    assert!(code == 1 && stdout.contains("the log did not load again (S01)"), "{stdout}");
+    assert!(code == 1 && stdout.contains("the log failed to load (S01)"), "{stdout}");
     assert!(stdout.contains("the whole log"), "{stdout}");
 }
 
@@ -66,6 +65,7 @@ fn hazards_are_reported_and_fail_only_with_strict() {
     let finding = &value["findings"][0];
     assert_eq!((&finding["code"], &finding["severity"]), (&"S08".into(), &"warning".into()));
     json(&format!("{level_minus_1} --strict"), 1);
+    assert!(run(&format!("{level_minus_1} --strict")).1.starts_with("FAILED with --strict"));
     // Each hazard can be replayed alone, with the same result.
     let command = finding["command"].as_str().expect("a command");
     let replay = command.strip_prefix("raftlog ").expect("a raftlog command");
@@ -129,11 +129,10 @@ fn a_report_is_a_self_contained_page_and_never_overwrites_a_file() {
     let page = std::fs::read_to_string(&path).expect("a page");
     assert!(page.starts_with("<!doctype html>") && page.ends_with("</html>\n"));
     assert!(
-        page.contains("use level 1, disk-first")
-            && page.contains("no level lost more than the table says"),
+        page.contains("<h1>Use level 1 with disk-first") && page.contains("kept its guarantees"),
         "{page}"
     );
-    assert_eq!(page.matches("<rect").count(), 24, "two charts of twelve modes");
+    assert_eq!(page.matches("<svg").count(), 2, "a chart of losses, and one of speeds");
     assert!(page.contains("prefers-color-scheme: dark"));
     for reference in ["http:", "https:", "<script", "@import", "url("] {
         assert!(!page.contains(reference), "{reference}");
@@ -142,6 +141,41 @@ fn a_report_is_a_self_contained_page_and_never_overwrites_a_file() {
     assert_eq!((code, stdout.as_str()), (12, ""), "refused before anything is tried");
     assert_eq!(std::fs::read_to_string(&path).expect("a page"), page);
     assert_eq!(std::fs::read_dir(temp.path()).expect("listed").count(), 1, "no partial file");
+}
+
+#[test]
+fn a_report_orders_the_modes_by_guarantee_and_first_draws_their_losses() {
+    let temp = tempfile::tempdir().expect("a directory");
+    let charts = ["--seed 1", "--seed 51 --durability -1,0,1"].map(|flags| {
+        let path = temp.path().join(flags.len().to_string());
+        assert_eq!(run(&format!("{MINIMAL} {flags} --report {}", path.display())).0, 0);
+        let page = std::fs::read_to_string(path).expect("a page");
+        let [losses, speeds] = [1, 2].map(|at| {
+            let chart = page.split("<svg").nth(at).and_then(|rest| rest.split("</svg>").next());
+            chart.expect("a chart").to_owned()
+        });
+        for chart in [&losses, &speeds] {
+            let names = [1, 0, -1].map(|it| ["disk", "mem"].map(|to| format!(">level {it}, {to}")));
+            let places = names.as_flattened().iter().map(|name| chart.find(name).expect(name));
+            assert!(places.is_sorted(), "{chart}");
+        }
+        losses
+    });
+    assert_eq!(charts[0], charts[1], "what a run observes does not change the chart");
+    // The length of a bar: 0 if there is none, and infinite for an arrow.
+    let length = |bar: &str| match bar.split_once(" width=\"") {
+        Some((_, rest)) => rest.split('"').next().and_then(|it| it.parse().ok()).expect("a width"),
+        None if bar.contains("<path") => f64::INFINITY,
+        None => 0.0,
+    };
+    let lengths = |crash: &str| -> Vec<f64> {
+        let bars = charts[0].split(crash).skip(1);
+        bars.map(|rest| length(rest.split("<text").next().expect("a bar"))).collect()
+    };
+    let (power, kill) = (lengths(">power cut<"), lengths(">process kill<"));
+    assert!(power.is_sorted() && power[0] == 0.0 && power[1] > 0.0, "{power:?}");
+    assert!(power[2] > 10.0 * power[1] && power[3].is_finite() && power[4].is_infinite());
+    assert_eq!(Vec::from_iter(kill.iter().map(|it| *it > 0.0)), [false, true].repeat(3));
 }
 
 #[test]
@@ -160,10 +194,7 @@ fn a_closed_output_pipe_ends_the_simulation_silently() {
         .stderr(Stdio::piped())
         .spawn()
         .expect("started");
-    let mut first = String::new();
-    let stdout = child.stdout.take().expect("a pipe");
-    BufReader::new(stdout).read_line(&mut first).expect("a line");
-    assert!(first.contains("profile strict-posix"), "{first}");
+    drop(child.stdout.take());
     let mut stderr = String::new();
     child.stderr.take().expect("a pipe").read_to_string(&mut stderr).expect("text");
     assert_eq!(child.wait().expect("ended").code(), Some(0), "{stderr}");

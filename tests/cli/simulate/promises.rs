@@ -14,7 +14,11 @@ fn every_mode_is_tested_and_keeps_its_promise() {
     let (code, stdout, stderr) = run(&format!("{SMALL} --details {}", flags_for_test_level()));
     assert_eq!(code, 0, "{stdout}{stderr}");
     let first = stdout.lines().next().expect("a line");
-    assert!(first.starts_with("profile strict-posix   seed 7f3a   4 groups   24 steps"), "{first}");
+    assert!(first.starts_with("Use level 1 with disk-first"), "{first}");
+    assert!(
+        stdout.contains("\nprofile strict-posix   seed 7f3a   4 groups   24 steps"),
+        "{stdout}"
+    );
     assert!(stdout.contains("assumes: a sync that succeeds is on the disk"), "{stdout}");
     let rows: Vec<&str> = stdout.lines().filter(|line| line.ends_with(" yes")).collect();
     assert_eq!(rows.len(), 12, "{stdout}");
@@ -144,7 +148,7 @@ fn a_cluster_loses_entries_that_no_majority_has() {
     assert_eq!(code, 0, "{stderr}");
     assert!(stdout.contains("5 nodes with the same log, one power cut"), "{stdout}");
     assert!(stdout.contains("FastLog, disk-first: when all nodes lose power"), "{stdout}");
-    assert!(stdout.contains("Dkron's --raft-duration is for another format"), "{stdout}");
+    assert!(stdout.contains("Dkron's --raft-duration is a setting of another engine"), "{stdout}");
     let (code, _, stderr) = run("simulate --cluster /var/lib/dkron");
     assert!(code == 2 && stderr.contains("a PATH goes before --cluster"), "{stderr}");
 }
@@ -163,7 +167,8 @@ fn killed_processes_lose_nothing_that_is_promised_to_survive_a_kill() {
     assert_eq!((code, stdout.as_str()), (12, ""), "an existing directory is not changed");
     let (code, stdout, _) = run(&format!("simulate --process 2 --dir {dir}/new"));
     assert_eq!(code, 0);
-    assert!(stdout.contains("this does not test power cuts"), "{stdout}");
+    let first = stdout.lines().next().expect("a line");
+    assert!(first.starts_with("ok") && first.contains("this does not test power cuts"), "{stdout}");
 }
 
 #[test]
@@ -177,7 +182,10 @@ fn a_child_that_fails_before_its_first_message_is_not_counted_as_killed() {
         shell.args(["-c", script, env!("CARGO_BIN_EXE_raftlog")]).current_dir(dir.path());
         let (code, stdout, stderr) = result_of(&shell.output().expect("runs"));
         let message = "exited before it was killed: exit status: 14, error: cannot write";
-        assert!(code == 1 && stdout.contains(message), "{stdout}{stderr}");
+        assert!(
+            code == 1 && stdout.starts_with("FAILED") && stdout.contains(message),
+            "{stdout}{stderr}"
+        );
     }
 }
 

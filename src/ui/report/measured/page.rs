@@ -28,7 +28,7 @@ pub fn html(result: &BenchResult, command: &str) -> String {
     }
     body.push_str(&format!(
         "<h2>Method</h2>\n<p>{}</p>\n<p>{}</p>\n\
-         <p>Made by</p>\n<pre>{}</pre>\n",
+         <p>Command</p>\n<pre>{}</pre>\n",
         escaped(workloads::LEGEND),
         escaped(METHOD_TEXT),
         escaped(command)

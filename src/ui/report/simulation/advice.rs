@@ -1,8 +1,8 @@
-//! The sentences below the table of `simulate`: which level to choose, and what went wrong.
+//! The sentences of `simulate`: which level to choose, and what went wrong.
 
 use crate::simulate::Check;
-use crate::store::raft_fastlog::{PRECAUTIONS, RISKS};
-use crate::ui::report::simulation::levels::Level;
+use crate::store::Format;
+use crate::ui::report::simulation::levels::{Level, Setting};
 use crate::ui::report::words;
 
 /// Speeds vary from run to run, and load grows. Below this multiple of the peak, a level is tight.
@@ -17,87 +17,89 @@ pub(super) fn times(ratio: f64) -> String {
     }
 }
 
-/// Holds the busiest second against the safest of the rows, and against what level 0 may lose.
-pub(super) fn about_load(
-    levels: &[Level],
-    busiest: u64,
-    disk: &str,
-    sync_us: u64,
-) -> Option<String> {
-    let entries = |count| words::count(count, "entry", "entries");
-    let first = levels.first()?;
-    let loss = levels.iter().find(|level| level.durability == 0).and_then(|level| {
-        // A usual flush takes about as long as a sync.
-        let age_us = level.power.ms? * 1000 + u64::from(level.power.plus_flushes) * sync_us;
-        let lost = busiest.saturating_mul(age_us).div_ceil(1_000_000);
-        Some(format!(" In such a second, level 0 may lose about {}.", entries(lost)))
-    });
-    Some(format!(
-        "Your busiest second had {}; level {}, {}, takes {} a second on {disk}, {} times that.{}",
-        entries(busiest),
-        first.durability,
-        first.strategy,
-        words::grouped(first.entries_per_s),
-        times(first.times_busiest_second?),
-        loss.unwrap_or_default(),
-    ))
+/// What level 0 may lose at the log's `peak` of entries per second.
+pub(super) fn about_load(levels: &[Level], peak: u64, sync_us: u64) -> Option<String> {
+    let level = levels.iter().find(|level| level.durability == 0)?;
+    // A usual flush takes about as long as a sync.
+    let lost = peak.saturating_mul(level.power.age_us(sync_us)?).div_ceil(1_000_000);
+    let lost = words::count(lost, "entry", "entries");
+    Some(format!("At your peak, a power cut at level 0 can lose about {lost}."))
 }
 
-/// Says if the safest mode, called `name`, is too slow for the busiest second or has little room.
-fn about_speed(levels: &[Level], name: &str) -> Option<String> {
-    match levels.iter().find(|level| level.is_safest())?.times_busiest_second? {
+/// The speed of the safest mode, as a multiple of the log's peak.
+fn headroom(levels: &[Level]) -> Option<f64> {
+    levels.iter().find(|level| level.is_safest())?.times_busiest_second
+}
+
+/// Warns if the safest mode is too slow for the log's peak, or nearly so.
+pub(super) fn about_speed(levels: &[Level]) -> Option<String> {
+    match headroom(levels)? {
         ..1.0 => {
             let keeps_up = levels.iter().find(|level| level.times_busiest_second >= Some(1.0));
             let other = keeps_up.map(|Level { durability, strategy, .. }| {
                 format!(
-                    " Level {durability}, {strategy}, keeps up, but acknowledges entries before \
-                     they are synced, so a power cut can lose them."
+                    " Level {durability} with {strategy} is fast enough, but a power cut can lose \
+                     acknowledged entries."
                 )
             });
             Some(format!(
-                "On this disk, {name} is too slow for your busiest second. To use it, take a \
-                 faster disk, or append more entries at once.{}",
+                "On this disk, level 1 is too slow for your peak.{}",
                 other.unwrap_or_default()
             ))
         }
-        ..COMFORTABLE_TIMES => Some(format!("On this disk, {name} has little room to grow.")),
+        ..COMFORTABLE_TIMES => {
+            Some("On this disk, level 1 handles less than twice your peak.".to_owned())
+        }
         _ => None,
     }
 }
 
 /// Recommends a mode of FastLog.
-pub(super) fn for_fastlog(levels: &[Level]) -> impl Iterator<Item = String> {
-    let choice = "In a program on FastLog, use level 1, disk-first: in every other mode a power \
-                  cut can lose committed entries.";
-    [choice.to_owned()].into_iter().chain(about_speed(levels, "that mode"))
+pub(super) fn for_fastlog(levels: &[Level]) -> String {
+    let choice = match headroom(levels) {
+        Some(..1.0) => {
+            "Get a faster disk or append in larger batches, and use level 1 with disk-first"
+        }
+        _ => "Use level 1 with disk-first",
+    };
+    format!("{choice}: in every other FastLog mode, a power cut can lose acknowledged entries.")
 }
 
-/// The risks hold whichever crashes a run has tried.
-pub(super) fn for_raft_fastlog(levels: &[Level]) -> impl Iterator<Item = String> {
-    let sentences = RISKS.iter().chain(PRECAUTIONS).map(|&sentence| sentence.to_owned());
-    sentences.chain(about_speed(levels, "--raft-duration 1"))
+/// The risk of raft-fastlog does not depend on the crashes that a run has tried.
+pub(super) fn for_raft_fastlog(setting: &Setting) -> String {
+    let choice = match setting.format {
+        Some(Format::BoltDb) => "Stay on BoltDB",
+        Some(Format::RaftFastlog) => "Move to BoltDB, or use --raft-duration 1",
+        _ => "Prefer BoltDB",
+    };
+    let users = setting.raft_fastlog_users.filter(|_| setting.format != Some(Format::RaftFastlog));
+    let users =
+        users.map(|users| format!(" (used {})", users.replace('`', ""))).unwrap_or_default();
+    format!(
+        "{choice}: with raft-fastlog{users}, a power cut can lose the whole log at every level."
+    )
 }
 
 /// What happened if `check` failed.
 pub(super) fn failure(check: Check) -> &'static str {
     match check {
-        Check::S01 => "the log did not load again",
+        Check::S01 => "the log failed to load",
         Check::S02 => "entries or votes were lost although they had been synced",
         Check::S03 => "entries were missing in the middle of the log",
         Check::S04 => "more was lost than the level allows",
-        Check::S05 => "an entry came back with other content",
-        Check::S06 => "an entry that a new leader had removed came back",
-        Check::S07 => "an entry that was removed after a snapshot came back",
+        Check::S05 => "an entry was recovered with different content",
+        Check::S06 => "an entry that a new leader had removed reappeared",
+        Check::S07 => "an entry that was removed after a snapshot reappeared",
         Check::S08 => "the node forgot a term, a vote or a commit index",
         Check::S09 => "only a part of a batch survived",
         Check::S10 => "an entry remained although a snapshot had replaced it",
-        Check::S11 => "an incomplete write stayed, or was removed without a report",
-        Check::S12 => "damaged entries were removed without a report",
-        Check::S13 => "an interrupted or repeated recovery lost or changed something",
-        Check::S14 => "the recovered log refused or lost the next entry",
-        Check::S15 => "something was lost that had been reported as durable",
+        Check::S11 => "a torn write was kept, or was removed without being reported",
+        Check::S12 => "damaged entries were removed without being reported",
+        Check::S13 => "an interrupted or repeated recovery lost or changed data",
+        Check::S14 => "the recovered log rejected or lost the next entry",
+        Check::S15 => "data was lost although it had been reported as durable",
         Check::S16 => "a reader saw an entry that was lost later",
-        Check::S17 => "the traces of a crash were taken for damage",
-        Check::S18 => "an incomplete target had its final name",
+        Check::S17 => "the normal effects of a crash were reported as damage",
+        Check::S18 => "an incomplete target was left under its final name",
     }
 }

@@ -8,17 +8,17 @@ use serde::Serialize;
 use crate::model::Severity;
 use crate::simulate::{CALLERS, Check, Finding, LogSample, Outcome, Simulated};
 use crate::store::Format;
-use crate::store::raft_fastlog::RISKS;
+use crate::store::raft_fastlog::{PRECAUTIONS, RISKS};
 use crate::ui::optimisation;
 use crate::ui::report::simulation::levels::{Level, Setting, WHOLE_LOG, levels};
-use crate::ui::report::simulation::{advice, clusters, is_raft_fastlog, stopped_note};
+use crate::ui::report::simulation::{advice, clusters, is_raft_fastlog};
 use crate::ui::report::table::{Grid, labelled};
 use crate::ui::report::{Paint, words};
 
 /// Which level suits the log on the disk.
 #[derive(Serialize, JsonSchema)]
 pub(crate) struct Answer {
-    /// What was tried, and whether the table held.
+    /// How many crashes were simulated, and whether the engine kept its guarantees.
     pub(super) verdict: String,
     /// What happened, for each check that failed.
     pub(super) broken: Vec<String>,
@@ -26,22 +26,30 @@ pub(crate) struct Answer {
     log: Option<LogSample>,
     /// The directory in which the speeds were measured; null if they are estimates from a model.
     measured_in: Option<String>,
-    /// What the rows rest on.
+    /// The inputs and assumptions of the table.
     pub(super) notes: Vec<Note>,
     /// The rows of the table.
     levels: Vec<Level>,
-    /// Which level to choose.
+    /// Which level to choose. The first sentence is the conclusion.
     pub(super) advice: Vec<String>,
     /// The command that simulates the engine which the server can use; null if there is no other.
     pub(super) next: Option<String>,
     #[serde(skip)]
     speed_heading: &'static str,
-    /// Stands above a table that is not about the given log.
+    /// Which peak and which disk the speeds refer to.
     #[serde(skip)]
-    caveat: Option<String>,
+    pub(super) speed_basis: String,
+    /// The part of the advice that could change the decision, and is therefore always printed.
+    #[serde(skip)]
+    cautions: Vec<String>,
+    /// Whether the broken guarantees are already the subject of the conclusion.
+    #[serde(skip)]
+    is_failure_expected: bool,
+    #[serde(skip)]
+    is_raft_fastlog: bool,
 }
 
-/// Something that the rows rest on.
+/// An input or an assumption of the table.
 #[derive(Serialize, JsonSchema)]
 pub(super) struct Note {
     /// `log`, `disk`, `tried`, `server`, `risk` or `warning`.
@@ -56,110 +64,194 @@ impl Answer {
         let is_kept = result.summary(&outcome.findings, result.elapsed_ms).promise_kept;
         let levels = levels(result, setting);
         let (disk, speed_heading) = disk_names(result, setting);
-        let engine = result.engine;
-        let mut advice = advice_for(result, setting, &levels, &disk, is_kept);
-        let has_other_engine =
-            setting.format == Some(Format::RaftFastlog) && !is_raft_fastlog(result);
-        let not_for = (has_other_engine.then_some("this raft-fastlog log"))
-            .or(setting.other_server)
-            .or(setting.raft_fastlog_command.as_ref().and(Some("raft-fastlog")));
-        let caveat = not_for.map(|other| format!("for a program on {engine}, NOT for {other}"));
-        if has_other_engine && is_kept {
-            advice = vec![
-                "Choose no level by this table: it is for fastlog, and this log's engine is \
-                 raft-fastlog. Add --engine raft-fastlog."
-                    .to_owned(),
-            ];
-        } else if let Some(other) = not_for {
-            let reader = format!(
-                "Do not use this table to choose a level for {other}. The table and the advice \
-                 below apply only to programs that use {engine}."
-            );
-            advice.insert(0, reader);
-        }
+        let broken = broken_promises(&outcome.findings);
+        let notes = notes(result, setting, &levels, &disk);
+        let is_intact = is_kept && broken.is_empty();
+        let (mut cautions, details) = advice_for(result, setting, &levels);
+        let conclusion = conclusion(outcome, setting, &levels, is_intact);
+        let advice = [conclusion].into_iter().chain(cautions.clone()).chain(details).collect();
+        let warnings = notes.iter().filter(|note| note.about == "warning");
+        cautions
+            .extend(warnings.map(|note| format!("Warning: {}.", note.text.trim_end_matches('.'))));
         Answer {
-            verdict: verdict(result, is_kept),
-            broken: broken_promises(&outcome.findings),
+            verdict: verdict(result, setting, is_intact),
+            broken,
             log: setting.log.as_ref().map(|(_, log)| log.clone()),
             measured_in: setting.measured.as_ref().map(|measured| measured.dir.clone()),
-            notes: notes(result, setting, &levels, &disk),
+            notes,
             advice,
             levels,
             next: setting.raft_fastlog_command.clone(),
             speed_heading,
-            caveat,
+            speed_basis: speed_basis(result, setting, &disk),
+            cautions,
+            is_failure_expected: setting.is_engine_of_store && !setting.is_strict,
+            is_raft_fastlog: is_raft_fastlog(result),
         }
+    }
+
+    pub(super) fn conclusion(&self) -> &str {
+        self.advice.first().map_or("", String::as_str)
+    }
+
+    fn has_batches(&self) -> bool {
+        self.levels.iter().any(|level| level.flush != "immediate")
+    }
+
+    /// All rows with their names, the one with the strongest guarantee first.
+    pub(super) fn named_levels(&self) -> Vec<(String, &Level)> {
+        let name = |Level { durability, strategy, flush, .. }: &Level| match self.has_batches() {
+            _ if self.is_raft_fastlog => format!("--raft-duration {durability}"),
+            true => format!("level {durability}, {strategy}, {flush}"),
+            false => format!("level {durability}, {strategy}"),
+        };
+        by_guarantee(&self.levels).into_iter().map(|level| (name(level), level)).collect()
     }
 
     /// A table for each flush policy, with a title if there are batches. A column for the policy
     /// would not fit 80 columns.
     pub(super) fn tables(&self) -> Vec<(Option<String>, Grid)> {
-        let has_batches = self.levels.iter().any(|level| level.flush != "immediate");
         let titled = |levels: &[Level]| {
-            let first = levels.first().filter(|_| has_batches);
-            let flush = first.map(|level| format!("flush {}", level.flush));
-            let title = flush.into_iter().chain(self.caveat.clone());
-            (title.reduce(|flush, caveat| format!("{flush}, {caveat}")), self.table(levels))
+            let first = levels.first().filter(|_| self.has_batches());
+            (first.map(|level| format!("flush {}", level.flush)), self.table(levels))
         };
         self.levels.chunk_by(|one, other| one.flush == other.flush).map(titled).collect()
     }
 
     fn table(&self, levels: &[Level]) -> Grid {
-        let mut headings = vec![
-            ">level",
-            "strategy",
-            "a power cut\nmay lose",
-            "a kill\nmay lose",
-            "may vote\ntwice",
-            self.speed_heading,
-        ];
+        // raft-fastlog has one strategy, and can lose its vote with the whole log.
+        let is_full = !self.is_raft_fastlog;
         let has_peak = levels.iter().any(|level| level.times_busiest_second.is_some());
-        headings.extend(has_peak.then_some(">times\nyour peak"));
-        let mut grid = Grid::new(&headings).compact();
-        for level in levels {
-            let mut cells = vec![
-                level.durability.to_string(),
-                level.strategy.to_owned(),
-                if level.may_not_load { WHOLE_LOG.to_owned() } else { level.power.words() },
-                level.kill.words(),
-                if level.may_vote_twice { "yes" } else { "no" }.to_owned(),
-                words::grouped(level.entries_per_s),
+        let headings = [
+            Some(if is_full { ">level" } else { ">--raft-duration" }),
+            is_full.then_some("strategy"),
+            Some("a power cut\ncan lose"),
+            Some("a process kill\ncan lose"),
+            is_full.then_some("can vote\ntwice"),
+            Some(self.speed_heading),
+            has_peak.then_some(">times\nyour peak"),
+        ];
+        let mut grid = Grid::new(&Vec::from_iter(headings.into_iter().flatten())).compact();
+        for level in by_guarantee(levels) {
+            let cells = [
+                Some(level.durability.to_string()),
+                is_full.then(|| level.strategy.to_owned()),
+                Some(if level.may_not_load { WHOLE_LOG.to_owned() } else { level.power.words() }),
+                Some(level.kill.words()),
+                is_full.then(|| if level.may_vote_twice { "yes" } else { "no" }.to_owned()),
+                Some(words::grouped(level.entries_per_s)),
+                level.times_busiest_second.map(advice::times),
             ];
-            cells.extend(level.times_busiest_second.map(advice::times));
-            grid.row(cells);
+            grid.row(Vec::from_iter(cells.into_iter().flatten()));
         }
         grid
     }
 
-    pub(crate) fn text(&self, result: &Simulated, paint: Paint) -> String {
-        let label_width = result.engine.len();
-        let mut text = labelled(paint, result.engine, label_width, &self.verdict);
-        text.extend(self.broken.iter().map(|line| labelled(paint, "", label_width, line)));
-        text.extend(self.notes.iter().map(|it| labelled(paint, it.about, label_width, &it.text)));
+    /// The conclusion, the table, and what could change the decision. With `is_verbose`, also all
+    /// broken guarantees, the rest of the advice, and the notes.
+    pub(crate) fn text(&self, result: &Simulated, paint: Paint, is_verbose: bool) -> String {
+        let wrapped = |text: &str| -> String {
+            words::wrap(text, paint.width).into_iter().map(|line| line + "\n").collect()
+        };
+        let mut text = wrapped(self.conclusion());
+        if is_verbose || !self.is_failure_expected {
+            text.push_str(&paint.folded(&self.test_result(is_verbose)));
+        }
         for (title, table) in self.tables() {
             text.push('\n');
             text.extend(title.map(|title| paint.strong(title) + "\n"));
             text.push_str(&table.render(paint, ""));
         }
-        text.push('\n');
-        let lines = self.advice.iter().flat_map(|advice| words::wrap(advice, paint.width));
-        text.extend(lines.map(|line| line + "\n"));
-        text + &clusters(result, paint) + &stopped_note(result, paint)
+        if !self.levels.is_empty() {
+            text.push('\n');
+            text.push_str(&wrapped(&self.speed_basis));
+        }
+        if is_verbose {
+            text.extend(self.advice.iter().skip(1).map(|advice| wrapped(advice)));
+            text.push('\n');
+            let width = "warning".len();
+            text.extend(self.notes.iter().map(|it| labelled(paint, it.about, width, &it.text)));
+        } else {
+            text.extend(self.cautions.iter().map(|caution| wrapped(caution)));
+        }
+        text + &clusters(result, paint)
     }
+
+    fn test_result(&self, is_verbose: bool) -> String {
+        let shown = if is_verbose { self.broken.len() } else { 1 };
+        let mut text = format!("  {}\n", self.verdict);
+        text.extend(self.broken.iter().take(shown).map(|line| format!("    {line}\n")));
+        if let hidden @ 1.. = self.broken.len().saturating_sub(shown) {
+            text.push_str(&format!("    and {hidden} more (-v lists them)\n"));
+        }
+        text
+    }
+}
+
+fn by_guarantee(levels: &[Level]) -> Vec<&Level> {
+    let mut levels = Vec::from_iter(levels);
+    levels.sort_by_key(|level| (level.rank(), std::cmp::Reverse(level.durability)));
+    levels
 }
 
 /// The short output as text: verdict, table and advice. With `each_mode`, every flush policy is
 /// shown, and not only the first.
 pub fn text(outcome: &Outcome, each_mode: bool, paint: Paint) -> String {
-    Answer::of(outcome, &Setting { each_mode, ..Setting::default() }).text(&outcome.result, paint)
+    let answer = Answer::of(outcome, &Setting { each_mode, ..Setting::default() });
+    let is_verbose = false;
+    answer.text(&outcome.result, paint, is_verbose)
 }
 
-fn verdict(result: &Simulated, is_kept: bool) -> String {
-    let tried = words::count(result.images_recovered, "crash", "crashes");
-    match is_kept {
-        true => format!("{tried} tried: no level lost more than the table says"),
-        false => format!("{tried} tried, and after some of them:"),
+/// The first line: what the operator should do, and why.
+fn conclusion(outcome: &Outcome, setting: &Setting, levels: &[Level], is_intact: bool) -> String {
+    let result = &outcome.result;
+    let has_own_engine = setting.format == Some(Format::RaftFastlog);
+    let other = setting.other_server.or(has_own_engine.then_some("this raft-fastlog log"));
+    if levels.is_empty() {
+        "No level was simulated, so there is no advice.".to_owned()
+    } else if !is_intact && !is_raft_fastlog(result) {
+        "FAILED: do not rely on the guarantees in this table.".to_owned()
+    } else if !result.complete {
+        "STOPPED: the simulation is incomplete, and these are the results so far.".to_owned()
+    } else if is_raft_fastlog(result) {
+        match setting.other_server {
+            Some(server) => {
+                format!("This table does not apply to {server}, which cannot use raft-fastlog.")
+            }
+            None => advice::for_raft_fastlog(setting),
+        }
+    } else if setting.is_strict && !outcome.findings.is_empty() {
+        "FAILED with --strict: at level -1, a node can forget its vote and vote twice (S08)."
+            .to_owned()
+    } else if let Some(other) = other {
+        format!("This table does not apply to {other}: it is for applications that embed FastLog.")
+    } else if setting.raft_fastlog_command.is_some() {
+        "This table is for FastLog, but a server's --raft-duration is a setting of raft-fastlog."
+            .to_owned()
+    } else {
+        advice::for_fastlog(levels)
     }
+}
+
+fn verdict(result: &Simulated, setting: &Setting, is_intact: bool) -> String {
+    let crashes = words::count(result.images_recovered, "simulated crash", "simulated crashes");
+    let engine = if is_raft_fastlog(result) { result.engine } else { "FastLog" };
+    let sample = if setting.is_short_run { " (--details tests more)" } else { "" };
+    match is_intact {
+        true => format!("{engine} kept its guarantees in {crashes}{sample}."),
+        false => format!("{engine} broke its guarantees in some of {crashes}:"),
+    }
+}
+
+fn speed_basis(result: &Simulated, setting: &Setting, disk: &str) -> String {
+    let peak = match (&setting.log, result.workload.busiest_second) {
+        (_, Some(peak)) => format!("Your peak is {} entries/s. ", words::grouped(peak)),
+        (Some(_), None) => "Your peak is unknown, because the log has no append times. ".to_owned(),
+        (None, None) => String::new(),
+    };
+    let how = if setting.measured.is_some() { "measured on" } else { "estimates for" };
+    let writers = words::count(callers(result), "writer", "concurrent writers");
+    format!("{peak}Speeds are {how} {disk}, with {writers}.")
 }
 
 fn broken_promises(findings: &[Finding]) -> Vec<String> {
@@ -185,22 +277,15 @@ fn disk_names(result: &Simulated, setting: &Setting) -> (String, &'static str) {
 }
 
 fn notes(result: &Simulated, setting: &Setting, levels: &[Level], disk: &str) -> Vec<Note> {
-    let short_run = "a sample of the power cuts; --details runs the full test";
+    let short_run = "only a sample of the power cuts; --details runs the full test";
     let risk = setting.raft_fastlog_command.as_ref().and(RISKS.first());
-    let risk = risk.map(|&risk| {
-        let own = setting.format.filter(|it| *it != Format::RaftFastlog);
-        let when = own.map(|own| {
-            format!(" This {own} log gets that risk only if you move it to raft-fastlog.")
-        });
-        format!(
-            "{risk} The table is for fastlog, and does not show that.{}",
-            when.unwrap_or_default()
-        )
-    });
+    let risk = risk.map(|risk| format!("{risk} The table for FastLog does not show this risk."));
     let warning = setting.measured.as_ref().and(optimisation::warning());
-    let elsewhere = setting.measured.as_ref().filter(|it| it.is_log_elsewhere).map(
-        |_| "the log is on another file system; to measure that one, give --dir a directory on it",
-    );
+    let elsewhere = setting
+        .measured
+        .as_ref()
+        .filter(|it| it.is_log_elsewhere)
+        .map(|_| "the log is on a different file system; to measure its disk, use --dir");
     let notes = [
         ("tried", setting.is_short_run.then(|| short_run.to_owned())),
         ("log", Some(log_note(result, setting))),
@@ -225,10 +310,12 @@ fn log_note(result: &Simulated, setting: &Setting) -> String {
     let groups = words::count(log.groups, "group", "groups");
     let which = if log.is_whole { "its" } else { "only the newest" };
     let peak = match result.workload.busiest_second {
-        Some(peak) => format!(", and their peak of {} in a second", words::grouped(peak)),
-        None => "; it has no append times, so its busiest second is unknown".to_owned(),
+        Some(peak) => format!(", with a peak of {} entries per second", words::grouped(peak)),
+        None => "; it has no append times, so its peak is unknown".to_owned(),
     };
-    format!("{path}: took the sizes of {which} {entries} in {groups} ({size} on average){peak}")
+    format!(
+        "{path}: the workload is modelled on {which} {entries} in {groups} ({size} on average){peak}"
+    )
 }
 
 fn callers(result: &Simulated) -> u64 {
@@ -244,11 +331,11 @@ fn measured_wait_us(result: &Simulated, setting: &Setting, levels: &[Level]) -> 
 }
 
 fn disk_note(result: &Simulated, setting: &Setting, levels: &[Level], disk: &str) -> String {
-    let callers = words::count(callers(result), "caller", "callers");
+    let callers = words::count(callers(result), "writer", "concurrent writers");
     if setting.measured.is_none() {
         return format!(
             "a model of {disk}, where a sync takes {} us; speeds are estimates for {callers}, and \
-             --disk measured times your own disk",
+             --disk measured measures your own disk",
             words::grouped(result.disk.sync_us)
         );
     }
@@ -257,50 +344,43 @@ fn disk_note(result: &Simulated, setting: &Setting, levels: &[Level], disk: &str
     });
     let model = match setting.is_short_run {
         true => "",
-        false => "; the simulated disk has its times from a separate, short measurement",
+        false => "; the latencies of the simulated disk come from a separate, short measurement",
     };
     format!(
-        "{disk}{}; each speed is measured in one short run with {callers}, and --dir chooses \
+        "{disk}{}; each speed is measured in one short run with {callers}, and --dir selects \
          another disk{model}",
         wait.unwrap_or_default()
     )
 }
 
+/// The sentences that could change the decision, and the others.
 fn advice_for(
     result: &Simulated,
     setting: &Setting,
     levels: &[Level],
-    disk: &str,
-    is_kept: bool,
-) -> Vec<String> {
-    if levels.is_empty() {
-        return vec!["No level was simulated, so there is no advice.".to_owned()];
-    }
-    let busiest = result.workload.busiest_second;
-    let sync_us = measured_wait_us(result, setting, levels).unwrap_or(result.disk.sync_us);
-    let load = busiest.and_then(|peak| advice::about_load(levels, peak, disk, sync_us));
-    let mut all = Vec::from_iter(load);
+) -> (Vec<String>, Vec<String>) {
+    let (mut cautions, mut details) = (Vec::from_iter(advice::about_speed(levels)), Vec::new());
     if is_raft_fastlog(result) {
-        all.extend(advice::for_raft_fastlog(levels));
-    } else if is_kept {
-        all.extend(advice::for_fastlog(levels));
-    } else {
-        all.push(
-            "Do not rely on these rows. The output of --details names each mode that failed."
-                .to_owned(),
-        );
+        let mut precautions = PRECAUTIONS.iter().map(|&sentence| sentence.to_owned());
+        cautions.extend(precautions.next());
+        details.extend(precautions.chain(RISKS.iter().map(|&sentence| sentence.to_owned())));
+        return (cautions, details);
     }
     if levels.iter().any(|level| level.kill_may_lose_vote) {
-        all.push("At level -1 with mem-first, even a kill can lose a vote.".to_owned());
+        cautions
+            .push("At level -1 with mem-first, even a process kill can lose a vote.".to_owned());
     }
+    let sync_us = measured_wait_us(result, setting, levels).unwrap_or(result.disk.sync_us);
+    let peak = result.workload.busiest_second;
+    details.extend(peak.and_then(|peak| advice::about_load(levels, peak, sync_us)));
     if levels.iter().any(|level| level.power.entries.is_none() && level.power.ms.is_some()) {
-        all.push(
-            "Level 0 may lose the newest entries, up to the age shown. A sync there is the time of \
-             the slowest write or sync on your disk."
+        details.push(
+            "Level 0 can lose the newest entries, up to the age in the table. In that age, a sync \
+             is the duration of the slowest write or sync on your disk."
                 .to_owned(),
         );
     }
-    all
+    (cautions, details)
 }
 
 #[cfg(test)]

@@ -27,6 +27,12 @@ pub(crate) struct Setting {
     pub each_mode: bool,
     /// Whether only some power cuts were tried, and nothing else.
     pub is_short_run: bool,
+    /// Whether raft-fastlog is simulated because of the store, and not because of `--engine`.
+    pub is_engine_of_store: bool,
+    /// Whether a dangerous loss that the level allows fails the run.
+    pub is_strict: bool,
+    /// Which server uses raft-fastlog, and with which settings. The text begins with "by".
+    pub raft_fastlog_users: Option<&'static str>,
     /// The path of the store, and what was read of it.
     pub log: Option<(String, LogSample)>,
     /// The format of that store.
@@ -51,7 +57,7 @@ impl Setting {
 /// Speeds on a real disk.
 pub(crate) struct Measured {
     pub dir: String,
-    /// Whether the given log lies on another file system than `dir`.
+    /// Whether the given log is on another file system than `dir`.
     pub is_log_elsewhere: bool,
     pub entries_per_s: Vec<(Mode, u64)>,
 }
@@ -90,6 +96,21 @@ pub(super) fn power_loss_words(mode: &ModeResult, may_not_load: bool, sync_us: u
     if may_not_load { WHOLE_LOG.to_owned() } else { limit.words() }
 }
 
+type Rank = (u64, u32, u64);
+
+/// A key that sorts modes by what they guarantee, as [`Level::rank`] does.
+pub(super) fn rank_of(mode: &ModeResult, result: &Simulated) -> [Rank; 2] {
+    limits_of(mode, result).map(|limit| limit.rank())
+}
+
+/// What a power cut and a process kill may lose. The promise in `mode` is not used, because it is for
+/// the simulation's short queue, and for the flushes of one run.
+fn limits_of(mode: &ModeResult, result: &Simulated) -> [Limit; 2] {
+    let promise = mode_of(mode).map(|mode| promise_of(&mode, QUEUE_ENTRIES));
+    let limits = promise.map(|it| [it.power, it.kill].map(|it| Limit::of(it, result.disk.sync_us)));
+    limits.unwrap_or_default()
+}
+
 impl Limit {
     pub(super) fn words(&self) -> String {
         match (self.entries, self.ms) {
@@ -101,6 +122,17 @@ impl Limit {
             }
             (None, None) => "all unsynced".to_owned(),
         }
+    }
+
+    /// The greatest age of a lost entry if a flush takes `sync_us`; `None` means no limit.
+    pub(super) fn age_us(&self, sync_us: u64) -> Option<u64> {
+        let flushes_us = u64::from(self.plus_flushes).saturating_mul(sync_us);
+        Some(self.ms?.saturating_mul(1000).saturating_add(flushes_us))
+    }
+
+    /// A key that sorts the stricter limit first.
+    fn rank(&self) -> Rank {
+        (self.ms.unwrap_or(u64::MAX), self.plus_flushes, self.entries.unwrap_or(u64::MAX))
     }
 
     fn of(loss: MayLose, sync_us: u64) -> Limit {
@@ -129,7 +161,7 @@ pub(super) struct Level {
     pub durability: i8,
     /// `disk-first` or `mem-first`.
     pub strategy: &'static str,
-    /// The flush policy, as `--flush` takes it.
+    /// The flush policy, as `--flush` accepts it.
     pub flush: String,
     /// What a power cut may lose, with the default queue.
     pub power: Limit,
@@ -139,9 +171,9 @@ pub(super) struct Level {
     pub may_not_load: bool,
     /// Whether a power cut may make the node forget its vote.
     pub may_vote_twice: bool,
-    /// Whether a killed process is enough for that.
+    /// Whether a process kill may also make the node forget its vote.
     pub kill_may_lose_vote: bool,
-    /// How many entries of the log's mean size the mode takes in a second.
+    /// How many entries of the log's mean size the mode can append in a second.
     pub entries_per_s: u64,
     /// `entries_per_s` divided by the log's busiest second; null if that is not known.
     pub times_busiest_second: Option<f64>,
@@ -153,12 +185,13 @@ impl Level {
         self.durability == 1 && self.strategy == "disk-first"
     }
 
+    /// A key that sorts by the loss in a power cut, and then by the loss after a process kill.
+    pub fn rank(&self) -> [Rank; 2] {
+        [self.power.rank(), self.kill.rank()]
+    }
+
     fn of(mode: &ModeResult, result: &Simulated, setting: &Setting) -> Level {
-        // The promise in `mode` is for the simulation's short queue, and for the flushes of one run.
-        let promise = mode_of(mode).map(|mode| promise_of(&mode, QUEUE_ENTRIES));
-        let limits =
-            promise.map(|it| [it.power, it.kill].map(|it| Limit::of(it, result.disk.sync_us)));
-        let [power, kill] = limits.unwrap_or_default();
+        let [power, kill] = limits_of(mode, result);
         let measured = setting.measured.as_ref().and_then(|measured| measured.of(mode));
         let entries_per_s =
             measured.unwrap_or_else(|| estimate(mode, &power, &result.disk, setting));
