@@ -16,6 +16,7 @@ mod docs;
 mod dqlite;
 mod drill_runner;
 mod dual;
+mod dump;
 mod embedding;
 mod engine;
 mod etcd;

@@ -6,7 +6,7 @@ use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{CommandFactory, ValueEnum};
 
 use crate::commands::Arguments;
-use crate::ui::flags::{ADVANCED, OutputFormat};
+use crate::ui::flags::{ADVANCED, OutputFormat, REDB};
 
 /// The examples at the top of `--help`, one section per command. Each section starts with the most
 /// common use.
@@ -17,7 +17,7 @@ const TEMPLATE_HEAD: &str = "{about-with-newline}\n{before-help}{usage-heading} 
 
 /// The commands, by what one wants.
 const GROUPS: [(&str, &[&str]); 7] = [
-    ("Examine", &["inspect", "ls", "get", "verify", "diff", "compare", "summary"]),
+    ("Examine", &["inspect", "dump", "ls", "get", "verify", "diff", "compare", "summary"]),
     ("Back up", &["backup", "restore", "export"]),
     ("Convert", &["migrate", "compact", "runbook"]),
     ("Repair", &["repair", "rewind", "recover"]),
@@ -25,6 +25,11 @@ const GROUPS: [(&str, &[&str]); 7] = [
     ("Measure", &["simulate", "bench"]),
     ("Reference", &["explain", "formats", "schema", "completions", "man"]),
 ];
+
+/// Flags that many people need, although `-h` has no room for them. Every other flag that `-h` omits
+/// is listed under [`ADVANCED`], unless it has a heading of its own.
+const COMMON_FLAGS: [&str; 8] =
+    ["json", "verbose", "payload", "prefix", "until", "limit", "allow-loss", "dir"];
 
 const EXIT_CODES_SHORT: &str = "\
 Exit codes: 0 ok, 1 findings, 3 warnings, 11 locked; the others: --help";
@@ -47,8 +52,9 @@ pub fn command() -> clap::Command {
     let command =
         names.into_iter().fold(command, |command, name| command.mut_subcommand(name, with_help));
     let template = format!(
-        "{TEMPLATE_HEAD}{}{}\n{{options}}{{after-help}}",
+        "{TEMPLATE_HEAD}{}{}{}\n{{options}}{{after-help}}",
         grouped_commands(&command),
+        aliases(&command),
         heading(&command, "Options")
     );
     with_help(command).help_template(template)
@@ -75,12 +81,38 @@ fn grouped_commands(program: &clap::Command) -> String {
     GROUPS.iter().map(group).collect()
 }
 
+fn aliases(program: &clap::Command) -> String {
+    let of_command = |command: &clap::Command| {
+        let aliases: Vec<&str> = command.get_visible_aliases().collect();
+        (!aliases.is_empty()).then(|| format!("{} = {}", aliases.join(" = "), command.get_name()))
+    };
+    let all: Vec<String> = program.get_subcommands().filter_map(of_command).collect();
+    format!("{} {}\n\n", heading(program, "Aliases"), all.join(", "))
+}
+
+/// Moves a flag that few people need to its section of `--help`, and out of `-h`.
+fn in_its_section(flag: clap::Arg) -> clap::Arg {
+    let is_common = flag.get_long().is_none_or(|name| COMMON_FLAGS.contains(&name));
+    match flag.get_help_heading() {
+        Some(_) => flag.hide_short_help(true),
+        None if flag.is_hide_short_help_set() && !is_common => flag.help_heading(ADVANCED),
+        None => flag,
+    }
+}
+
+/// `clap` orders sections by their first flags, and moves a flag to the end when it is changed.
+fn with_redb_section_last(command: clap::Command) -> clap::Command {
+    let flags = command.get_arguments().filter(|flag| flag.get_help_heading() == Some(REDB));
+    let ids: Vec<clap::Id> = flags.map(|flag| flag.get_id().clone()).collect();
+    ids.into_iter().fold(command, |command, id| command.mut_arg(id, |flag| flag))
+}
+
 /// Lets `--output` offer only the shapes that this command has. The others are still parsed, so that the
 /// command can say where they belong.
 fn with_own_shapes(flag: clap::Arg, command: &str) -> clap::Arg {
     use OutputFormat::{Csv, Json, Jsonl, Prometheus, Script, Text};
     let offered: &[OutputFormat] = match command {
-        "inspect" | "ls" => &[Text, Json, Jsonl, Csv],
+        "inspect" | "dump" | "ls" => &[Text, Json, Jsonl, Csv],
         "verify" => &[Text, Json, Prometheus],
         "export" => &[Json, Script],
         "summary" => &[Json],
@@ -95,22 +127,20 @@ fn with_own_shapes(flag: clap::Arg, command: &str) -> clap::Arg {
     )
 }
 
-/// Puts examples before the flags, and exit codes after them. Advanced flags appear only in the
-/// long help.
+/// Puts examples before the flags, and exit codes after them.
 fn with_help(command: clap::Command) -> clap::Command {
     let name = command.get_name().to_owned();
-    command
+    with_redb_section_last(command)
         .mut_args(|flag| {
             let is_output = flag.get_long() == Some("output");
             let flag = if is_output { with_own_shapes(flag, &name) } else { flag };
-            let flag = match flag.get_long() {
-                Some("json") if name == "inspect" => {
+            in_its_section(match (flag.get_long(), name.as_str()) {
+                (Some("json"), "inspect") => {
                     flag.help("Short for --output json, or jsonl with --entries and --records")
                 }
+                (Some("json"), "dump") => flag.help("Short for --output jsonl"),
                 _ => flag,
-            };
-            let is_advanced = flag.get_help_heading() == Some(ADVANCED);
-            if is_advanced { flag.hide_short_help(true) } else { flag }
+            })
         })
         .help_template(format!("{TEMPLATE_HEAD}{{all-args}}{{after-help}}"))
         .before_long_help(examples(&name))

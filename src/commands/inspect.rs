@@ -19,7 +19,7 @@ use crate::inspect::{
     self, Contents, EntryItem, EntryQuery, Filter, FollowCallbacks, Known, PayloadMode,
     RecordOptions, Streamed, UtcTime, require_append_times,
 };
-use crate::model::{EntryKind, IndexRange, LogIndex, Place, Selection};
+use crate::model::{EntryKind, Findings, IndexRange, LogIndex, Place, Selection};
 use crate::node::Evidence;
 use crate::store::open::kept_log;
 use crate::store::{Located, OpenOptions, OpenStore};
@@ -33,6 +33,7 @@ use crate::ui::range;
 use crate::ui::remedy;
 use crate::ui::report::contents::Inspected;
 use crate::ui::report::findings::counts;
+use crate::ui::report::hard_states::HardStates;
 use crate::ui::report::history::History;
 use crate::ui::report::output::{Output, Stopped, tell};
 use crate::ui::report::overview::{self, View};
@@ -44,8 +45,11 @@ use crate::ui::when::When;
 use crate::vfs::Clock;
 use crate::vfs::os::reader_has_left;
 
-/// The flags of `inspect` that show something other than entries.
-const OTHER_VIEWS: [&str; 4] = ["records", "state", "stats", "layout"];
+/// The flags of [`EntryArgs`] that apply only to entries.
+pub(super) const ENTRY_FLAGS: [&str; 13] = [
+    "index", "from", "to", "last", "term", "kind", "grep", "key", "prefix", "since", "until",
+    "follow", "payload",
+];
 
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("selector").args(["entries", "state", "records", "stats", "layout"]))]
@@ -58,91 +62,25 @@ pub struct Inspect {
     #[arg(long)]
     pub entries: bool,
     /// Show term, vote, commit index and all other state keys
-    #[arg(long)]
+    #[arg(long, aliases = ["hardstate", "hard-state"])]
+    #[arg(conflicts_with_all = ENTRY_FLAGS, conflicts_with = "limit")]
     pub state: bool,
     /// List the records as stored in the files, including damaged and replaced ones
-    #[arg(long, hide_short_help = true)]
+    #[arg(long, hide_short_help = true, conflicts_with_all = ENTRY_FLAGS)]
     pub records: bool,
     /// Show log statistics: entries by request, key, size and term
     ///
     /// For a snapshot or a store file, this shows the keys by prefix. For etcd, it also shows how
     /// much space a defragmentation would free.
-    #[arg(long)]
+    #[arg(long, conflicts_with_all = ENTRY_FLAGS, conflicts_with = "limit")]
     pub stats: bool,
     /// Print the layout file of a redb log, which describes where its terms and vote are stored
-    #[arg(long, hide_short_help = true)]
+    #[arg(long, help_heading = REDB, conflicts_with_all = ENTRY_FLAGS, conflicts_with = "limit")]
     pub layout: bool,
     #[command(flatten)]
     pub group: GroupArgs,
-    /// Only these indexes: 100..200, 100-200, 42
-    ///
-    /// Ranges are inclusive, and either end may be omitted, as in ..200. '~50' is the 50 highest.
-    #[arg(long, value_name = "RANGE", value_parser = range::range, conflicts_with_all = OTHER_VIEWS)]
-    pub index: Option<Selection>,
-    /// The same as --index INDEX..
-    #[arg(long, value_name = "INDEX", value_parser = range::number, hide = true)]
-    #[arg(alias = "start-index", conflicts_with = "index", conflicts_with_all = OTHER_VIEWS)]
-    pub from: Option<u64>,
-    /// The same as --index ..INDEX
-    #[arg(long, value_name = "INDEX", value_parser = range::number, hide = true)]
-    #[arg(conflicts_with = "index", conflicts_with_all = OTHER_VIEWS)]
-    pub to: Option<u64>,
-    /// Only the last N matching entries of each group
-    #[arg(short = 'n', long, visible_alias = "tail", value_name = "N")]
-    #[arg(value_parser = range::number, conflicts_with_all = OTHER_VIEWS)]
-    pub last: Option<u64>,
-    /// Only these terms, in the same range syntax as --index
-    #[arg(long, value_name = "RANGE", value_parser = range::range, conflicts_with_all = OTHER_VIEWS)]
-    #[arg(hide_short_help = true)]
-    pub term: Option<Selection>,
-    /// Only entries of these kinds
-    #[arg(long, value_name = "KIND", value_delimiter = ',', hide_short_help = true)]
-    #[arg(conflicts_with_all = OTHER_VIEWS)]
-    #[arg(value_parser = one_of(&EntryKind::ALL, EntryKind::as_str))]
-    pub kind: Vec<EntryKind>,
-    /// Only entries that contain this text
-    ///
-    /// The match is literal and case-sensitive. Entries are shown in full, in readable form.
-    #[arg(long, value_name = "TEXT", conflicts_with_all = OTHER_VIEWS)]
-    pub grep: Option<String>,
-    /// The history of this key, job or variable; see also --prefix
-    ///
-    /// The full name must match, and no character is special. Each entry that writes or deletes the
-    /// key is shown as a row with the operation, the key and the value. In a snapshot, this prints
-    /// the value.
-    #[arg(long, value_name = "KEY", conflicts_with_all = OTHER_VIEWS)]
-    pub key: Option<String>,
-    /// Like --key, for all names that begin with this text
-    #[arg(long, value_name = "PREFIX", conflicts_with = "key", conflicts_with_all = OTHER_VIEWS)]
-    #[arg(hide_short_help = true)]
-    pub prefix: Option<String>,
-    /// Only entries since this time: 2h, yesterday, 14:00; see also --until
-    ///
-    /// Say how long ago, as in 90m, 2h or "3 days", or give a time: yesterday, 14:00, "2026-12-20
-    /// 14:00", or with a zone 2026-12-20T14:00:00+01:00. A time without a zone is in UTC, as are
-    /// all times that raftlog shows.
-    #[arg(long, value_name = "TIME", conflicts_with_all = OTHER_VIEWS)]
-    #[arg(value_parser = When::of, allow_hyphen_values = true)]
-    pub since: Option<When>,
-    /// Only entries until this time, in the same syntax as --since
-    ///
-    /// A date without a time includes the whole day.
-    #[arg(long, value_name = "TIME", conflicts_with_all = OTHER_VIEWS)]
-    #[arg(value_parser = When::of, allow_hyphen_values = true, hide_short_help = true)]
-    pub until: Option<When>,
-    /// Print at most this many lines
-    #[arg(long, value_name = "N", visible_alias = "first", alias = "head", conflicts_with_all = ["state", "stats", "layout"])]
-    #[arg(hide_short_help = true)]
-    pub limit: Option<u64>,
-    /// Keep printing new entries while the server writes them
-    ///
-    /// This works with fastlog, raft-wal and etcd-wal. An entry appears once it is fully written.
-    #[arg(short, long, conflicts_with_all = OTHER_VIEWS)]
-    pub follow: bool,
-    /// How to show payloads [default: none, or readable when you search]
-    #[arg(long, value_name = "MODE", conflicts_with_all = OTHER_VIEWS)]
-    #[arg(value_parser = payload_mode(), hide_short_help = true)]
-    pub payload: Option<PayloadMode>,
+    #[command(flatten)]
+    pub selection: EntryArgs,
     #[command(flatten)]
     pub live: LiveArgs,
     #[command(flatten)]
@@ -151,7 +89,80 @@ pub struct Inspect {
     pub store: StoreArgs,
 }
 
-impl Inspect {
+/// The flags that select entries and say how they are shown.
+#[derive(Clone, Debug, Args)]
+pub struct EntryArgs {
+    /// Only these indexes: 100..200, 100-200, 42
+    ///
+    /// Ranges are inclusive, and either end may be omitted, as in ..200. '~50' is the 50 highest.
+    #[arg(long, value_name = "RANGE", value_parser = range::range)]
+    pub index: Option<Selection>,
+    /// The same as --index INDEX..
+    #[arg(long, value_name = "INDEX", value_parser = range::number, hide = true)]
+    #[arg(alias = "start-index", conflicts_with = "index")]
+    pub from: Option<u64>,
+    /// The same as --index ..INDEX
+    #[arg(long, value_name = "INDEX", value_parser = range::number, hide = true)]
+    #[arg(conflicts_with = "index")]
+    pub to: Option<u64>,
+    /// Only the last N matching entries of each group
+    #[arg(short = 'n', long, visible_alias = "tail", value_name = "N")]
+    #[arg(value_parser = range::number)]
+    pub last: Option<u64>,
+    /// Only these terms, in the same range syntax as --index
+    #[arg(long, value_name = "RANGE", value_parser = range::range)]
+    #[arg(hide_short_help = true)]
+    pub term: Option<Selection>,
+    /// Only entries of these kinds
+    #[arg(long, value_name = "KIND", value_delimiter = ',', hide_short_help = true)]
+    #[arg(value_parser = one_of(&EntryKind::ALL, EntryKind::as_str))]
+    pub kind: Vec<EntryKind>,
+    /// Only entries that contain this text
+    ///
+    /// The match is literal and case-sensitive. Entries are shown in full, in readable form.
+    #[arg(long, value_name = "TEXT")]
+    pub grep: Option<String>,
+    /// The history of this key, job or variable; see also --prefix
+    ///
+    /// The full name must match, and no character is special. Each entry that writes or deletes the
+    /// key is shown as a row with the operation, the key and the value. In a snapshot, this prints
+    /// the value.
+    #[arg(long, value_name = "KEY")]
+    pub key: Option<String>,
+    /// Like --key, for all names that begin with this text
+    #[arg(long, value_name = "PREFIX", conflicts_with = "key")]
+    #[arg(hide_short_help = true)]
+    pub prefix: Option<String>,
+    /// Only entries since this time: 2h, yesterday, 14:00; see also --until
+    ///
+    /// Say how long ago, as in 90m, 2h or "3 days", or give a time: yesterday, 14:00, "2026-12-20
+    /// 14:00", or with a zone 2026-12-20T14:00:00+01:00. A time without a zone is in UTC, as are
+    /// all times that raftlog shows.
+    #[arg(long, value_name = "TIME")]
+    #[arg(value_parser = When::of, allow_hyphen_values = true)]
+    pub since: Option<When>,
+    /// Only entries until this time, in the same syntax as --since
+    ///
+    /// A date without a time includes the whole day.
+    #[arg(long, value_name = "TIME")]
+    #[arg(value_parser = When::of, allow_hyphen_values = true, hide_short_help = true)]
+    pub until: Option<When>,
+    /// Print at most this many lines
+    #[arg(long, value_name = "N", visible_alias = "first", alias = "head")]
+    #[arg(hide_short_help = true)]
+    pub limit: Option<u64>,
+    /// Keep printing new entries while the server writes them
+    ///
+    /// This works with fastlog, raft-wal and etcd-wal. An entry appears once it is fully written.
+    #[arg(short, long)]
+    pub follow: bool,
+    /// How to show payloads [default: none, or readable when you search]
+    #[arg(long, value_name = "MODE")]
+    #[arg(value_parser = payload_mode(), hide_short_help = true)]
+    pub payload: Option<PayloadMode>,
+}
+
+impl EntryArgs {
     /// Whether entries are picked out. All that the files hold then count, also before a snapshot.
     fn selects_entries(&self) -> bool {
         self.index.or(self.term).is_some()
@@ -160,13 +171,20 @@ impl Inspect {
             || [&self.grep, &self.key, &self.prefix].iter().any(|it| it.is_some())
             || self.since.as_ref().or(self.until.as_ref()).is_some()
     }
+}
 
+impl Inspect {
     fn prints_stream(&self) -> bool {
-        let shapes_stream = self.follow || self.limit.is_some() || self.payload.is_some();
+        let EntryArgs { follow, limit, payload, .. } = self.selection;
+        let shapes_stream = follow || limit.is_some() || payload.is_some();
         let has_rows =
             matches!(self.store.output.format, Some(OutputFormat::Csv | OutputFormat::Jsonl));
         let wants_rows = has_rows && !self.state && !self.stats;
-        self.entries || self.records || shapes_stream || wants_rows || self.selects_entries()
+        self.entries
+            || self.records
+            || shapes_stream
+            || wants_rows
+            || self.selection.selects_entries()
     }
 }
 
@@ -177,16 +195,16 @@ pub fn run(session: &Session, arguments: &Inspect) -> Result<Exit> {
     if !arguments.prints_stream() {
         return session.run("inspect", |answer| show_overview(session, arguments, answer));
     }
-    let output = session.flags.output;
-    let form = match (output.json, output.format) {
+    session.flags.output.refuse_foreign("inspect")?;
+    stream(session, arguments, None)
+}
+
+fn form_of(output: OutputArgs) -> Form {
+    match (output.json, output.format) {
         (true, _) | (_, Some(OutputFormat::Json | OutputFormat::Jsonl)) => Form::Jsonl,
-        (_, None | Some(OutputFormat::Text)) => Form::Text,
         (_, Some(OutputFormat::Csv)) => Form::Csv,
-        (_, Some(OutputFormat::Prometheus | OutputFormat::Script)) => {
-            return output.refuse_stream("inspect").map(|()| Exit::Usage);
-        }
-    };
-    stream(session, arguments, entry_options(session, arguments)?, form)
+        _ => Form::Text,
+    }
 }
 
 /// `--json` gives an object to a line, and `--output json` the same objects as one array.
@@ -203,8 +221,10 @@ fn close_output(session: &Session) -> Result<(), Stopped> {
 }
 
 fn open_options(session: &Session, arguments: &Inspect) -> OpenOptions {
-    let options =
-        OpenOptions { live: arguments.follow, ..session.reading_options(arguments.reading) };
+    let options = OpenOptions {
+        live: arguments.selection.follow,
+        ..session.reading_options(arguments.reading)
+    };
     // These two show the records as the layout reads them.
     if arguments.state || arguments.layout { options } else { layout_file::decoding(options) }
 }
@@ -331,7 +351,11 @@ fn show_overview(
 
 /// The options that select and format entries. The caller fills in `server`, the program that
 /// wrote the log, once the log is open.
-fn entry_options(session: &Session, arguments: &Inspect) -> Result<EntryQuery> {
+fn entry_options(
+    session: &Session,
+    arguments: &EntryArgs,
+    group: &GroupArgs,
+) -> Result<EntryQuery> {
     let now = session.clock.wall();
     type Moment = fn(&When, Duration) -> Option<Timestamp>;
     let resolve = |flag: &str, when: Option<&When>, moment: Moment| -> Result<_> {
@@ -366,7 +390,7 @@ fn entry_options(session: &Session, arguments: &Inspect) -> Result<EntryQuery> {
         false => PayloadMode::Readable,
     };
     let mut query = EntryQuery::default();
-    query.group = arguments.group.chosen();
+    query.group = group.chosen();
     query.index = arguments.index.unwrap_or(Selection::Between(arguments.from, arguments.to));
     query.last = arguments.last;
     query.term = arguments.term.unwrap_or(Selection::ALL);
@@ -378,12 +402,17 @@ fn entry_options(session: &Session, arguments: &Inspect) -> Result<EntryQuery> {
     Ok(query)
 }
 
-fn stream(
+/// Reads what `dump` prints before the entries.
+type ReadStates<'a> = &'a dyn Fn(&OpenStore) -> Result<HardStates>;
+
+/// Prints the entries or records one by one.
+pub(super) fn stream(
     session: &Session,
     arguments: &Inspect,
-    mut options: EntryQuery,
-    form: Form,
+    read_states: Option<ReadStates<'_>>,
 ) -> Result<Exit> {
+    let mut options = entry_options(session, &arguments.selection, &arguments.group)?;
+    let form = form_of(session.flags.output);
     let path = &arguments.path;
     let items = match arguments.records {
         true => Items::Records,
@@ -394,11 +423,14 @@ fn stream(
         Form::Jsonl => Ok(report_unopened(session, items, source, &failure)),
         _ => Err(failure),
     };
-    let session =
-        &match if arguments.follow { Ok(session.clone()) } else { session.without_pipe(path) } {
-            Ok(session) => session,
-            Err(failure) => return unopened(&source, failure),
-        };
+    let session = &match if arguments.selection.follow {
+        Ok(session.clone())
+    } else {
+        session.without_pipe(path)
+    } {
+        Ok(session) => session,
+        Err(failure) => return unopened(&source, failure),
+    };
     let (mut opened, has_group_names) = match open(session, arguments, &options, &mut source) {
         Ok(opened) => opened,
         // A log that was opened has a format.
@@ -413,8 +445,13 @@ fn stream(
         }
         Err(failure) => return unopened(&source, failure),
     };
+    let states = match read_states.map(|read| read(&opened)).transpose() {
+        Ok(states) => states,
+        Err(failure) => return unopened(&source, failure),
+    };
+    let has_items = !states.as_ref().is_some_and(|it| it.is_without_entries);
     options.server = opened.description.server();
-    if arguments.selects_entries() {
+    if arguments.selection.selects_entries() {
         opened.store.reach_back();
     }
     let description = opened.description.clone();
@@ -433,14 +470,19 @@ fn stream(
         );
     }
     let mut about_log = String::new();
-    let streamed = match stream.begin(&source) {
+    let begun = match &states {
+        Some(states) => stream.begin_with_states(&source, states, session.flags.messages.quiet),
+        None => stream.begin(&source),
+    };
+    let streamed = match begun {
         Ok(ControlFlow::Break(())) => {
             let written = stream
                 .end(0, Summary::default(), None, Exit::Ok)
                 .and_then(|()| close_output(session));
             return Ok(session.exit_after(written, Exit::Ok));
         }
-        Ok(ControlFlow::Continue(())) => match arguments.follow {
+        Ok(ControlFlow::Continue(())) if !has_items => Ok(Streamed::default()),
+        Ok(ControlFlow::Continue(())) => match arguments.selection.follow {
             true => follow(session, arguments, &options, opened, &mut stream),
             false => print_items(session, arguments, &options, &opened, &mut stream).map(
                 |(streamed, last)| {
@@ -454,6 +496,8 @@ fn stream(
         Err(error) => Err(Failure::new(Kind::Io, "cannot start a thread").cause(error)),
     };
     let _reported_by_end = stream.release();
+    let checked = states.as_ref().map(|states| &states.findings);
+    let _reported_by_end = checked.map(|findings| stream.remaining_findings(findings));
     let (worst, notes, mut failure) = match streamed {
         Ok(streamed) => {
             (streamed.worst(), stream.notes() + &about_log + &notes::search_notes(&streamed), None)
@@ -466,6 +510,7 @@ fn stream(
         failure = Some(Failure::cancelled(Some(exit)));
     }
     let is_strict = false;
+    let worst = worst.max(checked.and_then(Findings::worst));
     let exit =
         failure.as_ref().map_or(exit_for_severity(worst, is_strict), |failure| failure.kind.exit());
     let (shown, findings) = (stream.shown_count(), stream.findings().clone());
@@ -486,6 +531,9 @@ fn stream(
     let exit = session.exit_after(written, exit);
     if !session.flags.messages.quiet {
         tell(&notes);
+        if let Some(states) = states.filter(|_| exit == Exit::Findings) {
+            tell(&Step::run(states.verify_command).lines("next:", session.err));
+        }
     }
     session.print_duration();
     Ok(exit)
@@ -501,8 +549,8 @@ fn show_requests(
 ) {
     let store = opened.store.as_ref();
     let Some(requests) = inspect::Headlines::find(store, query) else { return };
-    let has_own_form = form == Form::Text && arguments.payload.is_none();
-    let wanted = query.wanted().filter(|_| has_own_form && arguments.grep.is_none());
+    let has_own_form = form == Form::Text && arguments.selection.payload.is_none();
+    let wanted = query.wanted().filter(|_| has_own_form && arguments.selection.grep.is_none());
     if let Some(wanted) = wanted.filter(|_| requests.has_keys()) {
         let group = query.group.clone().unwrap_or_default();
         let last = store.state(&group).ok().and_then(|it| it.bounds).map(IndexRange::last);
@@ -533,7 +581,7 @@ fn log_notes(
     if arguments.records || wants_none {
         return String::new();
     }
-    if !arguments.selects_entries() {
+    if !arguments.selection.selects_entries() {
         return notes::earlier_note(opened).unwrap_or_default();
     }
     let no_match =
@@ -552,7 +600,7 @@ fn open(
 ) -> Result<(OpenStore, bool)> {
     let path = &arguments.path;
     let options = open_options(session, arguments);
-    let (session, opened) = match arguments.follow {
+    let (session, opened) = match arguments.selection.follow {
         true => (session.clone(), session.open_and_describe((path, source), &options)?),
         false => {
             let reached = session.reach(path, &options)?;
@@ -563,7 +611,7 @@ fn open(
     session.refuse_set_aside(&opened)?;
     let context = session.context(path).of(&opened.description);
     let groups = opened.store.groups().map_err(|error| errors::for_store(error, &context))?;
-    if !arguments.follow {
+    if !arguments.selection.follow {
         let prints_stream = true;
         session.warn_of_lock(&opened.description, prints_stream);
     }
@@ -654,7 +702,7 @@ fn follow(
             };
             let mut opened =
                 OpenStore::open(&session.fs, &session.clock, &path, &options, &mut stop)?;
-            if arguments.selects_entries() {
+            if arguments.selection.selects_entries() {
                 opened.store.reach_back();
             }
             Ok(opened.store)

@@ -68,14 +68,14 @@ pub struct Migrate {
     ///
     /// FILE receives the other tables, and keys such as last_applied. From then on, it is the store
     /// of the state machine. Requires --to fastlog.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = REDB)]
     #[arg(conflicts_with_all = ["group_of", "group", "unnamed", "other_tables_from"])]
     pub other_tables_to: Option<PathBuf>,
     /// Also write all data of the redb file FILE except its log into DST
     ///
     /// FILE is only read. If it still contains a log, that log is left out. DST is written in the
     /// same redb file format as FILE. Requires --to redb.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = REDB)]
     #[arg(conflicts_with_all = ["group_of", "group", "unnamed", "redb_format"])]
     pub other_tables_from: Option<PathBuf>,
     /// Default durability of a fastlog target: -1 (low), 0 (mid), 1 (high)
@@ -86,12 +86,12 @@ pub struct Migrate {
     ///
     /// This flag and --redb-format describe the target. The other --redb-* flags describe a redb
     /// source. One exception: if SRC is not a redb file, --redb-schema describes the target.
-    #[arg(long, value_name = "NAME", help_heading = ADVANCED)]
+    #[arg(long, value_name = "NAME", help_heading = REDB)]
     #[arg(value_parser = PossibleValuesParser::new(schemas::all().map(schemas::Schema::name)))]
     pub to_redb_schema: Option<String>,
     /// File format of a redb target: 2 for applications that use redb 2, 3 for newer versions
     /// [default: the format of the source, else 3]
-    #[arg(long, value_name = "VERSION", help_heading = ADVANCED)]
+    #[arg(long, value_name = "VERSION", help_heading = REDB)]
     #[arg(value_parser = one_of(&[RedbFormat::V2, RedbFormat::V3], redb_format_word))]
     pub redb_format: Option<RedbFormat>,
     /// The role of an application's key, for a conversion from fastlog to redb; may be repeated
@@ -101,7 +101,7 @@ pub struct Migrate {
     /// role if the application stores an Option. NAME is a key, or TABLE/KEY. ROLE is first-index
     /// or last-index for a key that must be updated to match the log, and other for a key that is
     /// unrelated to the log.
-    #[arg(long, value_name = "ROLE=NAME", help_heading = ADVANCED, value_parser = named_key)]
+    #[arg(long, value_name = "ROLE=NAME", help_heading = REDB, value_parser = named_key)]
     #[arg(conflicts_with = "group_of")]
     pub redb_key: Vec<NamedKey>,
     /// Encoding of append times in a boltdb target: old for Dkron and Consul, new for Vault and

@@ -10,6 +10,7 @@ mod compare;
 mod completions;
 mod diff;
 mod discard;
+mod dump;
 mod explain;
 mod export;
 mod formats;
@@ -69,14 +70,21 @@ struct Arguments {
 #[allow(clippy::large_enum_variant, reason = "a process creates only one")]
 enum Command {
     /// Show a log, its statistics, or its entries by key, text or time
+    #[command(visible_aliases = ["show", "status"], alias = "info")]
     Inspect(inspect::Inspect),
+    /// Print the HardState (term, vote and commit index) and the entries
+    #[command(aliases = ["log", "logs", "entries"])]
+    Dump(dump::Dump),
     /// List the keys in a node, a backup or a snapshot, as of any entry
+    #[command(alias = "keys")]
     Ls(ls::Ls),
     /// Print the value of a key, as of any entry
     Get(get::Get),
     /// Check stores or backups for damage
+    #[command(visible_alias = "check", aliases = ["fsck", "validate"])]
     Verify(verify::Verify),
     /// Copy a log into another format, and compare the copy with the source
+    #[command(visible_alias = "convert")]
     Migrate(migrate::Migrate),
     /// Shrink a log file that is mostly free space
     Compact(compact::Compact),
@@ -164,8 +172,9 @@ fn guarded(run: impl FnOnce() -> Exit) -> Exit {
 }
 
 fn run_with(arguments: Vec<OsString>) -> Exit {
-    let program = std::iter::once(OsString::from("raftlog"));
-    let parsed = command()
+    let (program, parser) = (std::iter::once(OsString::from("raftlog")), command());
+    let arguments = without_alias(&parser, arguments);
+    let parsed = parser
         .color(ColorChoice::Never)
         .try_get_matches_from(program.chain(help::rewrite_help_command(&arguments)))
         .and_then(|matches| Arguments::from_arg_matches(&matches));
@@ -182,6 +191,22 @@ fn run_with(arguments: Vec<OsString>) -> Exit {
         },
     };
     ended.unwrap_or_else(|failure| session.print_failure(&failure))
+}
+
+/// The arguments with the command under its own name. Hints and the journal of a change are built from
+/// the arguments, and must not depend on which alias was typed.
+fn without_alias(program: &clap::Command, mut arguments: Vec<OsString>) -> Vec<OsString> {
+    // Only `--color` may come before the command, and none of its values is the name of a command.
+    let is_color = |word: &OsString| {
+        word.to_str()
+            .is_some_and(|it| it.starts_with("--color") || Color::from_str(it, false).is_ok())
+    };
+    if let Some(word) = arguments.iter_mut().find(|word| !is_color(word))
+        && let Some(command) = program.find_subcommand(&word)
+    {
+        *word = command.get_name().into();
+    }
+    arguments
 }
 
 /// Prints the help or the version if it was requested, and otherwise the usage error.
@@ -216,6 +241,9 @@ fn dispatch(session: &Session, command: Command) -> Result<Exit> {
     match &command {
         Command::Inspect(given) => {
             inspect::run(&with_archive(&given.store, &[&given.path])?.with_live(given.live), given)
+        }
+        Command::Dump(given) => {
+            dump::run(&with_archive(&given.store, &[&given.path])?.with_live(given.live), given)
         }
         Command::Verify(given) => {
             let session = with_archive(&given.store, &Vec::from_iter(&given.paths))?;
@@ -338,7 +366,7 @@ mod tests {
             let name = sub.get_name();
             assert_eq!(help.matches(&format!("\n  {name} ")).count(), 1, "{name}: {help}");
             let own = sub.clone().render_long_help().to_string();
-            assert_eq!(own.contains("- csv"), matches!(name, "inspect" | "ls"), "{own}");
+            assert_eq!(own.contains("- csv"), matches!(name, "inspect" | "dump" | "ls"), "{own}");
             assert_eq!(own.contains("- prometheus"), name == "verify", "{own}");
         }
     }

@@ -26,7 +26,7 @@ use crate::ui::step::Step;
 use crate::vfs::parent_of;
 
 /// For those who know restic.
-pub(super) const NO_LATEST: &str = "`latest` is not a keyword in raftlog: specify the archive, or \
+const NO_LATEST: &str = "`latest` is not a keyword in raftlog: specify the archive, or \
                                     specify its directory to get the command for the newest \
                                     archive";
 

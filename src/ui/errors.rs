@@ -127,9 +127,9 @@ fn hints_for_live(found: Option<&Recognised>, context: &Context) -> Vec<Step> {
     if found.is_some_and(|found| !found.format.can_be_caught()) || context.has("--live") {
         return Vec::new();
     }
-    const COMMANDS: [&str; 11] = [
+    const COMMANDS: [&str; 12] = [
         "inspect", "verify", "backup", "summary", "export", "rewind", "diff", "simulate",
-        "compare", "ls", "get",
+        "compare", "ls", "get", "dump",
     ];
     let mut words = context.arguments.iter();
     let command = words.find_map(|word| COMMANDS.into_iter().find(|name| word == name));
@@ -379,8 +379,9 @@ fn with_each_log(logs: &[PathBuf], context: &Context) -> Vec<Step> {
         .iter()
         .map(|log| log.ancestors().take_while(has_one_log).last().unwrap_or(log))
         .collect();
-    let reads_one =
-        ["inspect", "export", "summary", "simulate", "ls", "get"].iter().any(|it| context.has(it));
+    let reads_one = ["inspect", "dump", "export", "summary", "simulate", "ls", "get"]
+        .iter()
+        .any(|it| context.has(it));
     let per_command = match (context.has("verify"), reads_one) {
         _ if !context.path.is_dir() => return Vec::new(),
         (true, _) => nodes.len().max(1),

@@ -22,9 +22,12 @@ use crate::ui::quote::redb_flags;
 use crate::ui::report::progress;
 use crate::vfs::sim::Seed;
 
-/// The `--help` heading for rarely needed flags, such as those for unknown redb schemas, unusual
-/// logs and replaying a simulated crash.
-pub const ADVANCED: &str = "Advanced";
+/// The `--help` heading for flags that few people need, such as those for unusual logs and for
+/// replaying a simulated crash.
+pub const ADVANCED: &str = "Advanced options";
+
+/// The `--help` heading for the flags that describe how a log is stored in a redb file.
+pub const REDB: &str = "Options for redb layouts";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum OutputFormat {
@@ -45,7 +48,7 @@ pub enum OutputFormat {
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub struct OutputArgs {
     /// Output format (old name: --format)
-    #[arg(long = "output", alias = "format", value_name = "SHAPE", conflicts_with = "json")]
+    #[arg(long = "output", alias = "format", value_name = "FORMAT", conflicts_with = "json")]
     pub format: Option<OutputFormat>,
     /// Short for --output json
     #[arg(long, hide_short_help = true)]
@@ -190,30 +193,30 @@ impl GroupArgs {
 pub struct RedbArgs {
     /// Layout file that describes where a redb log stores its terms and vote; `inspect --layout`
     /// prints one
-    #[arg(long, value_name = "FILE", help_heading = ADVANCED, value_parser = layout_file::read)]
+    #[arg(long, value_name = "FILE", help_heading = REDB, value_parser = layout_file::read)]
     #[arg(value_hint = clap::ValueHint::FilePath)]
     #[arg(conflicts_with_all = ["redb_schema", "redb_logs_table", "redb_conf_table", "redb_codec", "redb_group_pattern"])]
     pub redb_layout: Option<RedbSchema>,
     /// Override the detected redb schema; `raftlog formats` lists the schemas
-    #[arg(long, value_name = "NAME", help_heading = ADVANCED)]
+    #[arg(long, value_name = "NAME", help_heading = REDB, hide_possible_values = true)]
     #[arg(value_parser = PossibleValuesParser::new(schemas::all().map(Schema::name)))]
     pub redb_schema: Option<String>,
     /// Table that contains the entries
     #[arg(long, value_name = "TABLE", conflicts_with = "redb_group_pattern")]
-    #[arg(help_heading = ADVANCED)]
+    #[arg(help_heading = REDB)]
     pub redb_logs_table: Option<String>,
     /// Table that contains the vote and term; {} stands for the group
-    #[arg(long, value_name = "TABLE", help_heading = ADVANCED)]
+    #[arg(long, value_name = "TABLE", help_heading = REDB)]
     pub redb_conf_table: Option<String>,
     /// Encoding of the entries
-    #[arg(long, value_name = "CODEC", help_heading = ADVANCED)]
+    #[arg(long, value_name = "CODEC", help_heading = REDB)]
     #[arg(value_parser = one_of(ValueCodec::IN_REDB, ValueCodec::as_str))]
     pub redb_codec: Option<ValueCodec>,
     /// Name pattern for per-group entry tables, such as log-{}; {} stands for the group
-    #[arg(long, value_name = "PATTERN", help_heading = ADVANCED)]
+    #[arg(long, value_name = "PATTERN", help_heading = REDB)]
     pub redb_group_pattern: Option<String>,
     /// Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group
-    #[arg(long, value_name = "PATTERN", value_parser = file_pattern, help_heading = ADVANCED)]
+    #[arg(long, value_name = "PATTERN", value_parser = file_pattern, help_heading = REDB)]
     pub redb_file_pattern: Option<String>,
 }
 

@@ -470,7 +470,7 @@ impl OutputArgs {
             _ => "text or json",
         };
         let message = format!("{command} prints a single result: --output must be {shapes}");
-        let hint = "jsonl and csv are for ls, and for inspect --entries and --records";
+        let hint = "jsonl and csv are for dump and ls, and for inspect --entries and --records";
         Err(Failure::new(Kind::Usage, message).hint("--output json").hint(hint))
     }
 }

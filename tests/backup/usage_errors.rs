@@ -120,7 +120,7 @@ fn a_hint_that_changes_a_path_keeps_every_other_argument() {
             "backup d all/x.tgz.age @",
             "backup d x.tgz @ && age -r RECIPIENT < x.tgz > all/x.tgz.age",
         ),
-        (2, "backup d x --encrypt --dry-run", "backup d d.tar.gz --dry-run"),
+        (2, "backup d x --encrypt --dry-run", "backup --help"),
         (12, "backup d z.zip @ --exclude z.zip", "backup d z.tar.gz @ --exclude z.zip"),
         (12, "backup d /dev/stdout @ > out", "backup d - @"),
         (12, "backup d /dev/null @", "backup d d.tar.gz @"),
@@ -261,22 +261,15 @@ fn each_of_several_nodes_gets_its_command() {
     for (typed, code, meant) in [
         ("verify all -q", 12, "raftlog verify all/a all/b -q"),
         ("inspect all", 12, "raftlog inspect all/a && raftlog inspect all/b"),
-        ("backup all/a all/b old", 2, "raftlog backup all/a old && raftlog backup all/b old"),
-        (
-            "backup d all/b new",
-            2,
-            "mkdir -p new && raftlog backup d new && raftlog backup all/b new",
-        ),
-        (
-            "backup d all/a all/b",
-            2,
-            "raftlog backup d d.tar.gz && raftlog backup all/a a.tar.gz && raftlog backup all/b b.tar.gz",
-        ),
+        ("backup all/a all/b old", 2, "raftlog backup --help"),
+        ("backup d all/b new", 2, "raftlog backup --help"),
+        ("backup d all/a all/b", 2, "raftlog backup --help"),
     ] {
         let printed = shell.run(code, &format!("raftlog {typed}"));
         assert_eq!(hinted_commands(&printed).join(" && "), meant);
         shell.run(0, meant);
     }
+    shell.says(2, "raftlog backup d all/a all/b", "one source at a time");
 }
 
 #[test]
@@ -288,7 +281,7 @@ fn nightly_backups_get_a_directory_and_no_hint_deletes_them() {
         let printed = shell.run(2, &format!("raftlog backup d nightly.d {flags}"));
         let hints: Vec<_> = printed.lines().filter_map(|it| it.strip_prefix("hint: ")).collect();
         assert!(
-            matches!(hints[..], [why, "raftlog backup d nightly.d"] if why.contains("raftlog backup --help")),
+            matches!(hints[..], [why, "raftlog backup --help"] if why.contains("never deletes")),
             "{printed}"
         );
     }
@@ -313,10 +306,11 @@ fn a_script_learns_the_dated_name_also_if_the_backup_warns() {
     let script = format!("a=$({}) && raftlog verify \"$a\"", command_in(&printed, "mkdir "));
     shell.run(0, &script);
     shell.run(0, "ln -s /nowhere d/link; a=$(raftlog backup -q d all); test $? = 3 -a -f \"$a\"");
-    for (code, typed) in [(2, "snapshots all"), (10, "ls all")] {
-        shell.says(code, &format!("raftlog {typed}"), "raftlog verify all/*\n");
+    shell.says(2, "raftlog snapshots all", "raftlog verify all\n");
+    for typed in ["verify all", "ls all"] {
+        shell.says(10, &format!("raftlog {typed}"), "raftlog verify all/*\n");
     }
-    shell.says(2, "raftlog backup -r all n", "raftlog backup n all\n");
+    shell.says(2, "raftlog backup -r all n", "raftlog backup --help\n");
 }
 
 #[test]
@@ -338,12 +332,12 @@ fn a_name_that_is_taken_leads_to_a_free_one_with_the_same_ending() {
 #[test]
 fn a_file_that_is_named_json_gets_one_document() {
     let shell = Shell::new();
-    for (typed, file) in [("dump d", "d.json"), ("export n", "n.json")] {
+    for (typed, file) in [("dump d", "d.json"), ("dump n", "n.json")] {
         let printed = shell.run(2, &format!("raftlog {typed} {file}"));
-        shell.run(0, command_in(&printed, "raftlog inspect"));
+        shell.run(0, command_in(&printed, &format!("raftlog {typed} ")));
         let bytes = std::fs::read(shell.path(file)).unwrap();
         let objects: Vec<serde_json::Value> = serde_json::from_slice(&bytes).unwrap();
-        assert_eq!((&objects[1]["index"], &objects[2]["index"]), (&1.into(), &2.into()));
+        assert_eq!((&objects[2]["index"], &objects[3]["index"]), (&1.into(), &2.into()));
     }
     let failed = shell.run(10, "raftlog inspect missing --entries --output json 2> err");
     serde_json::from_str::<Vec<serde_json::Value>>(&failed).unwrap();

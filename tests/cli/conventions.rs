@@ -136,7 +136,7 @@ fn long_help_begins_with_examples_and_short_help_is_short() {
 fn short_help_fits_on_a_screen_and_long_help_has_everything() {
     const SCREEN: usize = 24;
     for command in
-        ["inspect", "verify", "migrate", "compact", "backup", "restore", "diff", "repair"]
+        ["inspect", "dump", "verify", "migrate", "compact", "backup", "restore", "diff", "repair"]
     {
         let (_, short, _) = run(&format!("{command} -h"));
         let lines = short.lines().count();
@@ -146,18 +146,31 @@ fn short_help_fits_on_a_screen_and_long_help_has_everything() {
         assert!(long.contains("\nExit codes:\n  0 ok"), "{long}");
         assert_eq!(run(&format!("help {command}")), (0, long.clone(), String::new()));
         let (_, flags) = long.split_once("\nUsage: ").expect("usage");
-        let Some((common, advanced)) = flags.split_once("\nAdvanced:\n") else {
-            assert_eq!(command, "restore", "only restore has no advanced flags: {long}");
-            continue;
-        };
-        assert!(!common.contains("--redb-") && advanced.contains("--redb-codec"), "{long}");
+        let (common, rest) = flags.split_once("\nAdvanced options:\n").expect("a heading");
+        let (_, redb) = rest.split_once("\nOptions for redb layouts:\n").expect("a heading");
+        assert!(!common.contains("--redb-") && redb.contains("--redb-codec"), "{long}");
         assert!(!short.contains("--redb-") && !short.contains("--unnamed"), "{short}");
     }
     let (_, simulate, _) = run("simulate --help");
-    let (_, advanced) = simulate.split_once("\nAdvanced:\n").expect("a heading");
+    let (_, advanced) = simulate.split_once("\nAdvanced options:\n").expect("a heading");
     assert!(advanced.contains("--replay") && advanced.contains("--no-psow"), "{advanced}");
     assert_eq!(run("help").1, run("--help").1);
     assert_eq!(run("help nothing").0, 2);
+}
+
+#[test]
+fn flags_that_few_need_have_their_own_section_in_every_command() {
+    for command in raftlog::cli::command().get_subcommands().map(clap::Command::get_name) {
+        let (_, long, _) = run(&format!("{command} --help"));
+        let at = |text: &str| long.find(text);
+        let [common, advanced] = ["\nOptions:\n", "\nAdvanced options:\n"].map(at);
+        assert!(at("Examples:") < common && common < advanced, "{long}");
+        for flag in ["--color", "--progress", "--wal-dir", "--lock-timeout", "--pause", "--alone"] {
+            assert!(at(&format!("\n      {flag}")).is_none_or(|it| Some(it) > advanced), "{long}");
+        }
+        let (_, short, _) = run(&format!("{command} -h"));
+        assert!(short.lines().count() <= 30, "{short}");
+    }
 }
 
 #[test]

@@ -48,9 +48,13 @@ fn restore_warns_that_a_changed_file_will_pass_for_sound() {
 #[test]
 fn simulate_gives_no_advice_for_another_engine() {
     let shell = with("dkron-fastlog");
-    let printed = shell.run(0, &format!("raftlog simulate fast-healthy --durability 1 {TINY}"));
-    assert!(printed.contains("NOT for this raft-fastlog log\nlevel"), "{printed}");
-    assert!(printed.contains("\nChoose no level by this table"), "{printed}");
+    let simulate = format!("raftlog simulate fast-healthy --engine fastlog --durability 1 {TINY}");
+    let printed = shell.run(0, &simulate);
+    assert!(printed.starts_with("This table does not apply to "), "{printed}");
+    assert!(
+        printed.contains("next: raftlog simulate fast-healthy --engine raft-fastlog"),
+        "{printed}"
+    );
     let etcd = format!("simulate etcd34-basic --raft-duration 1 {TINY}");
     assert_eq!(json(&with_etcd(), 0, &etcd)["result"]["answer"]["next"], Value::Null);
 }
@@ -106,7 +110,7 @@ fn compact_refuses_a_damaged_log() {
 fn simulate_reaches_a_running_server_and_a_backup() {
     let shell = with("dkron-single");
     shell.run(0, "mv dkron-single d");
-    let simulate = format!("raftlog simulate d {TINY}");
+    let simulate = format!("raftlog simulate d --engine fastlog {TINY}");
     let guessed = shell.run(2, &format!("{simulate} --online"));
     assert_eq!(hints(&guessed), [format!("{simulate} --live")]);
     let server = "flock d/raft/raft.db";
@@ -125,7 +129,7 @@ fn guessed_flags_lead_to_the_real_ones() {
     let shell = with("dkron-single");
     for (typed, meant) in [
         ("inspect dkron-single --job a", "inspect dkron-single --key a"),
-        ("simulate dkron-single --measure", "simulate dkron-single --disk measured"),
+        ("simulate dkron-single --measure", "simulate --help"),
     ] {
         assert_eq!(hints(&shell.run(2, &format!("raftlog {typed}"))), [format!("raftlog {meant}")]);
     }

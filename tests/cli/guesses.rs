@@ -47,42 +47,42 @@ fn a_guess_gets_a_whole_command_that_runs() {
     let case = with_node();
     let log = std::fs::read(case.dir.join("n1/raft/raft.db")).unwrap();
     for (typed, meant) in [
-        ("verify n1 --checksums", "verify n1"),
+        ("verify n1 --checksums", "verify --help"),
         ("check -data-dir=n1 -o JSON", "verify n1 --output json"),
-        ("verify n1 --output report.json", "verify n1 --json > report.json"),
-        ("dump --path n1 --csv", "inspect n1 --output csv --entries"),
-        ("dump n1 --hardstate", "inspect n1 --state"),
+        ("verify n1 --output report.json", "verify n1 --output json > report.json"),
+        ("dump --path n1 --csv", "dump n1 --output csv"),
+        ("state n1", "dump n1 --state"),
         ("migrate n1 fastlog", "migrate n1 n1.fastlog --to fastlog"),
         ("migrate n1 boltdb", "migrate n1 n1.boltdb --to boltdb"),
         ("migrate n1.fastlog a", "migrate n1.fastlog a --to redb"),
         ("migrate a b", "migrate a b --to fastlog"),
         ("convert a to fastlog", "migrate a a.fastlog --to fastlog"),
-        ("dump n1 --out e.csv", "inspect n1 --output csv --entries > e.csv"),
-        ("dump n1 e.json", "inspect n1 --output json --payload auto --entries > e.json"),
-        ("dump n1 e.json", "inspect n1 --output json --payload auto --entries > e-2.json"),
-        ("migrate n1 o --to json", "inspect n1 --output json --payload auto --entries > o"),
-        ("export n1 jobs.json", "export n1 > jobs.json"),
-        ("export n1 export.tar.gz", "backup n1 export.tar.gz"),
+        ("dump n1 --out e.csv", "dump n1 --output csv > e.csv"),
+        ("dump n1 e.json", "dump n1 --output json > e.json"),
+        ("dump n1 e.json", "dump n1 --output json > e-2.json"),
+        ("export n1 jobs.json", "export n1 --output json > jobs.json"),
+        ("export n1 export.tar.gz", "export --help"),
         ("inspect n1 --entries --payload text", "inspect n1 --entries --payload auto"),
-        ("runbook a --to fastlog", "runbook redb-to-fastlog"),
-        ("runbook n1 --to fastlog", "runbook dkron-fastlog"),
-        ("convert n1", "migrate n1 n1.raft-fastlog --allow-loss appended-at --to raft-fastlog"),
-        ("dump n1 --format json", "inspect n1 --output json --payload auto --entries"),
+        ("runbook a --to fastlog", "runbook --help"),
+        ("runbook n1 --to fastlog", "runbook --help"),
+        ("convert n1", "migrate n1 n1.raft-fastlog --to raft-fastlog --allow-loss appended-at"),
+        ("cat n1 --format json", "dump n1 --output json"),
         ("inspect n1 --csv", "inspect n1 --output csv"),
-        ("inspect n1 5", "inspect n1 --index 5"),
-        ("operator raft logs n1", "inspect n1 --entries"),
-        ("tail n1 -n 2", "inspect n1 --last 2"),
+        ("inspect n1 5", "inspect --help"),
+        ("operator raft logs n1", "dump --help"),
+        ("tail n1 -n 2", "dump --help"),
         ("n1", "inspect n1"),
-        ("verify n1 --fix", "verify n1"),
-        ("backup -czf t.tgz n1", "backup n1 t.tgz"),
-        ("extract -xzf t.tgz -C t", "restore t.tgz t"),
-        ("restore t.tgz n1 --force", "restore t.tgz t.tgz.restored"),
-        ("backup n1 t all.tgz", "backup t t.tar.gz"),
-        ("script consul --format markdown", "runbook consul-wal --render md"),
-        ("runbook", "runbook dkron-fastlog"),
-        ("convert --target c --source n1 --to bolt --force", "migrate n1 c --to boltdb"),
-        ("save --data-dir n1", "backup n1 n1.tar.gz"),
-        ("snapshot restore n1.tar.gz --data-dir n2", "restore n1.tar.gz n2"),
+        ("verify n1 --fix", "verify --help"),
+        ("backup -czf t.tgz n1", "backup --help"),
+        ("extract -xzf t.tgz -C t", "restore --help"),
+        ("restore t.tgz n1 --force", "restore --help"),
+        ("backup n1 t all.tgz", "backup --help"),
+        ("script consul --format markdown", "runbook --help"),
+        ("convert --target c --source n1 --to bolt --force", "migrate --help"),
+        ("save n1 n1.tar.gz", "backup n1 n1.tar.gz"),
+        ("snapshot restore n1.tar.gz --data-dir n2", "restore --help"),
+        ("convert --target c --source n1 --to bolt", "migrate n1 c --to boltdb"),
+        ("tail n1", "dump n1 --last=10"),
         ("fix n1 d", "repair n1 --out d"),
     ] {
         assert_eq!(hint(&case, typed), meant);
@@ -101,31 +101,55 @@ fn a_flag_in_the_wrong_place_or_of_another_tool_gets_a_command_that_runs() {
         ("-q backup n1 g.tgz", "backup n1 g.tgz --quiet"),
         ("--output json check n1", "verify n1 --output json"),
         ("--state inspect n1", "inspect n1 --state"),
-        ("migrate n1 f --to fastlog --live", "migrate n1 f --to fastlog"),
-        ("repair n1 --out r --live", "repair n1 --out r"),
-        ("compact n1 --live", "compact n1 --out n1.new"),
+        ("migrate n1 f --to fastlog --live", "migrate --help"),
+        ("repair n1 --out r --live", "repair --help"),
+        ("compact n1 --live", "compact --help"),
         ("verify n1 --wait 30", "verify n1 --lock-timeout 30s"),
-        ("verify n1 --wait", "verify n1 --lock-timeout 30s"),
+        ("verify n1 --wait", "verify --help"),
         ("verify n1 --timeout 2m", "verify n1 --lock-timeout 2m"),
-        ("verify n1 --all", "verify n1"),
+        ("verify n1 --all", "verify --help"),
         ("inspect n1 --all", "inspect n1 --entries"),
-        ("head -n 2 n1", "inspect n1 --limit 2"),
-        ("tail -2 n1", "inspect n1 --last 2"),
-        ("-czf t.tgz n1 -1", "backup n1 t.tgz --compression 1"),
-        ("-tzf t.tgz", "restore t.tgz t.tgz.restored --dry-run"),
-        ("grep doomed n1", "inspect n1 --grep doomed"),
+        ("head -n 2 n1", "dump --help"),
+        ("tail -2 n1", "dump --help"),
+        ("grep doomed n1", "inspect --help"),
         ("inspect n1 --range 5-7", "inspect n1 --index 5-7"),
         ("inspect n1 --end-index 3", "inspect n1 --to 3"),
-        ("tail -n +60 n1", "inspect n1 --index 60.."),
-        ("tail -f n1", "inspect n1 --live --last=10"),
+        ("tail -n +60 n1", "dump --help"),
+        ("tail -f n1", "dump --help"),
         ("jobs n1", "export n1"),
-        ("inspect n1 --kind DeleteJob", "inspect n1 --grep DeleteJob"),
+        ("inspect n1 --kind DeleteJob", "inspect --help"),
     ] {
         assert_eq!(hint(&case, typed), meant);
         follow(&case, meant);
     }
-    case.says("compact n1 --live", 2, &["must be stopped"]);
+    case.says("compact n1 --live", 2, &["stop the server"]);
     case.says("inspect n1 --kind comand", 2, &["similar value"]);
+}
+
+#[test]
+fn a_command_line_that_is_not_rewritten_gets_an_explanation_and_the_help() {
+    let case = with_node();
+    for (typed, explanation) in [
+        ("migrate n1 o --to json", "possible values: redb"),
+        ("migrate --from a --to b.redb", "possible values: redb"),
+        ("runbook", "<NAME>"),
+        ("-czf t.tgz n1 -1", "<COMMAND>"),
+        ("-tzf t.tgz", "<COMMAND>"),
+        ("simulate --strategy DiskFirst --disk HDD", "disk-first"),
+        ("simulate --disk SATA", "nvme, ssd, hdd"),
+        ("simulate --disk n1", "--dir DIR"),
+        ("simulate n1 --engine bolt", "fastlog, raft-fastlog"),
+        ("tail -2 n1", "raftlog dump --last"),
+        ("grep doomed n1", "raftlog inspect --grep"),
+        ("inspect n1 --kind DeleteJob", "use --grep"),
+        ("backup -czf t.tgz n1", ".tar.gz"),
+        ("backup n1 . --encrypt", "age"),
+        ("backup --endpoints a:1 x.db", "data directory"),
+        ("restore t.tgz n1 --force", "never overwrites"),
+        ("verify n1 --against=n1", "diff compares"),
+    ] {
+        case.says(typed, 2, &[explanation, "--help"]);
+    }
 }
 
 #[test]
@@ -155,33 +179,25 @@ fn a_value_finds_its_flag_and_its_spelling() {
     let case = with_node();
     for (typed, meant) in [
         ("simulate --durability MemFirst", "simulate --strategy mem-first"),
-        ("simulate --strategy DiskFirst --disk HDD", "simulate --strategy disk-first --disk hdd"),
-        ("simulate --disk SATA", "simulate --disk ssd"),
-        ("simulate --disk n1", "simulate --dir n1"),
-        ("simulate n1 --engine bolt", "simulate n1"),
         ("simulate --engine dkron", "simulate --engine raft-fastlog"),
         ("simulate --nodes 3", "simulate --cluster 3"),
         ("simulate --level -1 -o a.html", "simulate --durability -1 --report a.html"),
         ("migrate a b --to FastLog --dry-run", "migrate a b --to fastlog --dry-run"),
         ("migrate a b --format wal", "migrate a b --to raft-wal"),
         ("migrate a b redb", "migrate a b --to redb"),
-        ("migrate --from a --to b.redb", "migrate a b.redb --to redb"),
         ("migrate a --output b --to redb", "migrate a b --to redb"),
-        ("migrate n1", "migrate n1 n1.raft-fastlog --allow-loss appended-at --to raft-fastlog"),
+        ("migrate n1", "migrate n1 n1.raft-fastlog --to raft-fastlog --allow-loss appended-at"),
         ("migrate n1 b --fast", "migrate n1 b --to raft-fastlog --allow-loss appended-at"),
-        ("snapshot save s.db --endpoints=a:1", "backup PATH s.db --live"),
-        ("backup --endpoints a:1 x.db", "backup PATH x.db --live"),
-        (
-            "backup n1 . --encrypt",
-            "backup n1 n1.tar.gz && age -r RECIPIENT < n1.tar.gz > ./n1.tar.gz.age",
-        ),
-        ("restore latest --target r", "restore ARCHIVE r"),
-        ("restore a --name b --initial-cluster b=c --data-dir d", "restore a d"),
+        ("snapshot save s.db --endpoints=a:1", "backup --help"),
+        ("backup --endpoints a:1 x.db", "backup --help"),
+        ("backup n1 . --encrypt", "backup --help"),
+        ("restore latest --target r", "restore latest r"),
+        ("restore a --name b --initial-cluster b=c --data-dir d", "restore --help"),
         ("endpoint hashkv n1", "compare --help"),
         ("operator raft remove-peer --peer-id n2", "recover --help"),
-        ("convert --help", "migrate --help"),
-        ("help convert", "migrate --help"),
-        ("dump --help", "inspect --help"),
+        ("fix --help", "repair --help"),
+        ("help fix", "repair --help"),
+        ("cat --help", "dump --help"),
         // Either path may be the source.
         ("backup --dir a n1", "backup --help"),
         ("migrate n1 --path a --to redb", "migrate --help"),
@@ -237,8 +253,9 @@ fn an_example_with_raft_fastlog_names_its_risk() {
 #[test]
 fn several_stores_lead_from_inspect_to_a_comparison() {
     let case = Case::of("dkron-3node");
-    case.says("inspect n1 n2", 2, &["raftlog diff n1 n2", "raftlog compare n1 n2"]);
-    assert_eq!(hint(&case, "inspect n1 n2 n3"), "compare n1 n2 n3");
+    for typed in ["inspect n1 n2", "inspect n1 n2 n3", "dump n1 n2"] {
+        case.says(typed, 2, &["use diff or compare", "--help"]);
+    }
     follow(&case, "compare n1 n2 n3");
 }
 
@@ -256,9 +273,8 @@ fn every_target_of_the_vocabulary_exists() {
             "{meant}"
         );
     }
-    let needless = vocabulary::NEEDLESS.iter().chain(vocabulary::NEEDLESS_WITH_VALUE);
-    let closest = vocabulary::ABSENT.iter().filter_map(|(.., line)| line.split(' ').next());
-    for name in needless.flat_map(|(commands, _, _)| commands.split(' ')).chain(closest) {
+    let closest = vocabulary::ABSENT.iter().map(|(.., name)| *name);
+    for name in vocabulary::NOTES.iter().flat_map(|(names, ..)| names.split(' ')).chain(closest) {
         assert!(program.find_subcommand(name).is_some(), "{name}");
     }
     for name in vocabulary::FLAGS.iter().map(|(_, meant)| *meant).chain(vocabulary::CHOICES) {
@@ -315,7 +331,7 @@ fn paths_in_the_wrong_places_get_the_right_command() {
         ("backup b.tgz n1", 10, "backup n1 b.tgz"),
         ("restore n2 b.tgz", 12, "restore b.tgz n2"),
         ("backup n1 n2", 12, "backup n1 n1.tar.gz"),
-        ("backup n2 b.tgz --force", 2, "backup n2 b-2.tgz"),
+        ("backup n2 b.tgz --force", 2, "backup --help"),
     ] {
         assert_eq!(hint_of_failure(&case, typed, code), meant);
         follow(&case, meant);
@@ -339,10 +355,10 @@ fn the_export_of_another_programs_log_leads_to_its_entries() {
 fn a_flag_to_compare_leads_to_the_command() {
     let case = Case::of("dkron-3node");
     for (typed, meant) in [
-        ("verify n1 n1 --compare", "diff n1 n1"),
-        ("verify n1 --against n1", "diff n1 n1"),
-        ("verify n1 --against=n1", "diff n1 n1"),
-        ("verify --compare n1 n2 n3", "compare n1 n2 n3"),
+        ("verify n1 n1 --compare", "verify --help"),
+        ("verify n1 --against n1", "verify --help"),
+        ("verify n1 --against=n1", "verify --help"),
+        ("verify --compare n1 n2 n3", "verify --help"),
     ] {
         assert_eq!(hint(&case, typed), meant);
         follow(&case, meant);
@@ -378,7 +394,8 @@ fn a_hint_stays_in_the_directory_of_the_backups_and_overwrites_none() {
     let case = with_node();
     std::fs::create_dir(case.dir.join("bk")).unwrap();
     case.says("backup n1 bk/a.tar.zst", 0, &[]);
-    assert_eq!(hint(&case, "backup n1 bk/a.tar.zst --force"), "backup n1 bk/a-2.tar.zst");
+    assert_eq!(hint(&case, "backup n1 bk/a.tar.zst --force"), "backup --help");
+    assert_eq!(hint_of_failure(&case, "backup n1 bk/a.tar.zst", 12), "backup n1 bk/a-2.tar.zst");
     assert_eq!(hint_of_failure(&case, "restore bk/latest r", 10), "restore bk/a.tar.zst r");
     case.says("backup n1 bk/B.TAR.GZ -q", 0, &[]);
     assert_eq!(hint_of_failure(&case, "backup n1 bk/B.TAR.GZ", 12), "backup n1 bk/B-2.TAR.GZ");

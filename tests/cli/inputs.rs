@@ -60,9 +60,9 @@ fn too_little_memory_is_an_error_that_leaves_nothing() {
 fn the_words_of_other_tools_lead_to_the_right_command() {
     let shell = Shell::new();
     for (typed, wanted) in [
-        ("dump d", "inspect d --entries"),
-        ("inspect d --hardstate", "inspect d --state"),
-        ("check d", "raftlog verify"),
+        ("cat d", "raftlog dump d"),
+        ("hardstate d", "raftlog dump d --state"),
+        ("check -o json d", "raftlog verify d --output json"),
         ("version", "raftlog --version"),
     ] {
         shell.says(2, &format!("raftlog {typed}"), wanted);

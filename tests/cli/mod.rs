@@ -1,5 +1,6 @@
 //! Tests of the command line, and of commands that do not depend on a format.
 
+mod aliases;
 mod bad_input;
 mod bench;
 mod brief;

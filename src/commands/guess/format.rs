@@ -1,10 +1,11 @@
-//! The format that an example of `migrate` converts to, and the runbook that fits a store.
+//! The example that `migrate` suggests when `--to` is missing.
 
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::store::open::{Opener, recognise};
+use crate::store::raft_fastlog::{PRECAUTIONS, RISKS};
 use crate::store::{Format, Found, OpenOptions, Recognised, unwatched};
 use crate::vfs::Fs;
 use crate::vfs::os::{OsClock, OsFs};
@@ -24,30 +25,8 @@ fn store_at(source: &Path) -> Option<Recognised> {
     Some(*found)
 }
 
-pub fn is_store(path: &Path) -> bool {
-    store_at(path).is_some()
-}
-
-/// The format of `source`, if `--live` can read it but `--follow` cannot.
-pub fn only_caught(source: &Path) -> Option<Format> {
-    Some(store_at(source)?.format).filter(|it| it.can_be_caught() && !it.can_be_followed())
-}
-
-/// Whether `source` belongs to a server whose state `export` cannot read.
-pub fn has_no_export(source: &Path) -> bool {
-    let server = store_at(source).and_then(|found| found.server());
-    server.is_some_and(|it| it.is_known && !it.operation.is_exported())
-}
-
-/// The word by which the names of runbooks know `source`: its server, or else its format.
-pub fn runbook_word(source: &Path) -> Option<String> {
-    let found = store_at(source)?;
-    let server = found.server().filter(|it| it.is_known);
-    Some(server.map_or(found.format.to_string(), |it| it.id().to_owned()))
-}
-
-/// One of the `writable` formats for `source`, if possible another one that its server opens. Also
-/// returns what that server opens, in words.
+/// One of the `writable` formats for `source`, if possible another one that its server opens, and
+/// what the operator must know before copying the example.
 pub fn example_for(source: &Path, writable: &[&str]) -> (Format, Vec<String>) {
     let Some(found) = store_at(source) else { return (Format::FastLog, Vec::new()) };
     let server = found.server().filter(|it| it.is_known && it.store(found.format).is_some());
@@ -55,5 +34,7 @@ pub fn example_for(source: &Path, writable: &[&str]) -> (Format, Vec<String>) {
     let opened = stores.iter().map(|it| it.format).filter(|it| writable.contains(&it.as_str()));
     let usual = if found.format == Format::FastLog { Format::Redb } else { Format::FastLog };
     let format = opened.min_by_key(|format| *format == found.format).unwrap_or(usual);
-    (format, stores.iter().map(|it| format!("{} is opened {}", it.format, it.opened)).collect())
+    let users = stores.iter().map(|it| format!("{} is used {}", it.format, it.opened));
+    let risks = RISKS.iter().chain(PRECAUTIONS).filter(|_| format == Format::RaftFastlog);
+    (format, users.chain(risks.map(|&risk| risk.to_owned())).collect())
 }

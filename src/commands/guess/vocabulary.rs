@@ -1,64 +1,51 @@
-//! The words of other tools, and what stands for them here.
+//! Words that people try, and what raftlog calls them. A word that is unambiguous and harmless is an
+//! alias of its command or flag instead, and is not listed here.
 
-/// What people type, separated by spaces, and what stands for it.
+/// What people type, separated by spaces, and what it stands for.
 pub type Synonyms = &'static [(&'static str, &'static str)];
 
 pub const COMMANDS: Synonyms = &[
-    ("dump dump-logs entries cat list log logs read print", "inspect --entries"),
-    ("tail", "inspect --last=10"),
-    ("head", "inspect --limit=10"),
+    ("dump-logs cat list read print", "dump"),
+    ("tail", "dump --last=10"),
+    ("head", "dump --limit=10"),
+    ("hardstate state", "dump --state"),
     ("grep search", "inspect --grep"),
+    ("stat stats", "inspect --stats"),
+    ("members peers list-peers", "inspect"),
     ("jobs", "export"),
-    ("keys", "ls"),
     ("script maintenance playbook", "runbook"),
-    ("hardstate state", "inspect --state"),
-    ("info show status stat stats members peers list-peers", "inspect"),
-    ("check fsck validate snapshots", "verify"),
-    ("convert", "migrate"),
-    ("save archive snapshot create pack cf cvf czf zcf czvf cvzf zcvf", "backup"),
-    ("unpack extract xf xvf xzf zxf xzvf xvzf zxvf", "restore"),
-    ("tf tvf tzf ztf tzvf tvzf ztvf", "restore --dry-run"),
+    ("snapshots", "verify"),
+    ("save archive snapshot create pack", "backup"),
+    ("unpack extract", "restore"),
     ("fix salvage", "repair"),
     ("defrag shrink", "compact"),
     ("crash crash-test", "simulate"),
     ("benchmark", "bench"),
 ];
-/// Commands that raftlog does not have, what to know instead, and the command that comes closest.
+/// Commands that raftlog does not have, an explanation, and the closest command.
 pub const ABSENT: &[(&str, &str, &str)] = &[
-    ("prune forget expire", NO_RETENTION, "backup --help"),
-    (
-        "import",
-        "raftlog imports nothing: the server itself loads jobs or keys, and restore unpacks a backup",
-        "restore --help",
-    ),
-    (
-        "hashkv",
-        "raftlog prints no hash; compare finds members whose data differ, from their directories",
-        "compare --help",
-    ),
-    (
-        "remove-peer add-peer leave force-leave",
-        "while a cluster has a leader, the server's own tool changes its members; recover is for \
-         one that has lost its majority",
-        "recover --help",
-    ),
+    ("prune forget expire", NO_RETENTION, "backup"),
+    ("import", "only the server can import jobs or keys; restore unpacks a backup", "restore"),
+    ("hashkv", "raftlog prints no hash, but compare finds members whose data differs", "compare"),
+    ("remove-peer add-peer leave force-leave", NO_MEMBERSHIP, "recover"),
 ];
 /// The words that other tools put before a command.
 pub const COMMAND_GROUPS: &str = "help operator raft snapshot endpoint";
 const NO_RETENTION: &str =
-    "raftlog deletes no backups; `raftlog backup --help` shows how a script deletes old ones";
+    "raftlog never deletes backups; its help shows a script that deletes old ones";
+const NO_MEMBERSHIP: &str = "while a cluster has a leader, change its members with the server's \
+                             own tool; recover is for a cluster that has lost its quorum";
 pub const FLAGS: Synonyms = &[
     ("range indexes", "index"),
     ("end-index", "to"),
     ("dump logs all", "entries"),
     ("wait timeout", "lock-timeout"),
-    ("hardstate hard-state", "state"),
     ("y", "yes"),
     ("n dryrun plan list", "dry-run"),
     ("online hot running", "live"),
     ("from-format source-format input-format", "from"),
     ("to-format target-format", "to"),
-    ("format output-format write-out w", "output"),
+    ("output-format write-out w", "output"),
     ("job variable", "key"),
     ("nodes", "cluster"),
     ("html", "report"),
@@ -79,74 +66,37 @@ pub const VALUES: Synonyms = &[
     ("ndjson", "jsonl"),
     ("table txt plain", "text"),
 ];
-/// Commands, flags that they do not need, and why.
-pub const NEEDLESS: &[(&str, &str, &str)] = &[
-    ("verify", "checksums checksum crc", "verify always checks the checksums that a format has"),
-    ("verify", "all deep gaps terms integrity read-data", "verify makes every check by default"),
-    ("backup migrate restore", "verify check checksum checksums", "the result is always checked"),
-    ("backup", "gzip zstd compress z", "a name that ends in .tar.gz or .tar.zst is compressed"),
-    ("backup", "f cf cvf czf zcf czvf cvzf zcvf", "the source comes first, and then a new archive"),
-    (
-        "restore",
-        "x xf xvf xzf zxf xzvf xvzf zxvf",
-        "the archive comes first, and then a new directory",
-    ),
-    ("backup", "prune", NO_RETENTION),
-    ("backup verify", "r R recursive", "a node's directory is read with all that is in it"),
-    ("verify", "fix repair", "verify changes nothing, and prints the repair if one is needed"),
-    (
-        "migrate repair compact",
-        "live online hot running",
-        "the server must be stopped for this command: stop it first",
-    ),
-    ("inspect verify backup migrate simulate", "read-only readonly", "the source is only read"),
-    ("inspect", "pretty", "for indented JSON, add --json and pipe the output into jq"),
-    ("inspect verify", "force", "nothing can be forced; --live reads beside a running server"),
-    (
-        "backup migrate restore repair compact rewind",
-        "force f overwrite",
-        "raftlog never overwrites a target: if it exists, choose another name",
-    ),
+/// Commands, the flags that they reject, and an explanation. A flag also stands for longer names
+/// that continue after a hyphen, and `PATH` stands for a surplus path.
+pub const NOTES: &[(&str, &str, &str)] = &[
+    ("verify", "checksums checksum crc all deep", "verify always checks everything by default"),
+    ("verify", "fix repair", "verify changes nothing, but prints the repair command if needed"),
+    ("verify inspect", "compare against", "diff compares two logs, and compare checks a cluster"),
+    ("inspect dump", "PATH", "give one store at a time; for several, use diff or compare"),
+    ("inspect dump", "kind", "--kind selects Raft's entry types; to find a request, use --grep"),
+    ("inspect dump verify", "force", "to read the log of a running server, use --live"),
+    ("backup migrate restore", "verify check checksum", "the result is always verified"),
+    ("backup", "gzip zstd compress c z", "to compress, end the name in .tar.gz or .tar.zst"),
+    ("backup", "encrypt password passphrase", "raftlog does not encrypt archives; use age or gpg"),
+    ("backup", "keep retain retention max-age prune", NO_RETENTION),
+    ("backup", "endpoints http-addr address", "run raftlog on the node, with its data directory"),
+    ("backup", "PATH", "backup accepts one source at a time; run it once for each node"),
+    ("restore", "name initial", "restore keeps the node's name and members; recover changes them"),
+    ("migrate repair compact", "live online hot", "stop the server before you run this command"),
+    ("backup migrate restore repair compact rewind", "force f overwrite", NO_OVERWRITING),
 ];
-/// As [`NEEDLESS`], for the beginnings of flags that have a value.
-pub const NEEDLESS_WITH_VALUE: &[(&str, &str, &str)] = &[
-    ("backup", "keep retain retention max-age", NO_RETENTION),
-    (
-        "restore",
-        "name initial-",
-        "restore keeps the name and the members of the node; `raftlog recover --help` says how to \
-         change them afterwards",
-    ),
-];
-/// Other names of disks, the value of `--disk` that comes closest, and why.
-pub const DISKS: &[(&str, &str, &str)] = &[
-    ("sata sas", "ssd", "ssd is a SATA drive without moving parts; for a spinning one, write hdd"),
-    ("ebs gp2 gp3 io1 io2 san network cloud", "ssd", "ssd also stands for a network volume"),
-    ("spinning rotational magnetic harddisk", "hdd", "a spinning disk is called hdd here"),
-];
-/// What `inspect` prints, as a format or the ending of a file.
-pub const PRINTED_SHAPES: &str = "json jsonl ndjson csv txt text";
-pub const SOURCE_FLAGS: &str = "data-dir datadir data raft-dir dir d path db file f archive source src from input in i store log";
-pub const TARGET_FLAGS: &str =
-    "out o output out-dir output-dir output-file backup-dir target dest dst destination to";
+const NO_OVERWRITING: &str = "raftlog never overwrites a target: if it exists, choose another name";
+/// Flags that people put before the only path of a command.
+pub const PATH_FLAGS: &str = "data-dir datadir raft-dir path db file";
+pub const SOURCE_FLAGS: &str = "source src input";
+pub const TARGET_FLAGS: &str = "out o output target dest dst destination";
 /// Flags whose value shows which of [`CHOICES`] was meant.
-pub const VAGUE_FLAGS: &str =
-    "format durability strategy level mode sync fsync backend engine type output o out target t";
-pub const CHOICES: [&str; 7] =
-    ["to", "strategy", "durability", "engine", "output", "level", "render"];
-/// Flags that ask a command for one store to compare it with another.
-pub const COMPARISON_FLAGS: &str = "--compare --compare-to --compare-with --against";
-/// Flags with which other tools reach a running server.
-pub const ADDRESS_FLAGS: &str = "endpoints endpoint http-addr rpc-addr address addr";
-/// Flags whose value tells other tools how to encrypt a backup.
-pub const SECRET_FLAGS: &str = "password password-file passphrase key-file recipient";
+pub const VAGUE_FLAGS: &str = "format durability strategy level mode backend type output o";
+/// Flags that have a list of values.
+pub const CHOICES: [&str; 6] = ["output", "to", "render", "durability", "strategy", "engine"];
 
 pub fn lists(list: &str, word: &str) -> bool {
     list.split(' ').any(|listed| listed == word)
-}
-
-pub fn lists_beginning(list: &str, word: &str) -> bool {
-    list.split(' ').any(|listed| word.starts_with(listed))
 }
 
 pub fn synonym(table: Synonyms, word: &str) -> Option<&'static str> {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::path::Path;
 
-use crate::commands::inspect::{Inspect, close_output, notes, output_of};
+use crate::commands::inspect::{EntryArgs, Inspect, close_output, notes, output_of};
 use crate::inspect::{self, Contents, EntryQuery, Overview, SnapshotLine, SpaceView};
 use crate::keys::{Content, KeySources, Request, Selection};
 use crate::model::Findings;
@@ -98,7 +98,8 @@ fn step_to_node(path: &Path, context: &Context) -> Option<Step> {
 
 /// Refuses the flags that only a log can answer.
 pub fn refuse_entries(session: &Session, arguments: &Inspect, query: &EntryQuery) -> Result<()> {
-    let Inspect { path, index, term, from, to, last, kind, follow, records, .. } = arguments;
+    let Inspect { path, records, .. } = arguments;
+    let EntryArgs { index, term, from, to, last, kind, follow, .. } = &arguments.selection;
     let picks_entries =
         index.or(*term).is_some() || from.or(*to).or(*last).is_some() || !kind.is_empty();
     if query.selects_by_contents()

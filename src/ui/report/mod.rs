@@ -14,6 +14,7 @@ mod exit;
 pub mod explain;
 pub mod findings;
 mod formats;
+pub(crate) mod hard_states;
 pub(crate) mod history;
 pub mod html;
 pub(crate) mod json_array;

@@ -336,7 +336,7 @@ fn holes(group: &GroupView) -> String {
     format!("missing {}", parts.join(", "))
 }
 
-fn hard_state(group: &GroupView, not_read: NotRead) -> String {
+pub(super) fn hard_state(group: &GroupView, not_read: NotRead) -> String {
     let hard = &group.hard_state;
     let lacks_vote = not_read.vote || not_read.records && hard.term.is_none();
     let missing = if not_read.has_guess && !not_read.vote { "not confirmed" } else { "not read" };

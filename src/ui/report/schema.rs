@@ -11,10 +11,10 @@ use crate::ui::report::{
 use crate::{backup, bench, compare, inspect, migrate, simulate};
 
 /// Commands that print JSON.
-pub(crate) const ALL_NAMES: [&str; 21] = [
+pub(crate) const ALL_NAMES: [&str; 22] = [
     "inspect", "verify", "migrate", "compact", "backup", "restore", "diff", "compare", "recover",
     "simulate", "repair", "formats", "bench", "summary", "rewind", "export", "apply", "revert",
-    "discard", "ls", "get",
+    "discard", "ls", "get", "dump",
 ];
 
 /// Those of the first releases. The length is part of its type.
@@ -32,6 +32,19 @@ enum Inspect {
     Source(SourceLine),
     Entry(Box<super::stream::EntryWithRequest>),
     Record(Box<inspect::RecordLine>),
+    Snapshot(Box<inspect::SnapshotLine>),
+    Finding(Box<Advised<ShownLine>>),
+    Summary(SummaryLine),
+}
+
+/// Each line that `dump` prints.
+#[derive(JsonSchema)]
+#[serde(untagged)]
+#[allow(dead_code, reason = "only its schema is used")]
+enum Dump {
+    Source(SourceLine),
+    HardState(super::hard_states::HardStateLine),
+    Entry(Box<super::stream::EntryWithRequest>),
     Snapshot(Box<inspect::SnapshotLine>),
     Finding(Box<Advised<ShownLine>>),
     Summary(SummaryLine),
@@ -82,6 +95,7 @@ struct ExportedJob {
 pub fn of(command: &str) -> Option<Schema> {
     let mut schema = match command {
         "inspect" => schema_for!(Inspect),
+        "dump" => schema_for!(Dump),
         "verify" => schema_for!(AdvisedEnvelope<VerdictsWithStart>),
         "migrate" | "compact" => schema_for!(AdvisedEnvelope<migrate::Migration>),
         "backup" => schema_for!(AdvisedEnvelope<backup::BackupResult>),

@@ -1,5 +1,5 @@
-//! Prints the output of `inspect --entries` and `inspect --records`: one line for each item, as
-//! soon as it is read. An item is either a log entry or a record (a unit of storage in a file).
+//! Prints the output of `dump`, `inspect --entries` and `inspect --records`: one line for each item,
+//! as soon as it is read. An item is either a log entry or a record (a unit of storage in a file).
 
 use std::io;
 use std::ops::ControlFlow;
@@ -17,6 +17,7 @@ use crate::model::{EntryKind, Finding, Findings, Place};
 use crate::store::Store;
 use crate::ui::report::Advised;
 use crate::ui::report::escapes::push_escaped;
+use crate::ui::report::hard_states::HardStates;
 use crate::ui::report::history::History;
 use crate::ui::report::output::{Output, Pipe, Stopped, tell};
 use crate::ui::report::table::StreamingTable;
@@ -209,6 +210,41 @@ impl Stream {
             Writer::Csv { names, writer, .. } => csv_row(writer, names),
         };
         Ok(if flow.is_break() { flow } else { self.output.flush() })
+    }
+
+    /// As [`Stream::begin`], with the `states` before the items. CSV has no columns for them, so
+    /// they go to standard error, unless `is_quiet`.
+    pub(crate) fn begin_with_states(
+        &mut self,
+        source: &Source,
+        states: &HardStates,
+        is_quiet: bool,
+    ) -> io::Result<ControlFlow<()>> {
+        match &self.writer {
+            Writer::Text(Text { paint, .. }) | Writer::History(_, paint) => {
+                let flow = self.output.write(&states.text(*paint));
+                if states.is_without_entries { Ok(flow) } else { self.begin(source) }
+            }
+            Writer::Jsonl { .. } => {
+                let _repeated_by_fill = self.begin(source)?;
+                Ok(self.output.fill(|buffer| states.lines().for_each(|it| line(&it, buffer))))
+            }
+            Writer::Csv { .. } => {
+                if !is_quiet {
+                    tell(&states.text(Paint::PLAIN));
+                }
+                self.begin(source)
+            }
+        }
+    }
+
+    /// Prints those of `findings` that have not appeared between the items.
+    pub(crate) fn remaining_findings(&mut self, findings: &Findings) -> ControlFlow<()> {
+        let shown = self.found.clone();
+        let is_new = |finding: &&Finding| {
+            !shown.iter().any(|it| (it.code, &it.place) == (finding.code, &finding.place))
+        };
+        findings.iter().filter(is_new).try_for_each(|finding| self.finding(finding))
     }
 
     /// Prints an item for `--entries`. Returns `Break` when nothing more can be written.

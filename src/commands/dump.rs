@@ -1,0 +1,84 @@
+//! `dump`: prints the HardState of each group, and then the entries as `inspect --entries` does.
+
+use std::path::PathBuf;
+
+use clap::Args;
+
+use crate::commands::inspect::{self, ENTRY_FLAGS, EntryArgs, Inspect};
+use crate::inspect::overview_of;
+use crate::model::Findings;
+use crate::store::OpenStore;
+use crate::ui::errors;
+use crate::ui::failure::{Failure, Kind, Result};
+use crate::ui::flags::{GroupArgs, LiveArgs, OutputFormat, ReadingArgs, StoreArgs};
+use crate::ui::quote::group_flag;
+use crate::ui::report::Exit;
+use crate::ui::report::hard_states::HardStates;
+use crate::ui::report::overview::NotRead;
+use crate::ui::session::Session;
+
+#[derive(Debug, Args)]
+#[command(mut_arg("payload", |flag| flag.hide_short_help(false)))]
+pub struct Dump {
+    /// A store, a data directory or a backup
+    pub path: PathBuf,
+    /// Print only the HardState: term, vote and commit index
+    #[arg(long, visible_alias = "hardstate", alias = "hard-state")]
+    #[arg(conflicts_with_all = ENTRY_FLAGS, conflicts_with = "limit")]
+    pub state: bool,
+    /// Has no effect: the entries are printed by default
+    #[arg(long, hide = true, conflicts_with = "state")]
+    pub entries: bool,
+    #[command(flatten)]
+    pub group: GroupArgs,
+    #[command(flatten)]
+    pub selection: EntryArgs,
+    #[command(flatten)]
+    pub live: LiveArgs,
+    #[command(flatten)]
+    pub reading: ReadingArgs,
+    #[command(flatten)]
+    pub store: StoreArgs,
+}
+
+pub fn run(session: &Session, arguments: &Dump) -> Result<Exit> {
+    let output = session.flags.output;
+    output.refuse_foreign("dump")?;
+    if arguments.state && output.format == Some(OutputFormat::Csv) {
+        let failure =
+            Failure::new(Kind::Usage, "CSV has columns only for entries, not for --state");
+        let context = session.context(&arguments.path);
+        return Err(failure.command(context.on_path("dump") + " --state --json"));
+    }
+    let listing = Inspect {
+        path: arguments.path.clone(),
+        entries: true,
+        state: false,
+        records: false,
+        stats: false,
+        layout: false,
+        group: arguments.group.clone(),
+        selection: arguments.selection.clone(),
+        live: arguments.live,
+        reading: arguments.reading,
+        store: arguments.store.clone(),
+    };
+    inspect::stream(session, &listing, Some(&|opened| hard_states(session, arguments, opened)))
+}
+
+/// Reads the state with the quick check of `inspect`. Without that check, a damaged term or vote
+/// would be shown as one that is not stored.
+fn hard_states(session: &Session, arguments: &Dump, opened: &OpenStore) -> Result<HardStates> {
+    let (group, with_stats) = (arguments.group.chosen(), false);
+    let context = session.context(&arguments.path).of(&opened.description);
+    let outcome = overview_of(opened.into(), group.as_ref(), with_stats, &mut session.watch())
+        .map_err(|error| errors::for_inspect(error, &context))?;
+    Ok(HardStates {
+        groups: outcome.overview.groups,
+        not_read: NotRead::of(opened.store.as_ref()),
+        // A write that is in progress would be reported as a torn write.
+        findings: if arguments.selection.follow { Findings::default() } else { outcome.findings },
+        is_without_entries: arguments.state,
+        verify_command: context.on_path("verify") + &group_flag(group.as_ref()),
+    })
+}

@@ -1,0 +1,71 @@
+//! What `dump` prints before the entries: the term, the vote and the commit index of each group.
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::inspect::GroupView;
+use crate::model::{Findings, GroupId, HardStateView, LogIndex};
+use crate::ui::report::overview::{NotRead, hard_state};
+use crate::ui::report::{Paint, words};
+
+pub(crate) struct HardStates {
+    pub groups: Vec<GroupView>,
+    pub not_read: NotRead,
+    /// What a quick check of the store has found.
+    pub findings: Findings,
+    /// Whether no entries follow.
+    pub is_without_entries: bool,
+    /// The next step if the store is damaged.
+    pub verify_command: String,
+}
+
+/// The HardState of a group. These lines come before all entries.
+#[derive(Serialize, JsonSchema)]
+#[serde(tag = "type", rename = "hard-state")]
+pub(crate) struct HardStateLine {
+    /// The group name; null for the unnamed group.
+    group: GroupId,
+    /// A field is null if the store does not record it, or if raftlog cannot read it.
+    #[serde(flatten)]
+    hard_state: HardStateView,
+    /// The first index in the log, whichever entries are selected; null if the log is empty.
+    first_index: Option<LogIndex>,
+    /// The last index in the log; null if the log is empty.
+    last_index: Option<LogIndex>,
+}
+
+impl HardStates {
+    pub fn lines(&self) -> impl Iterator<Item = HardStateLine> {
+        self.groups.iter().map(|group| HardStateLine {
+            group: group.group.clone(),
+            hard_state: group.hard_state.clone(),
+            first_index: group.first_index,
+            last_index: group.last_index,
+        })
+    }
+
+    /// A line for each group, after a line about damage if there is any.
+    pub fn text(&self, paint: Paint) -> String {
+        let mut text = match self.findings.errors() {
+            0 => String::new(),
+            errors => format!(
+                "{}  this store has {}, so the dump may be incomplete or wrong\n",
+                paint.bad("DAMAGED"),
+                words::count(errors, "error", "errors")
+            ),
+        };
+        if self.groups.is_empty() {
+            text.push_str("this store contains no log, and therefore no HardState\n");
+        }
+        for group in &self.groups {
+            let label = match group.group.name() {
+                None if self.groups.len() == 1 => "HardState".to_owned(),
+                None => "HardState of the unnamed group".to_owned(),
+                Some(_) => format!("HardState of {}", words::group(&group.group)),
+            };
+            let state = hard_state(group, self.not_read);
+            text.push_str(&format!("{}  {state}\n", paint.strong(label)));
+        }
+        paint.folded(&text)
+    }
+}
