@@ -25,6 +25,9 @@ _raftlog() {
             raftlog,bench)
                 cmd="raftlog__subcmd__bench"
                 ;;
+            raftlog,check)
+                cmd="raftlog__subcmd__verify"
+                ;;
             raftlog,compact)
                 cmd="raftlog__subcmd__compact"
                 ;;
@@ -34,11 +37,17 @@ _raftlog() {
             raftlog,completions)
                 cmd="raftlog__subcmd__completions"
                 ;;
+            raftlog,convert)
+                cmd="raftlog__subcmd__migrate"
+                ;;
             raftlog,diff)
                 cmd="raftlog__subcmd__diff"
                 ;;
             raftlog,discard)
                 cmd="raftlog__subcmd__discard"
+                ;;
+            raftlog,dump)
+                cmd="raftlog__subcmd__dump"
                 ;;
             raftlog,explain)
                 cmd="raftlog__subcmd__explain"
@@ -85,8 +94,14 @@ _raftlog() {
             raftlog,schema)
                 cmd="raftlog__subcmd__schema"
                 ;;
+            raftlog,show)
+                cmd="raftlog__subcmd__inspect"
+                ;;
             raftlog,simulate)
                 cmd="raftlog__subcmd__simulate"
+                ;;
+            raftlog,status)
+                cmd="raftlog__subcmd__inspect"
                 ;;
             raftlog,summary)
                 cmd="raftlog__subcmd__summary"
@@ -101,7 +116,7 @@ _raftlog() {
 
     case "${cmd}" in
         raftlog)
-            opts="-h -V --color --help --version inspect ls get verify migrate compact backup restore diff simulate summary compare recover repair rewind apply revert discard export runbook bench formats explain schema completions man"
+            opts="-h -V --color --help --version inspect show status dump ls get verify check migrate convert compact backup restore diff simulate summary compare recover repair rewind apply revert discard export runbook bench formats explain schema completions man"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 1 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -119,7 +134,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__apply)
-            opts="-q -v -h --expect --at --also --set-aside --keep-in --allow-loss --dry-run --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --wal-dir --lock-timeout --output --json --progress --quiet --verbose --color --help"
+            opts="-q -v -h --expect --at --also --set-aside --keep-in --allow-loss --dry-run --wal-dir --lock-timeout --output --json --progress --quiet --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -149,6 +164,22 @@ _raftlog() {
                     COMPREPLY=($(compgen -W "entries vote all" -- "${cur}"))
                     return 0
                     ;;
+                --wal-dir)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --lock-timeout)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --output)
+                    COMPREPLY=($(compgen -W "text json" -- "${cur}"))
+                    return 0
+                    ;;
+                --progress)
+                    COMPREPLY=($(compgen -W "auto plain never" -- "${cur}"))
+                    return 0
+                    ;;
                 --redb-layout)
                     local oldifs
                     if [ -n "${IFS+x}" ]; then
@@ -188,22 +219,6 @@ _raftlog() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
-                --wal-dir)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --lock-timeout)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --output)
-                    COMPREPLY=($(compgen -W "text json" -- "${cur}"))
-                    return 0
-                    ;;
-                --progress)
-                    COMPREPLY=($(compgen -W "auto plain never" -- "${cur}"))
-                    return 0
-                    ;;
                 --color)
                     COMPREPLY=($(compgen -W "auto always never" -- "${cur}"))
                     return 0
@@ -216,7 +231,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__backup)
-            opts="-q -v -h --data-dir --out --compression --alone --exclude --live --pause --dry-run --yes --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --wal-dir --lock-timeout --output --json --progress --quiet --verbose --color --help"
+            opts="-q -v -h --data-dir --out --compression --alone --exclude --live --pause --dry-run --yes --wal-dir --lock-timeout --output --json --progress --quiet --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -242,6 +257,22 @@ _raftlog() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                --wal-dir)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --lock-timeout)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --output)
+                    COMPREPLY=($(compgen -W "text json" -- "${cur}"))
+                    return 0
+                    ;;
+                --progress)
+                    COMPREPLY=($(compgen -W "auto plain never" -- "${cur}"))
+                    return 0
+                    ;;
                 --redb-layout)
                     local oldifs
                     if [ -n "${IFS+x}" ]; then
@@ -279,22 +310,6 @@ _raftlog() {
                     ;;
                 --redb-file-pattern)
                     COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --wal-dir)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --lock-timeout)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --output)
-                    COMPREPLY=($(compgen -W "text json" -- "${cur}"))
-                    return 0
-                    ;;
-                --progress)
-                    COMPREPLY=($(compgen -W "auto plain never" -- "${cur}"))
                     return 0
                     ;;
                 --color)
@@ -391,7 +406,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__compact)
-            opts="-q -v -h --out --in-place --allow-loss --accept --dry-run --yes --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --wal-dir --lock-timeout --output --json --progress --quiet --verbose --color --help"
+            opts="-q -v -h --out --in-place --allow-loss --accept --dry-run --yes --wal-dir --lock-timeout --output --json --progress --quiet --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -409,6 +424,22 @@ _raftlog() {
                     COMPREPLY=($(compgen -W "R102 R105 R106 R107 R108 R109 R113 R118" -- "${cur}"))
                     return 0
                     ;;
+                --wal-dir)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --lock-timeout)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --output)
+                    COMPREPLY=($(compgen -W "text json" -- "${cur}"))
+                    return 0
+                    ;;
+                --progress)
+                    COMPREPLY=($(compgen -W "auto plain never" -- "${cur}"))
+                    return 0
+                    ;;
                 --redb-layout)
                     local oldifs
                     if [ -n "${IFS+x}" ]; then
@@ -446,22 +477,6 @@ _raftlog() {
                     ;;
                 --redb-file-pattern)
                     COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --wal-dir)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --lock-timeout)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --output)
-                    COMPREPLY=($(compgen -W "text json" -- "${cur}"))
-                    return 0
-                    ;;
-                --progress)
-                    COMPREPLY=($(compgen -W "auto plain never" -- "${cur}"))
                     return 0
                     ;;
                 --color)
@@ -476,7 +491,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__compare)
-            opts="-q -v -h --group --unnamed --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --wal-dir --lock-timeout --output --json --progress --quiet --verbose --color --help"
+            opts="-q -v -h --group --unnamed --wal-dir --lock-timeout --output --json --progress --quiet --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -484,6 +499,22 @@ _raftlog() {
             case "${prev}" in
                 --group)
                     COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --wal-dir)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --lock-timeout)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --output)
+                    COMPREPLY=($(compgen -W "text json" -- "${cur}"))
+                    return 0
+                    ;;
+                --progress)
+                    COMPREPLY=($(compgen -W "auto plain never" -- "${cur}"))
                     return 0
                     ;;
                 --redb-layout)
@@ -523,22 +554,6 @@ _raftlog() {
                     ;;
                 --redb-file-pattern)
                     COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --wal-dir)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --lock-timeout)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --output)
-                    COMPREPLY=($(compgen -W "text json" -- "${cur}"))
-                    return 0
-                    ;;
-                --progress)
-                    COMPREPLY=($(compgen -W "auto plain never" -- "${cur}"))
                     return 0
                     ;;
                 --color)
@@ -571,7 +586,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__diff)
-            opts="-q -v -h --group --unnamed --index --ignore --live --pause --alone --reading --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --wal-dir --lock-timeout --output --json --progress --quiet --verbose --color --help"
+            opts="-q -v -h --group --unnamed --index --ignore --live --pause --alone --reading --wal-dir --lock-timeout --output --json --progress --quiet --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -597,6 +612,22 @@ _raftlog() {
                     COMPREPLY=($(compgen -W "meant loader" -- "${cur}"))
                     return 0
                     ;;
+                --wal-dir)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --lock-timeout)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --output)
+                    COMPREPLY=($(compgen -W "text json" -- "${cur}"))
+                    return 0
+                    ;;
+                --progress)
+                    COMPREPLY=($(compgen -W "auto plain never" -- "${cur}"))
+                    return 0
+                    ;;
                 --redb-layout)
                     local oldifs
                     if [ -n "${IFS+x}" ]; then
@@ -634,22 +665,6 @@ _raftlog() {
                     ;;
                 --redb-file-pattern)
                     COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --wal-dir)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --lock-timeout)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --output)
-                    COMPREPLY=($(compgen -W "text json" -- "${cur}"))
-                    return 0
-                    ;;
-                --progress)
-                    COMPREPLY=($(compgen -W "auto plain never" -- "${cur}"))
                     return 0
                     ;;
                 --color)
@@ -664,7 +679,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__discard)
-            opts="-q -v -h --unfinished-snapshots --to --dry-run --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --wal-dir --lock-timeout --output --json --progress --quiet --verbose --color --help"
+            opts="-q -v -h --unfinished-snapshots --to --dry-run --wal-dir --lock-timeout --output --json --progress --quiet --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -672,6 +687,22 @@ _raftlog() {
             case "${prev}" in
                 --to)
                     COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --wal-dir)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --lock-timeout)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --output)
+                    COMPREPLY=($(compgen -W "text json" -- "${cur}"))
+                    return 0
+                    ;;
+                --progress)
+                    COMPREPLY=($(compgen -W "auto plain never" -- "${cur}"))
                     return 0
                     ;;
                 --redb-layout)
@@ -713,6 +744,96 @@ _raftlog() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                --color)
+                    COMPREPLY=($(compgen -W "auto always never" -- "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        raftlog__subcmd__dump)
+            opts="-n -f -q -v -h --hardstate --state --entries --group --unnamed --index --from --to --tail --last --term --kind --grep --key --prefix --since --until --first --limit --follow --live --pause --alone --reading --wal-dir --lock-timeout --output --json --progress --quiet --verbose --payload --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --group)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --index)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --from)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --to)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --last)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --tail)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -n)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --term)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --kind)
+                    COMPREPLY=($(compgen -W "command noop barrier configuration add-peer remove-peer conf-change conf-change-v2 unknown" -- "${cur}"))
+                    return 0
+                    ;;
+                --grep)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --key)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --prefix)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --since)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --until)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --limit)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --first)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --pause)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --reading)
+                    COMPREPLY=($(compgen -W "meant loader" -- "${cur}"))
+                    return 0
+                    ;;
                 --wal-dir)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
@@ -722,11 +843,54 @@ _raftlog() {
                     return 0
                     ;;
                 --output)
-                    COMPREPLY=($(compgen -W "text json" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "text json jsonl csv" -- "${cur}"))
                     return 0
                     ;;
                 --progress)
                     COMPREPLY=($(compgen -W "auto plain never" -- "${cur}"))
+                    return 0
+                    ;;
+                --payload)
+                    COMPREPLY=($(compgen -W "none digest hex base64 utf8 auto readable" -- "${cur}"))
+                    return 0
+                    ;;
+                --redb-layout)
+                    local oldifs
+                    if [ -n "${IFS+x}" ]; then
+                        oldifs="$IFS"
+                    fi
+                    IFS=$'\n'
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    if [ -n "${oldifs+x}" ]; then
+                        IFS="$oldifs"
+                    fi
+                    if [[ "${BASH_VERSINFO[0]}" -ge 4 ]]; then
+                        compopt -o filenames
+                    fi
+                    return 0
+                    ;;
+                --redb-schema)
+                    COMPREPLY=($(compgen -W "raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw" -- "${cur}"))
+                    return 0
+                    ;;
+                --redb-logs-table)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --redb-conf-table)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --redb-codec)
+                    COMPREPLY=($(compgen -W "raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb raftpb eraftpb sorock blixard openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw" -- "${cur}"))
+                    return 0
+                    ;;
+                --redb-group-pattern)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --redb-file-pattern)
+                    COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 --color)
@@ -759,7 +923,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__export)
-            opts="-q -v -h --prefix --key --namespace --overwrite --before --until --base --escaped --live --pause --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --wal-dir --lock-timeout --output --json --progress --quiet --verbose --color --help"
+            opts="-q -v -h --prefix --key --namespace --overwrite --before --until --base --escaped --live --pause --wal-dir --lock-timeout --output --json --progress --quiet --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -793,6 +957,22 @@ _raftlog() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                --wal-dir)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --lock-timeout)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --output)
+                    COMPREPLY=($(compgen -W "json script" -- "${cur}"))
+                    return 0
+                    ;;
+                --progress)
+                    COMPREPLY=($(compgen -W "auto plain never" -- "${cur}"))
+                    return 0
+                    ;;
                 --redb-layout)
                     local oldifs
                     if [ -n "${IFS+x}" ]; then
@@ -830,22 +1010,6 @@ _raftlog() {
                     ;;
                 --redb-file-pattern)
                     COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --wal-dir)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --lock-timeout)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --output)
-                    COMPREPLY=($(compgen -W "json script" -- "${cur}"))
-                    return 0
-                    ;;
-                --progress)
-                    COMPREPLY=($(compgen -W "auto plain never" -- "${cur}"))
                     return 0
                     ;;
                 --color)
@@ -882,7 +1046,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__get)
-            opts="-q -v -h --before --until --base --escaped --live --pause --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --wal-dir --lock-timeout --output --json --progress --quiet --verbose --color --help"
+            opts="-q -v -h --before --until --base --escaped --live --pause --wal-dir --lock-timeout --output --json --progress --quiet --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -902,6 +1066,22 @@ _raftlog() {
                     ;;
                 --pause)
                     COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --wal-dir)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --lock-timeout)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --output)
+                    COMPREPLY=($(compgen -W "text json" -- "${cur}"))
+                    return 0
+                    ;;
+                --progress)
+                    COMPREPLY=($(compgen -W "auto plain never" -- "${cur}"))
                     return 0
                     ;;
                 --redb-layout)
@@ -943,22 +1123,6 @@ _raftlog() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
-                --wal-dir)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --lock-timeout)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --output)
-                    COMPREPLY=($(compgen -W "text json" -- "${cur}"))
-                    return 0
-                    ;;
-                --progress)
-                    COMPREPLY=($(compgen -W "auto plain never" -- "${cur}"))
-                    return 0
-                    ;;
                 --color)
                     COMPREPLY=($(compgen -W "auto always never" -- "${cur}"))
                     return 0
@@ -971,7 +1135,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__inspect)
-            opts="-n -f -q -v -h --entries --state --records --stats --layout --group --unnamed --index --from --to --tail --last --term --kind --grep --key --prefix --since --until --first --limit --follow --payload --live --pause --alone --reading --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --wal-dir --lock-timeout --output --json --progress --quiet --verbose --color --help"
+            opts="-n -f -q -v -h --entries --state --records --stats --group --unnamed --index --from --to --tail --last --term --kind --grep --key --prefix --since --until --first --limit --follow --payload --live --pause --alone --reading --wal-dir --lock-timeout --output --json --progress --quiet --verbose --layout --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1053,6 +1217,22 @@ _raftlog() {
                     COMPREPLY=($(compgen -W "meant loader" -- "${cur}"))
                     return 0
                     ;;
+                --wal-dir)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --lock-timeout)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --output)
+                    COMPREPLY=($(compgen -W "text json jsonl csv" -- "${cur}"))
+                    return 0
+                    ;;
+                --progress)
+                    COMPREPLY=($(compgen -W "auto plain never" -- "${cur}"))
+                    return 0
+                    ;;
                 --redb-layout)
                     local oldifs
                     if [ -n "${IFS+x}" ]; then
@@ -1092,22 +1272,6 @@ _raftlog() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
-                --wal-dir)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --lock-timeout)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --output)
-                    COMPREPLY=($(compgen -W "text json jsonl csv" -- "${cur}"))
-                    return 0
-                    ;;
-                --progress)
-                    COMPREPLY=($(compgen -W "auto plain never" -- "${cur}"))
-                    return 0
-                    ;;
                 --color)
                     COMPREPLY=($(compgen -W "auto always never" -- "${cur}"))
                     return 0
@@ -1120,7 +1284,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__ls)
-            opts="-l -q -v -h --long --before --until --base --escaped --live --pause --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --wal-dir --lock-timeout --output --json --progress --quiet --verbose --color --help"
+            opts="-l -q -v -h --long --before --until --base --escaped --live --pause --wal-dir --lock-timeout --output --json --progress --quiet --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1142,6 +1306,22 @@ _raftlog() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                --wal-dir)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --lock-timeout)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --output)
+                    COMPREPLY=($(compgen -W "text json jsonl csv" -- "${cur}"))
+                    return 0
+                    ;;
+                --progress)
+                    COMPREPLY=($(compgen -W "auto plain never" -- "${cur}"))
+                    return 0
+                    ;;
                 --redb-layout)
                     local oldifs
                     if [ -n "${IFS+x}" ]; then
@@ -1179,22 +1359,6 @@ _raftlog() {
                     ;;
                 --redb-file-pattern)
                     COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --wal-dir)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --lock-timeout)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --output)
-                    COMPREPLY=($(compgen -W "text json jsonl csv" -- "${cur}"))
-                    return 0
-                    ;;
-                --progress)
-                    COMPREPLY=($(compgen -W "auto plain never" -- "${cur}"))
                     return 0
                     ;;
                 --color)
@@ -1227,7 +1391,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__migrate)
-            opts="-q -v -h --in-place --group-of --from --to --group --unnamed --allow-loss --accept --other-tables-to --other-tables-from --raft-duration --durability --to-redb-schema --redb-format --redb-key --time-form --dry-run --yes --alone --reading --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --wal-dir --lock-timeout --output --json --progress --quiet --verbose --color --help"
+            opts="-q -v -h --in-place --group-of --from --to --group --unnamed --allow-loss --accept --raft-duration --durability --time-form --dry-run --yes --alone --reading --wal-dir --lock-timeout --output --json --progress --quiet --verbose --other-tables-to --other-tables-from --to-redb-schema --redb-format --redb-key --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1257,20 +1421,44 @@ _raftlog() {
                     COMPREPLY=($(compgen -W "R102 R105 R106 R107 R108 R109 R113 R118" -- "${cur}"))
                     return 0
                     ;;
-                --other-tables-to)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --other-tables-from)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
                 --durability)
                     COMPREPLY=($(compgen -W "-1 0 1" -- "${cur}"))
                     return 0
                     ;;
                 --raft-duration)
                     COMPREPLY=($(compgen -W "-1 0 1" -- "${cur}"))
+                    return 0
+                    ;;
+                --time-form)
+                    COMPREPLY=($(compgen -W "old new" -- "${cur}"))
+                    return 0
+                    ;;
+                --reading)
+                    COMPREPLY=($(compgen -W "meant loader" -- "${cur}"))
+                    return 0
+                    ;;
+                --wal-dir)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --lock-timeout)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --output)
+                    COMPREPLY=($(compgen -W "text json" -- "${cur}"))
+                    return 0
+                    ;;
+                --progress)
+                    COMPREPLY=($(compgen -W "auto plain never" -- "${cur}"))
+                    return 0
+                    ;;
+                --other-tables-to)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --other-tables-from)
+                    COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 --to-redb-schema)
@@ -1283,14 +1471,6 @@ _raftlog() {
                     ;;
                 --redb-key)
                     COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --time-form)
-                    COMPREPLY=($(compgen -W "old new" -- "${cur}"))
-                    return 0
-                    ;;
-                --reading)
-                    COMPREPLY=($(compgen -W "meant loader" -- "${cur}"))
                     return 0
                     ;;
                 --redb-layout)
@@ -1332,22 +1512,6 @@ _raftlog() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
-                --wal-dir)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --lock-timeout)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --output)
-                    COMPREPLY=($(compgen -W "text json" -- "${cur}"))
-                    return 0
-                    ;;
-                --progress)
-                    COMPREPLY=($(compgen -W "auto plain never" -- "${cur}"))
-                    return 0
-                    ;;
                 --color)
                     COMPREPLY=($(compgen -W "auto always never" -- "${cur}"))
                     return 0
@@ -1360,7 +1524,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__recover)
-            opts="-q -v -h --write --copy-log --allow-loss --member --address --server --group --unnamed --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --wal-dir --lock-timeout --output --json --progress --quiet --verbose --color --help"
+            opts="-q -v -h --write --copy-log --allow-loss --member --address --server --group --unnamed --wal-dir --lock-timeout --output --json --progress --quiet --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1382,6 +1546,22 @@ _raftlog() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                --wal-dir)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --lock-timeout)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --output)
+                    COMPREPLY=($(compgen -W "text json" -- "${cur}"))
+                    return 0
+                    ;;
+                --progress)
+                    COMPREPLY=($(compgen -W "auto plain never" -- "${cur}"))
+                    return 0
+                    ;;
                 --redb-layout)
                     local oldifs
                     if [ -n "${IFS+x}" ]; then
@@ -1421,22 +1601,6 @@ _raftlog() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
-                --wal-dir)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --lock-timeout)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --output)
-                    COMPREPLY=($(compgen -W "text json" -- "${cur}"))
-                    return 0
-                    ;;
-                --progress)
-                    COMPREPLY=($(compgen -W "auto plain never" -- "${cur}"))
-                    return 0
-                    ;;
                 --color)
                     COMPREPLY=($(compgen -W "auto always never" -- "${cur}"))
                     return 0
@@ -1449,7 +1613,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__repair)
-            opts="-q -v -h --out --in-place --base --remedy --member --allow-loss --from --dry-run --yes --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --wal-dir --lock-timeout --output --json --progress --quiet --verbose --color --help"
+            opts="-q -v -h --out --in-place --base --remedy --member --allow-loss --from --dry-run --yes --wal-dir --lock-timeout --output --json --progress --quiet --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1479,6 +1643,22 @@ _raftlog() {
                     COMPREPLY=($(compgen -W "redb fastlog boltdb raft-fastlog raft-wal etcd-wal raft-engine rocksdb dgraph d-engine pebble badger lmdb dqlite" -- "${cur}"))
                     return 0
                     ;;
+                --wal-dir)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --lock-timeout)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --output)
+                    COMPREPLY=($(compgen -W "text json" -- "${cur}"))
+                    return 0
+                    ;;
+                --progress)
+                    COMPREPLY=($(compgen -W "auto plain never" -- "${cur}"))
+                    return 0
+                    ;;
                 --redb-layout)
                     local oldifs
                     if [ -n "${IFS+x}" ]; then
@@ -1516,22 +1696,6 @@ _raftlog() {
                     ;;
                 --redb-file-pattern)
                     COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --wal-dir)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --lock-timeout)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --output)
-                    COMPREPLY=($(compgen -W "text json" -- "${cur}"))
-                    return 0
-                    ;;
-                --progress)
-                    COMPREPLY=($(compgen -W "auto plain never" -- "${cur}"))
                     return 0
                     ;;
                 --color)
@@ -1546,7 +1710,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__restore)
-            opts="-q -v -h --in-place --allow-loss --dry-run --yes --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --wal-dir --lock-timeout --output --json --progress --quiet --verbose --color --help"
+            opts="-q -v -h --in-place --allow-loss --dry-run --yes --wal-dir --lock-timeout --output --json --progress --quiet --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1554,6 +1718,22 @@ _raftlog() {
             case "${prev}" in
                 --allow-loss)
                     COMPREPLY=($(compgen -W "entries vote all" -- "${cur}"))
+                    return 0
+                    ;;
+                --wal-dir)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --lock-timeout)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --output)
+                    COMPREPLY=($(compgen -W "text json" -- "${cur}"))
+                    return 0
+                    ;;
+                --progress)
+                    COMPREPLY=($(compgen -W "auto plain never" -- "${cur}"))
                     return 0
                     ;;
                 --redb-layout)
@@ -1593,22 +1773,6 @@ _raftlog() {
                     ;;
                 --redb-file-pattern)
                     COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --wal-dir)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --lock-timeout)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --output)
-                    COMPREPLY=($(compgen -W "text json" -- "${cur}"))
-                    return 0
-                    ;;
-                --progress)
-                    COMPREPLY=($(compgen -W "auto plain never" -- "${cur}"))
                     return 0
                     ;;
                 --color)
@@ -1623,7 +1787,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__revert)
-            opts="-q -v -h --change --dry-run --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --wal-dir --lock-timeout --output --json --progress --quiet --verbose --color --help"
+            opts="-q -v -h --change --dry-run --wal-dir --lock-timeout --output --json --progress --quiet --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1631,6 +1795,22 @@ _raftlog() {
             case "${prev}" in
                 --change)
                     COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --wal-dir)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --lock-timeout)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --output)
+                    COMPREPLY=($(compgen -W "text json" -- "${cur}"))
+                    return 0
+                    ;;
+                --progress)
+                    COMPREPLY=($(compgen -W "auto plain never" -- "${cur}"))
                     return 0
                     ;;
                 --redb-layout)
@@ -1672,22 +1852,6 @@ _raftlog() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
-                --wal-dir)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --lock-timeout)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --output)
-                    COMPREPLY=($(compgen -W "text json" -- "${cur}"))
-                    return 0
-                    ;;
-                --progress)
-                    COMPREPLY=($(compgen -W "auto plain never" -- "${cur}"))
-                    return 0
-                    ;;
                 --color)
                     COMPREPLY=($(compgen -W "auto always never" -- "${cur}"))
                     return 0
@@ -1700,7 +1864,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__rewind)
-            opts="-q -v -h --before --until --skip --out --in-place --allow-loss --base --member --dry-run --yes --live --pause --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --wal-dir --lock-timeout --output --json --progress --quiet --verbose --color --help"
+            opts="-q -v -h --before --until --skip --out --in-place --allow-loss --base --member --dry-run --yes --live --pause --wal-dir --lock-timeout --output --json --progress --quiet --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1738,6 +1902,22 @@ _raftlog() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                --wal-dir)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --lock-timeout)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --output)
+                    COMPREPLY=($(compgen -W "text json" -- "${cur}"))
+                    return 0
+                    ;;
+                --progress)
+                    COMPREPLY=($(compgen -W "auto plain never" -- "${cur}"))
+                    return 0
+                    ;;
                 --redb-layout)
                     local oldifs
                     if [ -n "${IFS+x}" ]; then
@@ -1775,22 +1955,6 @@ _raftlog() {
                     ;;
                 --redb-file-pattern)
                     COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --wal-dir)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --lock-timeout)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --output)
-                    COMPREPLY=($(compgen -W "text json" -- "${cur}"))
-                    return 0
-                    ;;
-                --progress)
-                    COMPREPLY=($(compgen -W "auto plain never" -- "${cur}"))
                     return 0
                     ;;
                 --color)
@@ -1903,7 +2067,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__schema)
-            opts="-h --color --help inspect verify migrate compact backup restore diff compare recover simulate repair formats bench summary rewind export apply revert discard ls get"
+            opts="-h --color --help inspect verify migrate compact backup restore diff compare recover simulate repair formats bench summary rewind export apply revert discard ls get dump"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1921,7 +2085,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__simulate)
-            opts="-q -v -h --engine --raft-duration --durability --strategy --flush --seed --profile --torn --disk --steps --points --states --no-psow --cluster --without --payload-max --shape --process --dir --child --no-faults --jobs --report --replay --keep --details --strict --pause --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --wal-dir --lock-timeout --output --json --progress --quiet --verbose --live --color --help"
+            opts="-q -v -h --engine --raft-duration --durability --strategy --flush --seed --profile --torn --disk --steps --points --states --no-psow --cluster --without --payload-max --shape --process --dir --child --no-faults --jobs --report --replay --keep --details --strict --pause --wal-dir --lock-timeout --output --json --progress --quiet --verbose --live --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2023,45 +2187,6 @@ _raftlog() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
-                --redb-layout)
-                    local oldifs
-                    if [ -n "${IFS+x}" ]; then
-                        oldifs="$IFS"
-                    fi
-                    IFS=$'\n'
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    if [ -n "${oldifs+x}" ]; then
-                        IFS="$oldifs"
-                    fi
-                    if [[ "${BASH_VERSINFO[0]}" -ge 4 ]]; then
-                        compopt -o filenames
-                    fi
-                    return 0
-                    ;;
-                --redb-schema)
-                    COMPREPLY=($(compgen -W "raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw" -- "${cur}"))
-                    return 0
-                    ;;
-                --redb-logs-table)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --redb-conf-table)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --redb-codec)
-                    COMPREPLY=($(compgen -W "raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb raftpb eraftpb sorock blixard openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw" -- "${cur}"))
-                    return 0
-                    ;;
-                --redb-group-pattern)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --redb-file-pattern)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
                 --wal-dir)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
@@ -2078,32 +2203,6 @@ _raftlog() {
                     COMPREPLY=($(compgen -W "auto plain never" -- "${cur}"))
                     return 0
                     ;;
-                --color)
-                    COMPREPLY=($(compgen -W "auto always never" -- "${cur}"))
-                    return 0
-                    ;;
-                *)
-                    COMPREPLY=()
-                    ;;
-            esac
-            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
-            return 0
-            ;;
-        raftlog__subcmd__summary)
-            opts="-q -v -h --host --live --pause --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --wal-dir --lock-timeout --output --json --progress --quiet --verbose --color --help"
-            if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
-                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
-                return 0
-            fi
-            case "${prev}" in
-                --host)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --pause)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
                 --redb-layout)
                     local oldifs
                     if [ -n "${IFS+x}" ]; then
@@ -2140,6 +2239,32 @@ _raftlog() {
                     return 0
                     ;;
                 --redb-file-pattern)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --color)
+                    COMPREPLY=($(compgen -W "auto always never" -- "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        raftlog__subcmd__summary)
+            opts="-q -v -h --host --live --pause --wal-dir --lock-timeout --output --json --progress --quiet --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --host)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --pause)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -2159,6 +2284,45 @@ _raftlog() {
                     COMPREPLY=($(compgen -W "auto plain never" -- "${cur}"))
                     return 0
                     ;;
+                --redb-layout)
+                    local oldifs
+                    if [ -n "${IFS+x}" ]; then
+                        oldifs="$IFS"
+                    fi
+                    IFS=$'\n'
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    if [ -n "${oldifs+x}" ]; then
+                        IFS="$oldifs"
+                    fi
+                    if [[ "${BASH_VERSINFO[0]}" -ge 4 ]]; then
+                        compopt -o filenames
+                    fi
+                    return 0
+                    ;;
+                --redb-schema)
+                    COMPREPLY=($(compgen -W "raft-boltdb mocra zlayer rivven tatara nodedb sorock sorock-0.13 hirnd aspen blixard arrow raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb-any raftpb eraftpb sorock-any blixard-any openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw" -- "${cur}"))
+                    return 0
+                    ;;
+                --redb-logs-table)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --redb-conf-table)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --redb-codec)
+                    COMPREPLY=($(compgen -W "raft-log openraft-json openraft-json-term json-object openraft-msgpack openraft-msgpack-term nodedb raftpb eraftpb sorock blixard openraft-bincode openraft-bincode-name openraft-bincode-term openraft-postcard openraft-postcard-name openraft-postcard-term openraft-bincode2 openraft-bincode2-name openraft-bincode2-term raw" -- "${cur}"))
+                    return 0
+                    ;;
+                --redb-group-pattern)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --redb-file-pattern)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 --color)
                     COMPREPLY=($(compgen -W "auto always never" -- "${cur}"))
                     return 0
@@ -2171,7 +2335,7 @@ _raftlog() {
             return 0
             ;;
         raftlog__subcmd__verify)
-            opts="-q -v -h --group --unnamed --level --strict --before-start --live --pause --alone --reading --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --wal-dir --lock-timeout --output --json --progress --quiet --verbose --color --help"
+            opts="-q -v -h --group --unnamed --level --strict --before-start --live --pause --alone --reading --wal-dir --lock-timeout --output --json --progress --quiet --verbose --redb-layout --redb-schema --redb-logs-table --redb-conf-table --redb-codec --redb-group-pattern --redb-file-pattern --color --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2193,6 +2357,22 @@ _raftlog() {
                     COMPREPLY=($(compgen -W "meant loader" -- "${cur}"))
                     return 0
                     ;;
+                --wal-dir)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --lock-timeout)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --output)
+                    COMPREPLY=($(compgen -W "text json prometheus" -- "${cur}"))
+                    return 0
+                    ;;
+                --progress)
+                    COMPREPLY=($(compgen -W "auto plain never" -- "${cur}"))
+                    return 0
+                    ;;
                 --redb-layout)
                     local oldifs
                     if [ -n "${IFS+x}" ]; then
@@ -2230,22 +2410,6 @@ _raftlog() {
                     ;;
                 --redb-file-pattern)
                     COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --wal-dir)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --lock-timeout)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --output)
-                    COMPREPLY=($(compgen -W "text json prometheus" -- "${cur}"))
-                    return 0
-                    ;;
-                --progress)
-                    COMPREPLY=($(compgen -W "auto plain never" -- "${cur}"))
                     return 0
                     ;;
                 --color)

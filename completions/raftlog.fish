@@ -29,29 +29,34 @@ always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_needs_command" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_needs_command" -s V -l version -d 'Print version'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "inspect" -d 'Show a log, what fills it, or its entries by key, text or time'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "inspect" -d 'Show a log, its statistics, or its entries by key, text or time'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "show" -d 'Show a log, its statistics, or its entries by key, text or time'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "status" -d 'Show a log, its statistics, or its entries by key, text or time'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "dump" -d 'Print the HardState (term, vote and commit index) and the entries'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "ls" -d 'List the keys in a node, a backup or a snapshot, as of any entry'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "get" -d 'Print the value of a key, as of any entry'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "verify" -d 'Check whether stores or backups are sound'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "verify" -d 'Check stores or backups for damage'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "check" -d 'Check stores or backups for damage'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "migrate" -d 'Copy a log into another format, and compare the copy with the source'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "convert" -d 'Copy a log into another format, and compare the copy with the source'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "compact" -d 'Shrink a log file that is mostly free space'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "backup" -d 'Pack a store or data directory into an archive'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "restore" -d 'Verify an archive, then write its files into a new directory'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "diff" -d 'Compare two stores of any formats, entry by entry'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "simulate" -d 'Choose a durability level: what each may lose, and how fast it is'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "summary" -d 'Print a small file about a node, for compare on another machine'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "compare" -d 'Compare the stopped nodes of a cluster, and say which may lead'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "recover" -d 'Bring back a cluster that lost its majority, or has new addresses'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "simulate" -d 'Compare durability levels: what each can lose, and how fast it is'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "summary" -d 'Print a summary of a node, to run compare on another machine'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "compare" -d 'Compare the stopped nodes of a cluster, and show which can lead'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "recover" -d 'Recover a cluster that lost its quorum, or has new addresses'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "repair" -d 'Fix a damaged node, or copy what is still readable into a new store'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "rewind" -d 'Write a copy of a node as it was before an entry, or without one entry'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "apply" -d 'Install a result that repair, rewind, compact or migrate has written'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "revert" -d 'Put back the files that the last change to a node has replaced'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "discard" -d 'Delete the old files that changes to a node have kept'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "revert" -d 'Restore the files that the last change to a node replaced'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "discard" -d 'Delete the old files that were kept for a rollback'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "export" -d 'Print keys or jobs as JSON, or as a script that restores them'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "runbook" -d 'Print a script that moves a cluster to another log format, and back'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "bench" -d 'Measure log engines and commands on this machine'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "formats" -d 'List the formats that raftlog recognises, reads and writes'
-complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "explain" -d 'Explain a code, an exit name or a loss, and what to do about it'
+complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "explain" -d 'Explain a finding, an exit code or a loss, and what to do about it'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "schema" -d 'Print the JSON Schema of a command\'s output'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "completions" -d 'Print the completion script for a shell'
 complete -c raftlog -n "__fish_raftlog_needs_command" -f -a "man" -d 'Write the manual pages into a directory'
@@ -59,7 +64,7 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l group -d 'On
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l index -d 'Only these indexes: 100..200, 100-200, 42' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l from -d 'The same as --index INDEX..' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l to -d 'The same as --index ..INDEX' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -s n -l last -l tail -d 'Only the last N entries that match, of each group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -s n -l last -l tail -d 'Only the last N matching entries of each group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l term -d 'Only these terms, in the same range syntax as --index' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l kind -d 'Only entries of these kinds' -r -f -a "command\t''
 noop\t''
@@ -72,21 +77,30 @@ conf-change-v2\t''
 unknown\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l grep -d 'Only entries that contain this text' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l key -d 'The history of this key, job or variable; see also --prefix' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l prefix -d 'As --key, for all names that begin with this text' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l prefix -d 'Like --key, for all names that begin with this text' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l since -d 'Only entries since this time: 2h, yesterday, 14:00; see also --until' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l until -d 'Only entries until this time, written as for --since' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l until -d 'Only entries until this time, in the same syntax as --since' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l limit -l first -d 'Print at most this many lines' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l payload -d 'How to show payloads [default: none, or readable when you search]' -r -f -a "none\t'only the size'
 digest\t'the SHA-256'
 hex\t'all bytes in hexadecimal'
 base64\t'all bytes in base64'
 utf8\t'as text, or base64 if it is not text; etcd requests are decoded, with values but without passwords'
-auto\t'decoded if raftlog knows the program, else base64; for etcd only the method, the key and the size of the value; includes the secrets of Consul and Nomad'
-readable\t'for people: decoded with values, or as text; without tokens and passwords of Consul, etcd and Nomad'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l pause -d 'If its files change too fast, pause the server for at most this long in all: 200ms' -r
+auto\t'decoded if raftlog recognises the application, else base64; for etcd only the method, the key and the size of the value; includes the secrets of Consul and Nomad'
+readable\t'human-readable: decoded with values, or as text; without tokens and passwords of Consul, etcd and Nomad'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
 loader\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l redb-layout -d 'File that says where a redb log has its terms and its vote; `inspect --layout` prints one' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+json\t'One JSON document'
+jsonl\t'One JSON object per line (for inspect: with --entries or --records)'
+csv\t'Comma-separated values (for inspect: with --entries or --records)'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l redb-layout -d 'Layout file that describes where a redb log stores its terms and vote; `inspect --layout` prints one' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
 zlayer\t''
@@ -120,8 +134,8 @@ openraft-bincode2\t''
 openraft-bincode2-name\t''
 openraft-bincode2-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l redb-logs-table -d 'Table with the entries' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l redb-conf-table -d 'Table with vote and term; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l redb-logs-table -d 'Table that contains the entries' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l redb-conf-table -d 'Table that contains the vote and term; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l redb-codec -d 'Encoding of the entries' -r -f -a "raft-log\t''
 openraft-json\t''
 openraft-json-term\t''
@@ -145,36 +159,378 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
-json\t'One JSON document'
-jsonl\t'One JSON object per line (for inspect: with --entries or --records)'
-csv\t'Comma-separated values (for inspect: with --entries or --records)'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
-plain\t'A line every 10 s'
-never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l entries -d 'List the entries, one per line; as text, with each request and its key'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l state -d 'Show term, vote, commit index and all other state keys'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l records -d 'List the records as stored in the files, including damaged and replaced ones'
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l stats -d 'Show what fills the log: entries by request, key, size and term'
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l layout -d 'Print the layout file of a redb log: where it has its terms and its vote'
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l stats -d 'Show log statistics: entries by request, key, size and term'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -s f -l follow -d 'Keep printing new entries while the server writes them'
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l live -d 'Work while the server runs'
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l alone -d 'Ignore snapshots and other files next to the store'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l json -d 'Short for --output json, or jsonl with --entries and --records'
-complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -s q -l quiet -d 'Print only errors and what you asked for'
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -s q -l quiet -d 'Print only errors and the requested output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -l layout -d 'Print the layout file of a redb log, which describes where its terms and vote are stored'
 complete -c raftlog -n "__fish_raftlog_using_subcommand inspect" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l before -d 'The state just before this entry [default: after the last one]' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l until -d 'As --before, for the first entry after this time: 14:04, "2026-12-20 14:04", 2h' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l base -d 'A backup or the server\'s own snapshot file, with an earlier state or entries; may be repeated' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l pause -d 'If its files change too fast, pause the server for at most this long in all: 200ms' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l redb-layout -d 'File that says where a redb log has its terms and its vote; `inspect --layout` prints one' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l group -d 'Only the group with this name' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l index -d 'Only these indexes: 100..200, 100-200, 42' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l from -d 'The same as --index INDEX..' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l to -d 'The same as --index ..INDEX' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -s n -l last -l tail -d 'Only the last N matching entries of each group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l term -d 'Only these terms, in the same range syntax as --index' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l kind -d 'Only entries of these kinds' -r -f -a "command\t''
+noop\t''
+barrier\t''
+configuration\t''
+add-peer\t''
+remove-peer\t''
+conf-change\t''
+conf-change-v2\t''
+unknown\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l grep -d 'Only entries that contain this text' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l key -d 'The history of this key, job or variable; see also --prefix' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l prefix -d 'Like --key, for all names that begin with this text' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l since -d 'Only entries since this time: 2h, yesterday, 14:00; see also --until' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l until -d 'Only entries until this time, in the same syntax as --since' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l limit -l first -d 'Print at most this many lines' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l payload -d 'How to show payloads [default: none, or readable when you search]' -r -f -a "none\t'only the size'
+digest\t'the SHA-256'
+hex\t'all bytes in hexadecimal'
+base64\t'all bytes in base64'
+utf8\t'as text, or base64 if it is not text; etcd requests are decoded, with values but without passwords'
+auto\t'decoded if raftlog recognises the application, else base64; for etcd only the method, the key and the size of the value; includes the secrets of Consul and Nomad'
+readable\t'human-readable: decoded with values, or as text; without tokens and passwords of Consul, etcd and Nomad'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
+loader\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+json\t'One JSON document'
+jsonl\t'One JSON object per line (for inspect: with --entries or --records)'
+csv\t'Comma-separated values (for inspect: with --entries or --records)'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l redb-layout -d 'Layout file that describes where a redb log stores its terms and vote; `inspect --layout` prints one' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
+mocra\t''
+zlayer\t''
+rivven\t''
+tatara\t''
+nodedb\t''
+sorock\t''
+sorock-0.13\t''
+hirnd\t''
+aspen\t''
+blixard\t''
+arrow\t''
+raft-log\t''
+openraft-json\t''
+openraft-json-term\t''
+json-object\t''
+openraft-msgpack\t''
+openraft-msgpack-term\t''
+nodedb-any\t''
+raftpb\t''
+eraftpb\t''
+sorock-any\t''
+blixard-any\t''
+openraft-bincode\t''
+openraft-bincode-name\t''
+openraft-bincode-term\t''
+openraft-postcard\t''
+openraft-postcard-name\t''
+openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
+raw\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l redb-logs-table -d 'Table that contains the entries' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l redb-conf-table -d 'Table that contains the vote and term; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l redb-codec -d 'Encoding of the entries' -r -f -a "raft-log\t''
+openraft-json\t''
+openraft-json-term\t''
+json-object\t''
+openraft-msgpack\t''
+openraft-msgpack-term\t''
+nodedb\t''
+raftpb\t''
+eraftpb\t''
+sorock\t''
+blixard\t''
+openraft-bincode\t''
+openraft-bincode-name\t''
+openraft-bincode-term\t''
+openraft-postcard\t''
+openraft-postcard-name\t''
+openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
+raw\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
+always\t'Always'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l entries -d 'List the entries, one per line; as text, with each request and its key'
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l state -d 'Show term, vote, commit index and all other state keys'
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l records -d 'List the records as stored in the files, including damaged and replaced ones'
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l stats -d 'Show log statistics: entries by request, key, size and term'
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -s f -l follow -d 'Keep printing new entries while the server writes them'
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l live -d 'Work on a live copy while the server runs'
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l alone -d 'Ignore snapshots and other files next to the store'
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l json -d 'Short for --output json, or jsonl with --entries and --records'
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -s q -l quiet -d 'Print only errors and the requested output'
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -l layout -d 'Print the layout file of a redb log, which describes where its terms and vote are stored'
+complete -c raftlog -n "__fish_raftlog_using_subcommand show" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l group -d 'Only the group with this name' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l index -d 'Only these indexes: 100..200, 100-200, 42' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l from -d 'The same as --index INDEX..' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l to -d 'The same as --index ..INDEX' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -s n -l last -l tail -d 'Only the last N matching entries of each group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l term -d 'Only these terms, in the same range syntax as --index' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l kind -d 'Only entries of these kinds' -r -f -a "command\t''
+noop\t''
+barrier\t''
+configuration\t''
+add-peer\t''
+remove-peer\t''
+conf-change\t''
+conf-change-v2\t''
+unknown\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l grep -d 'Only entries that contain this text' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l key -d 'The history of this key, job or variable; see also --prefix' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l prefix -d 'Like --key, for all names that begin with this text' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l since -d 'Only entries since this time: 2h, yesterday, 14:00; see also --until' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l until -d 'Only entries until this time, in the same syntax as --since' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l limit -l first -d 'Print at most this many lines' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l payload -d 'How to show payloads [default: none, or readable when you search]' -r -f -a "none\t'only the size'
+digest\t'the SHA-256'
+hex\t'all bytes in hexadecimal'
+base64\t'all bytes in base64'
+utf8\t'as text, or base64 if it is not text; etcd requests are decoded, with values but without passwords'
+auto\t'decoded if raftlog recognises the application, else base64; for etcd only the method, the key and the size of the value; includes the secrets of Consul and Nomad'
+readable\t'human-readable: decoded with values, or as text; without tokens and passwords of Consul, etcd and Nomad'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
+loader\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+json\t'One JSON document'
+jsonl\t'One JSON object per line (for inspect: with --entries or --records)'
+csv\t'Comma-separated values (for inspect: with --entries or --records)'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l redb-layout -d 'Layout file that describes where a redb log stores its terms and vote; `inspect --layout` prints one' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
+mocra\t''
+zlayer\t''
+rivven\t''
+tatara\t''
+nodedb\t''
+sorock\t''
+sorock-0.13\t''
+hirnd\t''
+aspen\t''
+blixard\t''
+arrow\t''
+raft-log\t''
+openraft-json\t''
+openraft-json-term\t''
+json-object\t''
+openraft-msgpack\t''
+openraft-msgpack-term\t''
+nodedb-any\t''
+raftpb\t''
+eraftpb\t''
+sorock-any\t''
+blixard-any\t''
+openraft-bincode\t''
+openraft-bincode-name\t''
+openraft-bincode-term\t''
+openraft-postcard\t''
+openraft-postcard-name\t''
+openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
+raw\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l redb-logs-table -d 'Table that contains the entries' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l redb-conf-table -d 'Table that contains the vote and term; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l redb-codec -d 'Encoding of the entries' -r -f -a "raft-log\t''
+openraft-json\t''
+openraft-json-term\t''
+json-object\t''
+openraft-msgpack\t''
+openraft-msgpack-term\t''
+nodedb\t''
+raftpb\t''
+eraftpb\t''
+sorock\t''
+blixard\t''
+openraft-bincode\t''
+openraft-bincode-name\t''
+openraft-bincode-term\t''
+openraft-postcard\t''
+openraft-postcard-name\t''
+openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
+raw\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
+always\t'Always'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l entries -d 'List the entries, one per line; as text, with each request and its key'
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l state -d 'Show term, vote, commit index and all other state keys'
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l records -d 'List the records as stored in the files, including damaged and replaced ones'
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l stats -d 'Show log statistics: entries by request, key, size and term'
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -s f -l follow -d 'Keep printing new entries while the server writes them'
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l live -d 'Work on a live copy while the server runs'
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l alone -d 'Ignore snapshots and other files next to the store'
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l json -d 'Short for --output json, or jsonl with --entries and --records'
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -s q -l quiet -d 'Print only errors and the requested output'
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -l layout -d 'Print the layout file of a redb log, which describes where its terms and vote are stored'
+complete -c raftlog -n "__fish_raftlog_using_subcommand status" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l group -d 'Only the group with this name' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l index -d 'Only these indexes: 100..200, 100-200, 42' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l from -d 'The same as --index INDEX..' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l to -d 'The same as --index ..INDEX' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -s n -l last -l tail -d 'Only the last N matching entries of each group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l term -d 'Only these terms, in the same range syntax as --index' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l kind -d 'Only entries of these kinds' -r -f -a "command\t''
+noop\t''
+barrier\t''
+configuration\t''
+add-peer\t''
+remove-peer\t''
+conf-change\t''
+conf-change-v2\t''
+unknown\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l grep -d 'Only entries that contain this text' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l key -d 'The history of this key, job or variable; see also --prefix' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l prefix -d 'Like --key, for all names that begin with this text' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l since -d 'Only entries since this time: 2h, yesterday, 14:00; see also --until' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l until -d 'Only entries until this time, in the same syntax as --since' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l limit -l first -d 'Print at most this many lines' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
+loader\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+json\t'One JSON document'
+jsonl\t'One JSON object per line (for inspect: with --entries or --records)'
+csv\t'Comma-separated values (for inspect: with --entries or --records)'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l payload -d 'How to show payloads [default: none, or readable when you search]' -r -f -a "none\t'only the size'
+digest\t'the SHA-256'
+hex\t'all bytes in hexadecimal'
+base64\t'all bytes in base64'
+utf8\t'as text, or base64 if it is not text; etcd requests are decoded, with values but without passwords'
+auto\t'decoded if raftlog recognises the application, else base64; for etcd only the method, the key and the size of the value; includes the secrets of Consul and Nomad'
+readable\t'human-readable: decoded with values, or as text; without tokens and passwords of Consul, etcd and Nomad'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l redb-layout -d 'Layout file that describes where a redb log stores its terms and vote; `inspect --layout` prints one' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
+mocra\t''
+zlayer\t''
+rivven\t''
+tatara\t''
+nodedb\t''
+sorock\t''
+sorock-0.13\t''
+hirnd\t''
+aspen\t''
+blixard\t''
+arrow\t''
+raft-log\t''
+openraft-json\t''
+openraft-json-term\t''
+json-object\t''
+openraft-msgpack\t''
+openraft-msgpack-term\t''
+nodedb-any\t''
+raftpb\t''
+eraftpb\t''
+sorock-any\t''
+blixard-any\t''
+openraft-bincode\t''
+openraft-bincode-name\t''
+openraft-bincode-term\t''
+openraft-postcard\t''
+openraft-postcard-name\t''
+openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
+raw\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l redb-logs-table -d 'Table that contains the entries' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l redb-conf-table -d 'Table that contains the vote and term; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l redb-codec -d 'Encoding of the entries' -r -f -a "raft-log\t''
+openraft-json\t''
+openraft-json-term\t''
+json-object\t''
+openraft-msgpack\t''
+openraft-msgpack-term\t''
+nodedb\t''
+raftpb\t''
+eraftpb\t''
+sorock\t''
+blixard\t''
+openraft-bincode\t''
+openraft-bincode-name\t''
+openraft-bincode-term\t''
+openraft-postcard\t''
+openraft-postcard-name\t''
+openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
+raw\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
+always\t'Always'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l state -l hardstate -d 'Print only the HardState: term, vote and commit index'
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l entries -d 'Has no effect: the entries are printed by default'
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -s f -l follow -d 'Keep printing new entries while the server writes them'
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l live -d 'Work on a live copy while the server runs'
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l alone -d 'Ignore snapshots and other files next to the store'
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -l json -d 'Short for --output jsonl'
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -s q -l quiet -d 'Print only errors and the requested output'
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand dump" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l before -d 'Use the state just before this entry [default: the state after the last entry]' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l until -d 'Like --before, for the first entry after this time: 14:04, "2026-12-20 14:04", 2h' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l base -d 'A backup or a saved snapshot that provides an earlier state or entries; may be repeated' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+json\t'One JSON document'
+jsonl\t'One JSON object per line (for inspect: with --entries or --records)'
+csv\t'Comma-separated values (for inspect: with --entries or --records)'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l redb-layout -d 'Layout file that describes where a redb log stores its terms and vote; `inspect --layout` prints one' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
 zlayer\t''
@@ -208,8 +564,8 @@ openraft-bincode2\t''
 openraft-bincode2-name\t''
 openraft-bincode2-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l redb-logs-table -d 'Table with the entries' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l redb-conf-table -d 'Table with vote and term; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l redb-logs-table -d 'Table that contains the entries' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l redb-conf-table -d 'Table that contains the vote and term; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l redb-codec -d 'Encoding of the entries' -r -f -a "raft-log\t''
 openraft-json\t''
 openraft-json-term\t''
@@ -233,30 +589,28 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
-json\t'One JSON document'
-jsonl\t'One JSON object per line (for inspect: with --entries or --records)'
-csv\t'Comma-separated values (for inspect: with --entries or --records)'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
-plain\t'A line every 10 s'
-never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -s l -l long -d 'Also print the size of each value in bytes, and the revision or index of its last change'
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l escaped -d 'The key or prefix is written as ls prints it, with escapes such as \\n and \\x00'
-complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l live -d 'Work while the server runs'
+complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -s q -l quiet -d 'Print only errors and what you asked for'
+complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -s q -l quiet -d 'Print only errors and the requested output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand ls" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l before -d 'The state just before this entry [default: after the last one]' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l until -d 'As --before, for the first entry after this time: 14:04, "2026-12-20 14:04", 2h' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l base -d 'A backup or the server\'s own snapshot file, with an earlier state or entries; may be repeated' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l pause -d 'If its files change too fast, pause the server for at most this long in all: 200ms' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l redb-layout -d 'File that says where a redb log has its terms and its vote; `inspect --layout` prints one' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l before -d 'Use the state just before this entry [default: the state after the last entry]' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l until -d 'Like --before, for the first entry after this time: 14:04, "2026-12-20 14:04", 2h' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l base -d 'A backup or a saved snapshot that provides an earlier state or entries; may be repeated' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+json\t'One JSON document'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l redb-layout -d 'Layout file that describes where a redb log stores its terms and vote; `inspect --layout` prints one' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
 zlayer\t''
@@ -290,8 +644,8 @@ openraft-bincode2\t''
 openraft-bincode2-name\t''
 openraft-bincode2-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l redb-logs-table -d 'Table with the entries' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l redb-conf-table -d 'Table with vote and term; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l redb-logs-table -d 'Table that contains the entries' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l redb-conf-table -d 'Table that contains the vote and term; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l redb-codec -d 'Encoding of the entries' -r -f -a "raft-log\t''
 openraft-json\t''
 openraft-json-term\t''
@@ -315,29 +669,30 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
-json\t'One JSON document'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
-plain\t'A line every 10 s'
-never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l escaped -d 'The key or prefix is written as ls prints it, with escapes such as \\n and \\x00'
-complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l live -d 'Work while the server runs'
+complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand get" -s q -l quiet -d 'Print only errors and what you asked for'
+complete -c raftlog -n "__fish_raftlog_using_subcommand get" -s q -l quiet -d 'Print only errors and the requested output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand get" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l group -d 'Only the group with this name' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l level -d 'How thoroughly to check [default: full]' -r -f -a "quick\t''
 full\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l pause -d 'If its files change too fast, pause the server for at most this long in all: 200ms' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
 loader\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l redb-layout -d 'File that says where a redb log has its terms and its vote; `inspect --layout` prints one' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+json\t'One JSON document'
+prometheus\t'Metrics in Prometheus\'s text format'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l redb-layout -d 'Layout file that describes where a redb log stores its terms and vote; `inspect --layout` prints one' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
 zlayer\t''
@@ -371,8 +726,8 @@ openraft-bincode2\t''
 openraft-bincode2-name\t''
 openraft-bincode2-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l redb-logs-table -d 'Table with the entries' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l redb-conf-table -d 'Table with vote and term; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l redb-logs-table -d 'Table that contains the entries' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l redb-conf-table -d 'Table that contains the vote and term; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l redb-codec -d 'Encoding of the entries' -r -f -a "raft-log\t''
 openraft-json\t''
 openraft-json-term\t''
@@ -396,26 +751,103 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
-json\t'One JSON document'
-prometheus\t'Metrics in Prometheus\'s text format'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
-plain\t'A line every 10 s'
-never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l strict -d 'Exit with 1 instead of 3 on warnings'
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l before-start -d 'For a check before a server starts: exit with 0 on warnings, and for an empty directory'
-complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l live -d 'Work while the server runs'
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l alone -d 'Ignore snapshots and other files next to the store'
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -s q -l quiet -d 'Print only errors and what you asked for'
+complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -s q -l quiet -d 'Print only errors and the requested output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand verify" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l group -d 'Only the group with this name' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l level -d 'How thoroughly to check [default: full]' -r -f -a "quick\t''
+full\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
+loader\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+json\t'One JSON document'
+prometheus\t'Metrics in Prometheus\'s text format'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l redb-layout -d 'Layout file that describes where a redb log stores its terms and vote; `inspect --layout` prints one' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
+mocra\t''
+zlayer\t''
+rivven\t''
+tatara\t''
+nodedb\t''
+sorock\t''
+sorock-0.13\t''
+hirnd\t''
+aspen\t''
+blixard\t''
+arrow\t''
+raft-log\t''
+openraft-json\t''
+openraft-json-term\t''
+json-object\t''
+openraft-msgpack\t''
+openraft-msgpack-term\t''
+nodedb-any\t''
+raftpb\t''
+eraftpb\t''
+sorock-any\t''
+blixard-any\t''
+openraft-bincode\t''
+openraft-bincode-name\t''
+openraft-bincode-term\t''
+openraft-postcard\t''
+openraft-postcard-name\t''
+openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
+raw\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l redb-logs-table -d 'Table that contains the entries' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l redb-conf-table -d 'Table that contains the vote and term; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l redb-codec -d 'Encoding of the entries' -r -f -a "raft-log\t''
+openraft-json\t''
+openraft-json-term\t''
+json-object\t''
+openraft-msgpack\t''
+openraft-msgpack-term\t''
+nodedb\t''
+raftpb\t''
+eraftpb\t''
+sorock\t''
+blixard\t''
+openraft-bincode\t''
+openraft-bincode-name\t''
+openraft-bincode-term\t''
+openraft-postcard\t''
+openraft-postcard-name\t''
+openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
+raw\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
+always\t'Always'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
+complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l strict -d 'Exit with 1 instead of 3 on warnings'
+complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l before-start -d 'For a check before a server starts: exit with 0 on warnings, and for an empty directory'
+complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l live -d 'Work on a live copy while the server runs'
+complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l alone -d 'Ignore snapshots and other files next to the store'
+complete -c raftlog -n "__fish_raftlog_using_subcommand check" -l json -d 'Short for --output json'
+complete -c raftlog -n "__fish_raftlog_using_subcommand check" -s q -l quiet -d 'Print only errors and the requested output'
+complete -c raftlog -n "__fish_raftlog_using_subcommand check" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand check" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l group-of -d 'Copy each store PATH into DST as the group NAME' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l from -d 'Override the detected format of SRC' -r -f -a "redb\t''
 fastlog\t''
@@ -454,7 +886,7 @@ payloads\t''
 other-tables\t''
 state-machine\t''
 stale-state-machine\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l accept -d 'Copy the log even if it breaks these rules' -r -f -a "R102\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l accept -d 'Copy the log even if it has findings with these codes' -r -f -a "R102\t''
 R105\t''
 R106\t''
 R107\t''
@@ -462,11 +894,22 @@ R108\t''
 R109\t''
 R113\t''
 R118\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l other-tables-to -d 'Write everything in a redb source that is not the log into the new redb file FILE' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l other-tables-from -d 'Write everything in the redb file FILE that is not a log into DST too' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l durability -l raft-duration -d 'Durability that a fastlog target opens with: -1 (low), 0 (mid), 1 (high)' -r -f -a "-1\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l durability -l raft-duration -d 'Default durability of a fastlog target: -1 (low), 0 (mid), 1 (high)' -r -f -a "-1\t''
 0\t''
 1\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l time-form -d 'Encoding of append times in a boltdb target: old for Dkron and Consul, new for Vault and OpenBao [default: as in the source]' -r -f -a "old\t''
+new\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
+loader\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+json\t'One JSON document'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l other-tables-to -d 'Write all data of a redb source except the log into the new redb file FILE' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l other-tables-from -d 'Also write all data of the redb file FILE except its log into DST' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l to-redb-schema -d 'Schema of a redb target [default: the schema of the source, else raft-boltdb]' -r -f -a "raft-boltdb\t''
 mocra\t''
 zlayer\t''
@@ -500,14 +943,10 @@ openraft-bincode2\t''
 openraft-bincode2-name\t''
 openraft-bincode2-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-format -d 'File format of a redb target: 2 for programs on redb 2, 3 for newer ones [default: the format of the source, else 3]' -r -f -a "2\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-format -d 'File format of a redb target: 2 for applications that use redb 2, 3 for newer versions [default: the format of the source, else 3]' -r -f -a "2\t''
 3\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-key -d 'What a key of the program holds, on the way from fastlog to redb; may be repeated' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l time-form -d 'Encoding of append times in a boltdb target: old for Dkron and Consul, new for Vault and OpenBao [default: as in the source]' -r -f -a "old\t''
-new\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
-loader\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-layout -d 'File that says where a redb log has its terms and its vote; `inspect --layout` prints one' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-key -d 'The role of an application\'s key, for a conversion from fastlog to redb; may be repeated' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-layout -d 'Layout file that describes where a redb log stores its terms and vote; `inspect --layout` prints one' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
 zlayer\t''
@@ -541,8 +980,8 @@ openraft-bincode2\t''
 openraft-bincode2-name\t''
 openraft-bincode2-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-logs-table -d 'Table with the entries' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-conf-table -d 'Table with vote and term; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-logs-table -d 'Table that contains the entries' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-conf-table -d 'Table that contains the vote and term; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-codec -d 'Encoding of the entries' -r -f -a "raft-log\t''
 openraft-json\t''
 openraft-json-term\t''
@@ -566,13 +1005,6 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
-json\t'One JSON document'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
-plain\t'A line every 10 s'
-never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
@@ -582,9 +1014,178 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l dry-run -d '
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l yes -d 'Replace an interrupted run\'s output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l alone -d 'Ignore snapshots and other files next to the store'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -s q -l quiet -d 'Print only errors and what you asked for'
+complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -s q -l quiet -d 'Print only errors and the requested output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand migrate" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l group-of -d 'Copy each store PATH into DST as the group NAME' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l from -d 'Override the detected format of SRC' -r -f -a "redb\t''
+fastlog\t''
+boltdb\t''
+raft-fastlog\t''
+raft-wal\t''
+etcd-wal\t''
+raft-engine\t''
+rocksdb\t''
+dgraph\t''
+d-engine\t''
+pebble\t''
+badger\t''
+lmdb\t''
+dqlite\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l to -d 'Format of DST' -r -f -a "redb\t''
+fastlog\t''
+boltdb\t''
+raft-fastlog\t''
+raft-wal\t''
+raft-engine\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l group -d 'Only the group with this name' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l allow-loss -d 'Accept these losses' -r -f -a "appended-at\t''
+extensions\t''
+unknown-fields\t''
+commit-index\t''
+vote-candidate\t''
+stable-keys\t''
+snapshot-marker\t''
+entry-kind\t''
+term\t''
+hole\t''
+groups\t''
+superseded-records\t''
+payloads\t''
+other-tables\t''
+state-machine\t''
+stale-state-machine\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l accept -d 'Copy the log even if it has findings with these codes' -r -f -a "R102\t''
+R105\t''
+R106\t''
+R107\t''
+R108\t''
+R109\t''
+R113\t''
+R118\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l durability -l raft-duration -d 'Default durability of a fastlog target: -1 (low), 0 (mid), 1 (high)' -r -f -a "-1\t''
+0\t''
+1\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l time-form -d 'Encoding of append times in a boltdb target: old for Dkron and Consul, new for Vault and OpenBao [default: as in the source]' -r -f -a "old\t''
+new\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
+loader\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+json\t'One JSON document'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l other-tables-to -d 'Write all data of a redb source except the log into the new redb file FILE' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l other-tables-from -d 'Also write all data of the redb file FILE except its log into DST' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l to-redb-schema -d 'Schema of a redb target [default: the schema of the source, else raft-boltdb]' -r -f -a "raft-boltdb\t''
+mocra\t''
+zlayer\t''
+rivven\t''
+tatara\t''
+nodedb\t''
+sorock\t''
+sorock-0.13\t''
+hirnd\t''
+aspen\t''
+blixard\t''
+arrow\t''
+raft-log\t''
+openraft-json\t''
+openraft-json-term\t''
+json-object\t''
+openraft-msgpack\t''
+openraft-msgpack-term\t''
+nodedb-any\t''
+raftpb\t''
+eraftpb\t''
+sorock-any\t''
+blixard-any\t''
+openraft-bincode\t''
+openraft-bincode-name\t''
+openraft-bincode-term\t''
+openraft-postcard\t''
+openraft-postcard-name\t''
+openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
+raw\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l redb-format -d 'File format of a redb target: 2 for applications that use redb 2, 3 for newer versions [default: the format of the source, else 3]' -r -f -a "2\t''
+3\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l redb-key -d 'The role of an application\'s key, for a conversion from fastlog to redb; may be repeated' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l redb-layout -d 'Layout file that describes where a redb log stores its terms and vote; `inspect --layout` prints one' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
+mocra\t''
+zlayer\t''
+rivven\t''
+tatara\t''
+nodedb\t''
+sorock\t''
+sorock-0.13\t''
+hirnd\t''
+aspen\t''
+blixard\t''
+arrow\t''
+raft-log\t''
+openraft-json\t''
+openraft-json-term\t''
+json-object\t''
+openraft-msgpack\t''
+openraft-msgpack-term\t''
+nodedb-any\t''
+raftpb\t''
+eraftpb\t''
+sorock-any\t''
+blixard-any\t''
+openraft-bincode\t''
+openraft-bincode-name\t''
+openraft-bincode-term\t''
+openraft-postcard\t''
+openraft-postcard-name\t''
+openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
+raw\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l redb-logs-table -d 'Table that contains the entries' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l redb-conf-table -d 'Table that contains the vote and term; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l redb-codec -d 'Encoding of the entries' -r -f -a "raft-log\t''
+openraft-json\t''
+openraft-json-term\t''
+json-object\t''
+openraft-msgpack\t''
+openraft-msgpack-term\t''
+nodedb\t''
+raftpb\t''
+eraftpb\t''
+sorock\t''
+blixard\t''
+openraft-bincode\t''
+openraft-bincode-name\t''
+openraft-bincode-term\t''
+openraft-postcard\t''
+openraft-postcard-name\t''
+openraft-postcard-term\t''
+openraft-bincode2\t''
+openraft-bincode2-name\t''
+openraft-bincode2-term\t''
+raw\t''"
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
+always\t'Always'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l in-place -d 'Replace the log of the stopped node SRC with the copy; DST is optional'
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l dry-run -d 'Check everything and print the plan, but write nothing'
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l yes -d 'Replace an interrupted run\'s output'
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l alone -d 'Ignore snapshots and other files next to the store'
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -l json -d 'Short for --output json'
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -s q -l quiet -d 'Print only errors and the requested output'
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
+complete -c raftlog -n "__fish_raftlog_using_subcommand convert" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l out -d 'Store to write; it must not exist yet' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l allow-loss -d 'Accept these losses' -r -f -a "appended-at\t''
 extensions\t''
@@ -602,7 +1203,7 @@ payloads\t''
 other-tables\t''
 state-machine\t''
 stale-state-machine\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l accept -d 'Copy the log even if it breaks these rules' -r -f -a "R102\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l accept -d 'Copy the log even if it has findings with these codes' -r -f -a "R102\t''
 R105\t''
 R106\t''
 R107\t''
@@ -610,7 +1211,14 @@ R108\t''
 R109\t''
 R113\t''
 R118\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l redb-layout -d 'File that says where a redb log has its terms and its vote; `inspect --layout` prints one' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+json\t'One JSON document'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l redb-layout -d 'Layout file that describes where a redb log stores its terms and vote; `inspect --layout` prints one' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
 zlayer\t''
@@ -644,8 +1252,8 @@ openraft-bincode2\t''
 openraft-bincode2-name\t''
 openraft-bincode2-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l redb-logs-table -d 'Table with the entries' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l redb-conf-table -d 'Table with vote and term; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l redb-logs-table -d 'Table that contains the entries' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l redb-conf-table -d 'Table that contains the vote and term; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l redb-codec -d 'Encoding of the entries' -r -f -a "raft-log\t''
 openraft-json\t''
 openraft-json-term\t''
@@ -669,13 +1277,6 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
-json\t'One JSON document'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
-plain\t'A line every 10 s'
-never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
@@ -683,15 +1284,22 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l in-place -d 
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l dry-run -d 'Check everything and print the plan, but write nothing'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l yes -d 'Replace an interrupted run\'s output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -s q -l quiet -d 'Print only errors and what you asked for'
+complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -s q -l quiet -d 'Print only errors and the requested output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compact" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l data-dir -d 'The same as PATH' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l out -d 'The same as DEST' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l compression -d 'Compression, from 0 (fast) to 9 (small)' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l exclude -d 'Leave out what matches, such as alloc or \'*.log\'; may be repeated' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l pause -d 'If its files change too fast, pause the server for at most this long in all: 200ms' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l redb-layout -d 'File that says where a redb log has its terms and its vote; `inspect --layout` prints one' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l exclude -d 'Leave out matching paths, such as alloc or \'*.log\'; may be repeated' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+json\t'One JSON document'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l redb-layout -d 'Layout file that describes where a redb log stores its terms and vote; `inspect --layout` prints one' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
 zlayer\t''
@@ -725,8 +1333,8 @@ openraft-bincode2\t''
 openraft-bincode2-name\t''
 openraft-bincode2-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l redb-logs-table -d 'Table with the entries' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l redb-conf-table -d 'Table with vote and term; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l redb-logs-table -d 'Table that contains the entries' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l redb-conf-table -d 'Table that contains the vote and term; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l redb-codec -d 'Encoding of the entries' -r -f -a "raft-log\t''
 openraft-json\t''
 openraft-json-term\t''
@@ -750,28 +1358,28 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
-json\t'One JSON document'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
-plain\t'A line every 10 s'
-never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l alone -d 'Do not pack the old segments that a fastlog keeps in its archive'
-complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l live -d 'Work while the server runs'
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l dry-run -d 'Check everything and print the plan, but write nothing'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l yes -d 'Replace an interrupted run\'s output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -s q -l quiet -d 'Print only errors and what you asked for'
+complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -s q -l quiet -d 'Print only errors and the requested output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand backup" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l allow-loss -d 'Change the node even if that loses: entries, vote, or all [default if given alone: all]' -r -f -a "entries\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l allow-loss -d 'Allow the change to lose data: entries, vote, or all [default without a value: all]' -r -f -a "entries\t''
 vote\t''
 all\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l redb-layout -d 'File that says where a redb log has its terms and its vote; `inspect --layout` prints one' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+json\t'One JSON document'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l redb-layout -d 'Layout file that describes where a redb log stores its terms and vote; `inspect --layout` prints one' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
 zlayer\t''
@@ -805,8 +1413,8 @@ openraft-bincode2\t''
 openraft-bincode2-name\t''
 openraft-bincode2-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l redb-logs-table -d 'Table with the entries' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l redb-conf-table -d 'Table with vote and term; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l redb-logs-table -d 'Table that contains the entries' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l redb-conf-table -d 'Table that contains the vote and term; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l redb-codec -d 'Encoding of the entries' -r -f -a "raft-log\t''
 openraft-json\t''
 openraft-json-term\t''
@@ -830,30 +1438,30 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
-json\t'One JSON document'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
-plain\t'A line every 10 s'
-never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l in-place -d 'Replace the node\'s files with those of the backup; `raftlog revert` takes it back'
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l in-place -d 'Replace the node\'s files with those of the backup; `raftlog revert` undoes this'
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l dry-run -d 'Check everything and print the plan, but write nothing'
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l yes -d 'Replace an interrupted run\'s output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -s q -l quiet -d 'Print only errors and what you asked for'
+complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -s q -l quiet -d 'Print only errors and the requested output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand restore" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l group -d 'Only the group with this name' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l index -d 'Only these indexes: 100..200, 100-200, ..200, 100.., 42, \'~50\' (the last 50)' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l ignore -d 'Ignore these fields: term, kind, payload, extensions, appended-at, snapshot, state, state:KEY' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l pause -d 'If its files change too fast, pause the server for at most this long in all: 200ms' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l reading -d 'How to read a raft-fastlog file: `meant` omits deleted entries; `loader` includes those that the server restores at startup' -r -f -a "meant\t''
 loader\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l redb-layout -d 'File that says where a redb log has its terms and its vote; `inspect --layout` prints one' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+json\t'One JSON document'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l redb-layout -d 'Layout file that describes where a redb log stores its terms and vote; `inspect --layout` prints one' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
 zlayer\t''
@@ -887,8 +1495,8 @@ openraft-bincode2\t''
 openraft-bincode2-name\t''
 openraft-bincode2-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l redb-logs-table -d 'Table with the entries' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l redb-conf-table -d 'Table with vote and term; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l redb-logs-table -d 'Table that contains the entries' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l redb-conf-table -d 'Table that contains the vote and term; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l redb-codec -d 'Encoding of the entries' -r -f -a "raft-log\t''
 openraft-json\t''
 openraft-json-term\t''
@@ -912,24 +1520,17 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
-json\t'One JSON document'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
-plain\t'A line every 10 s'
-never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
-complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l live -d 'Work while the server runs'
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l alone -d 'Ignore snapshots and other files next to the store'
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -s q -l quiet -d 'Print only errors and what you asked for'
+complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -s q -l quiet -d 'Print only errors and the requested output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand diff" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l engine -d 'The log to test: FastLog, or the raft-fastlog of Dkron Pro' -r -f -a "fastlog\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l engine -d 'The log engine to test: FastLog, or the raft-fastlog of Dkron Pro' -r -f -a "fastlog\t''
 raft-fastlog\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l durability -l raft-duration -d 'Durability levels to test: -1 (low), 0 (mid), 1 (high) [default: all]' -r -f -a "-1\t''
 0\t''
@@ -949,21 +1550,28 @@ sectors\t''
 bytes\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l disk -d 'Speed of the simulated disk: nvme, ssd, hdd, WRITE_US,SYNC_US or measured' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l steps -d 'Number of workload steps' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l points -d 'How many crash points to test in each run, spread evenly: a number, or all [default: all, but 64 for the table alone]' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l points -d 'How many crash points to test in each run, spread evenly: a number, or all [default: all, or 64 if only the table is printed]' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l states -d 'Test N disk states at each crash point' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l cluster -d 'Also cut the power of N nodes with the same log at the same moment (3 if N is left out)' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l without -d 'Skip these workload steps, counted from 0: 3,7-9' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l payload-max -d 'Truncate longer payloads to this many bytes' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l shape -d 'Replay a case without the store that its workload imitated; copy SHAPE from the printed case' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l shape -d 'Replay a case without the store that its workload was modelled on; copy SHAPE from the printed case' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l process -d 'Instead of simulating, kill N real processes that write to --dir' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l dir -d 'A directory on the disk to measure; implies --disk measured' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l child -d 'Run as a child process of --process, starting at this operation' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l jobs -d 'Commands during which the power is cut: migrate-FORMAT, backup, restore, repair, rewind, archive, or none [default: all]' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l report -d 'Also write the result as an HTML page into a new file' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l report -d 'Also write the result to a new file, as an HTML page' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l replay -d 'Run one case again, such as 7f3a:118:37 or 7f3a+sync-eio@42:9, with the flags printed next to it' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l keep -d 'With --replay: write what the crash left into a new directory, as real files' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l pause -d 'If its files change too fast, pause the server for at most this long in all: 200ms' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l redb-layout -d 'File that says where a redb log has its terms and its vote; `inspect --layout` prints one' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l keep -d 'With --replay: write the files that the simulated crash left into a new directory' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+json\t'One JSON document'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l redb-layout -d 'Layout file that describes where a redb log stores its terms and vote; `inspect --layout` prints one' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
 zlayer\t''
@@ -997,8 +1605,8 @@ openraft-bincode2\t''
 openraft-bincode2-name\t''
 openraft-bincode2-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l redb-logs-table -d 'Table with the entries' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l redb-conf-table -d 'Table with vote and term; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l redb-logs-table -d 'Table that contains the entries' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l redb-conf-table -d 'Table that contains the vote and term; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l redb-codec -d 'Encoding of the entries' -r -f -a "raft-log\t''
 openraft-json\t''
 openraft-json-term\t''
@@ -1022,28 +1630,27 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
-json\t'One JSON document'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
-plain\t'A line every 10 s'
-never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l no-psow -d 'Do not assume power-safe overwrite: an interrupted write may damage bytes outside its range'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l no-faults -d 'Test power cuts only, without failing devices and damaged files'
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l details -d 'Test every crash point, mode, device fault and job, and print each before the table'
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l details -d 'Test every crash point, mode, device fault and job, and print the results after the table'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l strict -d 'Also exit with 1 on dangerous losses that the level allows, such as a lost vote'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -s q -l quiet -d 'Print only errors and what you asked for'
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -s q -l quiet -d 'Print only errors and the requested output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
-complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l live -d 'Work while the server runs'
+complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand simulate" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l host -d 'The name of this machine in the steps of compare and recover [default: its host name]' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l pause -d 'If its files change too fast, pause the server for at most this long in all: 200ms' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l redb-layout -d 'File that says where a redb log has its terms and its vote; `inspect --layout` prints one' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l output -d 'Output format (old name: --format)' -r -f -a "json\t'One JSON document'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l redb-layout -d 'Layout file that describes where a redb log stores its terms and vote; `inspect --layout` prints one' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
 zlayer\t''
@@ -1077,8 +1684,8 @@ openraft-bincode2\t''
 openraft-bincode2-name\t''
 openraft-bincode2-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l redb-logs-table -d 'Table with the entries' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l redb-conf-table -d 'Table with vote and term; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l redb-logs-table -d 'Table that contains the entries' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l redb-conf-table -d 'Table that contains the vote and term; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l redb-codec -d 'Encoding of the entries' -r -f -a "raft-log\t''
 openraft-json\t''
 openraft-json-term\t''
@@ -1102,22 +1709,23 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l output -d 'What to print (old name: --format)' -r -f -a "json\t'One JSON document'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
-plain\t'A line every 10 s'
-never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l live -d 'Work while the server runs'
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -s q -l quiet -d 'Print only errors and what you asked for'
+complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -s q -l quiet -d 'Print only errors and the requested output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand summary" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l group -d 'Only the group with this name' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l redb-layout -d 'File that says where a redb log has its terms and its vote; `inspect --layout` prints one' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+json\t'One JSON document'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l redb-layout -d 'Layout file that describes where a redb log stores its terms and vote; `inspect --layout` prints one' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
 zlayer\t''
@@ -1151,8 +1759,8 @@ openraft-bincode2\t''
 openraft-bincode2-name\t''
 openraft-bincode2-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l redb-logs-table -d 'Table with the entries' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l redb-conf-table -d 'Table with vote and term; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l redb-logs-table -d 'Table that contains the entries' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l redb-conf-table -d 'Table that contains the vote and term; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l redb-codec -d 'Encoding of the entries' -r -f -a "raft-log\t''
 openraft-json\t''
 openraft-json-term\t''
@@ -1176,30 +1784,30 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
-json\t'One JSON document'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
-plain\t'A line every 10 s'
-never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -s q -l quiet -d 'Print only errors and what you asked for'
+complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -s q -l quiet -d 'Print only errors and the requested output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand compare" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l member -d 'Id of the node to keep, if its files do not record it' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l address -d 'A member\'s new address, or a new id with its address; once for each member that moves' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l server -d 'The server that owns the nodes, if nothing in them shows it' -r -f -a "dkron\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l address -d 'A member\'s new address, or a new id with its address; repeat for each member that moves' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l server -d 'The server that the nodes belong to, if it cannot be detected from their files' -r -f -a "dkron\t''
 consul\t''
 nomad\t''
 vault\t''
 openbao\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l group -d 'Only the group with this name' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l redb-layout -d 'File that says where a redb log has its terms and its vote; `inspect --layout` prints one' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+json\t'One JSON document'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l redb-layout -d 'Layout file that describes where a redb log stores its terms and vote; `inspect --layout` prints one' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
 zlayer\t''
@@ -1233,8 +1841,8 @@ openraft-bincode2\t''
 openraft-bincode2-name\t''
 openraft-bincode2-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l redb-logs-table -d 'Table with the entries' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l redb-conf-table -d 'Table with vote and term; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l redb-logs-table -d 'Table that contains the entries' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l redb-conf-table -d 'Table that contains the vote and term; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l redb-codec -d 'Encoding of the entries' -r -f -a "raft-log\t''
 openraft-json\t''
 openraft-json-term\t''
@@ -1258,13 +1866,6 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
-json\t'One JSON document'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
-plain\t'A line every 10 s'
-never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
@@ -1273,17 +1874,17 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l copy-log -d 
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l allow-loss -d 'With --copy-log: accept that the other nodes lose their own entries and votes'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l unnamed -d 'Only the unnamed group, in a store that also has named groups'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -s q -l quiet -d 'Print only errors and what you asked for'
+complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -s q -l quiet -d 'Print only errors and the requested output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand recover" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l out -d 'Store to write, in the same format; it must not exist yet' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l base -d 'A backup or a saved snapshot that has the damaged entries; may be repeated' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l remedy -d 'Carry out only the remedy with this name, as verify prints it' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l member -d 'The node\'s id, for the remedy write-node-id in a cluster of several members' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l allow-loss -d 'Change the node even if that loses: entries, vote, or all [default if given alone: all]' -r -f -a "entries\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l base -d 'A backup or a saved snapshot with intact copies of the damaged entries; may be repeated' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l remedy -d 'Apply only the fix with this name, as verify prints it' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l member -d 'The node\'s id, for --remedy write-node-id in a cluster of several members' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l allow-loss -d 'Allow the change to lose data: entries, vote, or all [default without a value: all]' -r -f -a "entries\t''
 vote\t''
 all\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l from -d 'Format of SRC, if too little is left to recognise it' -r -f -a "redb\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l from -d 'Format of SRC, if it is too damaged to be recognised' -r -f -a "redb\t''
 fastlog\t''
 boltdb\t''
 raft-fastlog\t''
@@ -1297,7 +1898,14 @@ pebble\t''
 badger\t''
 lmdb\t''
 dqlite\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l redb-layout -d 'File that says where a redb log has its terms and its vote; `inspect --layout` prints one' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+json\t'One JSON document'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l redb-layout -d 'Layout file that describes where a redb log stores its terms and vote; `inspect --layout` prints one' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
 zlayer\t''
@@ -1331,8 +1939,8 @@ openraft-bincode2\t''
 openraft-bincode2-name\t''
 openraft-bincode2-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l redb-logs-table -d 'Table with the entries' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l redb-conf-table -d 'Table with vote and term; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l redb-logs-table -d 'Table that contains the entries' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l redb-conf-table -d 'Table that contains the vote and term; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l redb-codec -d 'Encoding of the entries' -r -f -a "raft-log\t''
 openraft-json\t''
 openraft-json-term\t''
@@ -1356,34 +1964,34 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
-json\t'One JSON document'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
-plain\t'A line every 10 s'
-never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l in-place -d 'Carry out the remedy that verify recommends; `raftlog revert` takes it back'
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l in-place -d 'Apply the fix that verify recommends; `raftlog revert` undoes it'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l dry-run -d 'Check everything and print the plan, but write nothing'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l yes -d 'Replace an interrupted run\'s output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -s q -l quiet -d 'Print only errors and what you asked for'
+complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -s q -l quiet -d 'Print only errors and the requested output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand repair" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l before -d 'End the log just before this entry; the copy is then the only member' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l until -d 'As --before, for the first entry after this time: 14:04, "2026-12-20 14:04", 2h' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l skip -d 'Put a no-op in the place of this entry; keep the members and all later entries' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l before -d 'End the log just before this entry; the copy becomes a single-node cluster' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l until -d 'Like --before, for the first entry after this time: 14:04, "2026-12-20 14:04", 2h' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l skip -d 'Replace this entry with a no-op; keep the members and all later entries' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l out -d 'The new data directory' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l allow-loss -d 'Change the node even if that loses: entries, vote, or all [default if given alone: all]' -r -f -a "entries\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l allow-loss -d 'Allow the change to lose data: entries, vote, or all [default without a value: all]' -r -f -a "entries\t''
 vote\t''
 all\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l base -d 'A backup or the server\'s own snapshot file, with an earlier state or entries; may be repeated' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l base -d 'A backup or a saved snapshot that provides an earlier state or entries; may be repeated' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l member -d 'Id of the node, if its files do not record it' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l pause -d 'If its files change too fast, pause the server for at most this long in all: 200ms' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l redb-layout -d 'File that says where a redb log has its terms and its vote; `inspect --layout` prints one' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+json\t'One JSON document'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l redb-layout -d 'Layout file that describes where a redb log stores its terms and vote; `inspect --layout` prints one' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
 zlayer\t''
@@ -1417,8 +2025,8 @@ openraft-bincode2\t''
 openraft-bincode2-name\t''
 openraft-bincode2-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l redb-logs-table -d 'Table with the entries' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l redb-conf-table -d 'Table with vote and term; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l redb-logs-table -d 'Table that contains the entries' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l redb-conf-table -d 'Table that contains the vote and term; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l redb-codec -d 'Encoding of the entries' -r -f -a "raft-log\t''
 openraft-json\t''
 openraft-json-term\t''
@@ -1442,33 +2050,33 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
-json\t'One JSON document'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
-plain\t'A line every 10 s'
-never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l in-place -d 'Replace the node\'s own log and state, and keep the old files for `raftlog revert`'
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l dry-run -d 'Check everything and print the plan, but write nothing'
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l yes -d 'Replace an interrupted run\'s output'
-complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l live -d 'Work while the server runs'
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -s q -l quiet -d 'Print only errors and what you asked for'
+complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -s q -l quiet -d 'Print only errors and the requested output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand rewind" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l expect -d 'The fingerprint that was printed with RESULT' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l at -d 'Path of the new log, if it is not the usual one for its format' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l also -d 'Also install FILE, as PATH; may be repeated' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l set-aside -d 'Also take PATH out of the node; may be repeated' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l keep-in -d 'Copy the old log into DIR first, if the node\'s disk has no room for both logs' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l allow-loss -d 'Change the node even if that loses: entries, vote, or all [default if given alone: all]' -r -f -a "entries\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l set-aside -d 'Also move PATH aside, keeping it with the old files; may be repeated' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l keep-in -d 'Copy the old log into DIR first, if the node\'s disk has no space for both logs' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l allow-loss -d 'Allow the change to lose data: entries, vote, or all [default without a value: all]' -r -f -a "entries\t''
 vote\t''
 all\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l redb-layout -d 'File that says where a redb log has its terms and its vote; `inspect --layout` prints one' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+json\t'One JSON document'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l redb-layout -d 'Layout file that describes where a redb log stores its terms and vote; `inspect --layout` prints one' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
 zlayer\t''
@@ -1502,8 +2110,8 @@ openraft-bincode2\t''
 openraft-bincode2-name\t''
 openraft-bincode2-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l redb-logs-table -d 'Table with the entries' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l redb-conf-table -d 'Table with vote and term; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l redb-logs-table -d 'Table that contains the entries' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l redb-conf-table -d 'Table that contains the vote and term; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l redb-codec -d 'Encoding of the entries' -r -f -a "raft-log\t''
 openraft-json\t''
 openraft-json-term\t''
@@ -1527,23 +2135,23 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
-json\t'One JSON document'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
-plain\t'A line every 10 s'
-never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l dry-run -d 'Check everything, but change nothing'
 complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -s q -l quiet -d 'Print only errors and what you asked for'
+complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -s q -l quiet -d 'Print only errors and the requested output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand apply" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l change -d 'An earlier change, once the later ones are reverted; `raftlog inspect` lists them' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l redb-layout -d 'File that says where a redb log has its terms and its vote; `inspect --layout` prints one' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l change -d 'The number of an earlier change, once the later changes are reverted; `raftlog inspect` lists them' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+json\t'One JSON document'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l redb-layout -d 'Layout file that describes where a redb log stores its terms and vote; `inspect --layout` prints one' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
 zlayer\t''
@@ -1577,8 +2185,8 @@ openraft-bincode2\t''
 openraft-bincode2-name\t''
 openraft-bincode2-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l redb-logs-table -d 'Table with the entries' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l redb-conf-table -d 'Table with vote and term; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l redb-logs-table -d 'Table that contains the entries' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l redb-conf-table -d 'Table that contains the vote and term; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l redb-codec -d 'Encoding of the entries' -r -f -a "raft-log\t''
 openraft-json\t''
 openraft-json-term\t''
@@ -1602,23 +2210,23 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
-json\t'One JSON document'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
-plain\t'A line every 10 s'
-never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l dry-run -d 'Check everything, but change nothing'
 complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -s q -l quiet -d 'Print only errors and what you asked for'
+complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -s q -l quiet -d 'Print only errors and the requested output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand revert" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l to -d 'Move the old files into this directory instead; they are copied, synced and compared first' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l redb-layout -d 'File that says where a redb log has its terms and its vote; `inspect --layout` prints one' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
+json\t'One JSON document'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l redb-layout -d 'Layout file that describes where a redb log stores its terms and vote; `inspect --layout` prints one' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
 zlayer\t''
@@ -1652,8 +2260,8 @@ openraft-bincode2\t''
 openraft-bincode2-name\t''
 openraft-bincode2-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l redb-logs-table -d 'Table with the entries' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l redb-conf-table -d 'Table with vote and term; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l redb-logs-table -d 'Table that contains the entries' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l redb-conf-table -d 'Table that contains the vote and term; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l redb-codec -d 'Encoding of the entries' -r -f -a "raft-log\t''
 openraft-json\t''
 openraft-json-term\t''
@@ -1677,30 +2285,30 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
-json\t'One JSON document'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
-plain\t'A line every 10 s'
-never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l unfinished-snapshots -d 'Discard the snapshots that the server never finished, and keep the old files'
-complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l dry-run -d 'Say how much is kept, but remove nothing'
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l unfinished-snapshots -d 'Discard the snapshots that the server never finished, instead of the old files'
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l dry-run -d 'Report the size of the old files, but remove nothing'
 complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -s q -l quiet -d 'Print only errors and what you asked for'
+complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -s q -l quiet -d 'Print only errors and the requested output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand discard" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l prefix -d 'Only the keys that begin with this' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l prefix -d 'Only the keys that begin with this prefix' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l key -d 'Only this key' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l namespace -d 'Only this Kubernetes namespace and its objects; may be repeated' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l before -d 'The state just before this entry [default: after the last one]' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l until -d 'As --before, for the first entry after this time: 14:04, "2026-12-20 14:04", 2h' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l base -d 'A backup or the server\'s own snapshot file, with an earlier state or entries; may be repeated' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l pause -d 'If its files change too fast, pause the server for at most this long in all: 200ms' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l redb-layout -d 'File that says where a redb log has its terms and its vote; `inspect --layout` prints one' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l before -d 'Use the state just before this entry [default: the state after the last entry]' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l until -d 'Like --before, for the first entry after this time: 14:04, "2026-12-20 14:04", 2h' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l base -d 'A backup or a saved snapshot that provides an earlier state or entries; may be repeated' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l pause -d 'If the files change too fast, pause the server for at most this long in total: 200ms' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l wal-dir -d 'The value of etcd\'s own --wal-dir flag; repeat it for each node, in the order of the nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l output -d 'Output format (old name: --format)' -r -f -a "json\t'One JSON document'
+script\t'A POSIX script that restores the keys'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
+plain\t'A line every 10 s'
+never\t'Never'"
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l redb-layout -d 'Layout file that describes where a redb log stores its terms and vote; `inspect --layout` prints one' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l redb-schema -d 'Override the detected redb schema; `raftlog formats` lists the schemas' -r -f -a "raft-boltdb\t''
 mocra\t''
 zlayer\t''
@@ -1734,8 +2342,8 @@ openraft-bincode2\t''
 openraft-bincode2-name\t''
 openraft-bincode2-term\t''
 raw\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l redb-logs-table -d 'Table with the entries' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l redb-conf-table -d 'Table with vote and term; {} stands for the group' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l redb-logs-table -d 'Table that contains the entries' -r
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l redb-conf-table -d 'Table that contains the vote and term; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l redb-codec -d 'Encoding of the entries' -r -f -a "raft-log\t''
 openraft-json\t''
 openraft-json-term\t''
@@ -1759,21 +2367,14 @@ openraft-bincode2-term\t''
 raw\t''"
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l redb-group-pattern -d 'Name pattern for per-group entry tables, such as log-{}; {} stands for the group' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l redb-file-pattern -d 'Name pattern for per-group files in a directory, such as group-{}.redb; {} is the group' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l wal-dir -d 'The directory that etcd\'s flag of this name gives; once for each node, in their order' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l lock-timeout -d 'Wait this long for a store that is in use: 500ms, 5s, 2m' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l output -d 'What to print (old name: --format)' -r -f -a "json\t'One JSON document'
-script\t'A POSIX script that restores the keys'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
-plain\t'A line every 10 s'
-never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
 never\t'Never'"
-complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l overwrite -d 'Let the script also replace keys that exist, which destroys their present values'
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l overwrite -d 'Let the script also replace keys that exist, which destroys their current values'
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l escaped -d 'The key or prefix is written as ls prints it, with escapes such as \\n and \\x00'
-complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l live -d 'Work while the server runs'
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l live -d 'Work on a live copy while the server runs'
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand export" -s q -l quiet -d 'Print only errors and what you asked for'
+complete -c raftlog -n "__fish_raftlog_using_subcommand export" -s q -l quiet -d 'Print only errors and the requested output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand export" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l nodes -d 'The nodes of the cluster, as NAME or NAME=DATA_DIR [default: one node]' -r
@@ -1781,14 +2382,14 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l render -d 'W
 md\t''
 ansible\t''
 inventory\t''"
-complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l strays -d 'For the printed scripts: list files in a node\'s log location that do not belong to the node' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l strays -d 'Used by the generated scripts: list files in a node\'s log location that do not belong to the node' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l keep -d 'For --part and --strays: the name of the log to keep' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l patience -d 'For --part and --strays: how long to wait for a log that is in use' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l in-use -d 'For the printed scripts: exit with 11 if a server has this log open' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l placeholder -d 'Only write a placeholder at LOG, so that the old program does not start' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l plan-for -d 'For the printed scripts: print the notes, and check that BACKUPS has room for these nodes' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l moved-to -d 'For the packaged scripts: if LOG is a placeholder, print the path of its FastLog' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l part -d 'For the printed scripts: run this part of a step on one node' -r -f -a "check\t''
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l in-use -d 'Used by the generated scripts: exit with 11 if a server has this log open' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l placeholder -d 'Only write a placeholder at LOG, so that the old application does not start' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l plan-for -d 'Used by the generated scripts: print the notes, and check that BACKUPS has enough space for these nodes' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l moved-to -d 'Used by the packaged scripts: if LOG is a placeholder, print the path of its FastLog' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand runbook" -l part -d 'Used by the generated scripts: run this part of a step on one node' -r -f -a "check\t''
 state\t''
 describe\t''
 where\t''
@@ -1849,9 +2450,9 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l seconds -d 'Se
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l log -d 'Logs for workload G and for --jobs, as ENTRIESxSIZE [default: 1048576x1KiB]' -r
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l go -d 'With --jobs: the program built from tests/helpers/interop, to measure the Go libraries as well' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l dir -d 'Directory to work in; bench removes what it creates there' -r -F
-complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l report -d 'Also write the result as a page with charts into a new file' -r -F
+complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l report -d 'Also write the result to a new file, as an HTML page with charts' -r -F
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l cell -d 'Run a single measurement (a cell) in this process, for example under a profiler. --dir must be empty. For each cell, bench starts a copy of itself with this flag' -r
-complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
+complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l progress -d 'How to show progress, on standard error' -r -f -a "auto\t'Bars on a terminal, a line every 10 s elsewhere'
 plain\t'A line every 10 s'
@@ -1860,12 +2461,12 @@ complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l color -d 'When
 always\t'Always'
 never\t'Never'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l jobs -d 'Measure migrate, verify, inspect, backup and restore instead of engines'
-complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l ageing -d 'Measure a log with many groups over time: size, bytes written, waits and opening'
+complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l ageing -d 'Measure a log with many groups over time: size, bytes written, write stalls and time to open'
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -l json -d 'Short for --output json'
-complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -s q -l quiet -d 'Print only errors and what you asked for'
+complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -s q -l quiet -d 'Print only errors and the requested output'
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -s v -l verbose -d 'Also print details, how the format was recognised, and how long the command took'
 complete -c raftlog -n "__fish_raftlog_using_subcommand bench" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c raftlog -n "__fish_raftlog_using_subcommand formats" -l output -d 'What to print (old name: --format)' -r -f -a "text\t'For people'
+complete -c raftlog -n "__fish_raftlog_using_subcommand formats" -l output -d 'Output format (old name: --format)' -r -f -a "text\t'Human-readable text'
 json\t'One JSON document'"
 complete -c raftlog -n "__fish_raftlog_using_subcommand formats" -l color -d 'When to use colour (auto also obeys NO_COLOR and CLICOLOR_FORCE)' -r -f -a "auto\t'On a terminal'
 always\t'Always'
