@@ -85,8 +85,8 @@ fn the_error_for_a_file_inside_a_store_names_the_directory_to_use() {
 fn the_printed_command_removes_an_incomplete_entry() {
     let dir = tempfile::tempdir().expect("directory");
     let path = unpacked("d-engine", "file-torn", dir.path());
-    let (code, out, _) = result_of(&raftlog(["verify", text(&path)]));
-    assert_eq!((code, crate::support::paste_change(dir.path(), &out)), (3, 0));
+    let (code, _, err) = result_of(&raftlog(["verify", text(&path)]));
+    assert_eq!((code, crate::support::paste_change(dir.path(), &err)), (3, 0));
     assert_eq!(result_of(&raftlog(["verify", text(&path)])).0, 0);
 }
 
@@ -98,7 +98,7 @@ fn a_compressed_log_is_not_mistaken_for_an_empty_directory() {
     fs::rename(&log, log.with_extension("data.gz")).expect("renamed");
     let (code, out, err) = result_of(&raftlog(["verify", text(&path)]));
     assert!(code == 1 && out.contains("the log is compressed"), "{code} {out}{err}");
-    assert!(out.contains(" --in-place --remedy rearrange\n"), "{out}");
+    assert!(err.contains(" --in-place --remedy rearrange\n"), "{err}");
     fs::remove_file(log.with_extension("data.gz")).expect("removed");
     let (code, out, err) = result_of(&raftlog(["verify", text(&path)]));
     assert!(code == 1 && out.contains("other files, but no log"), "{code} {out}{err}");
@@ -133,8 +133,8 @@ fn truncation_is_advised_for_a_torn_tail_but_not_for_a_damaged_one() {
         );
     }
     fs::write(&file, &whole[..whole.len() - 1]).expect("written");
-    let (code, out, _) = result_of(&raftlog(["verify", text(&path)]));
-    assert!(code == 3 && out.contains("--remedy cut-tail"), "{out}");
+    let (code, _, err) = result_of(&raftlog(["verify", text(&path)]));
+    assert!(code == 3 && err.contains("--remedy cut-tail"), "{err}");
 }
 
 /// After installing a snapshot, a follower has an empty log and has applied exactly the entries

@@ -254,7 +254,7 @@ fn a_log_can_be_migrated_with_its_ghosts_if_it_is_valid_with_them() {
     let wide = unpacked(named("wide-raft-fastlog/raft.fast"), dir.path());
     let target = dir.path().join("wide");
     let arguments =
-        ["migrate", text(&wide), text(&target), "--to", "boltdb", "--reading", "loader"];
+        ["migrate", text(&wide), text(&target), "--to", "boltdb", "--reading", "loader", "-v"];
     let (out, _) = expect_exit(1, &arguments);
     assert!(out.contains(FALLING_TERM), "{out}");
 }
@@ -304,7 +304,7 @@ fn a_torn_tail_is_left_out_and_reported_with_its_consequence() {
         std::fs::remove_file(target).expect("remove");
     }
     let verdict = expect_exit(1, &["verify", text(&path)]).0;
-    assert!(verdict.contains("NOT SOUND: "), "{verdict}");
+    assert!(verdict.starts_with("DAMAGED"), "{verdict}");
     let zeros = [&whole[..], &[0; 5000]].concat();
     std::fs::write(&path, zeros).expect("write");
     let report = json(1, &["verify", "--json", text(&path)]);

@@ -439,7 +439,7 @@ fn an_empty_sealed_segment_is_not_reported_as_entries_1_to_0() {
         bytes[at + digits - 1] = b'0';
     }
     fs::write(&list, bytes).expect("written");
-    let (out, _) = expect_exit(1, &["verify", text(&path)]);
+    let (out, _) = expect_exit(1, &["verify", "-v", text(&path)]);
     assert!(out.contains("is sealed without an entry"), "{out}");
     assert!(!out.contains("entries 1 to 0"), "{out}");
 }

@@ -250,7 +250,10 @@ fn a_majority_of_only_the_old_voters_needs_a_recovery() {
     let (_, out, err) = result_of(&raftlog(["compare", m2, m3, m4]));
     let (code, plan, refusal) = result_of(&raftlog(["recover", m2, m3, m4]));
     assert!(code == 3 && plan.contains("--force-new-cluster"), "{plan}{refusal}");
-    assert!(out.contains("NO MAJORITY") && err.contains("raftlog recover"), "{out}{err}");
+    assert!(
+        out.contains("not known to be a majority") && err.contains("raftlog recover"),
+        "{out}{err}"
+    );
     // Members 1, 2 and 4 are a majority of both the old and the new voters, so repairing member 4
     // is enough.
     let (_, err) = support::expect_exit(12, &["recover", m1, m2, m4]);

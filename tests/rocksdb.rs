@@ -141,7 +141,7 @@ fn every_store_matches_its_dump_directly_and_after_a_conversion_to_fastlog() {
 
 /// Runs `verify`, which must exit with `code`. Returns stdout followed by stderr.
 fn verify_output(path: &Path, code: i32) -> String {
-    let (out, err) = expect_exit(code, &["verify", text(path)]);
+    let (out, err) = expect_exit(code, &["verify", "-v", text(path)]);
     out + &err
 }
 
@@ -512,7 +512,7 @@ fn every_region_with_entries_in_a_damaged_block_is_named() {
     bytes[5_267] ^= 0x10;
     fs::write(&table, bytes).expect("written");
     for arguments in
-        [&["inspect", "--entries", text(&path)][..], &["diff", text(&path), text(&sound)]]
+        [&["inspect", "--entries", text(&path)][..], &["diff", "-v", text(&path), text(&sound)]]
     {
         let (out, _) = expect_exit(1, arguments);
         for region in [2, 10, 14, 1_000_000_007] {

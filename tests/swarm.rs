@@ -22,7 +22,7 @@ fn a_sound_log_is_named_and_gets_no_warning() {
         assert_eq!(report["source"]["layout"]["product"], "swarm");
     }
     assert!(
-        printed_by(0, &["inspect", text(&node.join("raft"))])
+        printed_by(0, &["inspect", "-v", text(&node.join("raft"))])
             .contains("payloads and members are encrypted")
     );
 }

@@ -208,11 +208,8 @@ fn an_archive_whose_store_was_not_verified_is_not_called_sound() {
         let (code, out, err) = raftlog_in(dir.path(), arguments);
         assert_eq!(code, expected, "{out}{err}");
         let first = out.lines().next().unwrap();
-        assert!(
-            first.contains("archive   the archive is complete, but its store was not checked"),
-            "{out}"
-        );
-        assert!(out.contains("warning R121") && !first.contains("sound"), "{out}");
+        assert!(first.contains("the archive is complete, but its store was not checked"), "{out}");
+        assert!(out.contains("(R121)") && first.starts_with("WARNING"), "{out}");
         assert!(
             err.contains("next: raftlog restore q.tgz restored\n      raftlog verify"),
             "{err}"
@@ -369,9 +366,9 @@ fn a_read_only_directory_stops_a_dry_run_too() {
 #[test]
 fn an_unsound_store_is_backed_up_with_its_verdict() {
     for (name, verdict, verify_exit) in [
-        ("dmg-leaf-value", "NOT SOUND when it was backed up: 1 error\n", 1),
+        ("dmg-leaf-value", "DAMAGED when it was backed up: 1 error\n", 1),
         ("dmg-slots", "could not check it", 1),
-        ("dmg-unclean-leaf", "findings to look at when it was backed up: 1 warning\n", 3),
+        ("dmg-unclean-leaf", "when it was backed up, with 1 warning\n", 3),
     ] {
         let dir = tempfile::tempdir().unwrap();
         let store = dir.path().join("store.redb");

@@ -46,7 +46,7 @@ fn a_repacked_or_recompressed_backup_is_accepted() {
         shell(dir.path(), script);
         let (code, out, err) = raftlog_in(dir.path(), &["verify", "--strict", "b"]);
         assert_eq!(code, 0, "{name}: {out}{err}");
-        assert!(out.starts_with("b   archive   sound"), "{name}: {out}");
+        assert!(out.starts_with("ok  b: complete backup"), "{name}: {out}");
         let (code, out, err) = raftlog_in(dir.path(), &["restore", "b", "again"]);
         assert_eq!(code, 0, "{name}: {out}{err}");
         shell(
@@ -172,7 +172,7 @@ fn verify_checks_the_log_in_a_data_directory_packed_with_tar() {
     fs::copy(&damaged, dir.path().join("node/raft/raft.db")).unwrap();
     shell(dir.path(), "tar czf a.tgz node");
     let (code, out, _) = raftlog_in(dir.path(), &["verify", "a.tgz"]);
-    assert!(code == 1 && out.contains("a.tgz/node/raft/raft.db"), "{out}");
+    assert!(code == 1 && out.contains("a.tgz") && out.contains("node/raft/raft.db"), "{out}");
     // Only `node` and `a.tgz` exist, so `verify` unpacked nothing.
     assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 2);
 }
@@ -342,7 +342,7 @@ fn snapshots_saved_by_etcdctl_are_verified_by_their_hash() {
         assert!(out.contains(words), "{name}: {out}");
     }
     for (name, expected, words) in [
-        ("good", 0, "sound"),
+        ("good", 0, "ok  -"),
         ("byte", 1, "R109"),
         ("half", 1, "truncated"),
         ("copied", 3, "--skip-hash-check"),

@@ -97,7 +97,7 @@ fn the_lock_of_a_server_does_not_matter_but_damage_does() {
     for page in 10..40 {
         log.write_all_at(&[0; 4096], page * 4096).unwrap();
     }
-    shell.says(1, "raftlog verify --live d", "NOT SOUND");
+    shell.says(1, "raftlog verify --live d", "DAMAGED");
 }
 
 #[test]

@@ -296,7 +296,7 @@ fn the_hints_for_an_archive_end_in_its_migration() {
     let printed =
         shell.run(15, "raftlog backup -q d b.tgz && raftlog migrate b.tgz x --to fastlog");
     shell.run(0, &hinted_commands(&printed).join(" && "));
-    shell.says(0, "raftlog verify x", "fastlog");
+    shell.says(0, "raftlog verify -v x", "fastlog");
 }
 
 #[test]
@@ -347,5 +347,6 @@ fn a_file_that_is_named_json_gets_one_document() {
 fn a_quiet_check_gives_a_sound_archive_one_line() {
     let shell = Shell::new();
     let printed = shell.run(10, "raftlog backup -q d b.tgz; raftlog verify -q b.tgz gone 2> err");
-    assert!(printed.starts_with("b.tgz") && printed.lines().count() == 1, "{printed}");
+    let [total, archive] = printed.lines().collect::<Vec<_>>()[..] else { panic!("{printed}") };
+    assert!(total.starts_with("INCOMPLETE") && archive.starts_with("ok  b.tgz"), "{printed}");
 }

@@ -218,8 +218,8 @@ fn a_flipped_bit_in_a_value_is_reported_with_its_page() {
     bytes[page_with_values + 3_000] ^= 0x10;
     fs::write(&path, &bytes).expect("flip");
     check_commands(&files, &path, [1, 1, 1], "R119");
-    let (_, out, _) = result_of(&raftlog([Path::new("verify"), &path]));
-    assert!(out.contains("135,168") || out.contains("135168"), "the page is named: {out}");
+    let (_, out, _) = result_of(&raftlog([Path::new("verify"), Path::new("-v"), &path]));
+    assert!(out.contains("bytes 135168-"), "the page is named: {out}");
 }
 
 /// Runs `inspect` on `path` as an unprivileged user. Returns `None` if this process is root and

@@ -44,22 +44,22 @@ fn nothing_is_suggested_that_has_nothing_to_find() {
 }
 
 #[test]
-fn an_entry_takes_one_line_of_80_columns_and_a_sound_store_five() {
+fn an_entry_takes_one_line_of_80_columns_and_a_healthy_store_two() {
     let temp = with_stores(&["dkron-single", "node-file"]);
     std::fs::copy(fixtures().join("dkron/raft.redb"), temp.path().join("raft.redb")).expect("copy");
     let raftlog = text(Path::new(env!("CARGO_BIN_EXE_raftlog")));
     for (command, lines_max) in [
         ("inspect dkron-single --entries --index ~3", 4),
-        ("verify dkron-single", 5),
-        ("verify node-file", 5),
-        ("verify raft.redb", 5),
+        ("verify dkron-single", 2),
+        ("verify node-file", 2),
+        ("verify raft.redb", 2),
     ] {
         let line = format!("stty cols 80; '{raftlog}' {command} --color never --progress never");
         let mut script = Command::new("script");
         let ran = script.args(["-qec", &line, "/dev/null"]).current_dir(temp.path()).output();
         let Ok(output) = ran else { return skipped_tests::skip("there is no `script` here") };
         let shown = String::from_utf8_lossy(&output.stdout);
-        let is_short = (2..=lines_max).contains(&shown.lines().count());
+        let is_short = (1..=lines_max).contains(&shown.lines().count());
         assert!(output.status.success() && is_short, "{shown}");
     }
 }

@@ -188,7 +188,7 @@ fn verify_prints_nothing_with_quiet_if_it_succeeds() {
     let damaged = redb("redb-damaged", "dmg-leaf-value");
     let (code, out, _) = run(&format!("verify {} --quiet", damaged.display()));
     assert_eq!(code, 1);
-    assert!(out.contains("NOT SOUND"), "{out}");
+    assert!(out.starts_with("DAMAGED"), "{out}");
 }
 
 #[test]
@@ -225,7 +225,7 @@ fn a_backup_is_verified_from_standard_input() {
     };
     let (code, out, err) = verify_truncated_by(0);
     assert_eq!(code, 0, "{out}{err}");
-    assert!(out.contains("archive") && out.contains("sound"), "{out}");
+    assert!(out.starts_with("ok  -: complete backup"), "{out}");
     assert_eq!(verify_truncated_by(100).0, 1);
 }
 
@@ -528,13 +528,13 @@ fn backup_of_a_locked_log_explains_how_to_back_up_a_running_server() {
 fn verify_reports_all_paths_and_exits_with_the_most_severe_code() {
     let (code, stdout, stderr) = run("verify {} /nowhere/at/all");
     assert_eq!(code, 10);
-    assert!(stdout.contains("   redb   sound\n") && stderr.contains("error: /nowhere/at/all"));
+    assert!(stdout.contains("\nok  ") && stderr.contains("error: /nowhere/at/all"));
 
     let damaged = redb("redb-damaged", "dmg-leaf-value");
     let damaged = damaged.display();
     let (code, stdout, stderr) = run(&format!("verify {{}} {damaged} /nowhere/at/all"));
     assert_eq!(code, 1);
-    assert!(stdout.contains("   redb   sound\n") && stdout.contains("NOT SOUND: 1 error"));
+    assert!(stdout.contains("\nok  ") && stdout.contains("\nDAMAGED  "));
     assert!(stderr.contains("error: /nowhere/at/all"));
 
     let (code, stdout, _) = run(&format!("verify {{}} {damaged} /nowhere/at/all --json"));
@@ -593,10 +593,7 @@ fn a_store_too_damaged_to_open_gets_a_verdict() {
     let slots = slots.display();
     let (code, stdout, stderr) = run(&format!("verify {slots}"));
     assert_eq!(code, 1);
-    assert!(
-        stdout.contains("NOT SOUND: 1 error\n") && stdout.contains("error   R119  "),
-        "{stdout}"
-    );
+    assert!(stdout.starts_with("DAMAGED  ") && stdout.contains("(R119)"), "{stdout}");
     assert!(!stderr.contains("error:"), "{stderr}");
     let (code, stdout, _) = run(&format!("verify {slots} --json"));
     assert_eq!(code, 1);

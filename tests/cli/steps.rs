@@ -58,11 +58,13 @@ impl Scene {
             serde_json::from_str(&json).unwrap_or_else(|_| panic!("{run:?}: {err}"));
         let (text, mut commands) = (out + &err, Vec::new());
         collect_commands(&report, &mut commands);
+        let (_, out, err) = raftlog_in(self.temp.path(), &[&run[..], &["-v"]].concat());
+        let all = (out + &err).replace(" -v\n", "\n").replace(" -v ", " ");
         // Only the JSON repeats the command line with --json.
         commands.iter_mut().for_each(|command| *command = command.replace(" --json", ""));
         for command in list(&report["next"]).iter().filter_map(|step| step["command"].as_str()) {
             let command = command.replace(" --json", "");
-            assert!(copied(&text).contains(&&*command), "{run:?}: {command} has no line: {text}");
+            assert!(copied(&all).contains(&&*command), "{run:?}: {command} has no line: {all}");
         }
         (text, commands)
     }

@@ -28,7 +28,7 @@ fn compare(nodes: &[&Path]) -> (i32, Value, String) {
     let (code, out, err) = result_of(&raftlog([&arguments[..], &["--json"]].concat()));
     let report: Value = serde_json::from_str(&out).unwrap_or_else(|error| panic!("{error}: {err}"));
     support::schema::assert_fits(&schema, &report);
-    let (text_code, shown, err) = result_of(&raftlog(arguments));
+    let (text_code, shown, err) = result_of(&raftlog([&arguments[..], &["-v"]].concat()));
     assert_eq!(code, text_code, "{shown}{err}");
     (code, report, shown)
 }
@@ -135,7 +135,7 @@ fn an_old_leaders_tail_is_a_conflict_that_raft_resolves() {
         "{shown}"
     );
     let (n2, n3) = (text(&n2), text(&n3));
-    assert!(shown.contains(&format!("may lead: {n2}, {n3}\n")), "{shown}");
+    assert!(shown.contains(&format!("can be leader: {n2}, {n3}\n")), "{shown}");
 }
 
 #[test]
@@ -180,7 +180,7 @@ fn the_leader_is_not_expected_to_fill_a_gap_within_a_log() {
     erase_page_with_entries(&n1);
     let (code, report, shown) = compare(&[&n1, &n2, &n3]);
     assert_eq!((code, &report["result"]["nodes"][0]["last_index"]), (1, &474.into()), "{shown}");
-    assert!(shown.contains(&format!("{} lacks ", text(&n1))), "{shown}");
+    assert!(shown.contains(&format!("{} is missing ", text(&n1))), "{shown}");
     assert!(!shown.contains("the leader will send"), "{shown}");
 }
 
@@ -275,10 +275,7 @@ fn two_of_five_voters_cannot_elect_a_leader() {
     assert_eq!(json!(counts), json!([5, 5, 2, 3]));
     assert_eq!(group["may_lead"], json!([]));
     assert_eq!(group["most_complete"], json!([m1, m2]));
-    assert!(
-        shown.contains("NO MAJORITY: only 2 of 5 voters were given, but 3 must agree"),
-        "{shown}"
-    );
+    assert!(shown.contains("only 2 of 5 voters were given, but 3 must agree"), "{shown}");
 }
 
 #[test]
@@ -389,7 +386,7 @@ fn two_histories_after_a_forced_recovery_are_not_resolved_by_raft() {
     let group = &report["result"]["groups"][0];
     assert_eq!(group["conflict"]["kind"], "forked", "{shown}");
     assert_eq!(json!([group["may_lead"], group["most_complete"]]), json!([[], []]), "{shown}");
-    assert!(shown.contains("TWO HISTORIES  at index 31"), "{shown}");
+    assert!(shown.contains("two histories at index 31"), "{shown}");
     assert!(!shown.contains("move the data directory aside"), "{shown}");
     assert!(!shown.contains("resolves this when"), "{shown}");
 }
@@ -432,7 +429,7 @@ fn two_copies_of_a_log_without_a_data_directory_count_once() {
     assert_eq!((code, left_out(&report)), (0, vec![]), "{shown}");
     // Two followers can write byte-identical files, so n3 may or may not be a copy.
     let other = format!("same bytes as that of {}", text(&temp.path().join("compare/n1")));
-    assert!(shown.contains(&other) && shown.contains("If one is a copy, leave it out"), "{shown}");
+    assert!(shown.contains(&other) && shown.contains("if one is a copy"), "{shown}");
 }
 
 #[test]
@@ -501,8 +498,8 @@ fn during_joint_consensus_nodes_must_be_a_majority_of_both_sets_whichever_member
     // If these two nodes are 3 and 4, then 1 and 2 may have committed more entries.
     let (_, shown) = verdict(overlapping, &[200, 200]);
     assert!(shown.contains("has every entry that the other given nodes have"), "{shown}");
-    assert!(shown.contains("NO MAJORITY: 2 of 4 voters were given, but"), "{shown}");
-    assert!(shown.contains("may lead: none of these, because"), "{shown}");
+    assert!(shown.contains("2 of 4 voters were given, but"), "{shown}");
+    assert!(shown.contains("can be leader: none of these, because"), "{shown}");
     // Two nodes can never be a majority of two disjoint sets.
     let (group, shown) = verdict([[1, 2, 3], [4, 5, 6]], &[200, 200]);
     assert_eq!(json!([group["majority_through"], group["may_lead"]]), json!([null, []]), "{shown}");
@@ -791,7 +788,7 @@ fn equal_logs_that_may_be_copies_are_mentioned() {
     fs::copy(&log, n2.join("raft/raft.db")).expect("copied");
     let (_, report, shown) = compare(&[&n1, &n2, &n3]);
     assert!(left_out(&report).is_empty(), "{shown}");
-    assert!(shown.contains("n2: its log has the same bytes as that of "), "{shown}");
+    assert!(shown.contains("n2 have identical log files"), "{shown}");
 }
 
 #[test]
@@ -946,7 +943,7 @@ fn membership_from_a_forced_recovery_wins_over_a_former_members_longer_log() {
     assert_eq!((code, &report["result"]["groups"][0]["may_lead"]), (3, &json!([n2])), "{shown}");
     assert!(shown.contains("n1 is not a member"), "{shown}");
     assert!(shown.contains("n1 has 9 … 12"), "{shown}");
-    assert!(shown.contains("back the node up before you move it away"), "{shown}");
+    assert!(shown.contains("back the node up before you move it aside"), "{shown}");
 }
 
 #[test]

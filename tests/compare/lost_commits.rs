@@ -87,7 +87,7 @@ fn a_node_with_wrong_data_may_not_lead() {
     let report = case.json("compare n1 n2 n3");
     assert!(["R133", "R135"].iter().all(|code| problem_codes(&report).contains(code)));
     case.says("recover n1 n2 n3", 12, &["R133"]);
-    case.says("compare n1 n2 n3", 1, &["n3 cannot lead: see R135 below"]);
+    case.says("compare -v n1 n2 n3", 1, &["n3 cannot lead: see R135 below"]);
 }
 
 #[test]
@@ -156,7 +156,11 @@ fn a_node_that_does_not_start_with_its_data_may_not_lead() {
 
 #[test]
 fn the_report_agrees_with_its_errors() {
-    Case::of("etcd-lost-writes").says("compare member1", 1, &["may lack later entries", "R118"]);
+    Case::of("etcd-lost-writes").says(
+        "compare -v member1",
+        1,
+        &["may be missing later entries", "R118"],
+    );
     let report = Case::of("vault-removed").json("compare n3");
     let next: Vec<_> = report["next"].as_array().unwrap().iter().map(|it| &it["command"]).collect();
     assert_eq!(next, ["raftlog verify n3", "raftlog explain R134"]);
@@ -267,8 +271,10 @@ fn the_order_of_the_arguments_decides_nothing() {
             let text = case.shell(&format!("raftlog compare {} 2>&1", nodes.join(" "))).stdout;
             let mut lines: Vec<_> =
                 String::from_utf8(text).unwrap().lines().map(str::to_owned).collect();
-            // The rows of the table, below its heading.
-            lines.get_mut(1..=nodes.len()).unwrap_or_default().sort();
+            // The rows of the table are in the order of the arguments.
+            let rows =
+                lines.iter().position(|line| line.starts_with("node ")).map_or(0, |at| at + 1);
+            lines.get_mut(rows..rows + nodes.len()).unwrap_or_default().sort();
             let parts = ["sources", "result", "findings", "next", "remedy", "error"];
             (done.status.code(), parts.map(|part| report[part].take()), lines)
         };

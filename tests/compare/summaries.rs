@@ -42,7 +42,7 @@ fn steps_name_the_host_and_the_path() {
     let step = format!("on host-s1:\n      raftlog recover {} --write", shell.path("s1").display());
     shell.says(0, "raftlog recover s1.summary", &step);
     shell.says(0, "raftlog recover s1.tgz", "raftlog restore s1.tgz");
-    shell.says(0, "raftlog compare s1.tgz s2 s3", "only if its server has not run since");
+    shell.says(0, "raftlog compare s1.tgz s2 s3", "has not run since");
     shell.says(12, "raftlog recover s1.summary --write", "host-s1");
     assert!(!shell.path("s1/server/raft/peers.json").exists());
 }

@@ -51,7 +51,10 @@ fn a_node_that_will_never_vote_is_a_warning_in_every_command() {
         let (_, report) = run_json(&["verify", text(&dir)]);
         assert!(report["findings"].to_string().contains(r#""expected":"n1""#), "{report:#}");
         let (_, shown, _) = result_of(&raftlog(["compare", text(&dir)]));
-        assert!(shown.contains("NO MAJORITY: the only voter was not given. These"), "{shown}");
+        assert!(
+            shown.starts_with("NO QUORUM") && shown.contains("the sole voter was not given"),
+            "{shown}"
+        );
         fs::write(&id, "n1").expect("its own id");
         fs::write(&peers, r#"[{"id":"n7","address":"10.0.0.7:4647"}]"#).expect("members");
         let (code, messages) = problems(command, &dir);
@@ -73,7 +76,7 @@ fn a_missing_snapshot_is_an_error_in_every_command() {
     assert_eq!((code, &messages), (1, &problems(&["verify"], &dir).1));
     assert!(messages[0].contains("the log begins at 41, and no snapshot"), "{messages:?}");
     let (code, shown, _) = result_of(&raftlog(["inspect", text(&dir)]));
-    assert!(code == 1 && !shown.contains("looks sound"), "{shown}");
+    assert!(code == 1 && shown.starts_with("DAMAGED"), "{shown}");
     let saved = back_up(&dir, &temp.path().join("a.tar.gz"));
     assert_eq!(saved, (3, vec![GAP_AFTER_SNAPSHOT.to_owned()]));
 }
@@ -128,7 +131,12 @@ fn following_a_large_vault_log_prints_no_lock_warning() {
     let (log, wal) = (dir.join("raft/raft.db"), dir.join("raft/wal"));
     raftlog(["migrate", text(&log), text(&wal), "--to", "raft-wal", "--accept", "R106"]);
     fs::remove_file(&log).expect("removed");
-    // The preallocated segment makes this log large.
+    // One preallocated segment does not make a log large.
+    assert!(!result_of(&raftlog(["verify", text(&dir)])).2.contains("Vault exits"));
+    let is_segment = |name: &String| name.ends_with(".wal");
+    let segment = crate::support::names_in(&wal).into_iter().find(is_segment).expect("a segment");
+    let segment = fs::OpenOptions::new().write(true).open(wal.join(segment)).expect("opened");
+    segment.set_len(257 << 20).expect("a large file");
     let (_, _, err) = result_of(&raftlog(["verify", text(&dir)]));
     assert!(err.contains("Vault exits"), "{err}");
     let mut follower = Command::new(env!("CARGO_BIN_EXE_raftlog"))

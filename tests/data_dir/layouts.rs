@@ -345,7 +345,7 @@ fn an_unreadable_neighbour_is_skipped_whether_the_log_or_its_directory_is_named(
     fs::create_dir(dir.join("raft/other")).expect("directory");
     std::os::unix::fs::symlink("nowhere", dir.join("raft/other/1.wal")).expect("linked");
     for path in [dir.join("raft/raft.db"), dir] {
-        let (code, out, err) = result_of(&raftlog(["verify", text(&path)]));
+        let (code, out, err) = result_of(&raftlog(["verify", "-v", text(&path)]));
         assert!(code == 0 && out.contains("skipped: cannot open"), "{code}: {out}{err}");
     }
 }

@@ -63,12 +63,12 @@ def units(machine: Machine) -> None:
 
 def with_age(machine: Machine) -> None:
     machine.run("age-keygen -o raft-backup.key && age-keygen -y raft-backup.key > etc/raft-backup.pub")
-    assert "sound" in machine.run(machine.recipes["with age"])
+    assert "complete backup" in machine.run(machine.recipes["with age"])
 
 
 def with_restic(machine: Machine) -> None:
     machine.run("restic init")
-    assert "sound" in machine.run(machine.recipes["with restic"])
+    assert "complete backup" in machine.run(machine.recipes["with restic"])
 
 
 def alert(machine: Machine) -> None:

@@ -179,7 +179,7 @@ fn a_record_that_is_intact_except_for_its_length_is_damage_and_not_a_torn_write(
     let (code, codes, out) = verify(&doubtful);
     assert_eq!((code, codes), (3, vec![DAMAGE.to_owned()]), "{out}");
     let (_, out, _) = result_of(&raftlog(["verify", text(&doubtful)]));
-    assert!(out.contains("findings to look at") && out.contains("a vote are lost"), "{out}");
+    assert!(out.starts_with("WARNING") && out.contains("a vote are lost"), "{out}");
 }
 
 #[test]

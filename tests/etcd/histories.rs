@@ -44,7 +44,7 @@ fn the_log_names_the_release_if_the_store_does_not() {
     for name in ["3a-restarted-store-gone", "3b-restarted-snap-dir-gone", "3c-store-cut"] {
         let case = Case::of(&format!("etcd-{name}-3.7"));
         assert_eq!(case.verdict("."), "no no restore-file nothing", "{name}");
-        case.says("verify . --before-start", 1, &["This is a single-node cluster"]);
+        case.says("verify . --before-start", 1, &["no data is lost", "repair . --in-place"]);
     }
 }
 
@@ -123,7 +123,7 @@ fn the_log_may_lie_in_a_directory_of_its_own() {
 fn the_stores_of_members_are_compared() {
     Case::of("etcd-10a-stores-differ-3.6").says("compare n1 n2 n3", 1, &["R133", "n2 differs"]);
     let case = Case::of("etcd-10b-one-value-differs-3.6");
-    case.says("compare n1 n3", 0, &["compared: the logs and the key-value stores"]);
+    case.says("compare -v n1 n3", 0, &["compared: the logs and the key-value stores"]);
     let summary = crate::support::raftlog_in(&case.dir, &["summary", "n2"]).1;
     std::fs::write(case.dir.join("n2.summary"), summary).unwrap();
     case.says("compare n1 n2.summary n3", 1, &["different keys or values", "n2.summary differs"]);
@@ -144,7 +144,7 @@ fn a_new_member_hands_out_no_revision_twice() {
     let out = tempfile::tempdir().unwrap();
     let command = format!("repair . --out {}/new", out.path().display());
     let flags = "--bump-revision 1000000000 --mark-compacted";
-    Case::of("etcd-12-revision-goes-back-3.7").says(&command, 4, &[flags]);
+    Case::of("etcd-12-revision-goes-back-3.7").says(&format!("{command} -v"), 4, &[flags]);
 }
 
 #[test]
@@ -162,7 +162,7 @@ fn a_leftover_of_etcds_own_repair_is_no_doubt() {
     case.says("verify . -v", 0, &[".broken", "yes: etcd will start"]);
     std::fs::create_dir(case.dir.join("default.etcd")).unwrap();
     std::fs::rename(case.dir.join("member"), case.dir.join("default.etcd/member")).unwrap();
-    case.says("verify .", 0, &["yes: etcd on ./default.etcd will start"]);
+    case.says("verify .", 0, &["ok  .: etcd on ./default.etcd will start"]);
 }
 
 #[test]

@@ -54,16 +54,12 @@ fn the_snap_files_newer_than_the_key_value_store_have_to_be_moved_away() {
     let dir = tempfile::tempdir().expect("directory");
     let root = copy_member("older-than-snap", dir.path().join("data"));
     let problem = expect_problem(&root, 1, STATE_MACHINE_DIFFERS, "error");
-    // A step lists three files. Without them, the member starts.
-    let (_, advice) = problem.split_once("The .snap files to move are ").expect("advice");
-    let advice = advice.split('"').next().expect("a step");
-    let mut files = contents(&root.join("member/snap"));
-    files.retain(|(path, _)| {
-        let name = path.file_name().and_then(|name| name.to_str()).expect("a name");
-        name.ends_with(".snap") && advice.contains(name)
-    });
-    assert_eq!(files.len(), 3, "{problem}");
-    files.iter().for_each(|(path, _)| fs::remove_file(path).expect("moved"));
+    // The step moves three files. Without them, the member starts.
+    let files = || contents(&root.join("member/snap")).len();
+    let before = files();
+    let (_, _, printed) = result_of(&raftlog(["verify", text(&root)]));
+    crate::support::paste_change(dir.path(), &printed);
+    assert_eq!(before - files(), 3, "{problem}");
     // This older store was taken from another run, whose keys the log never wrote.
     let (_, report) = run_json(&["verify", text(&root)]);
     assert_eq!(report["result"]["stores"][0]["start"]["starts"], "yes");
@@ -98,8 +94,7 @@ fn with_a_complete_log_but_no_key_value_store_the_snap_files_have_to_be_moved_aw
 
 #[test]
 fn a_damaged_key_value_store_has_to_be_moved_away_if_the_log_is_complete() {
-    for (name, advice) in
-        [(BASIC, "move this file out of"), (SNAP, "move db and the .snap files out of")]
+    for (name, advice) in [(BASIC, "move db out of"), (SNAP, "move db and the .snap files out of")]
     {
         let dir = tempfile::tempdir().expect("directory");
         unpack(name, dir.path());

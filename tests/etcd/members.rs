@@ -97,7 +97,7 @@ fn member_ids_are_hexadecimal_in_every_table() {
         stdout_of(0, &["inspect", text(&groups)]),
         stdout_of(0, &["inspect", "--records", text(&data)]),
         // `compare` warns that both logs belong to the same node.
-        stdout_of(3, &["compare", text(&data), text(&groups)]),
+        stdout_of(3, &["compare", "-v", text(&data), text(&groups)]),
     ];
     for out in outputs {
         assert!(out.contains("8e9e"), "{out}");

@@ -214,7 +214,7 @@ fn the_snapshot_before_an_empty_log_stays_in_use() {
     set_applied(&database, 14);
     let target = temp.path().join("repaired");
     let (_, out, err) = result_of(&raftlog(["repair", text(&data), "--out", text(&target)]));
-    assert!(out.contains("etcd-wal") && !out.contains("set aside"), "{out}{err}");
+    assert!(out.contains("the log is complete") && !out.contains("unusable"), "{out}{err}");
 }
 
 /// Writes a member's log: entries 1 to `last` with commit index 10, then the marker for a snapshot
@@ -279,7 +279,7 @@ fn a_log_that_ends_with_a_leader_snapshot_needs_no_repair() {
     assert!(out.contains(STATE_MACHINE_DIFFERS) && !out.contains("move the .snap"), "{out}");
     // If the snapshot is gone too, entries 13 to 15 are lost.
     fs::remove_file(snap).expect("removed");
-    let out = stdout_of(1, &["verify", text(&data)]);
+    let out = stdout_of(1, &["verify", "-v", text(&data)]);
     assert!(out.contains(COMMIT_PAST_END), "{out}");
     let target = temp.path().join("partial");
     let out = stdout_of(4, &["repair", text(&data), "--out", text(&target)]);

@@ -181,7 +181,7 @@ fn assert_taken(dir: &Path, case: &str) {
         "repair log --out repaired --dry-run",
     ] {
         let (code, stdout, stderr) = raftlog_in(dir, &command.split(' ').collect::<Vec<_>>());
-        let is_taken = matches!(code, 0 | 3) && !(stdout.clone() + &stderr).contains("NOT SOUND");
+        let is_taken = matches!(code, 0 | 3) && !(stdout.clone() + &stderr).contains("DAMAGED");
         assert!(is_taken, "{case}: `{command}` exits with {code}\n{stdout}{stderr}");
     }
 }
@@ -231,7 +231,7 @@ fn a_log_that_is_compacted_completely_after_a_snapshot_ends_at_the_compaction() 
     let metrics = stdout_of(0, &["verify", text(&path), "--output", "prometheus"]);
     let is_end = |line: &str| line.starts_with("raftlog_last_index") && line.ends_with(" 5");
     assert!(metrics.lines().any(is_end), "{metrics}");
-    let (_, compared, _) = raftlog_in(dir.path(), &["compare", "log", "twin"]);
+    let (_, compared, _) = raftlog_in(dir.path(), &["compare", "-v", "log", "twin"]);
     let compared = compared.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(compared.contains("is compacted up to entry 5"), "{compared}");
 }

@@ -72,7 +72,7 @@ fn what_raftlog_cannot_read_is_unsupported_and_can_be_backed_up() {
         }
         assert_eq!(names_in(temp.path()), before);
         let printed = run(temp.path(), 0, &format!("backup {name} b.tar.gz"));
-        assert!(!printed.contains("NOT SOUND"), "{printed}");
+        assert!(!printed.contains("DAMAGED"), "{printed}");
     }
 }
 
@@ -95,7 +95,7 @@ fn a_tracked_log_must_exist_with_its_synced_size() {
 #[test]
 fn a_region_that_was_installing_a_snapshot_is_sound() {
     let temp = unpacked("tikv-crash-while-installing");
-    let printed = run(temp.path(), 0, "verify tikv-crash-while-installing");
+    let printed = run(temp.path(), 0, "verify -v tikv-crash-while-installing");
     assert!(printed.contains("installing the snapshot up to 40"), "{printed}");
 }
 

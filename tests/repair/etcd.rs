@@ -107,7 +107,7 @@ fn repair_starts_after_a_snapshot_that_covers_the_damage() {
     );
     let out =
         stdout_of(3, &["repair", "--dry-run", text(&root), "--out", text(&dir.path().join("no"))]);
-    assert!(out.contains(&format!("1 note about the source:\ninfo    {LEFTOVER}  ")), "{out}");
+    assert!(out.contains("note: ") && out.contains(&format!("({LEFTOVER})")), "{out}");
     assert!(!out.contains("error") && !out.contains("missing"), "{out}");
     let copied: Vec<&[u8]> = files.iter().map(|(_, bytes)| bytes.as_slice()).collect();
     assert_eq!(copied, [&segments[1][..], &segments[2][..]]);

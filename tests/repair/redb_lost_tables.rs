@@ -136,7 +136,7 @@ fn without_a_table_list_the_only_log_of_a_closed_file_keeps_its_name_and_vote() 
         assert_eq!((code, &shown["result"]["state"]), (4, &"unproven".into()), "{name}: {shown}");
         assert!(logs(&out) == logs(&path), "{name}: {shown}");
         let report = repair_as_text(dir.path(), page);
-        assert!(report.starts_with("NOT PROVEN"), "{report}");
+        assert!(report.starts_with("UNVERIFIED"), "{report}");
         assert!(report.contains("vote and other keys could not be checked"), "{report}");
     }
 }

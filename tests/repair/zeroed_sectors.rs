@@ -12,7 +12,11 @@ const SEGMENT: &str = "data/member/wal/0000000000000000-0000000000000000.wal";
 #[track_caller]
 fn repair(case: &Case, source: &str, code: i32) -> (Value, bool) {
     let command = format!("repair {source} --out repaired --dry-run");
-    let is_whole = case.says(&command, code, &[]).starts_with("whole");
+    let printed = case.says(&command, code, &[]);
+    let verdict = printed.lines().next().unwrap();
+    let is_whole = ["the log is complete", "did not affect the log", "complete, as far as"]
+        .iter()
+        .any(|words| verdict.contains(words));
     (case.json(&command)["result"].take(), is_whole)
 }
 

@@ -88,7 +88,7 @@ fn one_of_three_voters_is_alone_afterwards() {
     assert_eq!((peers.as_array().unwrap().len(), &peers[0]["id"]), (1, &json!("n1")));
 
     let case = Case::of("etcd-10b-one-value-differs-3.6");
-    case.says("rewind n3 --before 103 --out copy", 0, &["new cluster id", "--bump-revision"]);
+    case.says("rewind n3 --before 103 --out copy -v", 0, &["new cluster id", "--bump-revision"]);
     let group = &case.json("inspect copy")["result"]["groups"][0];
     assert_eq!(group["last_index"], 104, "two entries remove the others: {group}");
     case.says("verify copy", 0, &[]);
@@ -106,7 +106,11 @@ fn a_base_supplies_the_state_and_the_entries_that_the_node_has_dropped() {
 
     case.remove("trimmed/raft/snapshots");
     case.refuses("trimmed --before 244", "no intact state");
-    case.says("rewind trimmed --before 244 --base saved.snap --out saved", 0, &["from saved.snap"]);
+    case.says(
+        "rewind trimmed --before 244 --base saved.snap --out saved -v",
+        0,
+        &["from saved.snap"],
+    );
     assert_eq!(case.verdict("saved"), "yes yes");
 
     let case = Case::of("vault-moved");
@@ -131,7 +135,11 @@ fn a_skip_changes_one_entry_and_must_be_done_everywhere() {
     };
     skip("n1");
     skip("n2");
-    case.says("compare new/n1 new/n2 busy-cluster/n3", 1, &["busy-cluster/n3 still has it"]);
+    case.says(
+        "compare new/n1 new/n2 busy-cluster/n3",
+        1,
+        &["busy-cluster/n3 still has the command"],
+    );
     skip("n3");
     case.says("compare new/n1 new/n2 new/n3", 0, &[]);
 }
@@ -196,7 +204,11 @@ fn searches_and_comparisons_see_the_state() {
         &["report number 004", "begins at entry 84"],
     );
     case.says("compare undead-job/n1 undead-job/n2 undead-job/n3", 1, &["R133", "zombie"]);
-    case.says("compare busy-cluster/n1 busy-cluster/n2 busy-cluster/n3", 0, &["names of the jobs"]);
+    case.says(
+        "compare busy-cluster/n1 busy-cluster/n2 busy-cluster/n3 -v",
+        0,
+        &["names of the jobs"],
+    );
 
     let case = Case::of("consul-key-and-snapshot");
     case.says("inspect consul --entries --key svc/leader", 0, &["241", "242", "destroy"]);
@@ -226,7 +238,7 @@ fn damage_in_the_source_is_never_dropped_in_silence() {
 fn the_steps_of_a_skip_put_the_log_into_the_wal_dir() {
     let case = Case::of("etcd-9-wal-dir-3.6");
     let node = "data --wal-dir wal";
-    case.says(&format!("rewind {node} --before 64 --out copy"), 0, &["without --wal-dir"]);
+    case.says(&format!("rewind {node} --before 64 --out copy -v"), 0, &["without --wal-dir"]);
     case.says(&format!("rewind {node} --before 64 --out wal/copy"), 12, &[]);
     let run_steps = |out: &str, meanwhile: &str| -> Vec<bool> {
         let report = case.json(&format!("rewind {node} --skip 64 --out {out}"));
@@ -249,7 +261,7 @@ fn recover_neither_removes_members_nor_picks_a_state_in_silence() {
     let compared = case.json("compare undead-job/n1 undead-job/n2 undead-job/n3");
     let backup = compared["findings"][0]["remedy"]["steps"][0]["command"].as_str().unwrap();
     assert!(backup.starts_with("raftlog backup undead-job/n1 "), "{backup}");
-    case.says("compare undead-job/n1 undead-job/n2", 1, &["may lead: undead-job/n2\n"]);
+    case.says("compare -v undead-job/n1 undead-job/n2", 1, &["can be leader: undead-job/n2\n"]);
 }
 
 #[test]

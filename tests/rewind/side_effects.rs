@@ -94,7 +94,7 @@ fn a_copy_has_a_gossip_key_of_its_own_and_a_skip_keeps_the_old_one() {
         std::fs::read_to_string(case.dir.join(node).join("serf/local.keyring")).unwrap()
     };
     case.says(
-        "rewind n1 --before 15 --out one",
+        "rewind n1 --before 15 --out one -v",
         0,
         &["THE CLUSTER CAN LOSE DATA", "sessions", "services"],
     );

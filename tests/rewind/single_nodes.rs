@@ -61,7 +61,7 @@ fn without_a_backup_all_before_the_hole_is_kept_and_so_is_the_gossip_key() {
 #[test]
 fn a_lost_store_beside_a_damaged_log_is_rebuilt() {
     let case = Case::of("only-voters");
-    case.says("repair etcd --out text", 4, &["to continue without the missing entries"]);
+    case.says("repair etcd --out text -v", 4, &["to continue without the missing entries"]);
     let report = case.json("repair etcd --out new");
     assert_eq!(report["result"]["left_in_source"], json!([{"first": 17, "last": 45}]));
     assert_eq!(case.rebuild("etcd", commands(&report)[0], "etcd.snap"), 45);
@@ -174,7 +174,7 @@ fn one_of_several_voters_gets_a_term_only_for_a_recovery() {
 #[test]
 fn a_start_on_the_snapshot_alone_comes_with_a_warning() {
     let case = Case::of("only-voters");
-    case.says("repair consul --out new", 4, &["raises the term"]);
+    case.says("repair consul --out new -v", 4, &["raises the term"]);
     case.remove("consul/raft/raft.db");
     let text = case.says("verify consul", 1, &["raises the term"]);
     let steps =

@@ -220,5 +220,5 @@ fn an_only_nomad_without_its_id_may_not_lead() {
     let case = Case::of("value-nomad");
     case.remove("server/node-id");
     assert_eq!(problem_codes(&case.json("verify .")), ["R121"]);
-    case.says("compare .", 3, &["may lead: none"]);
+    case.says("compare .", 3, &["cannot elect a leader"]);
 }

@@ -28,14 +28,18 @@ fn the_answer_is_what_dkron_does() {
     }
     case.says("verify snap-oldest-flip --before-start", 0, &[]);
     case.says("verify snap-tmp", 0, &[]);
-    case.says("verify job-bad-schedule", 0, &["the schedule"]);
+    case.says("verify -v job-bad-schedule", 0, &["the schedule"]);
 }
 
 #[test]
 fn one_damaged_job_hides_neither_the_server_nor_the_other_jobs() {
     let case = Case::of("dkron-damage");
     for (node, index) in [("job-undecodable", 24), ("job-bad-utf8", 25), ("job-zeroed", 26)] {
-        case.says(&format!("verify {node}"), 1, &[&format!("R122  index {index}")]);
+        case.says(
+            &format!("verify {node}"),
+            1,
+            &[&format!("index {index}: Dkron cannot decode this command (R122)")],
+        );
         case.says(&format!("inspect {node} --entries --key ajob-003"), 0, &["SetJob"]);
         case.says(&format!("recover {node} --member other"), 12, &["R122"]);
     }
@@ -53,7 +57,7 @@ fn a_snapshot_shows_whose_log_it_is() {
 fn the_severity_in_a_raft_fastlog_follows_the_effect() {
     let case = Case::of("dkron-fastlog");
     for node in ["fast-torn", "fast-disk-full"] {
-        case.says(&format!("verify {node} --before-start"), 1, &["error   R114"]);
+        case.says(&format!("verify {node} --before-start"), 1, &["DAMAGED", "(R114)"]);
     }
     let printed = case.says("verify fast-compacted -v", 0, &["info    R104"]);
     assert!(!printed.contains("raftlog migrate"), "{printed}");
@@ -72,7 +76,7 @@ fn the_name_of_an_unreadable_snapshot_shows_that_the_log_is_older() {
 #[test]
 fn the_start_line_says_which_question_it_answers() {
     let case = Case::of("dkron-damage");
-    let skipped = ["NO, not with all its data", "will start", "Dkron skips entry 26"];
-    case.says("verify job-zeroed", 1, &skipped);
+    let skipped = ["NO: Dkron will start, but with data missing", "Dkron skips entry 26"];
+    case.says("verify -v job-zeroed", 1, &skipped);
     case.says("verify peers-other-id", 3, &["unknown: raftlog cannot tell"]);
 }

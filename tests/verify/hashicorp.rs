@@ -114,7 +114,7 @@ fn a_yes_says_when_nothing_proves_the_values() {
         let start = case.start(node);
         assert_eq!(json!([start["answer"], start["values_proven"]]), json!(["yes", false]));
         assert!(start["not_checked"].to_string().contains(unproven), "{start}");
-        case.says(&format!("verify {node}"), 0, &["not every value can be proven"]);
+        case.says(&format!("verify -v {node}"), 0, &["not every value can be verified"]);
     }
     let case = Case::of("keyring-nomad");
     case.says("migrate server/raft/raft.db wal --to raft-wal", 0, &[]);

@@ -24,7 +24,7 @@ fn the_remedy_has_only_the_commands_that_keep_most() {
     let rewinds = commands(&report);
     assert_eq!((in_place.len(), rewinds.len()), (2, 2));
     assert_eq!(Case::of("only-voters").rebuild("nomad", in_place[1], ""), 37);
-    let text = case.says("repair nomad --out text", 4, &[]);
+    let text = case.says("repair nomad --out text -v", 4, &[]);
     let order = [
         "This node is the sole voter",
         "restore that backup instead",
@@ -112,7 +112,7 @@ fn repair_leaves_the_start_to_verify() {
     case.rebuild("etcd", commands(&report)[0], "etcd.snap");
     case.shell("for file in etcd/member/snap/*.snap; do echo broken > $file; done");
     case.says(
-        "repair etcd --out again",
+        "repair etcd --out again -v",
         1,
         &["there is an error outside the log", "raftlog verify etcd"],
     );

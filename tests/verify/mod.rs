@@ -13,3 +13,4 @@ mod repacked_snapshots;
 mod secured_servers;
 mod stale_pages;
 mod vault;
+mod verdict_first;

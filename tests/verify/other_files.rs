@@ -21,7 +21,7 @@ fn a_swarm_manager_whose_segment_was_cut_needs_a_repair() {
 #[test]
 fn healthy_swarm_managers_agree() {
     let case = Case::of("swarm-healthy-managers");
-    case.says("compare m1/swarm m2/swarm m3/swarm", 0, &["each node encrypts by itself"]);
+    case.says("compare m1/swarm m2/swarm m3/swarm", 0, &["encrypted, and were not compared"]);
     for node in ["m1", "m2"] {
         let summary =
             crate::support::raftlog_in(&case.dir, &["summary", &format!("{node}/swarm")]).1;
@@ -133,7 +133,7 @@ fn lxd_needs_its_certificate_and_its_local_database() {
         )
         .unwrap();
         fs::write(case.dir.join("lxd").join(name), damage).unwrap();
-        case.says("verify lxd", 1, &[name, "so LXD exits"]);
+        case.says("verify -v lxd", 1, &[name, "so LXD exits"]);
     }
 }
 

@@ -34,7 +34,7 @@ fn an_unknown_program_gets_no_mv_and_no_peers_file() {
 #[test]
 fn seaweedfs_keeps_its_vote_in_a_second_file() {
     let case = Case::of("seaweedfs-two-files");
-    case.says("compare m1 m2 m3", 3, &["may lead: m1, m2"]);
+    case.says("compare -v m1 m2 m3", 3, &["can be leader: m1, m2"]);
     case.says("inspect m1/m22201/logs.dat", 0, &["term 3   vote 127.0.0.1:22201"]);
     case.says("backup m1/m22201/logs.dat alone.tar.gz", 3, &["stable.dat"]);
     fs::create_dir_all(case.dir.join("usual/m9333")).unwrap();
@@ -69,7 +69,7 @@ fn a_tikv_whose_regions_lack_entries_is_not_told_to_start() {
 fn tikvs_markers_decide() {
     Case::of("tikv-panic-mark").says("verify tikv", 1, &["panic_mark_file", "will not start"]);
     let case = Case::of("tikv-switch-interrupted");
-    case.says("verify tikv", 0, &["tikv/raft-engine", "incomplete copy"]);
+    case.says("verify -v tikv", 0, &["tikv/raft-engine", "incomplete copy"]);
     fs::remove_file(case.dir.join("tikv/MIGRATING-RAFT")).unwrap();
     fs::remove_dir_all(case.dir.join("tikv/db")).unwrap();
     assert!(!case.says("verify tikv", 12, &["TiKV"]).contains("Consul"));

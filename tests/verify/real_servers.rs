@@ -9,7 +9,7 @@ use crate::support::case::Case;
 #[test]
 fn young_vault_nodes_with_their_own_first_entries_are_one_cluster() {
     let case = Case::of("vault-compare-another-cluster");
-    case.says("compare n1 n2 n3", 0, &["may lead: n2, n3"]);
+    case.says("compare -v n1 n2 n3", 0, &["can be leader: n2, n3"]);
     case.says("recover n1 n2 n3", 12, &["no recovery is needed"]);
     case.says("recover n2 --member n1", 12, &["named after member n2"]);
     case.says("recover n2 --member n2", 0, &["Unseal", "raft join"]);
@@ -36,7 +36,7 @@ fn the_only_voter_of_a_vault_starts_on_its_state() {
     assert_eq!((&start["answer"], &start["remedy"]["name"]), (&json!("yes"), &json!("start")));
     assert_eq!(start["remedy"]["lost"], json!([{"first": 292, "last": null}]));
     fs::copy(case.dir.join("n1/vault.db"), case.dir.join("saved.db")).unwrap();
-    case.says("verify saved.db", 0, &["vault-state", "291 applied entries"]);
+    case.says("verify -v saved.db", 0, &["vault-state", "291 applied entries"]);
     fs::write(case.dir.join("n1/raft/raft.db"), vec![0; 1 << 20]).unwrap();
     case.says("verify n1", 1, &["move the log aside", "only entries after 291 are lost"]);
     case.says("repair n1 --in-place --remedy start", 12, &["--allow-loss entries,vote"]);
@@ -49,7 +49,7 @@ fn a_vault_without_its_state_must_join_again() {
     case.says("repair n2 --out repaired", 1, &["vault.db is missing", "rejoin"]);
     fs::write(case.dir.join("n2/vault.db"), "").unwrap();
     case.says("verify n2", 1, &["vault.db is empty"]);
-    Case::of("vault-compare-damaged-state").says("compare n1 n2", 1, &["n2 cannot lead", "R109"]);
+    Case::of("vault-compare-damaged-state").says("compare n1 n2", 1, &["n2 is damaged", "R109"]);
 }
 
 #[test]
@@ -82,7 +82,7 @@ fn an_only_voter_goes_on_under_a_new_id() {
     let case = Case::of("vault-node-id-changed");
     case.says("recover vault --member vault-new", 0, &[r#""id": "vault-new""#]);
     case.says("recover vault", 12, &["restore the old id"]);
-    case.says("verify vault-with-peers", 3, &["guesses"]);
+    case.says("verify vault-with-peers", 3, &["probably this node"]);
 }
 
 #[test]

@@ -88,12 +88,12 @@ fn damaged_users_are_rebuilt_from_the_log() {
 #[test]
 fn members_may_differ_in_salts_but_not_in_roles() {
     let case = Case::of("etcd-secured");
-    case.says("compare n1 n2 n3", 0, &["never passwords or leases"]);
+    case.says("compare -v n1 n2 n3", 0, &["never passwords or leases"]);
     // The role's key and name change alike, so the member alone shows nothing.
     flip(&case, "n1/member/snap/db", "root\n\x04rootauthUsers", 3, 2);
     flip(&case, "n1/member/snap/db", "rootauthUsers", 3, 2);
     assert_eq!(case.verdict("n1"), "yes yes");
-    case.says("compare n1 n2 n3", 1, &["different users or roles", "may lead: n2, n3"]);
+    case.says("compare -v n1 n2 n3", 1, &["different users or roles", "can be leader: n2, n3"]);
 }
 
 #[test]

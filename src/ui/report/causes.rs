@@ -25,6 +25,27 @@ const HAVE_OWN_INDEXES: [Rule; 6] = [
     Rule::UNCHECKED,
 ];
 
+/// Whether `finding` breaks a rule of Raft, as unreadable or missing data usually does too.
+pub fn is_consequence(finding: &Finding) -> bool {
+    matches!(
+        finding.code,
+        Rule::HOLE
+            | Rule::FALLING_TERM
+            | Rule::COMMIT_BEYOND_LOG
+            | Rule::LOW_TERM
+            | Rule::GAP_AFTER_SNAPSHOT
+            | Rule::MISSING_TERM
+            | Rule::STATE_MISMATCH
+    )
+}
+
+/// The most severe findings first, and among them the likely causes before their consequences.
+pub fn by_relevance(findings: &Findings) -> Vec<&Finding> {
+    let mut all = findings.by_place();
+    all.sort_by_key(|it| (Reverse(it.severity), is_consequence(it)));
+    all
+}
+
 /// The first error of each file, and the first of the other findings for each code and file. The most
 /// severe come first.
 pub fn distinct<'f>(findings: impl IntoIterator<Item = &'f Finding>) -> Vec<&'f Finding> {
@@ -33,7 +54,10 @@ pub fn distinct<'f>(findings: impl IntoIterator<Item = &'f Finding>) -> Vec<&'f 
     let mut causes: Vec<&Finding> = Vec::new();
     for finding in all {
         let covers = |cause: &&Finding| match cause.severity {
-            Severity::Error if finding.is_error() => cause.file() == finding.file(),
+            Severity::Error if finding.is_error() => {
+                cause.file() == finding.file()
+                    && (cause.file().is_some() || cause.code == finding.code)
+            }
             Severity::Error => cause.file().is_some() && cause.file() == finding.file(),
             // Without a file, nothing shows that two findings have one cause.
             _ if cause.file().is_none() => {
@@ -99,7 +123,7 @@ pub fn text(found: &Findings, subject: &Path, paint: Paint) -> String {
             || found.errors() == 0
                 && (it.code != Rule::UNCHECKED || !finding_parts::steps(it).is_empty())
     };
-    let causes = distinct(found.by_place().into_iter().filter(is_relevant));
+    let causes = distinct(by_relevance(found).into_iter().filter(is_relevant));
     let (mut text, mut said) = (String::new(), Vec::<Step>::new());
     for cause in &causes {
         let label = match cause.severity {

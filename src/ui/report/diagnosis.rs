@@ -6,6 +6,7 @@ use std::path::Path;
 use crate::inspect::UtcTime;
 use crate::model::{Finding, Findings, Remedy, Rule, Severity};
 use crate::store::Format;
+use crate::store::open::kept_log;
 use crate::ui::finding_parts;
 use crate::ui::report::start::{self, BackupNote};
 use crate::ui::report::status::Status;
@@ -61,6 +62,14 @@ pub fn outlook(findings: &Findings, start: Option<&Start>) -> Option<String> {
         }
         _ => start::prediction(start),
     })
+}
+
+/// Whether a mere note could change what the operator does next.
+fn affects_decision(note: &Finding) -> bool {
+    // The next start applies such a file.
+    let is_peers_file = note.code == Rule::DOUBTFUL_MEMBERS && note.file().is_some();
+    // An old log that is kept for a rollback has a step of its own.
+    is_peers_file || kept_log(note).is_none() && !finding_parts::steps(note).is_empty()
 }
 
 impl<'d> Diagnosis<'d> {
@@ -144,33 +153,29 @@ impl<'d> Diagnosis<'d> {
 
     /// The findings that the short report shows. The one that decides the verdict comes first.
     pub fn causes(self) -> Vec<&'d Finding> {
-        let (all, worst) = (self.findings.by_place(), self.findings.worst());
+        let (all, worst) = (causes::by_relevance(self.findings), self.findings.worst());
         let decisive = self.start.and_then(|start| start.cause.as_ref()).map(|it| &it.finding);
-        let is_like = |it: &Finding, code: Option<Rule>| {
-            decisive.is_some_and(|cause| {
-                (it.file(), it.severity, it.code)
-                    == (cause.file(), cause.severity, code.unwrap_or(cause.code))
-            })
-        };
         let is_planned = |it: &&Finding| {
             self.start
                 .iter()
                 .flat_map(|start| &start.then)
                 .any(|then| it.remedy() == Some(&then.remedy))
         };
-        let is_worst = |it: &&Finding| Some(it.severity) == worst;
-        // Damage to a file explains the other findings about that file.
-        let first = [Some(Rule::DAMAGED_DATABASE), None]
-            .into_iter()
-            .find_map(|code| all.iter().copied().find(|it| is_like(it, code)));
+        // Unreadable data in a file explains the other findings about that file.
+        let first = decisive.and_then(|cause| {
+            let peers = all.iter().copied();
+            let mut peers =
+                peers.filter(|it| (it.file(), it.severity) == (cause.file(), cause.severity));
+            let is_explained = causes::is_consequence(cause) && cause.file().is_some();
+            let root = peers.clone().find(|it| is_explained && !causes::is_consequence(it));
+            root.or_else(|| peers.find(|it| it.code == cause.code))
+        });
         let first_error = all.iter().copied().find(|it| it.is_error());
         let others = all.iter().copied().filter(|it| match worst {
             // Other errors mostly follow from the first one, and the next check shows those that remain.
             Some(Severity::Error) if first.is_some_and(Finding::is_error) => is_planned(it),
             Some(Severity::Error) => first_error == Some(*it) || is_planned(it),
-            _ => {
-                it.severity > Severity::Info && is_worst(it) || !finding_parts::steps(it).is_empty()
-            }
+            _ => it.severity > Severity::Info || affects_decision(it),
         });
         causes::distinct(first.into_iter().chain(others))
     }
@@ -185,7 +190,7 @@ impl<'d> Diagnosis<'d> {
             None => start.reason.clone(),
         });
         let condition = self.start.and_then(|it| it.condition.as_ref());
-        let recorded = verdict.recorded.as_ref().filter(|it| it.sound != Some(true));
+        let recorded = verdict.recorded.as_ref().filter(|it| it.sound == Some(false));
         let starts = self.start.is_some_and(|it| it.answer == Answer::Yes);
         let is_reassuring = self.findings.is_sound() || starts && self.findings.errors() == 0;
         let older_copy = self.end_of_sole_voter().filter(|_| is_reassuring);

@@ -134,7 +134,8 @@ fn a_database_that_cannot_be_opened_gets_no_step_inside_its_container() {
             fs::write(case.dir.join("kept"), &container).unwrap();
             let report = case.json("verify kept");
             assert_eq!(problem_codes(&report), ["R119"]);
-            assert_eq!(report["next"], json!([{ "say": null, "command": "raftlog explain R119" }]));
+            let commands = report["next"].as_array().unwrap().iter().map(|step| &step["command"]);
+            assert!(commands.eq(&[json!(null), json!("raftlog explain R119")]), "{report:#}");
             fs::write(node.dir.join("kept"), container).unwrap();
             node.says(
                 "rewind member1 --before 777 --base kept --out new",

@@ -127,6 +127,13 @@ fn list(paths: &[&str]) -> String {
     }
 }
 
+/// The order of the arguments must not change the report.
+fn by_path(comparison: &Comparison) -> Vec<&NodeView> {
+    let mut nodes = Vec::from_iter(&comparison.outcome.cluster.nodes);
+    nodes.sort_by_key(|node| &node.path);
+    nodes
+}
+
 /// The first error in the files of `node`.
 fn error_of<'c>(comparison: &'c Comparison, node: &NodeView) -> Option<&'c Finding> {
     let obstacle = comparison.obstacles.get(&(node.path.clone(), node.group.clone()));
@@ -135,14 +142,15 @@ fn error_of<'c>(comparison: &'c Comparison, node: &NodeView) -> Option<&'c Findi
             && it.group.as_ref().is_none_or(|group| *group == node.group)
             || obstacle.is_some_and(|fault| Fault::from(*it) == *fault)
     };
-    comparison.outcome.findings.iter().filter(|it| it.is_error()).find(is_its)
+    let errors = comparison.outcome.findings.iter().filter(|it| it.is_error());
+    errors.filter(is_its).min_by_key(|it| causes::is_consequence(it))
 }
 
 /// The findings that the short report shows.
 pub fn causes(comparison: &Comparison) -> Vec<&Finding> {
-    let (findings, nodes) = (&comparison.outcome.findings, &comparison.outcome.cluster.nodes);
+    let (findings, nodes) = (&comparison.outcome.findings, by_path(comparison));
     let mut paths = BTreeSet::new();
-    let damaged = nodes.iter().filter_map(|node| Some((node, error_of(comparison, node)?)));
+    let damaged = nodes.into_iter().filter_map(|node| Some((node, error_of(comparison, node)?)));
     let of_nodes: Vec<&Finding> =
         damaged.filter(|(node, _)| paths.insert(&node.path)).map(|it| it.1).collect();
     // Damage in a node explains why its data differs.
@@ -154,7 +162,7 @@ pub fn causes(comparison: &Comparison) -> Vec<&Finding> {
     let others = findings.by_place().into_iter().filter(|it| match it.severity {
         _ if is_in_node(it) || of_nodes.contains(it) => false,
         Severity::Error => it.code != Rule::STATES_DIFFER || !is_explained,
-        Severity::Warning => findings.errors() == 0,
+        Severity::Warning => findings.errors() == 0 || it.code == Rule::DOUBTFUL_MEMBERS,
         // These say what could not be compared.
         Severity::Info => findings.is_sound() && it.code == Rule::UNCHECKED && it.place.is_none(),
     });
@@ -169,10 +177,9 @@ pub fn causes(comparison: &Comparison) -> Vec<&Finding> {
 pub fn text(comparison: &Comparison, paint: Paint) -> String {
     let (cluster, findings) = (&comparison.outcome.cluster, &comparison.outcome.findings);
     let shown = causes(comparison);
-    let mut notes: Vec<String> =
-        Vec::from_iter(comparison.serious_conflict().map(|it| conflict_text(it, paint)));
-    notes.extend(shown.iter().map(|it| causes::sentence(it, Path::new(""))));
-    for node in &cluster.nodes {
+    let mut notes = Vec::from_iter(shown.iter().map(|it| causes::sentence(it, Path::new(""))));
+    notes.extend(comparison.serious_conflict().map(|it| conflict_text(it, paint)));
+    for node in by_path(comparison) {
         let reason =
             node.left_out.as_ref().map(|it| format!("{} is left out: {}", node.path, it.reason));
         notes.extend(reason.as_deref().map(words::escaped_except_backslashes));
@@ -271,11 +278,14 @@ fn table(comparison: &Comparison, paint: Paint) -> String {
         Some(_) => "one side of the conflict",
         None => "agrees",
     };
+    let compared = cluster.nodes.iter().filter(|node| node.left_out.is_none());
+    let is_alone = compared.map(|node| &node.path).collect::<BTreeSet<_>>().len() == 1;
     let mut paths = BTreeSet::new();
     for node in cluster.nodes.iter().filter(|node| paths.insert(&node.path)) {
         let logs = || cluster.nodes.iter().filter(|it| it.path == node.path);
         let status = match logs().map(|it| relation(comparison, it)).max() {
             Some(Relation::Agrees) | None => agrees.to_owned(),
+            Some(Relation::NothingInCommon) if is_alone => "-".to_owned(),
             Some(Relation::NothingInCommon) => "no entries in common with another node".to_owned(),
             Some(Relation::Behind) => "behind".to_owned(),
             Some(Relation::NoMember) => "NOT A MEMBER".to_owned(),
