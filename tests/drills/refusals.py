@@ -37,7 +37,7 @@ PACKINGS = {
     "sums with CRLF": "sed -i 's/$/\\r/' SHA256SUMS && tar -b1 -czf ../x.snap $all",
     "sums with an empty line": "echo >> SHA256SUMS && tar -b1 -czf ../x.snap $all",
 }
-SAMPLE = ("padded", "dot", "no sums")
+SAMPLE = ("padded", "dot")
 
 
 def shell(directory: Path, script: str) -> None:

@@ -82,6 +82,16 @@ fn an_error_in_a_layout_file_has_its_line_and_stays_short() {
 }
 
 #[test]
+fn a_huge_name_that_is_not_in_the_log_is_shortened() {
+    let (dir, _) = Sample::named("unixwal").unpack();
+    for key in ["\ntable =", "\nkey ="] {
+        let layout = LAYOUT.replacen(key, &format!("{key} \"{}\" #", "x".repeat(40_000)), 1);
+        let (code, output) = migrate_with(dir.path(), layout.as_bytes());
+        assert!(code == 12 && output.len() < 1_000, "{code}: {output}");
+    }
+}
+
+#[test]
 fn the_scripts_take_a_layout_there_and_back() {
     let (dir, source) = Sample::named("unixwal").unpack();
     let dir = dir.path();

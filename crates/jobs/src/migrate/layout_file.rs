@@ -3,14 +3,12 @@
 use toml::de::{DeTable, DeValue};
 
 use crate::model::LogState;
-use crate::store::redb::described::{LayoutPart, LogLayout};
+use crate::store::redb::described::{LayoutPart, LogLayout, VALUE_CHARS_MAX, shortened};
 use crate::store::redb::other_tables::LAYOUT_KEY;
 
 /// The longest layout that raftlog prints has a tenth of this.
 pub const BYTES_MAX: u64 = 1 << 20;
-/// An error shows so many characters of a line.
-const LINE_CHARS_MAX: usize = 80;
-/// The same for its explanation, which may repeat a value.
+/// An error shows so many characters of its explanation, which may repeat a value.
 const MESSAGE_CHARS_MAX: usize = 400;
 /// A known key is suggested if it is at least so similar, on a scale from 0 to 1.
 const SIMILARITY_MIN: f64 = 0.6;
@@ -56,19 +54,10 @@ pub fn parse(bytes: &[u8]) -> Result<LogLayout, String> {
 /// The error for the line that has the byte at `offset`.
 fn in_line(text: &str, offset: usize, what: &str) -> String {
     let number = text.bytes().take(offset).filter(|byte| *byte == b'\n').count();
-    let line = shortened(text.lines().nth(number).unwrap_or_default().trim(), LINE_CHARS_MAX);
+    let line = shortened(text.lines().nth(number).unwrap_or_default().trim(), VALUE_CHARS_MAX);
     let escape = |it: char| if it.is_control() { it.escape_debug().to_string() } else { it.into() };
     let what: String = shortened(what, MESSAGE_CHARS_MAX).chars().map(escape).collect();
     format!("line {} ({line:?}): {what}", number + 1)
-}
-
-/// `text` without its middle, if it is too long.
-fn shortened(text: &str, chars_max: usize) -> String {
-    let (count, half) = (text.chars().count(), chars_max / 2);
-    if count <= chars_max {
-        return text.to_owned();
-    }
-    text.chars().take(half).chain("...".chars()).chain(text.chars().skip(count - half)).collect()
 }
 
 /// The offset of the first unknown key in the `section` or below it, and the error for that key.
@@ -77,7 +66,7 @@ fn unknown_key(table: &DeTable<'_>, section: &str) -> Option<(usize, String)> {
     let errors = table.iter().filter_map(|(key, value)| {
         let name: &str = key.get_ref();
         if !known.contains(&name) {
-            return Some((key.span().start, suggestion(&shortened(name, LINE_CHARS_MAX), &known)));
+            return Some((key.span().start, suggestion(&shortened(name, VALUE_CHARS_MAX), &known)));
         }
         let items = value.get_ref().as_array().map_or(std::slice::from_ref(value), |it| &**it);
         let is_section = section.is_empty() && !LogLayout::keys_of(name).is_empty();

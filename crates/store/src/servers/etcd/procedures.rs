@@ -173,10 +173,7 @@ pub(crate) fn moving_away(obstacle: Obstacle, paths: &[PathBuf]) -> Option<Remed
     let joint = if matches!(obstacle, Obstacle::EtcdStore) { ". " } else { "; " };
     let procedure = Procedure::new(MOVE_AWAY, Loss::Nothing)
         .ending(format!("{joint}{}", why.join(". ")))
-        .change(
-            why.first()?,
-            paths.iter().cloned().map(Action::SetAside),
-        )
+        .change(why.first()?, paths.iter().cloned().map(Action::SetAside))
         .local();
     Some(procedure.released_as(Remedy::MoveAway(obstacle, paths.to_vec())))
 }

@@ -11,7 +11,7 @@ use raftlog_vfs::Fs;
 /// The active node writes this key. An initialised storage has the keyring before that, and a storage
 /// that was never initialised has no key at all.
 const LOCK: &[u8] = b"core/lock";
-const NO_SECRETS: &str = "vault.db contains no keyring and no secrets, only the leader's lock, as in \
+const NO_SECRETS: &str = "this file contains no keyring and no secrets, only the leader's lock, as in \
     the directory of `ha_storage`";
 const BACK_UP_STORAGE: Precaution = Precaution::Refrain(
     "rely on a backup of this directory to save any secret: back up the backend of the `storage` \

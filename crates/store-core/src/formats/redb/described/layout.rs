@@ -220,9 +220,22 @@ impl Record {
     }
 }
 
+/// A message shows so many characters of a line or a value of a layout file.
+pub const VALUE_CHARS_MAX: usize = 120;
+
+/// `text` without its middle, if it is too long.
+pub fn shortened(text: &str, chars_max: usize) -> String {
+    let (count, half) = (text.chars().count(), chars_max / 2);
+    if count <= chars_max {
+        return text.to_owned();
+    }
+    text.chars().take(half).chain("...".chars()).chain(text.chars().skip(count - half)).collect()
+}
+
 /// A row, for a message.
 pub fn place_words(table: &str, key: &str) -> String {
-    match key {
+    let [table, key] = [table, key].map(|it| shortened(it, VALUE_CHARS_MAX));
+    match key.as_str() {
         "" => format!("table {}", table.escape_debug()),
         _ => format!("key {} of table {}", key.escape_debug(), table.escape_debug()),
     }

@@ -26,9 +26,9 @@ mod salvage;
 mod way_back;
 mod write;
 
-#[doc(hidden)]
-pub use layout::LayoutPart;
 pub use layout::LogLayout;
+#[doc(hidden)]
+pub use layout::{LayoutPart, VALUE_CHARS_MAX, shortened};
 pub use recorded::{RecordedLayout, SCHEMA_NAME};
 pub use way_back::{Obstacle, obstacles};
 

@@ -9,6 +9,7 @@ use crate::formats::redb::described::key::{KeyGroup, KeyPattern};
 use crate::formats::redb::described::layout::{LogLayout, RECORDS_MAX, Record, Role};
 use crate::formats::redb::described::recorded::{RecordedLayout, table_names};
 use crate::formats::redb::described::rows::{GroupRows, LogTable, seek, visit_rows};
+use crate::formats::redb::described::{VALUE_CHARS_MAX, shortened};
 use crate::formats::redb::page_reader::Pages;
 use crate::formats::redb::search::{GROUPS_MAX, too_many_groups};
 use crate::formats::redb::tables::{CONF_PAGE_NAME, Table};
@@ -124,7 +125,7 @@ impl Found {
         if !description.types.contains_key(&layout.log.table) {
             let names: Vec<String> =
                 tables.iter().take(8).map(|it| format!("{:?}", it.name)).collect();
-            let (wanted, names) = (&layout.log.table, names.join(", "));
+            let (wanted, names) = (shortened(&layout.log.table, VALUE_CHARS_MAX), names.join(", "));
             return Err(refused(
                 pages,
                 format!(
@@ -176,6 +177,7 @@ impl Found {
             let pattern = KeyPattern::new(key, &TableTypes::of(table).key.parsed());
             pattern.filter(|pattern| pattern.has_index() == is_log).ok_or_else(|| {
                 let wanted = if is_log { "with" } else { "without" };
+                let key = shortened(key, VALUE_CHARS_MAX);
                 refused(pages, format!("the layout has the key {key:?} for {}; expected a key of that type {wanted} {{index}}", table.describe()))
             })
         };
