@@ -217,7 +217,10 @@ impl Failure {
             let bytes = words::count(place.len_bytes, "byte", "bytes");
             fact("place", &format!("offset {}, {bytes}", words::grouped(place.offset_bytes)));
         }
-        for (label, value) in &self.facts {
+        // The facts of a finding are checksums and the like, which do not change the next step.
+        for (label, value) in
+            self.facts.iter().filter(|_| !paint.is_brief || self.finding.is_none())
+        {
             fact(label, value);
         }
         for seen in &self.seen {

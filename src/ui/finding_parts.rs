@@ -6,7 +6,7 @@ use crate::model::remedy::{Precaution, Remedy};
 use crate::model::{Finding, Findings, Severity};
 use crate::ui::remedy;
 pub use crate::ui::remedy::remedy_in_full;
-use crate::ui::step::Step;
+use crate::ui::step::{Step, append_remedy};
 
 /// Its precautions, and then the remedy that was found with it. The usual remedy of a code is left
 /// to the command, which says it once for all findings.
@@ -71,10 +71,13 @@ pub fn before_plan(causes: &[&Finding], findings: &Findings, plan: Vec<Step>) ->
     let serious = findings.iter().filter(|it| it.severity > Severity::Info);
     let own = serious.flat_map(precautions).chain(causes.iter().copied().flat_map(steps));
     let mut all: Vec<Step> = Vec::new();
-    for step in own.map(|step| step.escaped()).chain(plan) {
+    for step in own.map(|step| step.escaped()) {
         if !all.contains(&step) {
             all.push(step);
         }
     }
+    // The plan may begin with these precautions. Later, the same sentence may be about another node.
+    let rest = Vec::from_iter(plan.into_iter().skip_while(|step| all.contains(step)));
+    append_remedy(&mut all, rest);
     all
 }

@@ -601,7 +601,7 @@ fn a_store_too_damaged_to_open_gets_a_verdict() {
     assert_eq!(envelope["findings"][0]["code"], "R119");
     assert_eq!(envelope["result"]["stores"][0]["sound"], false);
 
-    let (code, stdout, stderr) = run(&format!("inspect {slots}"));
+    let (code, stdout, stderr) = run(&format!("inspect -v {slots}"));
     assert_eq!((code, stdout.as_str()), (1, ""));
     for label in ["  place:    offset 192, 128 bytes\n", "  expected: ", "  found:    ", "docs: "] {
         assert!(stderr.contains(label), "{label} in {stderr}");

@@ -240,7 +240,7 @@ fn a_level_for_raft_fastlog_is_accepted_with_a_note() {
     let case = with_node();
     let meant = hint_of_failure(&case, "migrate n1 m1 --to raft-fastlog --raft-duration -1", 12);
     case.says(&meant, 0, &["start the server with --raft-duration -1"]);
-    case.says("verify m1", 0, &["raft-fastlog"]);
+    case.says("verify -v m1", 0, &["raft-fastlog"]);
 }
 
 #[test]

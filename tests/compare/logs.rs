@@ -114,7 +114,10 @@ fn a_purged_log_agrees_with_a_complete_log_that_begins_at_0() {
     // The complete log begins at index 0, so the range that an empty log lacks begins at 0 too.
     let (code, _, shown) = compare(&[&full, &purged, &empty]);
     assert_eq!(code, 0, "{shown}");
-    assert!(shown.contains("lacks 0 … 200; the leader will send the missing entries"), "{shown}");
+    assert!(
+        shown.contains("is missing 0 … 200; the leader will send the missing entries"),
+        "{shown}"
+    );
 }
 
 #[test]
@@ -428,7 +431,8 @@ fn two_copies_of_a_log_without_a_data_directory_count_once() {
     let (code, report, shown) = compare(&[&temp.path().join("compare/n1"), &n3]);
     assert_eq!((code, left_out(&report)), (0, vec![]), "{shown}");
     // Two followers can write byte-identical files, so n3 may or may not be a copy.
-    let other = format!("same bytes as that of {}", text(&temp.path().join("compare/n1")));
+    let other =
+        format!("{} and {} have identical", text(&temp.path().join("compare/n1")), text(&n3));
     assert!(shown.contains(&other) && shown.contains("if one is a copy"), "{shown}");
 }
 
@@ -488,7 +492,7 @@ fn during_joint_consensus_nodes_must_be_a_majority_of_both_sets_whichever_member
     let (_, shown) = verdict(overlapping, &[200, 200, 200, 190]);
     assert!(shown.contains("on a majority of both sets: up to 200   "), "{shown}");
     assert!(shown.contains("old voters (1, 2, 3) and of the new ones (1, 2, 4)"), "{shown}");
-    assert!(shown.contains("lacks nothing that may be committed"), "{shown}");
+    assert!(shown.contains("has every entry that may be committed"), "{shown}");
     // The two longer logs form a majority of both sets if they belong to members 1 and 2. They do
     // not if they belong to members 3 and 4.
     let (group, shown) = verdict(overlapping, &[200, 200, 190, 190]);

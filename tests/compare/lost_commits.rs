@@ -165,7 +165,7 @@ fn the_report_agrees_with_its_errors() {
     let next: Vec<_> = report["next"].as_array().unwrap().iter().map(|it| &it["command"]).collect();
     assert_eq!(next, ["raftlog verify n3", "raftlog explain R134"]);
     let case = Case::of("etcd-changed-value");
-    case.says("compare n1 n3", 1, &["n3 differs, and most likely"]);
+    case.says("compare n1 n3", 1, &["the data of n3 differs"]);
 }
 
 #[test]

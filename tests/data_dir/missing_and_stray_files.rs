@@ -486,7 +486,7 @@ fn a_log_in_a_renamed_directory_is_not_found_by_its_server() {
     fs::write(raft.join("raft.db"), "").expect("emptied");
     let (code, _, shown) = verify(&dir);
     assert!(code == 1 && !shown.contains("--remedy rearrange"), "{shown}");
-    assert!(shown.contains("do not start a cluster member with it"), "{shown}");
+    assert!(shown.contains("do not start a node of a cluster with it"), "{shown}");
 }
 
 #[test]

@@ -154,7 +154,7 @@ fn a_damaged_node_with_later_entries_is_named_beside_the_most_complete() {
     let cluster = unpacked("dqlite", "quorum-lost", dir.path());
     super::damage::flip(&cluster.join("n2/open-1"), 20_000);
     let (_, out, _) = raftlog_in(&cluster, &["compare", "n2", "n3"]);
-    assert!(out.contains("lacks the later entries of n2"), "{out}");
+    assert!(out.contains("is missing the later entries of n2"), "{out}");
     // Now the indexes of its later entries are unknown.
     super::damage::zero(&cluster.join("n2/open-1"), 30_000..34_096);
     let (_, out, _) = raftlog_in(&cluster, &["compare", "n2", "n3"]);

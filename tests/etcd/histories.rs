@@ -126,7 +126,11 @@ fn the_stores_of_members_are_compared() {
     case.says("compare -v n1 n3", 0, &["compared: the logs and the key-value stores"]);
     let summary = crate::support::raftlog_in(&case.dir, &["summary", "n2"]).1;
     std::fs::write(case.dir.join("n2.summary"), summary).unwrap();
-    case.says("compare n1 n2.summary n3", 1, &["different keys or values", "n2.summary differs"]);
+    case.says(
+        "compare -v n1 n2.summary n3",
+        1,
+        &["different keys or values", "n2.summary differs"],
+    );
 }
 
 #[test]

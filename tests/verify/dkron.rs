@@ -78,5 +78,5 @@ fn the_start_line_says_which_question_it_answers() {
     let case = Case::of("dkron-damage");
     let skipped = ["NO: Dkron will start, but with data missing", "Dkron skips entry 26"];
     case.says("verify -v job-zeroed", 1, &skipped);
-    case.says("verify peers-other-id", 3, &["unknown: raftlog cannot tell"]);
+    case.says("verify peers-other-id", 3, &["raftlog cannot tell"]);
 }

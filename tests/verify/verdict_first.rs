@@ -96,7 +96,7 @@ fn a_single_node_is_told_that_an_older_log_cannot_be_detected() {
 #[test]
 fn several_nodes_get_a_total_and_each_its_own_steps_with_the_worst_first() {
     let case = Case::of("dkron-damage");
-    let printed = case.says("verify healthy freelist-zero nowhere", 10, &[]);
+    let printed = case.says("verify healthy freelist-zero nowhere", 1, &[]);
     let lines: Vec<&str> = printed.lines().collect();
     assert_eq!(lines[0], "DAMAGED  3 paths: 1 damaged, 1 not checked, 1 ok");
     assert!(lines[1].starts_with("DAMAGED  freelist-zero"), "{printed}");

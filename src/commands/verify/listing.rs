@@ -153,11 +153,15 @@ impl<'l> Listing<'l> {
         };
         let rebuild = advice.and_then(|advice| Rebuild::instead_of(session, advice));
         let usual = next_steps(&session.context(path), report, verdict);
-        if usual.is_empty() && self.discard.is_none() {
-            self.discard = step_for_unfinished(session, path, report)
-                .or_else(|| step_to_discard(&session.context(path), report));
-        }
-        let has_remedy = rebuild.is_some() || usual.iter().any(Step::is_main);
+        let discard = usual.is_empty().then(|| {
+            step_for_unfinished(session, path, report)
+                .or_else(|| step_to_discard(&session.context(path), report))
+        });
+        let discard = discard.flatten();
+        let has_remedy = rebuild.is_some()
+            || usual.iter().any(Step::is_main)
+            || discard.is_some() && findings.is_sound();
+        self.discard = self.discard.take().or(discard);
         let plan = rebuild.as_ref().map_or(usual.clone(), |it| it.before(usual.clone()));
         let [mut plan, usual] =
             [plan, usual].map(|it| finding_parts::after_precautions(findings, it));
