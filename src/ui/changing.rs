@@ -317,7 +317,7 @@ impl InPlace<'_> {
         let (paint, start) = (session.out, report.start.as_ref());
         let status = diagnosis::status_of(&report.findings, start);
         let outlook = diagnosis::outlook(&report.findings, start);
-        if status == Verdict::Damaged {
+        if report.findings.errors() > 0 {
             let outlook = outlook.as_deref().unwrap_or("the log has errors");
             let node = words::path(checked);
             let meaning = format!("{node}: the change was made, but {outlook}");

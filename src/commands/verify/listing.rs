@@ -259,8 +259,9 @@ impl<'l> Listing<'l> {
 
 /// The total, if there are several paths, and then the paths from worst to best.
 fn text_of(mut blocks: Vec<Block>, paint: Paint) -> String {
-    const KINDS: [(Status, &str); 5] = [
+    const KINDS: [(Status, &str); 6] = [
         (Status::Damaged, "damaged"),
+        (Status::Unusable, "unusable"),
         (Status::Incomplete, "not checked"),
         (Status::Warning, "with warnings"),
         (Status::Unknown, "unknown"),

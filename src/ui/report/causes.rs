@@ -88,7 +88,16 @@ pub fn sentence(finding: &Finding, subject: &Path) -> String {
             .map(|index| format!("index {index}")),
     ];
     let place = place.into_iter().flatten().collect::<Vec<_>>().join(", ");
-    let place = if place.is_empty() { place } else { place + ": " };
+    // Many messages begin with the name of their file, which need not be said twice.
+    let name = file.and_then(Path::file_name).map(|name| name.to_string_lossy());
+    let rest = name
+        .filter(|name| place.ends_with(&**name))
+        .and_then(|name| Some(message.strip_prefix(&*name)?.strip_prefix(' ')?.to_owned()));
+    let (place, message) = match rest {
+        Some(rest) => (place + " ", rest),
+        None if place.is_empty() => (place, message),
+        None => (place + ": ", message),
+    };
     // A field's value alone does not show what is wrong with it.
     let expected = match &finding.facts {
         FaultKind::Field { expected, .. } => format!("; expected {expected}"),

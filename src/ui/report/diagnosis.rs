@@ -100,11 +100,16 @@ impl<'d> Diagnosis<'d> {
             _ if self.findings.with_code(Rule::UNFINISHED_CHANGE) > 0 => {
                 "an interrupted change must be finished or reverted".to_owned()
             }
-            Status::Damaged if verdict.recorded.is_some() => {
+            Status::Damaged | Status::Unusable if verdict.recorded.is_some() => {
                 "do not rely on this backup".to_owned()
             }
-            Status::Damaged if is_archive => "do not restore this file as it is".to_owned(),
-            Status::Damaged if verdict.error.is_some() => "the log cannot be read".to_owned(),
+            Status::Damaged | Status::Unusable if is_archive => {
+                "do not restore this file as it is".to_owned()
+            }
+            Status::Damaged | Status::Unusable if verdict.error.is_some() => {
+                "the log cannot be read".to_owned()
+            }
+            Status::Unusable => format!("no server can use the {what} as it is"),
             Status::Damaged => format!("the {what} is damaged or inconsistent"),
             _ if is_unchecked => {
                 "the archive is complete, but its store was not checked".to_owned()
@@ -133,12 +138,15 @@ impl<'d> Diagnosis<'d> {
         let has_limits = self.start.is_some_and(|it| it.server.is_some())
             || lacks_checksums
             || self.findings.with_code(Rule::UNCHECKED) > 0;
-        let more = match (has_limits, self.findings.infos()) {
-            _ if !paint.is_brief || self.end_of_sole_voter().is_some() => None,
-            (true, _) => Some("-v lists what cannot be checked".to_owned()),
-            (false, 0) => None,
-            (false, infos) => Some(format!("-v shows {}", words::count(infos, "note", "notes"))),
-        };
+        let more =
+            match (has_limits, self.findings.infos().saturating_sub(self.causes().len() as u64)) {
+                _ if !paint.is_brief || self.end_of_sole_voter().is_some() => None,
+                (true, _) => Some("-v lists what cannot be checked".to_owned()),
+                (false, 0) => None,
+                (false, infos) => {
+                    Some(format!("-v shows {}", words::count(infos, "note", "notes")))
+                }
+            };
         let quick = (verdict.level == "quick").then(|| "quick check only".to_owned());
         [extent, quick, more]
     }

@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use crate::model::{Findings, Severity};
+use crate::model::{Finding, Findings, Rule, Severity};
 use crate::ui::report::Paint;
 
 /// From best to worst.
@@ -15,12 +15,19 @@ pub enum Status {
     Incomplete,
     AtRisk,
     Diverged,
+    /// The data is intact, but its server cannot use it as it is.
+    Unusable,
     Damaged,
 }
 
 impl Status {
     pub fn of(findings: &Findings) -> Status {
+        let is_refusal = |it: &Finding| {
+            matches!(it.code, Rule::REFUSED_DATA | Rule::DOUBTFUL_MEMBERS | Rule::REMOVED_NODE)
+        };
+        let is_intact = findings.iter().filter(|it| it.is_error()).all(is_refusal);
         match findings.worst() {
+            Some(Severity::Error) if is_intact => Status::Unusable,
             Some(Severity::Error) => Status::Damaged,
             Some(Severity::Warning) => Status::Warning,
             Some(Severity::Info) | None => Status::Ok,
@@ -36,6 +43,7 @@ impl Status {
             Status::Incomplete => paint.warning("INCOMPLETE"),
             Status::AtRisk => paint.bad("AT RISK"),
             Status::Diverged => paint.bad("DIVERGED"),
+            Status::Unusable => paint.bad("UNUSABLE"),
             Status::Damaged => paint.bad("DAMAGED"),
         }
     }
