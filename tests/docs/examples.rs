@@ -1,16 +1,17 @@
-//! Runs the commands shown in `docs/`, exactly as they are printed there.
+//! Runs the `bash` blocks of the reference pages, and creates the data that their examples use.
 
 use std::fs;
 use std::path::Path;
+use std::process::Command;
 
-use crate::docs::readme::{blocks, page, without_time};
+use crate::docs::readme::page;
 use crate::support::{archives, result_of};
 
 const PAGES: [&str; 8] =
     ["backup", "clusters", "inspect", "keys", "migrate", "repair", "trouble", "undo"];
 
 /// Creates a directory with the files that the examples refer to.
-fn example_data() -> tempfile::TempDir {
+pub fn example_data() -> tempfile::TempDir {
     let temp = tempfile::tempdir().expect("directory");
     let path = |name: &str| temp.path().join(name);
     let names = [("dkron-single", "dkron"), ("nomad-bolt", "nomad"), ("openbao-raft", "openbao")];
@@ -49,28 +50,20 @@ fn zero_page(path: &Path, page: usize) {
     fs::write(path, log).expect("written");
 }
 
-/// Runs a command in `temp`. Returns its exit code, and stdout and stderr.
-pub fn run(command: &str, temp: &Path) -> (i32, String) {
+/// A shell that runs `script` in `dir`, with the built `raftlog` in its path.
+pub fn shell(script: &str, dir: &Path) -> Command {
     let binary = Path::new(env!("CARGO_BIN_EXE_raftlog")).parent().expect("a directory");
     let path = format!("{}:{}", binary.display(), std::env::var("PATH").unwrap_or_default());
     let mut shell = crate::support::shell("sh");
-    shell.args(["-c", command]).current_dir(temp).env("PATH", &path).env("COLUMNS", "120");
-    let (code, out, err) = result_of(&shell.output().expect("sh runs"));
-    (code, out + &err)
+    shell.args(["-c", script]).current_dir(dir).env("PATH", path);
+    shell
 }
 
-/// Runs each command after a `$ `, and compares what it prints. An exit code other than 0 is shown
-/// as a last line, such as `[exit 4]`.
-pub fn run_transcript(transcript: &str, temp: &Path) {
-    assert!(transcript.starts_with("$ "), "no command begins this: {transcript}");
-    for example in transcript.split("$ ").skip(1) {
-        let (command, shown) = example.split_once('\n').expect("a command and its output");
-        let (code, mut printed) = run(command, temp);
-        printed.extend((code != 0).then(|| format!("[exit {code}]")));
-        let printed: Vec<&str> = printed.lines().map(without_time).collect();
-        let shown: Vec<&str> = shown.trim_end().lines().map(without_time).collect();
-        assert_eq!(shown, printed, "{command}");
-    }
+/// Runs a command in `temp`. Returns its exit code, and stdout and stderr in their order.
+pub fn run(command: &str, temp: &Path) -> (i32, String) {
+    let output = shell(&format!("exec 2>&1\n{command}"), temp).output();
+    let (code, printed, _) = result_of(&output.expect("sh runs"));
+    (code, printed)
 }
 
 /// The codes of `<!-- exit 1 4 -->`, if that is the last line of `text`.
@@ -92,12 +85,5 @@ fn every_command_ends_with_the_exit_code_on_its_page() {
             let codes: Vec<i32> = ran.iter().map(|(code, _)| *code).collect();
             assert_eq!(codes, exit_codes(before).unwrap_or(vec![0; ran.len()]), "{name}: {ran:#?}");
         }
-    }
-}
-
-#[test]
-fn the_examples_print_what_their_page_shows() {
-    for name in ["apply", "clusters", "keys", "repair"] {
-        run_transcript(&blocks(&format!("docs/{name}.md"), "text").concat(), example_data().path());
     }
 }

@@ -3,3 +3,4 @@
 mod examples;
 mod picture;
 pub mod readme;
+mod transcripts;

@@ -1,4 +1,4 @@
-//! Draws the README's picture from real output. `UPDATE=1` writes it anew.
+//! Draws the README's picture from real output. `UPDATE=1` draws it again.
 
 use std::fmt::Write;
 use std::path::Path;
@@ -10,6 +10,8 @@ use crate::support::archives;
 /// Each command with its exit code. All but `verify` are printed by an earlier one.
 const COMMANDS: [(&str, i32); 3] =
     [("raftlog verify node", 1), ("raftlog repair node --in-place", 0), ("raftlog verify node", 0)];
+/// The page that explains these commands.
+const GUIDE: &str = "docs/guides/node-does-not-start.md";
 const LINE_HEIGHT: usize = 18;
 const MARGIN: usize = 14;
 
@@ -18,8 +20,10 @@ fn style(before: &str, parameters: &str) -> String {
     let one = |before: String, code: &str| match code {
         "" | "0" => String::new(),
         "1" => before + " font-weight=\"bold\"",
+        "2" => before + " fill-opacity=\"0.6\"",
         "31" => before + " fill=\"#ff7b72\"",
         "32" => before + " fill=\"#7ee787\"",
+        "33" => before + " fill=\"#e3b341\"",
         _ => before,
     };
     parameters.split(';').fold(before.to_owned(), one)
@@ -69,7 +73,7 @@ fn the_picture_shows_what_raftlog_prints() {
             command == COMMANDS[0].0 || is_printed,
             "nothing has suggested {command}: {lines:#?}"
         );
-        assert!(page("README.md").contains(&format!("$ {command}")), "the README lacks {command}");
+        assert!(page(GUIDE).contains(&format!("$ {command}")), "{GUIDE} does not show {command}");
         let (exit, out) = run(&format!("{command} --color always"), temp.path());
         assert_eq!(exit, code, "{command}\n{out}");
         lines.extend((!lines.is_empty()).then(String::new));

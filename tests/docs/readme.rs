@@ -1,6 +1,6 @@
 //! Checks the README and the pages in `docs/`: their commands parse, their tables are correct, and
-//! their links are not broken. Also runs the README examples and the scripts in `packaging/scripts`
-//! verbatim. `examples.rs` runs the examples in `docs/`.
+//! their links are not broken. Also runs the README's first command and the scripts in
+//! `packaging/scripts` verbatim. `examples.rs` and `transcripts.rs` run the other examples.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -226,31 +226,18 @@ fn the_durability_table_matches_what_the_engine_computes() {
     assert_eq!(shown, expected, "\n{}\n", expected.join("\n"));
 }
 
-/// Removes the duration at the end of a line, because it varies from run to run.
-pub fn without_time(line: &str) -> &str {
-    match line.strip_suffix(" ms").or_else(|| line.strip_suffix(" s")) {
-        Some(time) => time.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.'),
-        None => line,
-    }
-}
-
-#[test]
-fn the_examples_print_what_the_readme_shows() {
-    let temp = tempfile::tempdir().expect("temporary directory");
-    std::os::unix::fs::symlink(support::fixtures(), temp.path().join("fixtures")).expect("a link");
-    let stories = blocks("README.md", "text");
-    assert_eq!(stories.len(), 3);
-    super::examples::run_transcript(&stories.concat(), temp.path());
+/// The paths of the Markdown pages in a folder, relative to the root of the repository.
+pub fn markdown_in(folder: &str) -> Vec<String> {
+    let names = support::names_in(&Path::new(env!("CARGO_MANIFEST_DIR")).join(folder));
+    names.iter().filter(|it| it.ends_with(".md")).map(|it| format!("{folder}/{it}")).collect()
 }
 
 /// The text of every page that has links and commands.
 fn pages() -> Vec<(PathBuf, String)> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let docs =
-        fs::read_dir(root.join("docs")).expect("docs").map(|page| page.expect("a page").path());
     let others = ["README.md", "CONTRIBUTING.md", "crates/fastlog/README.md", "fuzz/README.md"];
-    let paths = docs.chain(others.map(|name| root.join(name)));
-    paths.map(|path| (path.clone(), fs::read_to_string(path).expect("a page"))).collect()
+    let names = [markdown_in("docs"), markdown_in("docs/guides"), others.map(str::to_owned).into()];
+    names.concat().iter().map(|name| (root.join(name), page(name))).collect()
 }
 
 /// The anchor of a heading, as it appears after the `#` of a link.

@@ -8,9 +8,9 @@ use std::process::Command;
 
 use raftlog::model::{Entry, LogIndex, Term};
 
-use crate::docs::readme::blocks;
+use crate::docs::readme::{blocks, markdown_in};
+use crate::support::result_of;
 use crate::support::stores::write_bolt_entries;
-use crate::support::{names_in, result_of};
 
 const RAFTLOG: &str = env!("CARGO_BIN_EXE_raftlog");
 
@@ -47,8 +47,7 @@ fn the_next_command_runs_whatever_a_file_is_called() {
 
 #[test]
 fn every_example_passes_the_same_arguments_in_each_shell() {
-    let pages = names_in(&Path::new(env!("CARGO_MANIFEST_DIR")).join("docs"));
-    let pages = pages.iter().filter(|it| it.ends_with(".md")).map(|it| format!("docs/{it}"));
+    let pages = markdown_in("docs").into_iter().chain(markdown_in("docs/guides"));
     let mut text = include_str!("../../src/commands/examples.txt").to_owned();
     for page in pages.chain(["README.md".to_owned()]) {
         text.extend(["bash", "text", "console"].into_iter().flat_map(|it| blocks(&page, it)));
