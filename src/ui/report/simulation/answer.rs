@@ -375,8 +375,8 @@ fn advice_for(
     details.extend(peak.and_then(|peak| advice::about_load(levels, peak, sync_us)));
     if levels.iter().any(|level| level.power.entries.is_none() && level.power.ms.is_some()) {
         details.push(
-            "Level 0 can lose the newest entries, up to the age in the table. In that age, a sync \
-             is the duration of the slowest write or sync on your disk."
+            "Level 0 can lose the newest entries, up to the age in the table. In the table, \
+             `sync` stands for the duration of the slowest write or sync on your disk."
                 .to_owned(),
         );
     }
