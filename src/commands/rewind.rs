@@ -143,8 +143,8 @@ fn write_copy(
             }
             if let Some(first) = rewound.first_alternative {
                 steps.iter_mut().skip(first).for_each(|step| step.rank = Rank::Alternative);
-                let warning = "do not start the copy before you have read its steps with -v: if it \
-                    joins the cluster, the cluster can lose data";
+                let warning = "the next step does not start the copy. If you start it, give it other \
+                    ports and keep it from joining the cluster, or the cluster can lose data";
                 if session.out.is_brief {
                     answer.text += &format!("{} {warning}\n", session.out.warning("warning:"));
                 }

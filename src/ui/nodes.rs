@@ -239,7 +239,10 @@ impl Session {
         let failure = read.err()?;
         let path = words::path(&name);
         let what = match size_of(&name) {
-            _ if matches!(failure.kind, Kind::Io | Kind::Unsupported) => return Some(failure),
+            _ if matches!(failure.kind, Kind::Io | Kind::Unsupported) => {
+                let kind = if kind == Kind::Refused { kind } else { failure.kind };
+                return Some(Box::new(Failure { kind, ..*failure }));
+            }
             Some(0) => format!("{path} is empty"),
             Some(_) if failure.kind == Kind::NotFound => {
                 format!("{path} does not contain a summary")

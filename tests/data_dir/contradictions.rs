@@ -117,7 +117,7 @@ fn raftlog_warns_if_it_may_lock_a_vault_log_for_a_long_time() {
     assert_eq!(warnings(&["inspect", "--entries"]), 1);
     assert_eq!(warnings(&["inspect", "--entries", "--quiet"]), 0);
     let log = fs::OpenOptions::new().write(true).open(dir.join("raft/raft.db")).expect("opened");
-    log.set_len(300 << 20).expect("a large file");
+    log.set_len(100 << 20).expect("a large file");
     assert_eq!(warnings(&["verify"]), 1);
     assert_eq!(warnings(&["inspect", "--entries"]), 1);
 }

@@ -176,3 +176,20 @@ fn a_refusal_comes_before_the_report_on_the_attempt() {
         "{output:?}"
     );
 }
+
+#[test]
+fn files_that_a_server_only_refuses_are_not_called_damaged() {
+    let case = Case::of("vault-removed");
+    for command in ["verify n3", "inspect n3", "inspect n3 --state"] {
+        assert!(case.says(command, 1, &["R134"]).starts_with("UNUSABLE  "), "{command}");
+    }
+}
+
+#[test]
+fn an_error_does_not_hide_a_peers_file_that_the_next_start_applies() {
+    let case = Case::of("dkron-damage");
+    let [from, to] =
+        ["peers-good", "snap-oldest-flip"].map(|it| case.dir.join(it).join("raft/peers.json"));
+    fs::copy(from, to).unwrap();
+    case.says("verify snap-oldest-flip", 1, &["peers.json"]);
+}

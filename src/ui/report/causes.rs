@@ -58,6 +58,7 @@ pub fn distinct<'f>(findings: impl IntoIterator<Item = &'f Finding>) -> Vec<&'f 
                 cause.file() == finding.file()
                     && (cause.file().is_some() || cause.code == finding.code)
             }
+            Severity::Error if finding.severity == Severity::Info => false,
             Severity::Error => cause.file().is_some() && cause.file() == finding.file(),
             // Without a file, nothing shows that two findings have one cause.
             _ if cause.file().is_none() => {

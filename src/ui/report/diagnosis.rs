@@ -57,6 +57,9 @@ pub fn outlook(findings: &Findings, start: Option<&Start>) -> Option<String> {
         (Answer::No, _) if is_lossless => {
             format!("{server} will not start correctly, but no data is lost")
         }
+        (Answer::Unknown, _) if findings.is_sound() && start.is_only_unchecked() => {
+            format!("no damage found; whether {server} will start was not checked")
+        }
         (Answer::Unknown, Answer::Unknown | Answer::No) if findings.is_sound() => {
             format!("no damage found, but {}", start::prediction(start))
         }
@@ -180,10 +183,11 @@ impl<'d> Diagnosis<'d> {
         });
         let first_error = all.iter().copied().find(|it| it.is_error());
         let others = all.iter().copied().filter(|it| match worst {
+            _ if it.severity == Severity::Info => affects_decision(it),
             // Other errors mostly follow from the first one, and the next check shows those that remain.
             Some(Severity::Error) if first.is_some_and(Finding::is_error) => is_planned(it),
             Some(Severity::Error) => first_error == Some(*it) || is_planned(it),
-            _ => it.severity > Severity::Info || affects_decision(it),
+            _ => true,
         });
         causes::distinct(first.into_iter().chain(others))
     }
@@ -198,7 +202,9 @@ impl<'d> Diagnosis<'d> {
             None => start.reason.clone(),
         });
         let condition = self.start.and_then(|it| it.condition.as_ref());
-        let recorded = verdict.recorded.as_ref().filter(|it| it.sound == Some(false));
+        let recorded = verdict.recorded.as_ref();
+        let recorded =
+            recorded.filter(|it| it.sound == Some(false) && self.status() != Status::Unusable);
         let starts = self.start.is_some_and(|it| it.answer == Answer::Yes);
         let is_reassuring = self.findings.is_sound() || starts && self.findings.errors() == 0;
         let older_copy = self.end_of_sole_voter().filter(|_| is_reassuring);
@@ -218,6 +224,7 @@ impl<'d> Diagnosis<'d> {
         for note in notes.into_iter().flatten() {
             text += &format!("  {}\n", words::escaped_except_backslashes(&note));
         }
-        text + &causes::rest(self.findings.errors() + self.findings.warnings(), shown.len(), paint)
+        let serious = shown.iter().filter(|it| it.severity > Severity::Info).count();
+        text + &causes::rest(self.findings.errors() + self.findings.warnings(), serious, paint)
     }
 }

@@ -209,7 +209,7 @@ mod tests {
         let wrapped = wrap_with_list("Two cases:\n  - one two three\n  - four", 10);
         assert_eq!(wrapped, "Two cases:\n- one two\n  three\n- four");
         let text = Topic::Rule(Code::DOUBTFUL_MEMBERS).text(Paint::PLAIN);
-        assert_eq!(text.matches("\n          - ").count(), 9, "{text}");
+        assert_eq!(text.matches("\n          - ").count(), 10, "{text}");
     }
 
     #[test]

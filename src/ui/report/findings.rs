@@ -234,7 +234,8 @@ mod tests {
         insta::assert_snapshot!(lines(&checksum(), narrow), @r#"
         error   R119  group "evil\x1b[31m", index 7:
                       checksum mismatch in a leaf page
-                      place     a\x1b.redb, bytes 8192-12287
+                      place     a\x1b.redb, bytes
+                                8192-12287
                       expected  aa
                       found     bb
         "#);

@@ -121,8 +121,9 @@ pub(crate) fn statistics_text(
 /// `text` with the findings of a view that has no headline of its own.
 fn with_findings(text: String, found: &Findings, paint: Paint) -> String {
     match Status::of(found) {
-        Status::Damaged => {
-            let headline = Status::Damaged.line("what follows may be incomplete or wrong", paint);
+        status @ (Status::Damaged | Status::Unusable) => {
+            let headline =
+                status.line("the node has errors, so what follows may be incomplete", paint);
             under_headline(&headline, text, found, paint)
         }
         _ => under_headline("", text, found, paint),

@@ -141,7 +141,9 @@ pub(crate) fn prediction(start: &Start) -> String {
             format!("{server} will not start, or will start with data missing")
         }
         (Answer::Unknown, Answer::Yes) => format!("{server} will start, but {}", start.caveat),
-        (Answer::Unknown, _) => format!("raftlog cannot tell whether {server} will start"),
+        (Answer::Unknown, _) => {
+            format!("raftlog cannot tell whether {server} will start with all its data")
+        }
     }
 }
 

@@ -15,7 +15,7 @@ pub enum Status {
     Incomplete,
     AtRisk,
     Diverged,
-    /// The data is intact, but its server cannot use it as it is.
+    /// Nothing is known to be corrupted, but the server cannot use the files as they are.
     Unusable,
     Damaged,
 }
@@ -25,9 +25,9 @@ impl Status {
         let is_refusal = |it: &Finding| {
             matches!(it.code, Rule::REFUSED_DATA | Rule::DOUBTFUL_MEMBERS | Rule::REMOVED_NODE)
         };
-        let is_intact = findings.iter().filter(|it| it.is_error()).all(is_refusal);
+        let are_all_refusals = findings.iter().filter(|it| it.is_error()).all(is_refusal);
         match findings.worst() {
-            Some(Severity::Error) if is_intact => Status::Unusable,
+            Some(Severity::Error) if are_all_refusals => Status::Unusable,
             Some(Severity::Error) => Status::Damaged,
             Some(Severity::Warning) => Status::Warning,
             Some(Severity::Info) | None => Status::Ok,

@@ -207,7 +207,7 @@ mod tests {
         let place_at = |offset_bytes, len_bytes| {
             place(&Place { file: Path::new("raft.db").into(), offset_bytes, len_bytes })
         };
-        assert_eq!(place_at(0, 4_096), "raft.db @ 0 + 4,096");
+        assert_eq!(place_at(0, 4_096), "raft.db, bytes 0-4095");
         assert_eq!(place_at(0, 0), "raft.db");
     }
 

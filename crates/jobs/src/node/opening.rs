@@ -29,22 +29,23 @@ pub fn watching<T>(
 /// only if reading may take a while: when a large log is opened, or before the entries of a small one
 /// are streamed to a reader that may be slow.
 pub fn lock_note(fs: &dyn Fs, description: &Recognised, before_stream: bool) -> Option<String> {
-    /// Smaller logs are read within a second or two, and much of a raft-wal log is only preallocated.
-    const LARGE_LOG_BYTES: u64 = 256 << 20;
+    /// Bytes that a slow disk reads in a second.
+    const LARGE_FILE_BYTES: u64 = 64 << 20;
+    /// Each segment is preallocated with 64 MiB, so even a tiny log of a few segments looks large.
+    const LARGE_SEGMENTS_BYTES: u64 = 256 << 20;
+    let large_bytes =
+        if description.files.len() > 1 { LARGE_SEGMENTS_BYTES } else { LARGE_FILE_BYTES };
     // Copies and archives are read without a lock.
     let is_locked = |file: &StoreFile| matches!(fs.system_file(&file.path), Ok(Some(_)));
     let server =
         description.server().filter(|_| description.files.first().is_some_and(is_locked))?;
     let size_bytes: u64 = description.files.iter().map(|file| file.size_bytes).sum();
-    let wait = match server
-        .log
-        .lock_wait_s
-        .filter(|_| before_stream != (size_bytes >= LARGE_LOG_BYTES))?
-    {
-        0 => "immediately".to_owned(),
-        1 => "after 1 second".to_owned(),
-        seconds => format!("after {seconds} seconds"),
-    };
+    let wait =
+        match server.log.lock_wait_s.filter(|_| before_stream != (size_bytes >= large_bytes))? {
+            0 => "immediately".to_owned(),
+            1 => "after 1 second".to_owned(),
+            seconds => format!("after {seconds} seconds"),
+        };
     let name = server.name;
     Some(format!(
         "the log is locked while raftlog reads it, and {name} exits {wait} if its files are \

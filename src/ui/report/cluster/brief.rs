@@ -10,7 +10,7 @@ use super::{
 use crate::compare::nodes::{
     Comparison, ConflictKind, GroupVerdict, NodeView, Standing, WhyNotKind,
 };
-use crate::model::{Fault, Finding, Rule, Severity};
+use crate::model::{Fault, Finding, Findings, Rule, Severity};
 use crate::ui::report::status::Status;
 use crate::ui::report::table::Grid;
 use crate::ui::report::{Paint, causes, words};
@@ -177,6 +177,7 @@ pub fn causes(comparison: &Comparison) -> Vec<&Finding> {
 pub fn text(comparison: &Comparison, paint: Paint) -> String {
     let (cluster, findings) = (&comparison.outcome.cluster, &comparison.outcome.findings);
     let shown = causes(comparison);
+    let printed: Findings = shown.iter().copied().cloned().collect();
     let mut notes = Vec::from_iter(shown.iter().map(|it| causes::sentence(it, Path::new(""))));
     notes.extend(comparison.serious_conflict().map(|it| conflict_text(it, paint)));
     for node in by_path(comparison) {
@@ -185,7 +186,7 @@ pub fn text(comparison: &Comparison, paint: Paint) -> String {
         notes.extend(reason.as_deref().map(words::escaped_except_backslashes));
     }
     let of_groups =
-        cluster.groups.iter().map(|group| (group, group_notes(comparison, group, paint)));
+        cluster.groups.iter().map(|group| (group, group_notes(comparison, group, &printed, paint)));
     let mut of_groups = of_groups.filter(|(_, lines)| !lines.is_empty());
     for (verdict, lines) in of_groups.by_ref().take(GROUPS_SHOWN) {
         let group =
@@ -208,8 +209,13 @@ pub fn text(comparison: &Comparison, paint: Paint) -> String {
 }
 
 /// What the operator must know about one group before starting its nodes.
-fn group_notes(comparison: &Comparison, verdict: &GroupVerdict, paint: Paint) -> String {
-    let (all, damage) = (&comparison.outcome.cluster.nodes, &comparison.outcome.findings);
+fn group_notes(
+    comparison: &Comparison,
+    verdict: &GroupVerdict,
+    printed: &Findings,
+    paint: Paint,
+) -> String {
+    let all = &comparison.outcome.cluster.nodes;
     let is_compared = |node: &&NodeView| node.group == verdict.group && node.left_out.is_none();
     let mut nodes: Vec<&NodeView> = all.iter().filter(is_compared).collect();
     nodes.sort_by(|a, b| a.path.cmp(&b.path));
@@ -222,7 +228,7 @@ fn group_notes(comparison: &Comparison, verdict: &GroupVerdict, paint: Paint) ->
     }
     for node in &nodes {
         let obstacle = comparison.obstacles.get(&(node.path.clone(), node.group.clone()));
-        text += &after_start(node, verdict, obstacle, damage, paint);
+        text += &after_start(node, verdict, obstacle, printed, paint);
     }
     let is_told = |it: &&_| Some(*it) == comparison.serious_conflict();
     let conflict =

@@ -40,7 +40,7 @@ pub(super) fn unforced_copy(
     let (applied, commit) = (database.applied.unwrap_or_default(), log.commit_index());
     let found = format!(
         "this is a copy made by `etcdctl backup`: its node id {id} is not a member of the \
-         cluster, so etcd never elects a leader unless it is started with --force-new-cluster"
+         cluster, so etcd never elects a leader after a normal start"
     );
     let mut finding = Finding::note(Rule::DOUBTFUL_MEMBERS, found).as_severity(Severity::Error);
     let is_empty = applied >= commit && database.faults.is_empty() && !database.has_rows(b"key")?;

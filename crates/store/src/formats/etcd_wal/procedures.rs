@@ -202,9 +202,12 @@ pub(super) fn remove_v2_data(has_keys: bool) -> Procedure {
     let first = match has_keys {
         true => {
             "before you upgrade to 3.6, copy the v2 keys that you need to the v3 API, delete all \
-             v2 keys, users and roles, and stop all v2 clients"
+             v2 keys, users and roles, and stop all v2 clients, including probes of /health"
         }
-        false => "before you upgrade to 3.6, stop all v2 clients, and delete any v2 keys",
+        false => {
+            "before you upgrade to 3.6, stop all v2 clients, including probes of /health, \
+            and delete any v2 keys"
+        }
     };
     Procedure::new(BEFORE_UPGRADE, Loss::Nothing).say(first).say(
         "then let every member take a new snapshot, which a lower --snapshot-count speeds up, and \

@@ -47,7 +47,7 @@ pub(crate) fn start_without_log(last: LogIndex) -> Remedy {
 pub(super) fn copy_database() -> Remedy {
     let sentences = [
         REJOIN,
-        "Do not start a single-node cluster, because that may delete db.sqlite, which is usually \
+        "If this is the sole voter, do not start it: that may delete db.sqlite, which is usually \
          newer than any backup",
         "Copy db.sqlite and db.sqlite-wal elsewhere, and run `PRAGMA integrity_check` on the copy with sqlite3",
         "If that prints ok, load the copy into a new node with `.boot` in rqlite's shell; the \
