@@ -277,7 +277,17 @@ fn recover_step(arguments: &Compare, comparison: &Comparison, nodes: &[Given]) -
     if matches!(kept, Err(Refusal::DoesNotStart { .. } | Refusal::NoLog)) {
         return None;
     }
-    let is_nameless = kept.is_ok_and(|(_, node)| node.member.is_none());
+    // `recover` does not trust an id that comes from the name of a directory.
+    let has_no_id = |node: &Given| {
+        let Ok(Stored::Opened(opened)) = &node.read else { return false };
+        opened.description.ownership.as_ref().is_some_and(|it| it.node.is_none())
+    };
+    let is_nameless = kept.is_ok_and(|(verdict, node)| {
+        let is_guess = !node.is_etcds
+            && verdict.servers > 1
+            && node_called(nodes, &node.path).is_some_and(has_no_id);
+        node.member.is_none() || is_guess
+    });
     let member = if is_nameless { " --member ID" } else { "" };
     servers.any(|server| server.operation.recovers == Recovers::BySteps).then(|| {
         Step::both(

@@ -186,7 +186,8 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
         let steps: Vec<Step> =
             steps.iter().map(|step| worded(step, (!arguments.write).then_some(&write))).collect();
         recovery.steps = steps.iter().map(Step::to_string).collect();
-        answer.text = text(recovery, steps, other_peers, removed, home, session.out);
+        answer.text = headline(&recovery.keep, arguments.write, session.out)
+            + &text(recovery, steps, other_peers, removed, home, session.out);
         answer.exit = if recovery.lost.is_empty() { Exit::Ok } else { Exit::Warnings };
         let lost = recovery.lost.iter().find(|lost| Some(lost.last()) <= recovery.last_index);
         answer.next.steps(lost.zip(kept).map(|(lost, node)| {
@@ -382,6 +383,20 @@ fn worded(RecoveryStep { say, means, .. }: &RecoveryStep, write: Option<&String>
         }
         _ => Step::say(say),
     }
+}
+
+fn headline(kept: &str, is_written: bool, paint: Paint) -> String {
+    let kept = words::escaped_except_backslashes(kept);
+    paint.folded(&match is_written {
+        true => format!(
+            "{}  {kept} is prepared for the recovery; continue with the steps below\n",
+            paint.good("done")
+        ),
+        false => format!(
+            "{}  recover the cluster from {kept} as follows; nothing was changed\n",
+            paint.strong("plan")
+        ),
+    })
 }
 
 fn text(

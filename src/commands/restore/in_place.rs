@@ -173,8 +173,8 @@ fn lost_words(forgone: &Forgone) -> Vec<String> {
     let term = forgone.term.map(|term| format!("the vote of term {term}"));
     let unread = match forgone.is_node_damaged {
         true => {
-            "any entries and votes from after the backup that cannot be read because the node is \
-             damaged"
+            "any entries and votes from after the backup (the node is damaged, so raftlog cannot \
+             list them)"
         }
         false => {
             "all writes of the node if the backup has diverged from the node, which raftlog cannot \

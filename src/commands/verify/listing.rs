@@ -8,7 +8,7 @@ use crate::change::Node;
 use crate::commands::compact;
 use crate::commands::verify::steps::{next_steps, step_for_unfinished, step_to_discard};
 use crate::commands::verify::{Verify, failure};
-use crate::model::Severity;
+use crate::model::{Findings, Severity};
 use crate::store::{Found, Level, journal};
 use crate::ui::destination::archives_in;
 use crate::ui::errors;
@@ -194,7 +194,7 @@ impl<'l> Listing<'l> {
             plan = finding_parts::before_plan(&diagnosis.causes(), findings, plan);
         }
         if !is_at_end && !(is_quiet && findings.is_sound() && report.lets_start()) {
-            let mut own = Next(self.after_stop(plan.clone()));
+            let mut own = Next(self.after_stop(plan.clone(), findings));
             own.explain(findings);
             let steps = step::shown(&own.0, !findings.is_sound(), paint);
             text += &step::block("  next:", &steps, paint);
@@ -215,9 +215,11 @@ impl<'l> Listing<'l> {
     }
 
     /// `steps` for a server that may be running.
-    fn after_stop(&self, mut steps: Vec<Step>) -> Vec<Step> {
-        if let Some(rank) = steps.iter().map(|it| it.rank).min().filter(|_| self.session.live.live)
-        {
+    fn after_stop(&self, mut steps: Vec<Step>, findings: &Findings) -> Vec<Step> {
+        // The conditions for starting a healthy node are no reason to stop it.
+        let has_command = steps.iter().any(|it| it.command.is_some());
+        let is_due = self.session.live.live && (has_command || !findings.is_sound());
+        if let Some(rank) = steps.iter().map(|it| it.rank).min().filter(|_| is_due) {
             steps.insert(0, Step::say(STOP_FIRST).ranked(rank));
         }
         steps
@@ -227,7 +229,8 @@ impl<'l> Listing<'l> {
         let is_at_end = self.has_steps_at_end();
         // `min_by_key` picks the first store if several are equally bad.
         let worst = self.plans.drain(..).min_by_key(|(severity, _)| Reverse(*severity));
-        let steps = self.after_stop(worst.filter(|_| is_at_end).unwrap_or_default().1);
+        let steps = self
+            .after_stop(worst.filter(|_| is_at_end).unwrap_or_default().1, &self.answer.findings);
         let Listing { session, arguments, answer, mut sources, .. } = self;
         answer.text = text_of(self.blocks, session.out);
         if arguments.before_start && !self.forbids_start {

@@ -208,7 +208,7 @@ pub(super) fn recorded_verdict_text(recorded: &backup::Verdict) -> String {
     match findings::counts_of(recorded.errors, recorded.warnings, 0) {
         None => {
             let level = recorded.level.as_deref().unwrap_or("unknown");
-            format!("intact when it was backed up (verified {level})")
+            format!("intact when it was backed up ({level} check)")
         }
         Some(counts) if recorded.errors > 0 => {
             format!("DAMAGED when it was backed up: {counts}")
