@@ -321,7 +321,7 @@ fn plan(
         }
     }
     if renamed.is_some() && members.is_none() {
-        let step = "the file keeps the node's old address, which joining nodes will connect to: if \
+        let step = "peers.json keeps the node's old address, which joining nodes will connect to: if \
                     the address has changed too, give --address ID=HOST:PORT";
         plan.steps.insert(1, RecoveryStep::new(step, Means::Person));
     }

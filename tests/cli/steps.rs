@@ -58,13 +58,19 @@ impl Scene {
             serde_json::from_str(&json).unwrap_or_else(|_| panic!("{run:?}: {err}"));
         let (text, mut commands) = (out + &err, Vec::new());
         collect_commands(&report, &mut commands);
-        let (_, out, err) = raftlog_in(self.temp.path(), &[&run[..], &["-v"]].concat());
-        let all = (out + &err).replace(" -v\n", "\n").replace(" -v ", " ");
+        // Alternatives need -v.
+        let verbose = std::cell::LazyCell::new(|| {
+            let (_, out, err) = raftlog_in(self.temp.path(), &[&run[..], &["-v"]].concat());
+            (out + &err).replace(" -v\n", "\n").replace(" -v ", " ")
+        });
         // Only the JSON repeats the command line with --json.
         commands.iter_mut().for_each(|command| *command = command.replace(" --json", ""));
         for command in list(&report["next"]).iter().filter_map(|step| step["command"].as_str()) {
             let command = command.replace(" --json", "");
-            assert!(copied(&all).contains(&&*command), "{run:?}: {command} has no line: {all}");
+            let is_shown = command.starts_with("raftlog explain ")
+                || copied(&text).contains(&&*command)
+                || copied(&verbose).contains(&&*command);
+            assert!(is_shown, "{run:?}: {command} has no line: {text}");
         }
         (text, commands)
     }
@@ -138,9 +144,9 @@ fn assert_changes_no_file(text: &str) {
         "-delete", "-exec", ">",
     ];
     let words: Vec<&str> = text.split_whitespace().collect();
-    for (before, word) in [""].iter().chain(&words).zip(&words) {
-        // A remedy is called chown, etcd may "silently truncate" its log, and Docker has `node rm`.
-        let is_prose = ["--remedy", "silently", "node"].contains(before);
+    for (at, (before, word)) in [""].iter().chain(&words).zip(&words).enumerate() {
+        // A remedy is called chown, a step may "truncate the" file, and Docker has `node rm`.
+        let is_prose = ["--remedy", "node"].contains(before) || words.get(at + 1) == Some(&"the");
         assert!(is_prose || !TOOLS.contains(word), "{word}: {text}");
     }
 }

@@ -158,7 +158,7 @@ fn a_damaged_node_with_later_entries_is_named_beside_the_most_complete() {
     // Now the indexes of its later entries are unknown.
     super::damage::zero(&cluster.join("n2/open-1"), 30_000..34_096);
     let (_, out, _) = raftlog_in(&cluster, &["compare", "n2", "n3"]);
-    assert!(out.contains("may lack entries that n2 had"), "{out}");
+    assert!(out.contains("may be missing entries that n2 had"), "{out}");
 }
 
 #[test]

@@ -108,7 +108,7 @@ fn the_log_may_lie_in_a_directory_of_its_own() {
     let case = Case::of("etcd-9-wal-dir-3.6");
     case.says("verify data", 10, &["raftlog accepts the same flag"]);
     for flags in ["", " --before-start", " --live"] {
-        case.says(&format!("verify data --wal-dir wal{flags}"), 0, &["yes: etcd will start"]);
+        case.says(&format!("verify data --wal-dir wal{flags}"), 0, &["ok  data: etcd will start"]);
     }
     case.says("inspect data --wal-dir wal --records", 0, &["\nwal/0000"]);
     case.says("summary data --wal-dir wal", 0, &["\"revision\""]);

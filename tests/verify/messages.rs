@@ -54,7 +54,7 @@ fn check_nodes(dir: &Path, depth: usize) -> usize {
     findings.iter().for_each(|it| assert_one_sentence(it["message"].as_str().unwrap()));
     let advised: Vec<_> = findings.iter().filter_map(|it| it.get("next")).collect();
     if !advised.is_empty() {
-        let text = printed(dir, &["verify", "."]);
+        let text = printed(dir, &["verify", "-v", "."]);
         for steps in &advised {
             list(steps).iter().filter_map(|it| it["say"].as_str()).for_each(assert_one_sentence);
             for step in lines(steps) {

@@ -42,7 +42,7 @@ pub fn is_consequence(finding: &Finding) -> bool {
 /// The most severe findings first, and among them the likely causes before their consequences.
 pub fn by_relevance(findings: &Findings) -> Vec<&Finding> {
     let mut all = findings.by_place();
-    all.sort_by_key(|it| (Reverse(it.severity), is_consequence(it)));
+    all.sort_by_key(|it| (Reverse(it.severity), is_consequence(it), it.code == Rule::REFUSED_DATA));
     all
 }
 

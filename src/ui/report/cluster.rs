@@ -99,7 +99,7 @@ fn table(cluster: &Cluster, with_group: bool, paint: Paint) -> String {
         grid.row(cells.split_off(first_column));
     }
     if grid.is_empty() {
-        return "none of the stores holds a log\n".to_owned();
+        return "none of the stores contains a log\n".to_owned();
     }
     grid.render(paint, "")
 }

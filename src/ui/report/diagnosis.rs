@@ -199,7 +199,7 @@ impl<'d> Diagnosis<'d> {
         let unexplained = self.start.filter(|it| it.server.is_some() && it.answer != Answer::Yes);
         let reason = unexplained.and_then(|start| match &start.cause {
             Some(cause) => cause.meaning.map(str::to_owned),
-            None => start.reason.clone(),
+            None => start.reason.as_ref().map(|reason| format!("reason: {reason}")),
         });
         let condition = self.start.and_then(|it| it.condition.as_ref());
         let recorded = verdict.recorded.as_ref();
@@ -210,7 +210,7 @@ impl<'d> Diagnosis<'d> {
         let older_copy = self.end_of_sole_voter().filter(|_| is_reassuring);
         let notes = [
             reason,
-            condition.map(|it| format!("this is true {it}")),
+            condition.map(|it| format!("this result applies {it}")),
             recorded.map(|it| format!("the store: {}", recorded_verdict_text(it))),
             verdict.foreign.clone().filter(|_| self.findings.is_sound()),
             older_copy.map(|end| match self.status() {

@@ -159,7 +159,7 @@ pub(crate) fn text(start: &Start, paint: Paint) -> String {
         (Answer::Yes, false) => ", but not every value can be verified",
         _ => "",
     };
-    let condition = start.condition.as_ref().map(|it| format!("this is true {it}"));
+    let condition = start.condition.as_ref().map(|it| format!("this result applies {it}"));
     let reason = start.reason.as_ref().or(condition.as_ref());
     let reason = reason.map(String::as_str).map(words::escaped_except_backslashes);
     let reason = reason.map_or(String::new(), |reason| format!(" ({reason})"));

@@ -48,7 +48,7 @@ fn verdict(comparison: &Comparison) -> (Status, String) {
     if findings.with_code(Rule::STATES_DIFFER) > 0 {
         let meaning = match (wrong.as_slice(), right.as_slice()) {
             ([], _) | (_, []) => {
-                "the nodes have different data, and no majority decides".to_owned()
+                "the nodes have different data, and no majority of them agrees".to_owned()
             }
             _ => format!("the data of {} differs from that of {}", list(&wrong), list(&right)),
         };
@@ -103,7 +103,7 @@ fn agreement(comparison: &Comparison, count: usize) -> String {
         (&comparison.outcome.cluster, words::count(count as u64, "node", "nodes"));
     let can_elect = cluster.groups.iter().all(|group| !group.may_lead.is_empty());
     let (common, lead) = match cluster.groups.as_slice() {
-        [] => return "none of the stores holds a log".to_owned(),
+        [] => return "none of the stores contains a log".to_owned(),
         [only] => (
             only.common_through.map(|it| format!(" up to entry {}", words::grouped(it.0))),
             "a leader",
