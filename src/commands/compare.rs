@@ -162,6 +162,17 @@ fn next_steps(arguments: &Compare, comparison: &Comparison, nodes: &[Given]) -> 
         next.steps([Step::both("then compare again", again)]);
         return next;
     }
+    // A node that is running is not lost, so no recovery may be offered without it.
+    let is_running = |node: &&Given| node.read.as_ref().is_err_and(|it| it.kind == Kind::Locked);
+    let running: Vec<String> =
+        nodes.iter().filter(is_running).map(|it| words::path(&it.name)).collect();
+    if !running.is_empty() {
+        let say = format!(
+            "stop the server on {}, and compare again; or compare a summary from `raftlog summary --live` instead",
+            running.join(" and ")
+        );
+        next.steps([Step::say(say)]);
+    }
     next.steps(order_of_starts(comparison));
     next.steps(cautious_order_of_starts(comparison));
     match comparison.serious_conflict() {
@@ -183,7 +194,8 @@ fn next_steps(arguments: &Compare, comparison: &Comparison, nodes: &[Given]) -> 
             let rank = |step: &Step| if is_done(step) { Rank::Reference } else { Rank::Main };
             next.steps(checks.into_iter().map(|step| Step { rank: rank(&step), ..step }));
             next.steps(
-                recover_step(arguments, comparison, nodes).filter(|_| comparison.lacks_majority()),
+                recover_step(arguments, comparison, nodes)
+                    .filter(|_| comparison.lacks_majority() && running.is_empty()),
             );
         }
     }
@@ -192,7 +204,7 @@ fn next_steps(arguments: &Compare, comparison: &Comparison, nodes: &[Given]) -> 
     let failures = nodes.iter().filter_map(|node| node.read.as_ref().err());
     let failures =
         failures.filter(|failure| failure.kind != Kind::NotFound || failure.advice.is_some());
-    for failure in failures.filter(|failure| failure.kind != Kind::Io) {
+    for failure in failures.filter(|failure| !matches!(failure.kind, Kind::Io | Kind::Locked)) {
         next.steps(failure.steps_among_others());
     }
     let unopened = nodes.iter().filter(|node| node.read.is_ok() && node.server().is_none());

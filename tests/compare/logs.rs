@@ -115,7 +115,7 @@ fn a_purged_log_agrees_with_a_complete_log_that_begins_at_0() {
     let (code, _, shown) = compare(&[&full, &purged, &empty]);
     assert_eq!(code, 0, "{shown}");
     assert!(
-        shown.contains("is missing 0 … 200; the leader will send the missing entries"),
+        shown.contains("is missing entries 0 … 200; the leader will send the missing entries"),
         "{shown}"
     );
 }

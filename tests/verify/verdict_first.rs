@@ -193,3 +193,27 @@ fn an_error_does_not_hide_a_peers_file_that_the_next_start_applies() {
     fs::copy(from, to).unwrap();
     case.says("verify snap-oldest-flip", 1, &["peers.json"]);
 }
+
+#[test]
+fn a_snapshot_that_was_compressed_afterwards_must_be_unpacked() {
+    let case = Case::of("consul-small");
+    let zipped = Command::new("gzip").args(["-k", "saved.snap"]).current_dir(&case.dir).status();
+    assert!(zipped.unwrap().success());
+    case.says("verify saved.snap.gz", 0, &["unpack the snapshot"]);
+    case.says("verify saved.snap", 0, &["saved.snap: no damage found\n"]);
+}
+
+#[test]
+fn no_recovery_is_offered_while_a_node_is_running() {
+    let case = Case::of("dkron-3node");
+    let log = fs::File::open(case.dir.join("n1/raft/raft.db")).unwrap();
+    log.lock().unwrap();
+    let steps = case.json("compare n1 n2")["next"].take();
+    let commands = steps.as_array().unwrap().iter().filter_map(|step| step["command"].as_str());
+    assert!(commands.eq(["raftlog verify n2"]), "{steps}");
+    drop(log);
+    // Without the lock, a single node is offered a recovery that works as printed.
+    let steps = case.json("compare n2")["next"].take();
+    assert_eq!(steps[1]["command"], "raftlog recover n2 --member ID");
+    case.says("recover n2 --member n2", 0, &["plan  "]);
+}

@@ -113,8 +113,14 @@ impl<'l> Listing<'l> {
         let manifest = report.archive.as_ref().and_then(|it| it.manifest.as_ref());
         let backup = manifest.map(|manifest| BackupNote::of(manifest, now));
         let (findings, start) = (&report.findings, report.start.as_ref());
-        let diagnosis =
-            Diagnosis { path, verdict: &verdict, findings, start, backup: backup.as_ref() };
+        let diagnosis = Diagnosis {
+            path,
+            verdict: &verdict,
+            findings,
+            start,
+            backup: backup.as_ref(),
+            is_wrapped: report.is_wrapped,
+        };
         // Damage is a verdict.
         let rebuild = match failure.filter(|it| it.kind != Kind::Damaged || findings.total() == 0) {
             None => self.show(&report, diagnosis, elapsed_ms),
@@ -174,10 +180,11 @@ impl<'l> Listing<'l> {
 
         let (paint, is_quiet) = (session.out, session.flags.messages.quiet);
         let is_at_end = self.has_steps_at_end();
+        // `--quiet` prints only because of another path, whose findings must not drown.
+        let is_one_line = is_quiet && findings.is_sound() && report.lets_start();
         let mut text = diagnosis.headline(paint);
         if paint.is_brief {
-            // `--quiet` prints only because of another path, whose findings must not drown.
-            if !(is_quiet && findings.is_sound() && report.lets_start()) {
+            if !is_one_line {
                 text += &diagnosis.brief_lines(paint);
             }
         } else {
@@ -193,7 +200,7 @@ impl<'l> Listing<'l> {
         if is_from_findings {
             plan = finding_parts::before_plan(&diagnosis.causes(), findings, plan);
         }
-        if !is_at_end && !(is_quiet && findings.is_sound() && report.lets_start()) {
+        if !is_at_end && !is_one_line {
             let mut own = Next(self.after_stop(plan.clone(), findings));
             own.explain(findings);
             let steps = step::shown(&own.0, !findings.is_sound(), paint);

@@ -532,7 +532,9 @@ fn log_after_start(node: &NodeView, verdict: &GroupVerdict) -> String {
             let is_safe = verdict.majority_through >= verdict.committed_through;
             let is_sent = has_leader && is_safe && starts && node.lacks.iter().all(is_after_end);
             let sent = if is_sent { "; the leader will send the missing entries" } else { "" };
-            format!("{path} is missing {}{sent}\n", ranges_text(&node.lacks))
+            let is_one = matches!(node.lacks[..], [only] if only.count() == 1);
+            let noun = if is_one { "entry" } else { "entries" };
+            format!("{path} is missing {noun} {}{sent}\n", ranges_text(&node.lacks))
         }
         _ => String::new(),
     }

@@ -24,6 +24,8 @@ pub struct Diagnosis<'d> {
     pub findings: &'d Findings,
     pub start: Option<&'d Start>,
     pub backup: Option<&'d BackupNote>,
+    /// Whether the path is a compressed file or an archive around what was checked.
+    pub is_wrapped: bool,
 }
 
 /// The status of a node with these `findings`.
@@ -122,6 +124,9 @@ impl<'d> Diagnosis<'d> {
             }
             Status::Warning => format!("the {what} is readable, but needs attention"),
             _ if let Some(backup) = self.backup => format!("complete backup {}", backup.origin()),
+            _ if self.is_wrapped && verdict.foreign.is_some() && !verdict.has_entries() => {
+                "no damage found, but unpack the snapshot before you restore it".to_owned()
+            }
             _ => "no damage found".to_owned(),
         }
     }

@@ -317,6 +317,14 @@ fn verdict(repair: &Repair, account: &Account, is_cut: bool, paint: Paint) -> (S
             bad("UNVERIFIED", "nothing seems to be missing, but a part could not be checked")
         }
         Wholeness::Unsound => bad("DAMAGED", "the new log has the same errors as the source"),
+        Wholeness::Holes
+            if repair.covered_by_snapshot && !repair.rejoin && repair.state == "newest" =>
+        {
+            (
+                paint.warning("PARTIAL"),
+                "entries are missing from the new log, but the snapshot covers them".to_owned(),
+            )
+        }
         Wholeness::Holes => bad("PARTIAL", "the new log is incomplete"),
     }
 }

@@ -13,7 +13,7 @@ use crate::inspect::{
     Base64, Checksum, Data, EntryItem, EntryLine, Filter, Headlines, Hex, PayloadMode, PayloadView,
     RecordItem, RecordLine, SnapshotLine, Status, UtcTime, json_escaped,
 };
-use crate::model::{EntryKind, Finding, Findings, Place};
+use crate::model::{EntryKind, Finding, Findings, Place, Rule, Severity};
 use crate::store::Store;
 use crate::ui::report::Advised;
 use crate::ui::report::escapes::push_escaped;
@@ -332,7 +332,15 @@ impl Stream {
     pub(crate) fn finding(&mut self, finding: &Finding) -> ControlFlow<()> {
         self.found.push(finding.clone());
         self.release()?;
+        // These notes are about the directory, and not about the rows between which they would stand.
+        let is_aside = finding.severity == Severity::Info
+            && matches!(finding.code, Rule::STATE_MISMATCH | Rule::STRAY_FILES);
         match &self.writer {
+            Writer::Text(Text { paint, .. }) | Writer::History(_, paint)
+                if paint.is_brief && is_aside =>
+            {
+                ControlFlow::Continue(())
+            }
             Writer::Text(Text { paint, .. }) | Writer::History(_, paint) => {
                 self.output.write(&findings::lines_of(finding, *paint))
             }

@@ -109,8 +109,14 @@ impl StoreVerdict {
     /// The verdict as text, with the findings; `elapsed_ms` is how long this PATH took.
     pub fn text(&self, found: &Findings, elapsed_ms: u64, paint: Paint) -> String {
         let path = Path::new(&self.path);
-        let diagnosis =
-            Diagnosis { path, verdict: self, findings: found, start: None, backup: None };
+        let diagnosis = Diagnosis {
+            path,
+            verdict: self,
+            findings: found,
+            start: None,
+            backup: None,
+            is_wrapped: false,
+        };
         diagnosis.headline(paint) + &self.details("", found, elapsed_ms, paint)
     }
 

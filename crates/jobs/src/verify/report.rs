@@ -21,6 +21,9 @@ pub struct Report {
     pub verdict: Option<Verdict>,
     /// What the archive holds, if the path is one.
     pub archive: Option<Checked>,
+    /// Whether that archive was read from inside a compressed file or another archive.
+    #[doc(hidden)]
+    pub is_wrapped: bool,
     /// All findings: about the store, about the archive, and those that a backup records.
     pub findings: Findings,
     /// Whether the server will start, if the path is a data directory.

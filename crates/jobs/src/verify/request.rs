@@ -246,7 +246,7 @@ impl Check<'_> {
         let mut archive = innermost.verify(request.level, self.observer)?;
         archive.archive_bytes = fs.metadata(path).map_or(archive.archive_bytes, |it| it.size_bytes);
         if inner_path != path {
-            archive.sha256 = None;
+            (archive.sha256, report.is_wrapped) = (None, true);
             if matches!(archive.foreign, Some(Foreign::Snapshot { .. })) {
                 archive
                     .findings

@@ -159,12 +159,17 @@ pub fn causes(comparison: &Comparison) -> Vec<&Finding> {
     let is_in_node = |it: &Finding| {
         it.file().is_some_and(|file| paths.iter().any(|path| file.starts_with(path)))
     };
+    let is_relevant = |note: &Finding| {
+        note.code == Rule::UNCHECKED
+            && note.place.is_none()
+            && (note.advice.is_some() || comparison.standing() == Standing::Sound)
+    };
     let others = findings.by_place().into_iter().filter(|it| match it.severity {
         _ if is_in_node(it) || of_nodes.contains(it) => false,
         Severity::Error => it.code != Rule::STATES_DIFFER || !is_explained,
         Severity::Warning => findings.errors() == 0 || it.code == Rule::DOUBTFUL_MEMBERS,
         // These say what could not be compared.
-        Severity::Info => findings.is_sound() && it.code == Rule::UNCHECKED && it.place.is_none(),
+        Severity::Info => is_relevant(it),
     });
     let mut others: Vec<&Finding> = others.collect();
     others.sort_by_key(|it| it.code != Rule::LOST_COMMIT);
