@@ -992,8 +992,10 @@ fn the_reason_why_a_node_cannot_lead_is_printed_once() {
 fn without_a_majority_the_next_step_may_be_a_recovery() {
     let temp = tempfile::tempdir().expect("directory");
     let [n1, n2, _] = three_nodes(temp.path());
-    let recover =
-        format!("if the other voters are permanently lost:\n      raftlog recover {}\n", text(&n1));
+    let recover = format!(
+        "if the other voters are permanently lost:\n      raftlog recover {} --member ID\n",
+        text(&n1)
+    );
     let (_, _, err) = result_of(&raftlog(["compare", text(&n1)]));
     assert!(err.contains(&recover), "{err}");
     let (_, _, err) =
