@@ -1000,7 +1000,8 @@ fn without_a_majority_the_next_step_may_be_a_recovery() {
     assert!(err.contains(&recover), "{err}");
     let (_, _, err) =
         result_of(&raftlog(["compare", text(&n1), "--unnamed", "--redb-logs-table", "logs"]));
-    let with_flags = format!("{} --unnamed --redb-logs-table logs\n", recover.trim_end());
+    let with_flags =
+        recover.replace(" --member ID", " --unnamed --member ID --redb-logs-table logs");
     assert!(err.contains(&with_flags), "{err}");
     let (_, _, err) = result_of(&raftlog(["compare", text(&n1), text(&n2)]));
     assert!(!err.contains("raftlog recover"), "{err}");
