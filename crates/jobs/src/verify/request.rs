@@ -311,7 +311,7 @@ fn sizes(fs: &dyn Fs, source: Input<'_>, logs: &[Log]) -> Sizes {
     }
 }
 
-/// The last entry of a node that is the only voter of its only log, and when it was appended.
+/// The last entry of a node that is the sole voter of its only log, and when it was appended.
 fn end_of_sole_voter(source: Input<'_>, logs: &[Log]) -> Option<(LogIndex, Option<AppendInstant>)> {
     let [log] = logs else { return None };
     let (_, last) = log.recency().filter(|_| log.is_only_voter() == Some(true))?;
