@@ -205,3 +205,17 @@ fn a_segment_that_ends_inside_a_record_was_cut() {
     case.remove("member/snap/db");
     assert_eq!(case.json("verify .")["result"]["stores"][0]["start"]["answer"], "no");
 }
+
+#[test]
+fn every_way_back_ends_with_the_step_about_revisions() {
+    let etcd = raftlog::store::Owner::with_id("etcd").unwrap();
+    let step = etcd.step_after_going_back().unwrap();
+    let last = |steps: &serde_json::Value| steps.as_array().unwrap().last().unwrap().clone();
+
+    let case = Case::of("etcd-old-copy");
+    assert_eq!(last(&case.json("recover n1")["result"]["steps"]), step);
+    let case = Case::of("etcd-12-revision-goes-back-3.7");
+    case.remove("member/wal");
+    assert_eq!(last(&case.start(".")["remedy"]["steps"])["say"], step);
+    Case::of("etcd-4-learner-3.6").says("recover .", 12, &["Kubernetes API servers"]);
+}

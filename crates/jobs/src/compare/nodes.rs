@@ -540,7 +540,14 @@ fn compare_logs(
             .iter()
             .filter_map(|node| procedures::around_chunks(node.path, node.content))
             .collect(),
-        without_voter: server.and_then(|server| server.operation.without_voter),
+        without_voter: server.and_then(|server| {
+            let way = server.operation.without_voter?;
+            Some(
+                server
+                    .step_after_going_back()
+                    .map_or(way.to_owned(), |last| format!("{way}. Finally, {last}")),
+            )
+        }),
         has_outdated_voters,
     })
 }

@@ -437,13 +437,18 @@ impl Survivor<'_> {
         };
         let backup = "back up every remaining node before you start any of them".to_owned();
         let by_person = |say: String| RecoveryStep::new(say, Means::Person);
-        let last = [join].into_iter().chain(server.operation.after_start.map(str::to_owned));
+        let going_back = server.step_after_going_back();
+        let afterwards = server.operation.after_start.into_iter().chain(going_back);
+        let last = [join].into_iter().chain(afterwards.map(str::to_owned));
         let findings = node.findings();
         let of_copy = findings.iter().find_map(start_from_copy);
         // The store of a copy has the entries that its log seems to lack.
         let lacks = view.lacks.iter().copied().filter(|_| of_copy.is_none());
         let start = match of_copy {
-            Some(own) => own.steps.iter().filter_map(|step| step.say.clone()).collect(),
+            Some(own) => {
+                let sentences = own.steps.iter().filter_map(|step| step.say.clone());
+                sentences.filter(|say| Some(say.as_str()) != going_back).collect()
+            }
             None => vec![way.start],
         };
         let steps = [backup].into_iter().chain(start).map(by_person).chain(way.then);

@@ -212,6 +212,8 @@ pub struct OperationFacts {
     pub state_viewer: Option<&'static str>,
     /// What a node needs after its start, as a sentence.
     pub after_start: Option<&'static str>,
+    /// See [`Owner::step_after_going_back`].
+    pub after_going_back: Option<&'static str>,
     /// The command that saves the state of a running server into a file that raftlog can verify.
     pub snapshot_command: Option<&'static str>,
     /// The file that this command writes.
@@ -409,6 +411,7 @@ impl Facts {
             new_address: None,
             state_viewer: None,
             after_start: None,
+            after_going_back: None,
             snapshot_command: None,
             saved: None,
         },

@@ -37,6 +37,11 @@ impl Owner {
         self.0
     }
 
+    /// The last step of every change that takes its cluster back to an earlier state.
+    pub fn step_after_going_back(self) -> Option<&'static str> {
+        self.operation.after_going_back
+    }
+
     /// The server that claims `observed`.
     pub fn of(observed: Observation<'_>) -> Option<(Owner, Claim)> {
         let mut weak = None;

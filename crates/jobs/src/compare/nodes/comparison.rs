@@ -35,7 +35,7 @@ pub struct Comparison {
     /// What was compared besides the logs.
     pub compared_state: Option<&'static str>,
     /// See `without_voter` among the server's facts.
-    pub(super) without_voter: Option<&'static str>,
+    pub(super) without_voter: Option<String>,
     /// Whether a log has a change of the members that raftlog cannot follow.
     pub(super) has_outdated_voters: bool,
     /// How the server of the nodes recovers a quorum, if it has a way of its own.
@@ -144,7 +144,8 @@ impl Comparison {
             return Err(Refusal::Doubtful { path: path.clone(), why });
         }
         let cluster = &self.outcome.cluster;
-        match (recover::choice_with_joint_groups(cluster, &self.joint_groups), self.without_voter) {
+        match (recover::choice_with_joint_groups(cluster, &self.joint_groups), &self.without_voter)
+        {
             (Err(Refusal::CanLead(paths)), _) if self.has_outdated_voters => {
                 let why = "its log contains a membership change that raftlog cannot interpret, so \
                     raftlog cannot determine whether the cluster needs a recovery. Start all its \

@@ -15,6 +15,11 @@ const WITH_BACKUP: &str = " --base BACKUP";
 pub const START_FROM_COPY: &str = "start-from-copy";
 /// The name of the procedure for data with which the next release does not start.
 pub const BEFORE_UPGRADE: &str = "before-upgrade";
+/// The last step of everything that takes a cluster back to an earlier state.
+pub(crate) const AFTER_GOING_BACK: &str = "if the cluster goes back to an earlier state, restart all \
+    its clients, including Kubernetes API servers: etcd reuses revisions, so they would keep stale \
+    data and miss changes. Alternatively, raise the revision by running `etcdutl snapshot restore` \
+    (3.5.10 and later) with --bump-revision 1000000000 --mark-compacted";
 const LATER_WRITES_LOST: &str =
     "The new cluster does not have the writes that were made after the copy";
 const RESTORE_AGAIN: &str =
@@ -93,6 +98,7 @@ pub(super) fn unless_restore_was_meant(keeping: Procedure) -> Procedure {
     keeping
         .say("rolling back to the snapshot instead loses every later write")
         .say(&format!("To roll back anyway, {RESTORE_AGAIN}"))
+        .say(AFTER_GOING_BACK)
 }
 
 /// Only the snapshot's own file still records whether the log reaches it.
@@ -111,6 +117,7 @@ pub(super) fn start_or_restore_again() -> Procedure {
         .say("otherwise starting etcd applies the old writes and deletions to the restored keys")
         .say("Rolling back to the snapshot loses these writes")
         .say(&format!("To roll back, {RESTORE_AGAIN}"))
+        .say(AFTER_GOING_BACK)
         .local()
 }
 
@@ -134,7 +141,7 @@ pub(super) fn use_restored_log(member: &Path, wal: &Path, last: u64) -> Procedur
         .say(&keep)
         .local();
     if wal == restored {
-        return procedure.say(&format!("to roll back, {RESTORE_AGAIN}"));
+        return procedure.say(&format!("to roll back, {RESTORE_AGAIN}")).say(AFTER_GOING_BACK);
     }
     let new = quoted_path(&restored);
     // The path of the log names it without `--wal-dir`, which would hide the restored one.
@@ -145,6 +152,7 @@ pub(super) fn use_restored_log(member: &Path, wal: &Path, last: u64) -> Procedur
             [apply],
         )
         .say(&format!("if {new} had no log, {RESTORE_AGAIN}"))
+        .say(AFTER_GOING_BACK)
 }
 
 /// For the removed member `id`.
@@ -162,6 +170,7 @@ pub(super) fn join_after_removal(id: u64) -> Procedure {
         .step(&check, [])
         .step(join, [])
         .step(alone, [])
+        .say(AFTER_GOING_BACK)
 }
 
 /// For a copy of `etcdctl backup`, whose store may be empty.
@@ -178,6 +187,7 @@ pub(super) fn force_new_cluster(is_empty: bool) -> Procedure {
         .say("start etcd on this directory with its usual flags and --force-new-cluster")
         .say("when etcd responds, restart it without that flag")
         .say("set the member's peer URL with `etcdctl member update` before you add other members")
+        .say(AFTER_GOING_BACK)
         .local()
 }
 
@@ -194,6 +204,7 @@ pub(super) fn new_cluster_from_store() -> Procedure {
              --skip-hash-check --data-dir NEW` with the member's --name, --initial-cluster and \
              --initial-advertise-peer-urls, and start etcd on NEW",
         )
+        .say(AFTER_GOING_BACK)
         .local()
 }
 
@@ -232,6 +243,7 @@ pub(super) fn restore_or_continue<'p>(
             "To continue without these writes, move the newer .snap files out of the directory",
             files,
         )
+        .say(AFTER_GOING_BACK)
         .losing(Lost::After(lost.first().previous().unwrap_or_default()))
         .local()
 }

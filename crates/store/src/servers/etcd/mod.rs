@@ -22,8 +22,8 @@ use crate::containers::bolt::is_overlooked;
 use crate::containers::btree::KEY_OF_PAGE;
 use crate::formats::etcd_wal::format::SEGMENT_BYTES;
 use crate::formats::etcd_wal::{
-    Alarm, CLUSTER_ID_KEY, REFUSALS, RESTORE_FILE, START_FROM_COPY, alarms, is_cut_segment,
-    lone_store, misplaced_leaves, request, snap_dir,
+    AFTER_GOING_BACK, Alarm, CLUSTER_ID_KEY, REFUSALS, RESTORE_FILE, START_FROM_COPY, alarms,
+    is_cut_segment, lone_store, misplaced_leaves, request, snap_dir,
 };
 use crate::servers::facts::{
     EntryFacts, Expected, FileFacts, LogFacts, MemberFacts, OperationFacts, Spot, StartupFacts,
@@ -99,9 +99,9 @@ static FACTS: Facts = Facts {
             "it is a learner, and etcd panics with \"removed all voters\" if a learner starts \
              with --force-new-cluster. Create a new cluster from its store instead, which loses \
              the entries that the store has not applied, and any keys of the v2 API: etcdutl \
-             snapshot restore member/snap/db --skip-hash-check --bump-revision 1000000000 \
-             --mark-compacted --data-dir NEW",
+             snapshot restore member/snap/db --skip-hash-check --data-dir NEW",
         ),
+        after_going_back: Some(AFTER_GOING_BACK),
         snapshot_command: Some("etcdctl snapshot save backup.snap"),
         saved: Some(Saved {
             form: SavedForm::Database,

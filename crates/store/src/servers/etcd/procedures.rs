@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::api::release::Release;
-use crate::formats::etcd_wal::{Alarm, LoneStore, lone_store};
+use crate::formats::etcd_wal::{AFTER_GOING_BACK, Alarm, LoneStore, lone_store};
 use crate::io::shell::{quoted, quoted_path};
 use crate::servers::etcd::v2_keys::NOT_IN_STORE;
 use raftlog_model::LogIndex;
@@ -35,16 +35,19 @@ pub(crate) fn new_member(is_only_member: bool) -> Remedy {
     let in_cluster = [
         format!("If the other members have a leader, {ADD_MEMBER}"),
         "A new cluster instead loses every entry that its store has not applied, and any keys of the v2 API".to_owned(),
-        format!(
-            "If they have no leader, `etcdutl snapshot restore` with --skip-hash-check{BUMP} builds a new cluster \
-             from the store that applied the most entries"
-        ),
+        "If they have no leader, `etcdutl snapshot restore` with --skip-hash-check builds a new \
+         cluster from the store that applied the most entries"
+            .to_owned(),
     ];
-    let procedure = match is_only_member {
-        true => Procedure::sentence("new-member", Loss::LaterWrites, FROM_STORE),
-        false => Procedure::sentences("new-member", Loss::OwnCopyOrLaterWrites, in_cluster),
+    let procedure = if is_only_member {
+        Procedure::sentence("new-member", Loss::LaterWrites, FROM_STORE)
+    } else {
+        Procedure::sentences("new-member", Loss::OwnCopyOrLaterWrites, in_cluster)
     };
-    procedure.because(STORE_IS_AHEAD).released_as(Remedy::NewMember { is_only_member })
+    procedure
+        .say(AFTER_GOING_BACK)
+        .because(STORE_IS_AHEAD)
+        .released_as(Remedy::NewMember { is_only_member })
 }
 
 /// For an only member whose log and key-value store are both of no use.
@@ -55,6 +58,7 @@ fn restore_backup() -> Remedy {
         "Keep this directory, and restore a backup",
     ];
     Procedure::sentences("restore-backup", Loss::LaterWrites, sentences)
+        .say(AFTER_GOING_BACK)
         .because(STORE_IS_AHEAD)
         .into()
 }
@@ -107,10 +111,6 @@ pub(crate) fn only_member(
          that are missing from the store",
     ];
     sentences.extend((release < Some(Release(3, 6, 0))).then_some(NOT_IN_STORE));
-    sentences.extend((!bump.is_empty()).then_some(
-        "The revision is increased so that no revision is used twice, and earlier revisions can \
-         no longer be read",
-    ));
     let new = Word::Unused(node.to_owned(), SUFFIX);
     let apply =
         Word::Apply { result: node.to_owned(), suffix: Some(SUFFIX), node: node.to_owned() };
@@ -121,6 +121,7 @@ pub(crate) fn only_member(
             "check the new member, and replace the old member with it; the old member is kept",
             [apply],
         )
+        .say(AFTER_GOING_BACK)
         // The new member belongs to a new cluster.
         .giving_up(Losses::ALL)
         .losing(Lost::After(applied))
@@ -141,7 +142,7 @@ pub(super) fn without_log(LoneStore { store, release, .. }: &LoneStore) -> Proce
         quoted_path(&store.database),
         bump_flags(*release)
     );
-    procedure.say(&otherwise).say(NOT_IN_STORE)
+    procedure.say(&otherwise).say(NOT_IN_STORE).say(AFTER_GOING_BACK)
 }
 
 /// Moves the key-value store or newer snapshots away, so that etcd builds its state from the log.

@@ -1,5 +1,6 @@
 //! How a member of etcd is taken back.
 
+use crate::formats::etcd_wal::AFTER_GOING_BACK;
 use crate::servers::etcd::{kubernetes, new_member, skip};
 use crate::servers::undo::{Undo, steps};
 
@@ -25,16 +26,15 @@ pub(super) static UNDO: Undo = Undo {
     own_layout: Some(&new_member::LAYOUT),
 };
 
-const WHOLE_CLUSTER: [(&str, &str); 2] = [
+const WHOLE_CLUSTER: [(&str, &str); 3] = [
     (
         "to roll back the whole cluster instead, save the copy's state",
         r#"ETCDCTL_ENDPOINTS="${COPY:?}" etcdctl snapshot save back.snap"#,
     ),
     (
         "then restore it. This destroys every later write and lease. With all members stopped, \
-         run `etcdutl snapshot restore back.snap --bump-revision 1000000000 --mark-compacted` on \
-         each member, with that member's own flags. The two flags shown, available since etcdutl \
-         3.5.10, keep clients from seeing the revision decrease",
+         run `etcdutl snapshot restore back.snap` on each member, with that member's own flags",
         "",
     ),
+    (AFTER_GOING_BACK, ""),
 ];
