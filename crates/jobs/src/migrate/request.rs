@@ -215,7 +215,8 @@ impl Request {
         let changes_times = self.time_form.is_some() && source.data_dir.is_some();
         let removes_fault =
             || findings.iter().any(|it| source.format.is_cured_by_copy(it.code.into()));
-        self.to == source.format && (changes_times || removes_fault())
+        let is_unreadable = source.server().and_then(|it| it.reads(self.to)) == Some(false);
+        self.to == source.format && !is_unreadable && (changes_times || removes_fault())
     }
 
     /// Whether `findings` has a warning or an error that was not accepted.
@@ -321,24 +322,26 @@ impl Request {
         let mut elsewhere: Findings = findings.iter().filter(is_elsewhere).cloned().collect();
         advise(opened, &mut elsewhere);
         let elsewhere = elsewhere.worded(self.wording);
-        let notes =
-            self.note_about_fastlog(opened).into_iter().chain(opened.store.encoding_doubt());
+        let notes = self.note_about_format(opened).into_iter().chain(opened.store.encoding_doubt());
         notes.chain(elsewhere.iter().map(|it| it.facts.to_string())).collect()
     }
 
-    /// A note that the server that wrote this log cannot read `fastlog`.
-    fn note_about_fastlog(&self, opened: Input<'_>) -> Option<String> {
+    /// A note that the server that wrote this log cannot read the target.
+    fn note_about_format(&self, opened: Input<'_>) -> Option<String> {
         let by_format = UNKNOWN_PROGRAM.store(opened.store.format()).and(Some(UNKNOWN_PROGRAM));
         let server = opened.description.server().or(by_format)?;
-        if self.to != Format::FastLog || server.log.stores.is_empty() {
-            return None;
-        }
-        let who_cannot = match server.is_known {
-            true => format!("{} cannot", server.name),
-            false => format!("No {} server can", server.name),
+        let (name, to) = (server.name, self.to);
+        let note = match server.reads(to) {
+            Some(false) => format!("{name} cannot read {to}"),
+            None if to == Format::FastLog && server == UNKNOWN_PROGRAM => {
+                format!("No {name} server can read {to}")
+            }
+            _ => return None,
         };
-        let instead = server.log.not_fastlog.map_or(String::new(), |note| format!(". {note}"));
-        Some(format!("{who_cannot} read fastlog{instead}"))
+        Some(match server.log.not_fastlog {
+            Some(instead) if to == Format::FastLog => format!("{note}. {instead}"),
+            _ => note,
+        })
     }
 }
 

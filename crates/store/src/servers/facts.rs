@@ -54,8 +54,6 @@ pub struct LogFacts {
     /// The counterpart of [`LogStore::opened`] for all other formats: why they are not opened. The
     /// text begins with "by no server". Empty if that is not known.
     pub why_not_other_formats: &'static str,
-    /// Whether people change it so that it opens other formats.
-    pub may_be_changed: bool,
     /// What operators should know who take FastLog for a format of this server.
     pub not_fastlog: Option<&'static str>,
     /// What it does if there are two logs in different formats. Empty if that is not known.
@@ -72,8 +70,6 @@ pub struct LogFacts {
     pub expects: &'static [Expected],
     /// Files that leave open whether their directory ever had a log, and what to say if it has none.
     pub may_be_lost: Option<(&'static [&'static str], &'static str)>,
-    /// Whether it takes its directory to be its own only if a file gives the node an id.
-    pub needs_id_as_proof: bool,
     /// A log in this format is its own, whatever lies around it.
     pub sole_format: Option<Format>,
     /// A log in this format is checked and repaired as its own, unless another server claims it.
@@ -333,7 +329,6 @@ impl Facts {
         log: LogFacts {
             stores: &[],
             why_not_other_formats: "",
-            may_be_changed: false,
             not_fastlog: None,
             with_two_logs: "",
             beside_other: &[],
@@ -342,7 +337,6 @@ impl Facts {
             homes: &[],
             expects: &[],
             may_be_lost: None,
-            needs_id_as_proof: false,
             sole_format: None,
             usual_format: None,
             is_named_in_log: false,

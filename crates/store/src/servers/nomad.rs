@@ -52,8 +52,6 @@ static FACTS: Facts = Facts {
             not start while both logs exist",
         beside_other: &[WAL_BESIDE_OTHER],
         expects: &[Expected { dir: Some("server"), has: &[&["node-id"]], log: "raft/raft.db" }],
-        // A directory named `server` alone does not prove that the program is Nomad.
-        needs_id_as_proof: true,
         ..Facts::NONE.log
     },
     files: FileFacts {

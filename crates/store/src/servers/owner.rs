@@ -37,6 +37,21 @@ impl Owner {
         self.0
     }
 
+    /// Whether any of its releases opens a log in `format`. `None` for an unknown application.
+    pub fn reads(self, format: Format) -> Option<bool> {
+        (self.is_known && !self.log.stores.is_empty()).then(|| self.store(format).is_some())
+    }
+
+    /// The format that an operator probably means who asks for a `format` that it does not read: its
+    /// alternative to its usual format, if it has one that raftlog writes.
+    pub fn format_instead_of(self, format: Format) -> Option<Format> {
+        if self.reads(format)? {
+            return None;
+        }
+        let mut alternatives = self.log.stores.iter().skip(1).map(|store| store.format);
+        alternatives.find(|format| format.facts().can_write)
+    }
+
     /// The server that claims `observed`.
     pub fn of(observed: Observation<'_>) -> Option<(Owner, Claim)> {
         let mut weak = None;

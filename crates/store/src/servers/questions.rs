@@ -180,7 +180,10 @@ impl Checkup<'_> {
     /// The outlook if each finding has its `effect`. Every answer must be one that `tests/drills` has
     /// seen on the real server, or cite its source; everything else is [`Effect::Unknown`].
     pub fn outlook(&self, effect: impl Fn(Case<'_>) -> Effect) -> Outlook {
-        let effects = self.cases.iter().copied().map(effect).collect();
+        let effect = |case: &Case<'_>| {
+            self.description.effect_of_format(case.finding).unwrap_or_else(|| effect(*case))
+        };
+        let effects = self.cases.iter().map(effect).collect();
         Outlook { effects, unprovable: None, unread: None }
     }
 }

@@ -6,7 +6,7 @@ use crate::api::{Format, StoreFile, leftover, place_of};
 use crate::formats::driver_of;
 use crate::io::shell::unused_name;
 use crate::servers::procedures::save_copy;
-use crate::servers::questions::{Need, Observation, Problem};
+use crate::servers::questions::{Effect, Need, Observation, Problem};
 use crate::servers::{Commands, Log, Owner, Site, all, data_dir, has_usual_name};
 use raftlog_model::remedy::{FileChange, Remedy};
 use raftlog_model::{Finding, Rule, Server, Severity};
@@ -50,12 +50,10 @@ impl Ownership {
         }
     }
 
-    /// The format that the server expects at `store`; `None` if the server does not look there, or
-    /// if it is not certain which server this is.
+    /// The format that the server expects at `store`; `None` if the server does not look there.
     fn format_needed_at(&self, store: &Path) -> Option<Format> {
-        let is_certain = !self.server.log.needs_id_as_proof || self.node.is_some();
         let mut formats = self.server.log.stores.iter().map(|one| one.format);
-        formats.find(|format| is_certain && has_usual_name(*format, store))
+        formats.find(|format| has_usual_name(*format, store))
     }
 }
 
@@ -240,7 +238,8 @@ impl Recognised {
     /// that the data directory never has two logs. `None` if the server or its format is not known,
     /// or if raftlog does not write that format.
     pub fn conversion(&self, fs: &dyn Fs) -> Option<Remedy> {
-        let usual = self.server()?.log.stores.first()?.format;
+        let needed = self.ownership.as_ref().and_then(|it| it.format_needed_at(&self.store));
+        let usual = needed.unwrap_or(self.server()?.log.stores.first()?.format);
         let (log, is_in_place) = (self.store.clone(), has_usual_name(usual, &self.store));
         usual.facts().can_write.then(|| Remedy::Convert {
             aside: unused_name(fs, &log, ".old"),
@@ -254,25 +253,33 @@ impl Recognised {
     pub(crate) fn unopened_log(&self, fs: &dyn Fs) -> Option<Finding> {
         let (ownership, store, format) = (self.ownership.as_ref()?, &self.store, self.format);
         let (server, name) = (ownership.server, ownership.server.name);
-        if server.log.why_not_other_formats.is_empty() || server.store(format).is_some() {
+        if server.reads(format)? {
             return None;
         }
-        let (user, severity) = match ownership.format_needed_at(store) {
-            _ if has_usual_name(format, store) => {
-                (server.log.why_not_other_formats.to_owned(), Severity::Error)
-            }
-            Some(needed) if server.log.may_be_changed => (
-                format!("by no released {name}: it needs the format {needed} here"),
-                Severity::Info,
-            ),
-            Some(needed) => {
-                (format!("by no server: {name} needs the format {needed} here"), Severity::Error)
-            }
-            None => return None,
+        let user = match (ownership.format_needed_at(store), server.log.why_not_other_formats) {
+            (Some(needed), _) => format!("by no server: {name} needs the format {needed} here"),
+            (None, _) if !has_usual_name(format, store) => return None,
+            (None, "") => format!("by no server: {name} has no backend for this format"),
+            (None, why) => why.to_owned(),
         };
-        let finding =
-            leftover(store, 0, &format!("a {format} log, used {user}")).as_severity(severity);
-        Some(finding.with_remedy(self.conversion(fs).unwrap_or(Remedy::RestoreLog)))
+        let finding = leftover(store, 0, &format!("a {format} log, used {user}"));
+        let remedy = self.conversion(fs).unwrap_or(Remedy::RestoreLog);
+        Some(finding.as_severity(Severity::Error).with_remedy(remedy))
+    }
+
+    /// The effect of `finding` on the start, if it is that of [`Recognised::unopened_log`].
+    pub(super) fn effect_of_format(&self, finding: &Finding) -> Option<Effect> {
+        let ownership = self.ownership.as_ref()?;
+        let is_about_log = finding.code == Rule::STRAY_FILES && finding.file() == Some(&self.store);
+        if !is_about_log || !finding.is_error() || ownership.server.reads(self.format)? {
+            return None;
+        }
+        Some(match ownership.format_needed_at(&self.store) {
+            // BoltDB refuses a directory, and a file with other contents.
+            Some(Format::BoltDb) => Effect::Refuses,
+            // The server may overlook the log, and begin an empty one.
+            _ => Effect::Fails,
+        })
     }
 }
 

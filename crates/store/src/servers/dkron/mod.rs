@@ -50,7 +50,6 @@ static FACTS: Facts = Facts {
         why_not_other_formats: "by no server: Dkron opens only raft.db, and would start with an \
             empty one",
         with_two_logs: "Dkron opens raft.db; it does not support raft-wal",
-        may_be_changed: true,
         not_fastlog: Some(NOT_FASTLOG),
         beside_other: &[(Format::RaftWal, "no server opens it: Dkron does not support raft-wal")],
         ..Facts::NONE.log
@@ -110,11 +109,15 @@ impl Questions for Dkron {
     fn recognise(&self, observed: Observation<'_>) -> Option<Claim> {
         match observed {
             Observation::Directory(site) => {
-                (raft_dir(site).is_some() && has_its_name(site) && has_its_keys(site))
+                (raft_dir(site).is_some() && lacks_peers_info(site) && has_its_keys(site))
                     .then(|| Claim::by("the keys in its snapshot"))
             }
             Observation::Contents(site, by_files, log) => {
-                let is_own = by_files == UNKNOWN_PROGRAM && has_its_name(site);
+                // Under any other name, the shape of the commands is too little evidence.
+                let is_proven = || decoders::DKRON.is_unmistakable.is_some_and(|it| log.any(it));
+                let is_own = by_files == UNKNOWN_PROGRAM
+                    && lacks_peers_info(site)
+                    && (site.store.ends_with("raft.db") || raft_dir(site).is_some() && is_proven());
                 (is_own && log.most(is_dkron_command)).then(by_commands)
             }
             // Other programs may have commands of this shape.
@@ -126,7 +129,7 @@ impl Questions for Dkron {
     }
 
     fn start(&self, node: &Checkup<'_>) -> Outlook {
-        let is_of_pro = node.description.format != Format::BoltDb;
+        let is_of_pro = node.description.format == Format::RaftFastlog;
         let unread =
             is_of_pro.then_some("whether it is started with --fast: only Dkron Pro has that flag");
         Outlook { unread, ..node.outlook(effect) }
@@ -160,8 +163,9 @@ fn effect(case: Case<'_>) -> Effect {
     }
 }
 
-fn has_its_name(site: Site<'_>) -> bool {
-    site.store.ends_with("raft.db") && !site.exists(&site.store.with_file_name("peers.info"))
+/// Consul and Nomad write this file.
+fn lacks_peers_info(site: Site<'_>) -> bool {
+    !site.exists(&site.store.with_file_name("peers.info"))
 }
 
 /// Whether a snapshot begins with a command of the Redis protocol that sets one of Dkron's keys.
