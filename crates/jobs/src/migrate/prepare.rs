@@ -23,18 +23,6 @@ use crate::store::{
 };
 use crate::vfs::parent_of;
 
-/// Codes for damage, such as R119 (damaged database file) and R122 (an entry does not decode).
-/// Damage cannot be accepted: the operator has to restore or repair the source first.
-const DAMAGE_CODES: [Code; 7] = [
-    Code::CONFLICTING_ENTRIES,
-    Code::DAMAGE,
-    Code::MISSING_FILES,
-    Code::DAMAGED_DATABASE,
-    Code::WRONG_INDEX,
-    Code::UNDECODABLE,
-    Code::IMPOSSIBLE_STATE,
-];
-
 /// The groups of a migration, and its plan.
 pub(super) struct Prepared {
     pub(super) groups: Vec<Group>,
@@ -265,7 +253,7 @@ fn is_refused(code: Code, options: &Options) -> bool {
     // store, but the other groups can still be migrated one by one.
     let lacks_group = code == Code::STRAY_FILES && options.group.is_none();
     let is_unaccepted = ACCEPTABLE.contains(&code) && !options.accept.contains(&code);
-    DAMAGE_CODES.contains(&code) || lacks_group || is_unaccepted
+    Rule::from(code).corrupts_log() || lacks_group || is_unaccepted
 }
 
 impl Prepared {

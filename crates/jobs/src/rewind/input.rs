@@ -27,20 +27,6 @@ const PARTS_MAX: usize = 1_000;
 /// A cluster changes its members a few times a year.
 const CHANGES_MAX: usize = 4_096;
 
-const DAMAGE: [Rule; 8] = [
-    Rule::WRONG_INDEX,
-    Rule::HOLE,
-    Rule::COMMIT_BEYOND_LOG,
-    Rule::TORN_WRITE,
-    Rule::DAMAGE,
-    Rule::DAMAGED_DATABASE,
-    Rule::OLDER_COMMIT,
-    Rule::MISSING_FILES,
-];
-
-const LOST_STATE: [Rule; 3] =
-    [Rule::BROKEN_SNAPSHOT, Rule::GAP_AFTER_SNAPSHOT, Rule::STATE_MISMATCH];
-
 /// A state from which a server can start.
 pub(crate) struct State {
     /// The last entry that it holds. For the empty state, the last of those that found the cluster.
@@ -244,7 +230,7 @@ impl Input {
         let is_unreadable = |it: &Finding| {
             it.code == Rule::UNDECODABLE && node.logs.iter().any(|log| log.is_damaged)
         };
-        let is_damage = |it: &Finding| DAMAGE.contains(&it.code) || is_unreadable(it);
+        let is_damage = |it: &Finding| it.code.breaks_history() || is_unreadable(it);
         self.damage = findings
             .into_iter()
             .filter(|it| it.severity > Severity::Info && is_damage(it) && is_in_log(it))
@@ -382,7 +368,7 @@ impl Input {
     pub fn may_need_rebuild(&self) -> bool {
         let Some((_, node)) = self.log.as_ref().filter(|_| !self.is_backup) else { return false };
         let is_loss = |it: &Finding| {
-            let is_lost = DAMAGE.contains(&it.code) || LOST_STATE.contains(&it.code);
+            let is_lost = it.code.breaks_history() || it.code.loses_state();
             it.is_error() && (is_lost || it.code == Rule::UNDECODABLE)
         };
         let is_broken = self.states.is_empty()

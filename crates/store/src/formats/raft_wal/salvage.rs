@@ -25,21 +25,10 @@ use crate::formats::raft_wal::salvage::correct::{
 use crate::salvage::{
     CorrectedView, Salvage, Salvaged, StateOrigin, add_run, indexes_not_kept, usable_run,
 };
-use raftlog_model::{Code, Fault, GroupId, IndexRange, KnownFaults, LogIndex, LogState, Place};
+use raftlog_model::{
+    Code, Fault, GroupId, IndexRange, KnownFaults, LogIndex, LogState, Place, Rule,
+};
 use raftlog_vfs::{Fs, Held};
-
-/// Codes of faults that mean lost data: an incomplete write (R114), damage (R115, R119), missing
-/// files (R116), entries that have a wrong index (R120) or cannot be decoded (R122), and a lost
-/// commit of the file with term and vote (R123).
-const LOSS_CODES: [Code; 7] = [
-    Code::TORN_WRITE,
-    Code::DAMAGE,
-    Code::MISSING_FILES,
-    Code::DAMAGED_DATABASE,
-    Code::WRONG_INDEX,
-    Code::UNDECODABLE,
-    Code::OLDER_COMMIT,
-];
 
 /// A damaged raft-wal directory, opened for repair.
 pub struct RaftWalSalvage {
@@ -155,7 +144,7 @@ impl RaftWalSalvage {
         // With a damaged or old list, it is unknown whether the last segment is missing.
         let may_have_more =
             store.meta.list_fault.is_some() || may_lose_end(&store, &checked.faults);
-        let lost = checked.faults.into_iter().filter(|fault| LOSS_CODES.contains(&fault.code));
+        let lost = checked.faults.into_iter().filter(|fault| Rule::from(fault.code).drops_data());
         lost.for_each(|fault| salvaged.add_dropped(fault));
         let (runs, faults) = sound_runs(&store)?;
         let new_faults = faults.into_iter().filter(|fault| !known.has(fault));
