@@ -52,6 +52,7 @@ impl Patient {
         let Patient { damaged: Damaged { salvage, snapshots, .. }, redb, .. } = self;
         Request {
             dry_run: false,
+            is_sole_voter: false,
             salvage: salvage.as_ref(),
             description,
             snapshots: snapshots.as_ref(),

@@ -9,28 +9,27 @@ mod outcome;
 mod request;
 mod rule_check;
 mod term;
+mod voters;
 mod zeros;
 
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::copy::{BatchWriter, Rejection, compare_entries};
-use crate::decode;
 use crate::event::{Meter, Observer, Phase, Stopped};
 use crate::model::remedy::Remedy;
 use crate::model::{
-    Code, EntryFields, EntryHead, EntryKind, Fault, Finding, Findings, GroupId, IndexRange,
-    LogIndex, Place, Rule, Severity, StateFields, Term,
+    Code, EntryFields, EntryHead, Fault, Finding, Findings, GroupId, IndexRange, LogIndex, Place,
+    Rule, Severity, StateFields, Term,
 };
-use crate::node::{Cluster, HeadVisitor, Membership, NodeState, check_snapshots};
+use crate::node::{HeadVisitor, NodeState, check_snapshots};
 use crate::repair::outcome::state_word;
 use crate::repair::rule_check::RuleCheck;
-use crate::store::open::{OpenOptions, SinkOptions, create_sink, memberships, profile};
+use crate::store::open::{OpenOptions, SinkOptions, create_sink};
 use crate::store::redb::described::SCHEMA_NAME;
 use crate::store::salvage::{Salvage, StateOrigin};
+use crate::store::servers::Voters;
 use crate::store::snapshots::Proven;
-use crate::store::snapshots::is_hashicorp_format;
 use crate::store::target::{Sealed, Target};
 use crate::store::{
     Format, HeadPiece, Level, OpenStore, RedbSchema, Snapshots, StoreError, unwatched,
@@ -42,6 +41,7 @@ pub use outcome::Repair;
 #[doc(hidden)]
 pub use outcome::{Dropped, GroupRepair, Wholeness};
 pub use request::{Repaired, Request};
+pub(crate) use term::write_empty_log;
 
 #[doc(hidden)]
 pub use crate::compat::repair::*;
@@ -130,6 +130,8 @@ struct Seen {
     /// The findings that came with a remedy or a precaution.
     in_source: Vec<Finding>,
     account: Account,
+    /// What the files show, without any statement of the operator.
+    voters: Voters,
 }
 
 /// The entries that have a zeroed sector.
@@ -403,40 +405,6 @@ impl Job<'_> {
         (is_covered && has_holes).then_some(covered)
     }
 
-    /// The number of voters in the newest membership, taken from the saved entries or the newest
-    /// snapshot. Returns `None` if the number is unknown, or if the store does not have exactly one
-    /// log.
-    fn saved_voter_count(&self, snapshots: &Proven) -> Result<Option<u64>, Error> {
-        let groups = self.salvage.groups();
-        let [group] = &groups[..] else { return Ok(None) };
-        let state = rule_check::state_with_snapshot(self.salvage.state(group), group, snapshots);
-        let profile = profile(self.salvage.format(), &SinkOptions::default());
-        let dialect = profile.map(|profile| memberships(&state, profile).dialect);
-        let dialect = dialect.unwrap_or_default();
-        let beside = snapshots.newest.as_ref().filter(|_| *group == GroupId::Unnamed);
-        let mut newest = beside.and_then(Membership::of_snapshot);
-        let mut changed = None;
-        for located in self.salvage.entries(group)? {
-            let entry = located?.entry;
-            if matches!(entry.kind, EntryKind::ConfChange | EntryKind::ConfChangeV2) {
-                changed = Some(entry.index);
-            }
-            let members = decode::membership_bytes(dialect, &entry);
-            let Some(found) = decode::membership(dialect, entry.kind, members) else { continue };
-            if newest.as_ref().is_none_or(|newest| newest.since.index < entry.index) {
-                let (servers, joint) = (found.servers, found.joint);
-                newest = Some(Membership { since: entry.id(), servers, joint });
-            }
-        }
-        // A `ConfChange` entry holds a change, not the full membership, and is not applied here.
-        // After such an entry the number of voters is unknown.
-        let newest = newest.filter(|newest| changed <= Some(newest.since.index));
-        let voters = newest.filter(|it| !self.may_hide_voters(it, None)).map(|newest| {
-            newest.voter_sets().into_iter().flatten().collect::<BTreeSet<_>>().len() as u64
-        });
-        Ok(voters.filter(|voters| *voters > 0))
-    }
-
     /// Reads the source as `verify` does. If entries are
     /// missing and no snapshot covers them, this function records in `repair` two hints about where those
     /// entries may still be found. The first is the list of missing ranges that `inspect` can still
@@ -449,8 +417,7 @@ impl Job<'_> {
         snapshots: &Proven,
         observer: &mut dyn Observer,
     ) -> Result<Seen, Error> {
-        let needs_other_voters =
-            repair.wholeness() == Wholeness::Holes && !repair.covered_by_snapshot;
+        let needs_other_voters = repair.needs_other_voters();
         let beside: Vec<Finding> =
             snapshots.findings.iter().filter(|it| it.is_error()).cloned().collect();
         let mut account = Account::of(self.salvage);
@@ -464,10 +431,9 @@ impl Job<'_> {
                 Err(error) => {
                     // The source is too damaged to be opened as usual, but the saved entries may name the
                     // members.
-                    if needs_other_voters {
-                        repair.voters = self.saved_voter_count(snapshots)?;
-                    }
+                    let voters = self.voters(None, snapshots, repair)?;
                     return Ok(Seen {
+                        voters,
                         beside,
                         in_source: error.finding().map(as_found).into_iter().collect(),
                         account,
@@ -554,10 +520,10 @@ impl Job<'_> {
             true => findings.is_sound(),
             false => !node.damage.iter().any(is_damage_to_log),
         };
+        let voters = self.voters(Some(&node), snapshots, repair)?;
         if !needs_other_voters {
-            return Ok(Seen { beside, in_source, account });
+            return Ok(Seen { beside, in_source, account, voters });
         }
-        let voters = Cluster::of_nodes([&node], &GroupId::Unnamed).voter_count();
         // The usual reader may begin at a snapshot, although the files have earlier entries.
         if let Some(reach) = opened.store.reach_back().filter(|_| can_find_missing) {
             readable.clear();
@@ -572,22 +538,7 @@ impl Job<'_> {
             }
         }
         repair.left_in_source = readable;
-        let own_id = node.identity.as_ref().map(|identity| identity.id.as_str());
-        let mut memberships = node.logs.iter().filter_map(|log| log.last_known_membership());
-        repair.voters = match voters {
-            Some(1) if memberships.any(|it| self.may_hide_voters(it, own_id)) => None,
-            Some(voters) => Some(voters as u64),
-            None => self.saved_voter_count(snapshots)?,
-        };
-        Ok(Seen { beside, in_source, account })
-    }
-
-    /// Whether a damaged log whose `newest` membership has one voter may be of a larger cluster. A server
-    /// on hashicorp/raft joins without a vote, so a lost entry may have promoted it.
-    fn may_hide_voters(&self, newest: &Membership, own_id: Option<&str>) -> bool {
-        is_hashicorp_format(self.salvage.format())
-            && newest.voter_sets().iter().all(|voters| voters.len() == 1)
-            && newest.has_others_than(own_id)
+        Ok(Seen { beside, in_source, account, voters })
     }
 
     /// Whether the new store lacks no entry, and so has every broken request that the usual reader finds.

@@ -199,6 +199,11 @@ impl Repair {
         missing || !self.lost_files.is_empty()
     }
 
+    /// Whether something is missing that only another voter can have.
+    pub(super) fn needs_other_voters(&self) -> bool {
+        self.wholeness() == Wholeness::Holes && !self.covered_by_snapshot
+    }
+
     /// Whether the term, the vote and the other stable keys are from before the damage.
     #[doc(hidden)]
     pub fn has_older_state(&self) -> bool {

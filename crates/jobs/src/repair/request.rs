@@ -13,8 +13,8 @@ use crate::repair::{
     run_and_examine,
 };
 use crate::store::salvage::Salvage;
-use crate::store::servers::Advisor;
 use crate::store::servers::questions::Need;
+use crate::store::servers::{Advisor, Membership, Voters};
 use crate::store::target::Target;
 use crate::store::{DamagedStore, Format, Level, Recognised, RedbSchema, Snapshots};
 use crate::vfs::{Clock, Fs};
@@ -25,6 +25,9 @@ use crate::vfs::{Clock, Fs};
 pub struct Request<'d> {
     /// Only report; write nothing.
     pub dry_run: bool,
+    /// The operator states that the node is the sole voter of all its groups. This has no effect if
+    /// the files show another voter.
+    pub is_sole_voter: bool,
     pub(crate) salvage: &'d dyn Salvage,
     pub(crate) description: &'d Recognised,
     pub(crate) snapshots: Option<&'d Snapshots>,
@@ -44,6 +47,11 @@ pub struct Repaired {
     pub needs_new_log: bool,
     /// The groups, keys and tables that the new store lacks.
     pub account: Account,
+    /// Whether the node is the sole voter, according to its files and [`Request::is_sole_voter`].
+    pub voters: Voters,
+    /// Whether the node may continue with the new log, if the operator accepts [`Repaired::losses`].
+    /// False if the source needs no repair.
+    pub replaces_source: bool,
     /// Whether the server acknowledges a write only when a state file beside the log has it.
     pub(crate) has_state_file: bool,
 }
@@ -82,6 +90,7 @@ impl<'d> Request<'d> {
         let DamagedStore { salvage, description, snapshots, .. } = damaged;
         Request {
             dry_run: false,
+            is_sole_voter: false,
             salvage: salvage.as_ref(),
             description,
             snapshots: snapshots.as_ref(),
@@ -100,9 +109,9 @@ impl<'d> Request<'d> {
         target: Target,
         observer: &mut dyn Observer,
     ) -> Result<Repaired, Error> {
-        let Request { dry_run, salvage, description, snapshots, redb } = *self;
+        let Request { dry_run, is_sole_voter, salvage, description, snapshots, redb } = *self;
         let job = Job { salvage, snapshots, target, dry_run, redb, fs, clock };
-        let (mut repair, Seen { mut beside, in_source, account }) =
+        let (mut repair, Seen { mut beside, in_source, account, voters }) =
             run_and_examine(job, &description.store, observer)?;
         // The job sees only the log. Add the errors of the data directory, such as a log that is not
         // where its server expects it.
@@ -115,22 +124,27 @@ impl<'d> Request<'d> {
                 beside.push(finding.clone());
             }
         }
-        let is_alone = description.server().and_then(|server| server.files.is_alone);
-        if is_alone.is_some_and(|is_alone| is_alone(fs.as_ref(), description)) {
+        let mut voters = voters.with_statement(is_sole_voter);
+        if voters == Voters::Sole && repair.needs_other_voters() {
             repair.voters = Some(1);
         }
-        let in_state_file = self.covered_by_state_file(&repair, in_source.iter());
+        let is_alone = description.server().and_then(|server| server.files.is_alone);
+        if is_alone.is_some_and(|is_alone| is_alone(fs.as_ref(), description)) {
+            voters = Voters::Sole;
+            repair.voters = Some(1);
+        }
+        let in_state_file = self.covered_by_state_file(&repair, voters, in_source.iter());
         repair.covered_by_snapshot |= in_state_file.is_some();
         repair.other_logs.clone_from(&description.other_logs);
         let mut findings = findings_in_log(salvage, &repair, &in_source);
         findings.extend(beside);
         findings.extend(description.state_copy(fs.as_ref()).filter(|_| repair.misses_entries()));
         Advisor::of(description).advise_all(&mut findings);
-        let rejoin = Rejoin::new(repair.voters.map(|voters| voters == 1), &repair.other_logs);
-        let problem = match account.is_settled() {
-            true => repair.problem(fs.as_ref()),
+        let problem = if account.is_settled() {
+            repair.problem_with(voters, fs.as_ref())
+        } else {
             // No leader sends a node its own vote, or the rows that its state machine has applied.
-            false => Some((Need::Other, Remedy::Rejoin(rejoin))),
+            Some((Need::Other, Remedy::Rejoin(Rejoin::new(voters.is_sole(), &repair.other_logs))))
         };
         let advice = problem.clone().map(|(need, general)| self.advice(&repair, need, general));
         let lacks_only_vote = account.is_settled() && !repair.misses_entries();
@@ -146,7 +160,34 @@ impl<'d> Request<'d> {
                 other => matches!(other, Some((_, Remedy::Rejoin(_)))),
             };
         let has_state_file = self.has_state_file();
-        Ok(Repaired { repair, findings, advice, needs_new_log, account, has_state_file })
+        let replaces_source = !needs_new_log
+            && repair.is_needed()
+            && self.can_continue(&repair, advice.as_ref(), voters);
+        Ok(Repaired {
+            repair,
+            findings,
+            advice,
+            needs_new_log,
+            account,
+            voters,
+            replaces_source,
+            has_state_file,
+        })
+    }
+
+    /// Whether a node that does not have to rejoin may continue with the new log.
+    fn can_continue(&self, repair: &Repair, advice: Option<&Advice>, voters: Voters) -> bool {
+        let remedy = advice.map(|it| &it.remedy);
+        let leader_sends_rest =
+            remedy == Some(&Remedy::StartAfterLeader { has_other_voters: true });
+        let server_starts = repair.broken_rules == 0
+            && matches!(remedy, None | Some(Remedy::RestoreOrContinue))
+            && self.description.server_place.is_none()
+            && !self.description.is_old_copy();
+        self.should_be_replaced(repair)
+            || self.is_last_resort(repair)
+            || leader_sends_rest
+            || (voters == Voters::Sole && server_starts)
     }
 
     fn has_state_file(&self) -> bool {
@@ -172,11 +213,12 @@ impl<'d> Request<'d> {
     fn covered_by_state_file<'f>(
         &self,
         repair: &Repair,
+        voters: Voters,
         mut damage: impl Iterator<Item = &'f Finding>,
     ) -> Option<LogIndex> {
         let is_usable = !repair.rejoin && repair.broken_rules == 0 && repair.beside.is_empty();
         let needs_cover = repair.misses_entries() && !repair.covered_by_snapshot;
-        if !(self.has_state_file() && is_usable && needs_cover) || repair.voters > Some(1) {
+        if !(self.has_state_file() && is_usable && needs_cover) || voters == Voters::Several {
             return None;
         }
         let last = self.snapshot_of_only_voter()?;
@@ -219,7 +261,8 @@ impl<'d> Request<'d> {
         ))
     }
 
-    /// The last entry in the newest sound snapshot of hashicorp/raft, if that has one member.
+    /// The last entry in the newest sound snapshot of hashicorp/raft, if a node that starts on it
+    /// is the sole voter.
     fn snapshot_of_only_voter(&self) -> Option<LogIndex> {
         let Request { description, snapshots, .. } = self;
         let server = description.server()?;
@@ -228,7 +271,10 @@ impl<'d> Request<'d> {
             snapshots.filter(|_| is_plain && server.is_known && server.files.peers.is_some())?;
         let newest =
             snapshots.prove(Level::Quick, &mut |_| ControlFlow::Continue(())).ok()?.newest?;
-        (newest.servers.len() == 1).then_some(newest.index)
+        let own_id = description.ownership.as_ref().and_then(|it| it.node.as_deref());
+        let may_lack_entries = true;
+        let voters = Membership::of_snapshot(&newest)?.voters(own_id, may_lack_entries);
+        (voters.with_statement(self.is_sole_voter) == Voters::Sole).then_some(newest.index)
     }
 
     /// Whether the new log should take the place of the source: if it is complete, or if only the
@@ -285,7 +331,16 @@ impl Repair {
     /// nothing.
     #[doc(hidden)]
     pub fn problem<'f>(&self, fs: &'f dyn Fs) -> Option<(Need<'f>, Remedy)> {
-        let is_only_voter = self.voters.map(|voters| voters == 1);
+        let voters = match self.voters {
+            Some(1) => Voters::Sole,
+            Some(_) => Voters::Several,
+            None => Voters::Unknown,
+        };
+        self.problem_with(voters, fs)
+    }
+
+    fn problem_with<'f>(&self, voters: Voters, fs: &'f dyn Fs) -> Option<(Need<'f>, Remedy)> {
+        let is_only_voter = voters.is_sole();
         let rejoin = Remedy::Rejoin(Rejoin::new(is_only_voter, &self.other_logs));
         if !self.misses_entries() {
             let lacks_only_state = self.wholeness() == Wholeness::Holes;
@@ -302,7 +357,7 @@ impl Repair {
             _ if self.state != "newest" => (Need::Entries, rejoin),
             _ => (
                 Need::Entries,
-                Remedy::StartAfterLeader { has_other_voters: self.voters.is_some() },
+                Remedy::StartAfterLeader { has_other_voters: voters == Voters::Several },
             ),
         })
     }

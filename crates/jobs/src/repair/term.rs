@@ -5,17 +5,37 @@
 
 use std::path::Path;
 
+use crate::copy::BatchWriter;
 use crate::event::{Meter, Observer, Phase};
 use crate::model::{ByteOrder, GroupId, LogState, SharedBytes, StableValue, Term};
 use crate::repair::outcome::state_word;
 use crate::repair::{Error, Job, Repair};
-use crate::store::Recognised;
+use crate::store::open::{SinkOptions, create_sink};
 use crate::store::salvage::StateOrigin;
 use crate::store::snapshots::{Proven, is_hashicorp_format};
+use crate::store::target::Target;
+use crate::store::{Format, Recognised};
 
 const KEY: &[u8] = b"CurrentTerm";
 /// No cluster has had so many elections. Such a term is damage, and must remain an error.
 const IMPLAUSIBLE: Term = Term(1 << 32);
+
+/// Publishes a log of hashicorp/raft that has no entries, and `term` as its current term. A sole voter
+/// starts on such a log with the data of its snapshot.
+pub(crate) fn write_empty_log(format: Format, term: Term, target: Target) -> Result<(), Error> {
+    let mut state = LogState::default();
+    set_term(&mut state, term);
+    let mut writer = BatchWriter::new(create_sink(format, target, &SinkOptions::default())?);
+    writer.sink().begin_group(&GroupId::Unnamed, &state)?;
+    writer.seal()?.publish()?;
+    Ok(())
+}
+
+fn set_term(state: &mut LogState, term: Term) {
+    let bytes = SharedBytes::from(&term.0.to_be_bytes()[..]);
+    state.stable.insert(KEY.to_vec(), StableValue { bytes, integer: Some(ByteOrder::Big) });
+    state.hard.term = Some(term);
+}
 
 impl Job<'_> {
     /// The current term of the new log, if the saved one is lost or too low.
@@ -60,17 +80,18 @@ impl Job<'_> {
         // One of several voters learns the term from the others, unless a `peers.json` replaces them.
         // And only its low term shows `verify` and `compare` that it has lost its vote.
         let is_recovered = self.snapshots.is_some_and(|it| it.recovery_servers().is_some());
-        let has_others = !is_recovered && self.saved_voter_count(snapshots)? > Some(1);
-        Ok(highest.filter(|_| !has_others))
+        let members = self.saved_membership(group, snapshots)?;
+        if !is_recovered && members.is_some_and(|it| it.voter_count() > 1) {
+            return Ok(None);
+        }
+        Ok(highest)
     }
 
     /// The state of `group` in the new log.
     pub(super) fn new_state(&self, group: &GroupId, raised: Option<Term>) -> LogState {
         let mut state = self.salvage.state(group);
         if let Some(term) = raised {
-            let bytes = SharedBytes::from(&term.0.to_be_bytes()[..]);
-            state.stable.insert(KEY.to_vec(), StableValue { bytes, integer: Some(ByteOrder::Big) });
-            state.hard.term = Some(term);
+            set_term(&mut state, term);
         }
         state
     }

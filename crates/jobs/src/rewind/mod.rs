@@ -65,6 +65,9 @@ pub struct Request {
     pub bases: Vec<PathBuf>,
     /// The node's id, if its files do not record it.
     pub member: Option<String>,
+    /// The operator states that the node is the sole voter. This has no effect if the files show
+    /// another voter.
+    pub is_sole_voter: bool,
     /// How the stores are opened.
     pub open: OpenOptions,
     /// How the node's files are caught, if its server may be running.
@@ -87,6 +90,7 @@ impl Request {
             open,
             live,
             scratch: std::env::temp_dir(),
+            is_sole_voter: false,
             is_in_place: false,
         }
     }
@@ -150,7 +154,7 @@ impl Request {
         let skipped = if let Cut::Skip(index) = self.cut { Some(index) } else { None };
         let chain = Chain::of(&own, &bases, skipped, observer)
             .map_err(|error| history::explain_restore(error, &own, &bases))?;
-        let plan = Plan::of(self.cut, server, &chain, observer)?;
+        let plan = Plan::of(self, server, &chain, observer)?;
         beyond::refuse_loss(&plan)?;
         let mut rewound = Rewound::of(&plan, observer)?;
         rewound.needs_stop = plan.replaces_node() && self.live.is_some() && !own.is_backup;

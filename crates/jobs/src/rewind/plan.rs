@@ -1,12 +1,13 @@
 //! Decides which state and which entries the new node gets. Nothing is written here.
 
 use crate::event::{EntryCount, Meter, Observer, Phase};
-use crate::model::{Entry, EntryKind, Finding, IndexRange, LogIndex, Rule, Suffrage};
+use crate::model::{Entry, EntryKind, Finding, IndexRange, LogId, LogIndex, Rule};
 use crate::rewind::chain::Chain;
 use crate::rewind::indexes::{after, next, previous};
 use crate::rewind::input::{Input, State};
-use crate::rewind::{Cut, Error, Refusal, chunks, own_layout, procedures, skip, until};
+use crate::rewind::{Cut, Error, Refusal, Request, chunks, own_layout, procedures, skip, until};
 use crate::store::servers::undo::{Deletion, Undo};
+use crate::store::servers::{Membership, Voters};
 use crate::store::{Owner, StoreError};
 
 /// What is written.
@@ -29,15 +30,18 @@ pub(super) struct Plan<'p> {
     pub unsaved_keys: Option<&'static str>,
     /// Whether the cut lies at a hole or at the end of the log, and so undoes nothing by choice.
     keeps_what_it_can: bool,
+    /// See [`Request::is_sole_voter`].
+    is_sole_voter: bool,
 }
 
 impl<'p> Plan<'p> {
     pub fn of(
-        cut: Cut,
+        request: &Request,
         server: Owner,
         chain: &'p Chain<'p>,
         observer: &mut dyn Observer,
     ) -> Result<Plan<'p>, Error> {
+        let Request { cut, is_sole_voter, .. } = *request;
         let (undo, end) = (server.operation.undo.ok_or(Error::OtherServer)?, chain.node.last());
         let (cut, skipped) = match cut {
             Cut::Before(index) => (index, None),
@@ -109,13 +113,15 @@ impl<'p> Plan<'p> {
             deletions,
             unsaved_keys,
             keeps_what_it_can: skipped.is_none() && !chain.has(cut),
+            is_sole_voter,
         })
     }
 
     /// Whether it is to take the place of an only member that has lost its state or entries.
     pub fn is_rebuild(&self) -> bool {
         let node = self.node();
-        let is_only_member = node.summary().and_then(|log| log.is_only_voter()) == Some(true);
+        let voters = node.summary().map_or(Voters::Unknown, |log| log.voters(None));
+        let is_only_member = voters.with_statement(self.is_sole_voter) == Voters::Sole;
         let has_lost_state = node.states.iter().all(|state| state.files.is_none());
         let keeps_all = self.skipped.is_none() && self.last == node.last();
         let renews_database =
@@ -141,18 +147,24 @@ impl<'p> Plan<'p> {
     /// Whether any source shows another voter, or lost entries may hide one.
     pub fn has_other_voters(&self) -> bool {
         let members = self.chain.log_with_members().and_then(|log| log.last_known_membership());
-        let in_log = members.is_some_and(|it| it.voter_sets().iter().any(|set| set.len() > 1));
-        let is_state_newer = members.is_none_or(|it| it.since.index <= self.state.index);
-        let of_state = self.state.members.iter().filter(|it| it.suffrage == Suffrage::Voter);
         // A new layout has a new cluster id, so the members of the old cluster ignore it.
         let keeps_cluster = self.undo.own_layout.is_none();
         let node = self.node();
         let lacks_entries = self.last < node.last_known() || self.may_lack_end();
+        let may_hide_voters = keeps_cluster && self.keeps_what_it_can && lacks_entries;
         let own_id = node.log.as_ref().and_then(|(_, it)| Some(it.identity.as_ref()?.id.as_str()));
-        let may_be_hidden = self.keeps_what_it_can
-            && lacks_entries
-            && members.is_some_and(|it| it.has_others_than(own_id));
-        in_log || (keeps_cluster && ((is_state_newer && of_state.count() > 1) || may_be_hidden))
+        let voters =
+            |it: &Membership| it.voters(own_id, may_hide_voters).with_statement(self.is_sole_voter);
+        let in_log = members.map(voters);
+        let is_state_newer = members.is_none_or(|it| it.since.index <= self.state.index);
+        let of_state = Membership {
+            since: LogId { index: self.state.index, term: self.state.term.unwrap_or_default() },
+            servers: self.state.members.clone(),
+            joint: Vec::new(),
+        };
+        in_log == Some(Voters::Several)
+            || (may_hide_voters && in_log == Some(Voters::Unknown))
+            || (keeps_cluster && is_state_newer && voters(&of_state) == Voters::Several)
     }
 
     /// Whether the node's log has damage that neither a hole nor an earlier index explains, so that it may

@@ -55,13 +55,17 @@ impl Log {
         self.membership.as_ref().or(self.earlier.first())
     }
 
-    /// Whether the node is the only member. `None` if no membership could be read.
+    /// Whether the node with the id `own_id` is the sole voter of this group.
+    pub fn voters(&self, own_id: Option<&str>) -> Voters {
+        let Some(membership) = &self.membership else { return Voters::Unknown };
+        let may_lack_entries = self.is_damaged || !self.gaps().is_empty();
+        membership.voters(own_id, may_lack_entries)
+    }
+
+    /// [`Log::voters`] for a node whose id is not known.
     #[doc(hidden)]
     pub fn is_only_voter(&self) -> Option<bool> {
-        let membership = self.membership.as_ref()?;
-        let has_other_voters = membership.voter_sets().iter().any(|voters| voters.len() > 1);
-        // Beside one voter, this node may be the one without a vote.
-        (has_other_voters || membership.servers.len() == 1).then_some(!has_other_voters)
+        self.voters(None).is_sole()
     }
 
     /// Term and index of the last entry, by which an election compares logs. If the snapshot is
@@ -104,6 +108,53 @@ impl Log {
     }
 }
 
+/// Whether a node decides alone what its cluster commits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Voters {
+    /// The node is the sole voter, so no leader can send it what it has lost.
+    Sole,
+    /// Another node votes. This node may be a voter or a learner.
+    Several,
+    /// The files do not show which of the two is true.
+    Unknown,
+}
+
+impl Voters {
+    /// The name in JSON output: `sole`, `several` or `unknown`.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Voters::Sole => "sole",
+            Voters::Several => "several",
+            Voters::Unknown => "unknown",
+        }
+    }
+
+    /// Adds the operator's statement. The files need not prove it, but they may contradict it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_statement(self, is_sole_voter: bool) -> Voters {
+        if is_sole_voter && self == Voters::Unknown { Voters::Sole } else { self }
+    }
+
+    /// A node with several groups is the sole voter only if that is true in every group.
+    #[doc(hidden)]
+    pub fn of_groups(groups: impl IntoIterator<Item = Voters>) -> Voters {
+        let both = |a, b| match (a, b) {
+            (Voters::Several, _) | (_, Voters::Several) => Voters::Several,
+            (Voters::Sole, Voters::Sole) => Voters::Sole,
+            _ => Voters::Unknown,
+        };
+        groups.into_iter().reduce(both).unwrap_or(Voters::Unknown)
+    }
+
+    /// `None` if unknown.
+    #[doc(hidden)]
+    pub fn is_sole(self) -> Option<bool> {
+        (self != Voters::Unknown).then_some(self == Voters::Sole)
+    }
+}
+
 /// The members of a cluster from some entry on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Membership {
@@ -123,6 +174,32 @@ impl Membership {
         let since = LogId { index: snapshot.membership_index, term: snapshot.term };
         let servers = snapshot.servers.clone();
         (!servers.is_empty()).then_some(Membership { since, servers, joint: Vec::new() })
+    }
+
+    /// Whether the node with the id `own_id` is the sole voter. A server joins as a learner, so if
+    /// the log `may_lack_entries`, a lost entry may have promoted any learner.
+    pub fn voters(&self, own_id: Option<&str>, may_lack_entries: bool) -> Voters {
+        if self.voter_count() > 1 {
+            return Voters::Several;
+        }
+        let Some(voter) = self.voter_sets().into_iter().flatten().next() else {
+            return Voters::Unknown;
+        };
+        let is_member = |id: &str| self.servers.iter().any(|server| server.id == id);
+        match own_id {
+            Some(id) if id != voter && is_member(id) => Voters::Several,
+            // The node may have joined later, or its id may have been changed.
+            Some(id) if id != voter && self.has_ids() => Voters::Unknown,
+            _ if self.servers.len() == 1 => Voters::Sole,
+            Some(id) if id == voter && !may_lack_entries => Voters::Sole,
+            _ => Voters::Unknown,
+        }
+    }
+
+    /// The number of voters, including the old ones during joint consensus.
+    #[doc(hidden)]
+    pub fn voter_count(&self) -> usize {
+        self.voter_sets().into_iter().flatten().collect::<BTreeSet<_>>().len()
     }
 
     /// Whether it has several members, with or without a vote, or one that is not `own_id`.

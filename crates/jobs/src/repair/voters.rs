@@ -1,0 +1,95 @@
+//! Finds out whether a damaged node is the sole voter of its cluster.
+
+use std::collections::BTreeMap;
+
+use crate::decode;
+use crate::model::{EntryKind, GroupId};
+use crate::node::{Cluster, Membership, NodeState};
+use crate::repair::{Error, Job, Repair, rule_check};
+use crate::store::open::{SinkOptions, memberships, profile};
+use crate::store::redb::described::RecordedLayout;
+use crate::store::servers::Voters;
+use crate::store::snapshots::Proven;
+
+impl Job<'_> {
+    /// The voters of all groups together. `node` is the source as the usual reader sees it, if that
+    /// can open it. Records their number in `repair`, if the node needs other voters.
+    pub(super) fn voters(
+        &self,
+        node: Option<&NodeState>,
+        snapshots: &Proven,
+        repair: &mut Repair,
+    ) -> Result<Voters, Error> {
+        let own_id = node.and_then(|it| it.identity.as_ref()).map(|it| it.id.as_str());
+        let logs = node.iter().flat_map(|it| &it.logs);
+        let logs: BTreeMap<_, _> = logs.map(|log| (&log.group, log)).collect();
+        let may_lack_entries = repair.misses_entries() && !repair.covered_by_snapshot;
+        let groups = self.salvage.groups();
+        let mut of_groups = Vec::new();
+        for group in &groups {
+            let log = logs.get(group);
+            let mut newest = log.and_then(|log| log.membership.clone());
+            let mut is_replaced = false;
+            // A `peers.json` replaces the membership in the log.
+            if *group == GroupId::Unnamed {
+                let cluster = Cluster::of_nodes(node, group);
+                (newest, is_replaced) = (cluster.membership, cluster.is_replaced);
+            }
+            // A salvage finds entries that the usual reader does not, and the reverse.
+            if newest.is_none() || (!is_replaced && log.is_some_and(|log| log.is_damaged)) {
+                let saved = self.saved_membership(group, snapshots)?;
+                newest = saved.into_iter().chain(newest).max_by_key(|it| it.since.index);
+            }
+            let Some(newest) = newest else {
+                of_groups.push(Voters::Unknown);
+                continue;
+            };
+            let voters = newest.voters(own_id, may_lack_entries);
+            // A learner must not report its leader as a count of 1, which means that it is alone.
+            let count = newest.voter_count() as u64;
+            let is_count_clear = count > 1 || voters == Voters::Sole;
+            if groups.len() == 1 && repair.needs_other_voters() && is_count_clear {
+                repair.voters = Some(count);
+            }
+            of_groups.push(voters);
+        }
+        Ok(Voters::of_groups(of_groups))
+    }
+
+    /// The newest membership in the saved entries of `group`, or in the newest snapshot.
+    pub(super) fn saved_membership(
+        &self,
+        group: &GroupId,
+        snapshots: &Proven,
+    ) -> Result<Option<Membership>, Error> {
+        let state = rule_check::state_with_snapshot(self.salvage.state(group), group, snapshots);
+        let profile = profile(self.salvage.format(), &SinkOptions::default());
+        let dialect = profile.map(|profile| memberships(&state, profile).dialect);
+        let dialect = dialect.unwrap_or_default();
+        let layout = RecordedLayout::of(&state);
+        let mut newest = match group {
+            GroupId::Unnamed => snapshots.newest.as_ref().and_then(Membership::of_snapshot),
+            _ => None,
+        };
+        let mut changed = None;
+        for located in self.salvage.entries(group)? {
+            let entry = located?.entry;
+            if matches!(entry.kind, EntryKind::ConfChange | EntryKind::ConfChangeV2) {
+                changed = Some(entry.index);
+            }
+            // In a log that is read by a layout, the payload is the whole row.
+            let in_row = layout.as_ref().and_then(|layout| layout.payload_of(&entry));
+            let (members, dialect) = match &in_row {
+                Some((payload, dialect)) => (&**payload, *dialect),
+                None => (decode::membership_bytes(dialect, &entry), dialect),
+            };
+            let Some(found) = decode::membership(dialect, entry.kind, members) else { continue };
+            if newest.as_ref().is_none_or(|newest| newest.since.index < entry.index) {
+                let (servers, joint) = (found.servers, found.joint);
+                newest = Some(Membership { since: entry.id(), servers, joint });
+            }
+        }
+        // A `ConfChange` entry holds a change, not the full membership, and is not applied here.
+        Ok(newest.filter(|newest| changed <= Some(newest.since.index)))
+    }
+}
