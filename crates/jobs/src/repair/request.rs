@@ -273,7 +273,7 @@ impl<'d> Request<'d> {
             snapshots.prove(Level::Quick, &mut |_| ControlFlow::Continue(())).ok()?.newest?;
         let own_id = description.ownership.as_ref().and_then(|it| it.node.as_deref());
         let may_lack_entries = true;
-        let voters = Membership::of_snapshot(&newest)?.voters(own_id, may_lack_entries);
+        let voters = Membership::of_snapshot(&newest)?.voters_for(own_id, may_lack_entries);
         (voters.with_statement(self.is_sole_voter) == Voters::Sole).then_some(newest.index)
     }
 

@@ -44,7 +44,7 @@ impl Job<'_> {
                 of_groups.push(Voters::Unknown);
                 continue;
             };
-            let voters = newest.voters(own_id, may_lack_entries);
+            let voters = newest.voters_for(own_id, may_lack_entries);
             // A learner must not report its leader as a count of 1, which means that it is alone.
             let count = newest.voter_count() as u64;
             let is_count_clear = count > 1 || voters == Voters::Sole;

@@ -154,7 +154,7 @@ impl<'p> Plan<'p> {
         let may_hide_voters = keeps_cluster && self.keeps_what_it_can && lacks_entries;
         let own_id = node.log.as_ref().and_then(|(_, it)| Some(it.identity.as_ref()?.id.as_str()));
         let voters =
-            |it: &Membership| it.voters(own_id, may_hide_voters).with_statement(self.is_sole_voter);
+            |it: &Membership| it.voters_for(own_id, may_hide_voters).with_statement(self.is_sole_voter);
         let in_log = members.map(voters);
         let is_state_newer = members.is_none_or(|it| it.since.index <= self.state.index);
         let of_state = Membership {

@@ -59,7 +59,7 @@ impl Log {
     pub fn voters(&self, own_id: Option<&str>) -> Voters {
         let Some(membership) = &self.membership else { return Voters::Unknown };
         let may_lack_entries = self.is_damaged || !self.gaps().is_empty();
-        membership.voters(own_id, may_lack_entries)
+        membership.voters_for(own_id, may_lack_entries)
     }
 
     /// [`Log::voters`] for a node whose id is not known.
@@ -178,7 +178,7 @@ impl Membership {
 
     /// Whether the node with the id `own_id` is the sole voter. A server joins as a learner, so if
     /// the log `may_lack_entries`, a lost entry may have promoted any learner.
-    pub fn voters(&self, own_id: Option<&str>, may_lack_entries: bool) -> Voters {
+    pub fn voters_for(&self, own_id: Option<&str>, may_lack_entries: bool) -> Voters {
         if self.voter_count() > 1 {
             return Voters::Several;
         }
