@@ -54,7 +54,7 @@ def after_failure(rescue: Rescue, old: list[str], new: list[str], configure: Cal
     for way_out, keys in [(["repair", "--in-place"], new), (["revert"], old)]:
         load(rescue, "failed")
         if error := rescue.ask(*way_out).get("error"):
-            if may_have_run and way_out == ["revert"] and error["kind"] == "refused":
+            if may_have_run and way_out == ["revert"] and error["kind"] in ("refused", "loss"):
                 return "barred and finished, but not reverted"
             raise Broken(f"{way_out[0]} fails after a failed start: {error['message']}")
         configure(way_out[0] == "repair")

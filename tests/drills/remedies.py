@@ -9,6 +9,8 @@ import subprocess
 from scene import Scene
 from tools import Broken, apply_command, commands_of, raftlog, start_of
 
+# The scene's backup of node 1, from the stage.
+BACKUP = "../backup.tar.gz"
 # After these remedies the node's own files are given up.
 GIVING_UP = ("rejoin", "rejoin-swarm", "add-member-again", "restore-file", "restore-log", "restore-snapshot", "restore-backup")
 # After these the node goes on without the entries that they list, unless a backup has more.
@@ -21,6 +23,17 @@ REBUILT = re.compile(r"^The rebuilt node will not contain any writes after entry
 def number_in(step: dict, sentence: re.Pattern[str]) -> int | None:
     found = sentence.search(step["say"] or "")
     return int(found[1]) if found else None
+
+
+def advice_of(report: dict, has_backup: bool, is_alone: bool) -> dict:
+    """The best option whose needs the operator can meet, or else the report's remedy. Empty if there is neither."""
+    can_meet = {"base": has_backup, "sole-voter": is_alone}
+    for store in (report["result"] or {}).get("stores") or []:
+        for option in store.get("options", []):
+            if all(can_meet.get(it, True) for it in option["needs"]):
+                return option
+    of_findings = (it["remedy"] for it in report["findings"] if it.get("remedy") and it["severity"] != "info")
+    return start_of(report).get("remedy") or next(of_findings, {})
 
 
 def consent_of(report: dict) -> str | None:
@@ -53,7 +66,7 @@ class Operator:
 
     def report_of(self, command: str) -> dict:
         """Runs a printed command of raftlog. One that repeats the operator's own has `--json` already."""
-        command = command.replace("--base BACKUP", "--base ../backup.tar.gz")
+        command = command.replace("--base BACKUP", f"--base {BACKUP}")
         return json.loads(self.shell(command if "--json" in command.split() else f"{command} --json"))
 
     def attempt(self, command: str) -> dict:
@@ -166,7 +179,7 @@ class Operator:
         """The last resort of an only voter. The remedy has said that it loses the later writes."""
         self.done.append("backup")
         shutil.rmtree(self.cluster.data(1))
-        self.ask("restore", "../backup.tar.gz", self.path)
+        self.ask("restore", BACKUP, self.path)
         self.cluster.hand_over(self.cluster.data(1))
         self.lost.append((self.scene.backup_end + 1, math.inf))
         self.start()

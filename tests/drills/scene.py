@@ -10,7 +10,7 @@ import threading
 from dataclasses import dataclass
 from pathlib import Path
 
-from servers import SERVERS
+from servers import EXAMPLES, SERVERS
 from servers.cluster import wait
 from tools import copy, raftlog
 
@@ -35,7 +35,7 @@ class Scene:
         self.shape, self.root = shape, root
         self.stage, self.whole, self.older = root / "stage", root / "whole", root / "older"
         self.stage.mkdir(parents=True)
-        self.cluster = SERVERS[shape.server](self.stage, port, shape.size, shape.is_trimmed)
+        self.cluster = (SERVERS | EXAMPLES)[shape.server](self.stage, port, shape.size, shape.is_trimmed)
         self.acknowledged: list[str] = []
         self.index_of: dict[str, int] = {}
         self.backup_end = 0

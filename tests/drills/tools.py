@@ -76,5 +76,7 @@ def digests(top: Path) -> dict[str, str]:
     for directory, folders, names in os.walk(top, followlinks=True):
         folders[:] = [it for it in folders if it != ".raftlog"]
         for file in (Path(directory, name) for name in names):
-            found[str(file.relative_to(top))] = f"{file.stat().st_size} {hashlib.sha1(used(file)).hexdigest()}"
+            # A placeholder may be a symbolic link to nothing.
+            digest = f"{file.stat().st_size} {hashlib.sha1(used(file)).hexdigest()}" if file.exists() else os.readlink(file)
+            found[str(file.relative_to(top))] = digest
     return found

@@ -4,6 +4,7 @@ from .cluster import Cluster
 from .dkron import Dkron
 from .dqlite import Dqlite
 from .etcd import Etcd34, Etcd35, Etcd36, Etcd37
+from .example import ExampleOnFastLog, ExampleOnRedb
 from .hashicorp import Consul, Nomad, Vault
 from .lxd import Lxd
 from .sofajraft import SofaJraft
@@ -23,3 +24,5 @@ SERVERS: dict[str, type[Cluster]] = {
     "lxd": Lxd,
     "swarm": Swarm,
 }
+# raftlog knows the logs of these applications, but cannot predict whether they start.
+EXAMPLES: dict[str, type[Cluster]] = {"kv-redb": ExampleOnRedb, "kv-fastlog": ExampleOnFastLog}

@@ -39,6 +39,9 @@ class Cluster:
     """The nodes 1 to `size`, whose files are in `root/n1` and so on."""
 
     program = ""
+    stdin = subprocess.DEVNULL
+    # The file or folder of its log, in the data directory.
+    log = ""
     # Where in `n1` the directory is that an operator gives to raftlog.
     subdirectory = ""
     # How the server says that it has started, with or without a leader.
@@ -188,7 +191,7 @@ class Cluster:
         with open(self.root / f"n{node}.out", "wb") as output:
             self.processes[node] = subprocess.Popen(
                 [*self.command(node), *flags],
-                stdin=subprocess.DEVNULL,
+                stdin=self.stdin,
                 stdout=output,
                 stderr=output,
                 env=self.environment(),

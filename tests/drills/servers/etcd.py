@@ -35,6 +35,7 @@ class Etcd(Cluster):
     release = ""
     # The releases from which a cluster can come to this one.
     older = newer = ""
+    log = "member/wal"
     store = "member/snap/db"
     status = "/version"
     pasts_of_one = ("plain", "restored", "recovered", "rebuilt", "with-learner", "removed")

@@ -10,6 +10,7 @@ from .cluster import THRESHOLD, TRAILING, Cluster, value_of, wait
 
 
 class HashiCorp(Cluster):
+    log = "raft/raft.db"
     # Only their paid editions have learners.
     pasts_of_one = ("plain", "restored", "recovered")
     pasts_of_three = ("plain", "restored", "recovered", "removed", "received")
@@ -111,6 +112,7 @@ class Consul(HashiCorp):
 
 class Nomad(HashiCorp):
     program = "nomad"
+    log = "server/raft/raft.db"
     status = "/v1/agent/members"
     snapshot_api = ("PUT", "/v1/operator/snapshot")
     force_leave = "/v1/agent/force-leave?node=n{}.global"
