@@ -138,7 +138,7 @@ class Run:
         operator.has_backup = False
         end = operator.rescue()
         operator.has_backup = self.plan.has_backup
-        if end is not End.START or not operator.changes:
+        if not operator.changes:
             return
         if not self.start(end):
             raise Violation("dead end", "the server does not work after the repair")

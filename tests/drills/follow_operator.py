@@ -12,10 +12,11 @@ from tools import Broken, digests
 
 # These commands decide or change something. The output of any other command has no steps to follow.
 DECIDING = ("verify", "repair", "rewind", "restore", "revert", "apply", "migrate", "compact")
-LOSSLESS = ("nothing", "torn-write", "own-copy")
+LOSSLESS = ("nothing", "torn-write", "vote", "own-copy")
 PLACEHOLDER = re.compile(r" [A-Z][A-Z_]+( |\.|$)")
 IF_SOLE = re.compile(r"if this is (a single-node cluster|the sole voter)", re.IGNORECASE)
 RESTORE = re.compile(r"restore .*backup|backup.*restore it|needs a backup", re.IGNORECASE)
+CONSENT = re.compile(r"--allow-loss($| -|[ =]\S*entries)")
 MOST_CHANGES = 6
 
 
@@ -34,6 +35,14 @@ class End(Enum):
     START = "start the node"
     REJOIN = "let the node rejoin"
     NO_BACKUP = "restore a backup, but there is none"
+
+
+def steps_of(report: dict) -> list[dict]:
+    """The steps under `next`, or else the hint of the error."""
+    hint = (report["error"] or {}).get("hint")
+    if report.get("next") or not hint:
+        return report.get("next") or []
+    return [{"say": None, "command": hint} if hint.startswith("raftlog ") else {"say": hint, "command": None}]
 
 
 class Follower(Operator):
@@ -71,12 +80,12 @@ class Follower(Operator):
             lines.append(f"error: {report['error']['message']}")
         if advice := self.advice(report):
             lines.append(f"advice: {advice['name']}, loses {advice['loses']} {advice['lost']}")
-        lines += ["next: " + ": ".join(filter(None, [it["say"], it["command"]])) for it in report.get("next") or []]
+        lines += ["next: " + ": ".join(filter(None, [it["say"], it["command"]])) for it in steps_of(report)]
         self.transcript += [f"  {it}" for it in lines]
         return report
 
     def advice(self, report: dict) -> dict:
-        return advice_of(report, has_backup=self.has_backup, is_alone=self.scene.is_alone)
+        return advice_of(report, self.scene.is_alone)
 
     def rescue(self) -> End:
         """Follows `verify`, again after each change, until only the server's own steps are left."""
@@ -113,11 +122,20 @@ class Follower(Operator):
         reports = [*earlier, report]
         if self.advice(report).get("name") == "new-member" and not self.scene.is_alone:
             return End.REJOIN
-        for step in report.get("next") or []:
-            following = self.command_of(step)
-            if following and (end := self.pursue(following, reports)):
+        points_back = False
+        for following in filter(None, map(self.command_of, steps_of(report))):
+            if following.startswith("raftlog verify ") and self.visit(following) in self.seen:
+                # The operator has just read that report, and first looks for another step.
+                points_back = True
+            elif end := self.pursue(following, reports):
                 return end
-        return self.without_command(reports)
+        end = self.without_command(reports)
+        if "--base" in command.split() and report["error"] and end in (None, End.START):
+            # The backup is of no use, and the report that asked for it has further steps.
+            return None
+        if end is None and points_back:
+            raise Violation("circle", f"`{command}` only points back to `verify`")
+        return end
 
     def command_of(self, step: dict) -> str | None:
         """The command of a step, if the step applies to this cluster."""
@@ -140,13 +158,14 @@ class Follower(Operator):
     def without_command(self, reports: list[dict]) -> End | None:
         """What the last report tells the operator to do by hand."""
         report = reports[-1]
-        advice, steps = self.advice(report), report.get("next") or []
+        advice, steps = self.advice(report), steps_of(report)
         name, kind = advice.get("name"), advice.get("kind")
         said = "\n".join(it["say"] or "" for it in steps)
         gives_up = kind == "rejoin" or name in GIVING_UP
         is_sound = report["command"] == "verify" and report["exit_code"] in (0, 3) and not gives_up
         waits_for_leader = name == "start-after-leader" and not self.scene.is_alone
-        if kind == "start" or name in GOING_ON or is_sound or waits_for_leader:
+        goes_on = name in GOING_ON and kind in (None, "manual")
+        if kind == "start" or goes_on or is_sound or waits_for_leader:
             self.note_announced([report], is_lossy=advice.get("loses", "nothing") not in LOSSLESS)
             return End.START
         if not self.scene.is_alone:
@@ -160,7 +179,7 @@ class Follower(Operator):
 
     def note_change(self, command: str, earlier: list[dict]) -> None:
         words = command.split()
-        has_consent = "--allow-loss" in words
+        has_consent = bool(CONSENT.search(command))
         self.has_consented |= has_consent
         self.done.append(words[1])
         if words[1] == "revert" or any(self.advice(it).get("kind") == "revert" for it in earlier):
@@ -168,10 +187,12 @@ class Follower(Operator):
             self.lost = self.changes.pop() if self.changes else []
             return
         self.changes.append(self.lost[:])
-        if words[1] != "restore":
-            self.note_announced(earlier, is_lossy=has_consent)
-        elif has_consent or any(self.advice(it).get("loses", "nothing") not in LOSSLESS for it in earlier):
-            self.lost.append((self.scene.backup_end + 1, math.inf))
+        if words[1] == "restore":
+            # A node without any data needs no consent, but the advice to restore it has named the loss.
+            if has_consent or earlier:
+                self.lost.append((self.scene.backup_end + 1, math.inf))
+        elif has_consent:
+            self.note_announced(earlier, is_lossy=True)
 
     def note_announced(self, reports: list[dict], is_lossy: bool) -> None:
         """A loss without indexes may be that of any entry."""

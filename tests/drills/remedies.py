@@ -25,13 +25,15 @@ def number_in(step: dict, sentence: re.Pattern[str]) -> int | None:
     return int(found[1]) if found else None
 
 
-def advice_of(report: dict, has_backup: bool, is_alone: bool) -> dict:
-    """The best option whose needs the operator can meet, or else the report's remedy. Empty if there is neither."""
-    can_meet = {"base": has_backup, "sole-voter": is_alone}
-    for store in (report["result"] or {}).get("stores") or []:
-        for option in store.get("options", []):
-            if all(can_meet.get(it, True) for it in option["needs"]):
-                return option
+def options_of(report: dict) -> list[dict]:
+    """The ranked options in a report of `verify`."""
+    return [it for store in (report["result"] or {}).get("stores") or [] for it in store.get("options") or []]
+
+
+def advice_of(report: dict, is_alone: bool) -> dict:
+    """The first option for a cluster of this size, or else the report's remedy. Empty if there is neither."""
+    if options := options_of(report):
+        return next((it for it in options if is_alone and it["needs"] == ["sole-voter"]), options[0])
     of_findings = (it["remedy"] for it in report["findings"] if it.get("remedy") and it["severity"] != "info")
     return start_of(report).get("remedy") or next(of_findings, {})
 
