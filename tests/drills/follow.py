@@ -7,6 +7,7 @@ import argparse
 import random
 import re
 import shutil
+import socket
 import sys
 import tempfile
 import textwrap
@@ -23,7 +24,7 @@ from remedies import BACKUP
 from scene import Scene, Shape
 from servers import EXAMPLES, SERVERS
 from servers.cluster import PORTS, wait
-from tools import copy
+from tools import copy, start_of
 from troubles import delete
 
 # The servers, each with the formats to which its log is converted by mistake.
@@ -182,14 +183,21 @@ class Run:
         if self.has_later_write and not operator.has_consented and not self.cluster.has(1, "later"):
             raise Violation("unannounced loss", "the write after the change is lost without consent")
         self.cluster.kill()
-        for flag, accepted in [("", (0, 3)), (" --before-start", (0,))]:
-            if operator.run(f"raftlog verify {self.path}{flag}")["exit_code"] not in accepted:
-                raise Violation("false alarm", f"`verify{flag}` fails, although the server works")
+        self.judge_alarms()
         if missing and operator.done and self.plan.fault != "older-backup":
             scene.set_stage(self.evidence / "stage")
             if (unchanged := self.served_by_force()) > set(served):
                 raise Violation("needless loss", f"the unchanged node serves {len(unchanged)} writes")
         return "undetectable loss" if silent else "rescued"
+
+    def judge_alarms(self) -> None:
+        verified = self.operator.run(f"raftlog verify {self.path}")
+        # A damaged file that the server does not need, such as an old snapshot, is still there.
+        is_harmless = not self.operator.done and start_of(verified)["answer"] == "yes"
+        if verified["exit_code"] not in (0, 3) and not is_harmless:
+            raise Violation("false alarm", "`verify` fails, although the server works")
+        if self.operator.run(f"raftlog verify {self.path} --before-start")["exit_code"]:
+            raise Violation("false alarm", "`verify --before-start` fails, although the server works")
 
     def judge_surrender(self) -> str:
         """Asking for a backup is a dead end if the node's own files still make a working server."""
@@ -237,11 +245,14 @@ def play(plans: list[Plan], root: Path, port: int, options: argparse.Namespace) 
     """Builds the scene that these runs share, and plays them."""
     scene = Scene(plans[0].shape, root, port)
     try:
+        # Another program on one of the ports must not get the requests of the drill.
+        for number in range(port, port + PORTS):
+            socket.create_server(("127.0.0.1", number)).close()
         scene.cluster.found()
         scene.live_on()
         return [report(Run(scene, it, options.seed), options) for it in plans]
     except Exception:  # noqa: BLE001 - the same for a scene
-        print(f"{scene.shape}: BROKEN: the scene cannot be built\n{traceback.format_exc()}", flush=True)
+        print(f"{scene.shape}: BROKEN: the scene cannot be built{keep(root, str(scene.shape), options)}\n{traceback.format_exc()}", flush=True)
         return ["not run"] * len(plans)
     finally:
         scene.cluster.kill()
@@ -256,7 +267,7 @@ def main() -> bool:
     parser.add_argument("--only", default="", help="only those of the runs that match, such as '^17 ' or 'consul 1.*torn'")
     parser.add_argument("--keep", type=Path, help="a directory for the nodes, backups and transcripts of failed runs")
     parser.add_argument("--verbose", action="store_true", help="print the transcript of every run")
-    parser.add_argument("--port", type=int, default=31100, help=f"the first port; each scene takes {PORTS}")
+    parser.add_argument("--port", type=int, default=18350, help=f"the first port; each scene takes {PORTS}")
     options = parser.parse_args()
     plans = [draw(number, options.seed) for number in range(1, options.runs + 1)]
     scenes: dict[Shape, list[Plan]] = defaultdict(list)

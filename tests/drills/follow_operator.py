@@ -8,7 +8,7 @@ from enum import Enum
 
 from remedies import BACKUP, GIVING_UP, GOING_ON, Operator, advice_of
 from scene import Scene
-from tools import Broken, digests
+from tools import Broken, digests, start_of
 
 # These commands decide or change something. The output of any other command has no steps to follow.
 DECIDING = ("verify", "repair", "rewind", "restore", "revert", "apply", "migrate", "compact")
@@ -162,7 +162,7 @@ class Follower(Operator):
         name, kind = advice.get("name"), advice.get("kind")
         said = "\n".join(it["say"] or "" for it in steps)
         gives_up = kind == "rejoin" or name in GIVING_UP
-        is_sound = report["command"] == "verify" and report["exit_code"] in (0, 3) and not gives_up
+        is_sound = report["command"] == "verify" and not gives_up and (report["exit_code"] in (0, 3) or start_of(report)["answer"] == "yes")
         waits_for_leader = name == "start-after-leader" and not self.scene.is_alone
         goes_on = name in GOING_ON and kind in (None, "manual")
         if kind == "start" or goes_on or is_sound or waits_for_leader:
