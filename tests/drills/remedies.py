@@ -15,9 +15,8 @@ BACKUP = "../backup.tar.gz"
 GIVING_UP = ("rejoin", "rejoin-swarm", "add-member-again", "restore-file", "restore-log", "restore-snapshot", "restore-backup")
 # After these the node goes on without the entries that they list, unless a backup has more.
 GOING_ON = ("start", "restore-or-continue")
-# How a step that rebuilds the node says what it keeps, and how a refusal for want of consent does.
+# How a step that rebuilds the node says what it keeps.
 KEEPS = re.compile(r"keep every entry up to (\d+)$")
-REBUILT = re.compile(r"^The rebuilt node will not contain any writes after entry (\d+)$")
 
 
 def number_in(step: dict, sentence: re.Pattern[str]) -> int | None:
@@ -74,8 +73,10 @@ class Operator:
     def attempt(self, command: str) -> dict:
         """Runs a command whose loss the operator has been told, and accepts that loss if raftlog asks."""
         report = self.report_of(command)
-        consent = consent_of(report)
-        return self.report_of(consent) if consent else report
+        if not (consent := consent_of(report)):
+            return report
+        self.note_lost((report.get("remedy") or {}).get("lost", []))
+        return self.report_of(consent)
 
     def change(self, command: str) -> None:
         if error := self.attempt(command)["error"]:
@@ -83,7 +84,7 @@ class Operator:
 
     def follow(self, steps: list[dict]) -> None:
         for command in filter(None, (it["command"] for it in steps)):
-            if command.startswith("raftlog apply ") or "--in-place" in command.split():
+            if command.startswith(("raftlog apply ", "raftlog revert ")) or "--in-place" in command.split():
                 self.change(command)
             else:
                 self.shell(command)
@@ -94,9 +95,8 @@ class Operator:
     def carry_out(self, remedy: dict, rounds: int = 4) -> None:
         """Follows a remedy and all that come after it, and starts the cluster."""
         scene = self.scene
+        remedy = self.state_sole_voter(remedy)
         self.done.append(remedy["name"])
-        if remedy["name"] == "repair":
-            remedy = self.repair(remedy)
         if remedy["name"] == "rebuild" or scene.is_alone:
             remedy = self.rebuild(remedy)
         self.note_lost(remedy.get("lost", []))
@@ -118,22 +118,12 @@ class Operator:
             return self.carry_out(following, rounds - 1)
         return self.start()
 
-    def repair(self, remedy: dict) -> dict:
-        """Runs `repair --in-place`, and returns what its refusal says to do. The next `verify` names any other steps again."""
-        command = next(it["command"] for it in remedy["steps"] if (it["command"] or "").startswith("raftlog repair "))
-        report = self.report_of(command)
-        if not report["error"]:
-            # It has asked for no consent, so it may lose nothing.
-            return {"name": "repaired", "steps": []}
-        remedy, steps = report.get("remedy") or {"name": "repaired"}, report.get("next") or []
-        if consent := consent_of(report):
-            for last in filter(lambda it: it is not None, (number_in(it, REBUILT) for it in steps)):
-                remedy = {"name": "rebuild"}
-                steps = [*steps[:-1], {"say": f"keep every entry up to {last}", "command": consent}]
-        elif "remedy" not in report:
-            raise Broken(f"the step `{command}` fails, and names no remedy: {report['error']['message']}")
-        self.done.append(remedy["name"])
-        return {**remedy, "steps": steps or remedy["steps"]}
+    def state_sole_voter(self, remedy: dict) -> dict:
+        """The operator knows the size of the cluster, where the files do not show it."""
+        others = [it for it in remedy["steps"] if "--sole-voter" not in (it["command"] or "")]
+        if self.scene.is_alone and others != remedy["steps"]:
+            return start_of(self.ask("verify", self.path, "--sole-voter")).get("remedy") or remedy
+        return {**remedy, "steps": others}
 
     def rebuild(self, remedy: dict) -> dict:
         """Runs the printed rebuilds up to the first that works. If none does, the remedy's other steps are left."""
