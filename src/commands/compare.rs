@@ -5,11 +5,10 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 
-use crate::compare::nodes::{Comparison, START_IN_ORDER, Standing};
+use crate::compare::nodes::{Comparison, Standing};
 use crate::compare::nodes::{Conflict, ConflictKind};
-use crate::compare::recover::Refusal;
-use crate::model::{Finding, Remedy, Severity};
-use crate::store::servers::Recovers;
+use crate::model::remedy::Advice;
+use crate::model::{Remedy, Severity};
 use crate::ui::errors;
 use crate::ui::failure::{Failure, Kind, Result};
 use crate::ui::finding_parts;
@@ -65,11 +64,12 @@ pub fn run(session: &Session, arguments: &Compare) -> Result<Exit> {
         if paint.is_brief && !session.flags.output.is_json() {
             answer.next.0 = with_steps_of_causes(&comparison, std::mem::take(&mut answer.next.0));
         }
+        let status = comparison.status();
         let Comparison { outcome, compared_state, .. } = comparison;
         answer.findings = outcome.findings;
         let located = Located {
             also_compared: compared_state,
-            ..Located::new(outcome.cluster, &nodes, untold)
+            ..Located::new(outcome.cluster, status, &nodes, untold)
         };
         answer.text += &if paint.is_brief { located.limits() } else { located.text() };
         answer.result = Some(located);
@@ -173,8 +173,8 @@ fn next_steps(arguments: &Compare, comparison: &Comparison, nodes: &[Given]) -> 
         );
         next.steps([Step::say(say)]);
     }
-    next.steps(order_of_starts(comparison));
-    next.steps(cautious_order_of_starts(comparison));
+    next.steps(steps_of(comparison.safe_start()));
+    next.steps(steps_of(comparison.cautious_start()));
     match comparison.serious_conflict() {
         Some(conflict) => {
             next.steps(inspect_steps(conflict, nodes));
@@ -193,10 +193,9 @@ fn next_steps(arguments: &Compare, comparison: &Comparison, nodes: &[Given]) -> 
                 |step: &Step| step.say.is_some() && comparison.standing() == Standing::Sound;
             let rank = |step: &Step| if is_done(step) { Rank::Reference } else { Rank::Main };
             next.steps(checks.into_iter().map(|step| Step { rank: rank(&step), ..step }));
-            next.steps(
-                recover_step(arguments, comparison, nodes)
-                    .filter(|_| comparison.lacks_majority() && running.is_empty()),
-            );
+            if comparison.suggests_recovery() && running.is_empty() {
+                next.steps([recover_step(arguments, comparison, nodes)]);
+            }
         }
     }
     next.explain(&comparison.outcome.findings);
@@ -241,21 +240,7 @@ pub fn steps_to_finish(nodes: &[Given]) -> Vec<Step> {
     steps
 }
 
-/// The steps that save committed entries which a majority lacks.
-pub fn order_of_starts(comparison: &Comparison) -> Vec<Step> {
-    remedy_steps(comparison.lost_commit())
-}
-
-/// The same for entries of which no file says whether they were committed.
-fn cautious_order_of_starts(comparison: &Comparison) -> Vec<Step> {
-    let is_order =
-        |remedy: &Remedy| matches!(remedy, Remedy::Procedure(it) if it.name == START_IN_ORDER);
-    let mut findings = comparison.outcome.findings.iter();
-    remedy_steps(findings.find(|it| !it.is_error() && it.remedy().is_some_and(is_order)))
-}
-
-fn remedy_steps(finding: Option<&Finding>) -> Vec<Step> {
-    let advice = finding.and_then(|finding| finding.advice.as_ref());
+pub fn steps_of(advice: Option<&Advice>) -> Vec<Step> {
     advice.map(|advice| remedy::in_words(advice).steps).unwrap_or_default()
 }
 
@@ -279,34 +264,15 @@ fn verify_steps(mut nodes: Vec<&Given>) -> Vec<Step> {
     here.into_iter().chain(far.into_iter().map(|node| node.at_home("verify", ""))).collect()
 }
 
-/// The command for a cluster that lost its majority for good. `None` if raftlog cannot recover the
-/// cluster.
-fn recover_step(arguments: &Compare, comparison: &Comparison, nodes: &[Given]) -> Option<Step> {
-    let mut servers = nodes.iter().filter_map(|node| node.server()?);
+/// The command for a cluster that lost its majority for good.
+fn recover_step(arguments: &Compare, comparison: &Comparison, nodes: &[Given]) -> Step {
     let paths: Vec<&PathBuf> = nodes.iter().map(|node| &node.name).collect();
     let group = group_flag(arguments.group.chosen().as_ref());
-    let kept = comparison.node_to_keep();
-    if matches!(kept, Err(Refusal::DoesNotStart { .. } | Refusal::NoLog)) {
-        return None;
-    }
-    // `recover` does not trust an id that comes from the name of a directory.
-    let has_no_id = |node: &Given| {
-        let Ok(Stored::Opened(opened)) = &node.read else { return false };
-        opened.description.ownership.as_ref().is_some_and(|it| it.node.is_none())
-    };
-    let is_nameless = kept.is_ok_and(|(verdict, node)| {
-        let is_guess = !node.is_etcds
-            && verdict.servers > 1
-            && node_called(nodes, &node.path).is_some_and(has_no_id);
-        node.member.is_none() || is_guess
-    });
-    let member = if is_nameless { " --member ID" } else { "" };
-    servers.any(|server| server.operation.recovers == Recovers::BySteps).then(|| {
-        Step::both(
-            "if the other voters are permanently lost",
-            location::command_on_all("recover", &paths, &format!("{group}{member}")),
-        )
-    })
+    let member = if comparison.recovery_needs_member() { " --member ID" } else { "" };
+    Step::both(
+        "if the other voters are permanently lost",
+        location::command_on_all("recover", &paths, &format!("{group}{member}")),
+    )
 }
 
 /// The commands that show where two nodes differ.

@@ -201,7 +201,7 @@ pub fn run(session: &Session, arguments: &Recover) -> Result<Exit> {
             node.at_home("backup", &format!(" NEW{number}.tar.gz"))
         }));
         answer.next.steps(write_there);
-        let located = Located::new(plan, &nodes, comparison.untold);
+        let located = Located::new(plan, comparison.status(), &nodes, comparison.untold);
         answer.text += &session.out.folded(&located.text());
         answer.result = Some(located);
         Ok(())
@@ -217,7 +217,7 @@ fn plan(
     nodes: &[Given],
 ) -> Result<(Plan, Vec<Address>)> {
     let refused = |why: Refusal| {
-        let steps = compare::order_of_starts(comparison);
+        let steps = compare::steps_of(comparison.safe_start());
         if matches!(why, Refusal::Doubtful { .. })
             && arguments.address.is_empty()
             && !steps.is_empty()
@@ -241,14 +241,7 @@ fn plan(
         Box::new(Failure { advice, ..*refused(&why, arguments, nodes) })
     };
     let member = arguments.member.as_deref();
-    let renamed = member.and_then(|id| recover::renamed_voter(&comparison.outcome.cluster, id));
-    let (verdict, best) = match renamed {
-        _ if !arguments.address.is_empty() => comparison.node_to_move(),
-        Some(renamed) => Ok(renamed),
-        None => recover::lone_copy(&comparison.outcome.cluster, &comparison.outcome.findings)
-            .map_or_else(|| comparison.node_to_keep(), Ok),
-    }
-    .map_err(refused)?;
+    let (verdict, best) = comparison.survivor(member, &arguments.address).map_err(refused)?;
     let kept = node_called(nodes, &best.path).ok_or_else(|| refused(Refusal::NoLog))?;
     let description = at_home(kept).ok_or_else(|| refused(Refusal::NoLog))?;
     let mut node = match &kept.read {
@@ -311,20 +304,7 @@ fn plan(
         place: &place(kept),
         others: &others,
     };
-    let mut plan = survivor.plan().map_err(refused)?;
-    if members.as_ref().is_some_and(|all| all.len() == 1) && verdict.servers > 1 {
-        let step = "THE OTHER MEMBERS ARE REMOVED: stop them permanently, or there will be two \
-                    clusters. To keep them, give an --address for each of them too";
-        // The file is written after the first step, which must stay the backup.
-        if let Some(backup) = plan.steps.first_mut() {
-            backup.say = format!("{step}. Then {}", backup.say);
-        }
-    }
-    if renamed.is_some() && members.is_none() {
-        let step = "peers.json keeps the node's old address, which joining nodes will connect to: if \
-                    the address has changed too, give --address ID=HOST:PORT";
-        plan.steps.insert(1, RecoveryStep::new(step, Means::Person));
-    }
+    let plan = survivor.plan().map_err(refused)?;
     Ok((plan, members.into_iter().flatten().map(|it| (it.id, it.address)).collect()))
 }
 

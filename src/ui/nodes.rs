@@ -8,7 +8,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::archive::FileReader;
-use crate::compare::nodes::{Compared, Untold, UntoldKind};
+use crate::compare::nodes::{ClusterStatus, Compared, Untold, UntoldKind};
 use crate::compare::summary::{BYTES_MAX, NoSummary, Summary};
 use crate::store::{OpenStore, Owner};
 use crate::ui::failure::{Failure, Kind, Result};
@@ -62,6 +62,8 @@ pub struct Home {
 pub struct Located<T> {
     #[serde(flatten)]
     pub value: T,
+    /// The verdict on the nodes as they were read.
+    pub status: ClusterStatus,
     /// The locations of the nodes that were given as summaries or backups.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub homes: Vec<Home>,
@@ -74,9 +76,15 @@ pub struct Located<T> {
 }
 
 impl<T> Located<T> {
-    pub fn new(value: T, nodes: &[Given], cannot_tell: Vec<Untold>) -> Located<T> {
+    pub fn new(
+        value: T,
+        status: ClusterStatus,
+        nodes: &[Given],
+        cannot_tell: Vec<Untold>,
+    ) -> Located<T> {
         Located {
             value,
+            status,
             homes: nodes.iter().filter_map(|node| node.home.clone()).collect(),
             cannot_tell,
             also_compared: None,

@@ -2,4 +2,6 @@
 
 mod logs;
 mod lost_commits;
+mod quorums;
+mod starts;
 mod summaries;

@@ -3,12 +3,15 @@
 use serde_json::{Value, json};
 
 use super::{members, shared_member_dir, verify, write_log_with_vote};
+use crate::support::case::Case;
 use crate::support::etcd::{BASIC, unpacked};
 use crate::support::etcd_builder::{WalBuilder, change_members, numbers, write_snap_with_members};
-use crate::support::{json, pairs, raftlog, result_of, run_json, stdout_of, text};
+use crate::support::{
+    findings, json, pairs, problem_codes, raftlog, result_of, run_json, stdout_of, text,
+};
 
 #[test]
-fn members_are_read_from_the_key_value_store_as_in_etcd() {
+fn the_key_value_store_shows_which_changes_took_effect() {
     // The log also adds member e482804ea17ca5d2, but etcd refused it when it applied the entry.
     let expected = pairs(&[("4d7f523160a5b3d", "nonvoter"), ("667880157b8812c8", "voter")]);
     assert_eq!(members(&shared_member_dir("refused-member")), expected);
@@ -130,4 +133,50 @@ fn a_vote_for_decimal_16_is_not_mistaken_for_member_0x16() {
     let report = report_on_vote(16);
     assert!(report.contains("its last vote went to 10, which is not a member"), "{report}");
     assert!(!report_on_vote(0x16).contains("its last vote went to"));
+}
+
+#[test]
+fn promoted_learners_vote_although_the_store_does_not_record_that() {
+    let case = Case::of("etcd-promoted");
+    assert_eq!(problem_codes(&case.json("verify n1")), ["R138"]);
+    assert_eq!(case.start("n1")["answer"], "yes");
+    assert_eq!(case.json("recover n1")["result"]["missing_voters"], 2);
+    let group = &case.json("compare n2 n3")["result"]["groups"][0];
+    assert_eq!(json!([group["voters"], group["may_lead"]]), json!([3, ["n2", "n3"]]));
+    // The founder must not become a cluster of its own when it loses its log.
+    case.shell("truncate -s 600 n1/member/wal/*.wal");
+    case.says("repair n1 --out new -v", 4, &["add it again"]);
+}
+
+#[test]
+fn old_members_in_the_store_are_one_finding() {
+    let case = Case::of("etcd-zombies");
+    assert_eq!(problem_codes(&case.json("verify .")), ["R138"]);
+    let report = case.json("compare .");
+    assert_eq!(problem_codes(&report), ["R138"]);
+    assert_eq!(report["result"]["groups"][0]["voters"], 1);
+    // etcd 3.4 never reads these rows, and cannot be upgraded directly to a release that does.
+    let report = Case::of("etcd-old-members").json("verify fresh");
+    assert!(findings(&report).contains(&("R138".to_owned(), "info".to_owned())), "{report:#}");
+}
+
+#[test]
+fn a_store_may_lag_behind_a_change_of_the_members() {
+    let case = Case::of("etcd-lagging-store");
+    let report = case.json("verify .");
+    assert!(findings(&report).iter().all(|(code, _)| code != "R138"), "{report:#}");
+    assert_eq!(report["result"]["stores"][0]["start"]["answer"], "yes");
+    assert_eq!(case.json("compare .")["result"]["groups"][0]["voters"], 3);
+}
+
+#[test]
+fn k3s_and_rke2_reset_their_own_clusters() {
+    let case = Case::of("etcd-promoted");
+    for program in ["k3s", "rke2"] {
+        let node = format!("{program}/server/db/etcd");
+        case.shell(&format!("mkdir -p {program}/server/db && cp -r n1 {node}"));
+        let reset = format!("{program} server --cluster-reset");
+        case.says(&format!("recover {node}"), 0, &[&reset]);
+        case.says(&format!("recover {node} --address n1=10.0.0.1:2380"), 12, &[&reset]);
+    }
 }

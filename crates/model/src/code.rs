@@ -137,6 +137,8 @@ rules! {
     LOST_COMMIT 136 like COMMIT_BEYOND_LOG, Error, "committed entries that a majority of the \
         voters do not have";
     UNFINISHED_CHANGE 137 like MISSING_FILES, Error, "raftlog was interrupted while it changed the node";
+    MEMBER_LISTS_DIFFER 138 like DOUBTFUL_MEMBERS, Warning, "the state machine lists other members than Raft";
+    SEPARATE_QUORUMS 139 like HARMFUL_START, Error, "nodes that can elect a leader of their own";
 }
 
 impl Rule {

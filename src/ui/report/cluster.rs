@@ -527,7 +527,9 @@ fn log_after_start(node: &NodeView, verdict: &GroupVerdict) -> String {
         None if !node.lacks.is_empty() && !verdict.most_complete.contains(&node.path) => {
             // A leader only sends what follows the end of a log, and only to a node that can start.
             let is_after_end = |range: &IndexRange| Some(range.first()) > node.last_index;
-            let starts = node.why_not.as_ref().is_none_or(|why| why.kind != WhyNotKind::Fault);
+            let starts = node.why_not.as_ref().is_none_or(|why| {
+                !matches!(why.kind, WhyNotKind::Fault | WhyNotKind::OtherMembers)
+            });
             // If a majority lacks committed entries, that depends on who is elected.
             let is_safe = verdict.majority_through >= verdict.committed_through;
             let is_sent = has_leader && is_safe && starts && node.lacks.iter().all(is_after_end);

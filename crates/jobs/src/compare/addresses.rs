@@ -30,6 +30,7 @@ impl Comparison {
         let cluster = &self.outcome.cluster;
         let verdict = one_history(cluster)?;
         self.refuse_different_states()?;
+        self.refuse_separate_quorums()?;
         // An address that does not fit is what this mends.
         let mut obstacles =
             self.obstacles.iter().filter(|it| Rule::from(it.1.code) != Rule::DOUBTFUL_MEMBERS);

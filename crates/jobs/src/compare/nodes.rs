@@ -16,6 +16,8 @@ mod merge;
 mod objections;
 mod outlines;
 mod procedures;
+mod quorums;
+mod status;
 pub(crate) mod subject;
 mod twins;
 mod verdict;
@@ -32,6 +34,8 @@ pub use outlines::{Untold, UntoldKind};
 pub use procedures::START_IN_ORDER;
 use schemars::JsonSchema;
 use serde::Serialize;
+#[doc(hidden)]
+pub use status::{ClusterStatus, Concern};
 pub use subject::Compared;
 
 use crate::compare::group::Side;
@@ -176,7 +180,7 @@ pub struct WhyNot {
 pub enum WhyNotKind {
     /// The server cannot start with these files, or cannot append to the log.
     Fault,
-    /// A `peers.json` gives the node a membership that the other nodes do not have.
+    /// A `peers.json`, or its own log, gives the node a membership that the other nodes do not have.
     OtherMembers,
     /// The node is not a voter.
     NoVote,
@@ -455,10 +459,12 @@ fn compare_logs(
             untold.extend(outlines::merge(&mut merge, (nodes, group), &outlines));
         }
         objections.extend(objections::of(nodes, group, &merge));
-        let (views, mut verdict, joint) = judge(nodes, group, merge);
+        let (mut views, mut verdict, joint) = judge(nodes, group, merge);
         // No order of starts helps if no node may start as it is.
         if objections.iter().all(|it: &Objection| it.keep_only.is_none()) {
-            objections.extend(lost_commits::check(nodes, &views, &mut verdict).map(Objection::of));
+            let risk = quorums::check(nodes, &mut views, &mut verdict)
+                .or_else(|| lost_commits::check(nodes, &views, &mut verdict));
+            objections.extend(risk.map(Objection::of));
         }
         objections.extend(changed_ids(nodes, &views).map(Objection::of));
         joint_groups.extend(joint.map(|joint| (group.clone(), joint)));
@@ -491,7 +497,8 @@ fn compare_logs(
     let mut obstacles = Obstacles::new();
     for (node, group) in nodes.iter().flat_map(|node| groups.iter().map(move |group| (node, group)))
     {
-        let Some(fault) = node.content.obstacle(group) else { continue };
+        let fault = node.content.obstacle(group).or_else(|| node.content.faults(group).next());
+        let Some(fault) = fault else { continue };
         obstacles.insert((node.path.to_owned(), group.clone()), fault.into());
         let is_same = |known: &Finding| (known.code, &known.place) == (fault.code, &fault.place);
         // A ghost is a deleted entry that the server restores when it starts. It concerns only this
@@ -502,6 +509,9 @@ fn compare_logs(
     }
     let mut has_outdated_voters = false;
     for node in nodes {
+        findings.extend(
+            node.content.damage.iter().filter(|it| it.code == Rule::MEMBER_LISTS_DIFFER).cloned(),
+        );
         let logs = groups.iter().filter_map(|group| node.content.log(group));
         for warning in logs.filter_map(|log| outdated_voters_warning(node.path, log)) {
             has_outdated_voters = true;
@@ -536,6 +546,20 @@ fn compare_logs(
             .and_then(|server| server.operation.compared_state)
             .filter(|_| has_states),
         own_recovery,
+        is_recovered_by_steps: nodes
+            .iter()
+            .filter_map(|node| node.content.server)
+            .any(|server| server.operation.recovers == Recovers::BySteps),
+        without_id_file: nodes
+            .iter()
+            .filter(|node| {
+                node.source.description().ownership.as_ref().is_some_and(|it| it.node.is_none())
+            })
+            .map(|node| node.path.to_owned())
+            .collect(),
+        way_to_new_address: nodes.iter().find_map(|node| {
+            node.content.server?.operation.new_address_of_node?(node.source.description())
+        }),
         chunks: nodes
             .iter()
             .filter_map(|node| procedures::around_chunks(node.path, node.content))

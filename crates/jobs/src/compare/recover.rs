@@ -369,6 +369,25 @@ impl Survivor<'_> {
         uncommitted(self.node.log(&self.view.group)?)
     }
 
+    /// Adds what the operator may not expect of a new id or address.
+    fn add_cautions(&self, steps: &mut Vec<RecoveryStep>) {
+        let Survivor { verdict, view, member, .. } = *self;
+        if self.members.is_some_and(|all| all.len() == 1) && verdict.servers > 1 {
+            let step = "THE OTHER MEMBERS ARE REMOVED: stop them permanently, or there will be two \
+                        clusters. To keep them, give an --address for each of them too";
+            // The file is written after the first step, which must stay the backup.
+            if let Some(backup) = steps.first_mut() {
+                backup.say = format!("{step}. Then {}", backup.say);
+            }
+        }
+        let is_renamed = member.zip(view.member.as_deref()).is_some_and(|(new, old)| new != old);
+        if is_renamed && !verdict.may_lead.is_empty() && self.members.is_none() {
+            let step = "peers.json keeps the node's old address, which joining nodes will connect to: if \
+                        the address has changed too, give --address ID=HOST:PORT";
+            steps.insert(1, RecoveryStep::new(step, Means::Person));
+        }
+    }
+
     /// Plans how to restart it as a cluster of one.
     ///
     /// # Errors
@@ -452,7 +471,8 @@ impl Survivor<'_> {
             None => vec![way.start],
         };
         let steps = [backup].into_iter().chain(start).map(by_person).chain(way.then);
-        let steps: Vec<RecoveryStep> = steps.chain(last.map(by_person)).collect();
+        let mut steps: Vec<RecoveryStep> = steps.chain(last.map(by_person)).collect();
+        self.add_cautions(&mut steps);
         let in_words = |RecoveryStep { say, means, .. }: &RecoveryStep| match means {
             Means::Command(command) => format!("{say}: {command}"),
             Means::Write(_) => format!("{say}: --write does this for you"),

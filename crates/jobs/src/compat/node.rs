@@ -100,6 +100,7 @@ impl From<&Node> for NodeState {
         NodeState {
             state: None,
             against_start: Default::default(),
+            starts_despite: Default::default(),
             server,
             identity,
             cluster,

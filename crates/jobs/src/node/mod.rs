@@ -15,6 +15,7 @@ mod opening;
 mod reader;
 mod requests;
 mod snapshots;
+mod start;
 mod times;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,9 +23,8 @@ use std::path::PathBuf;
 
 use crate::event::Observer;
 use crate::model::{EntryHead, Finding, Findings, GroupId, Rule, Server, Severity};
-use crate::store::servers::questions::{Case, Checkup, Effect};
 use crate::store::servers::{Advisor, owner_of_keys};
-use crate::store::{Input, Level, Owner, Recognised, StateMark, StoreError};
+use crate::store::{Input, Level, Owner, StateMark, StoreError};
 
 pub use crate::store::servers::{Log, Membership};
 pub use cluster::{Cluster, Hindrance};
@@ -33,6 +33,7 @@ pub use identity::{Evidence, Identity};
 pub use opening::{lock_note, watching};
 pub(crate) use reader::Reader;
 pub(crate) use snapshots::{changed_values, check_snapshots};
+pub(crate) use start::LOST_ID;
 
 #[doc(hidden)]
 pub use crate::compat::node::*;
@@ -72,6 +73,8 @@ pub struct NodeState {
     pub broken: Findings,
     /// The codes of the findings for which its server does not start, or not with all its data.
     pub(crate) against_start: BTreeSet<Rule>,
+    /// The codes of the errors in spite of which it starts.
+    pub(crate) starts_despite: BTreeSet<Rule>,
 }
 
 /// What a comparison needs of the stable keys. A summary has this instead of the keys.
@@ -196,45 +199,5 @@ impl NodeState {
         let snapshot_term = log.state.snapshot.as_ref().map(|snapshot| snapshot.term);
         let is_empty = log.last.is_none() && !log.is_damaged;
         is_hashicorp && is_empty && snapshot_term > Some(log.state.hard.term.unwrap_or_default())
-    }
-
-    /// Asks the server for [`NodeState::against_start`], as `verify` does for its answer. It opens no file
-    /// again, so damage counts even where a closer look would leave `verify` in doubt.
-    fn ask_server(&self, description: &Recognised) -> BTreeSet<Rule> {
-        let Some(server) = self.server.filter(|it| it.is_known) else { return BTreeSet::new() };
-        let findings = &self.findings();
-        let serious = findings.iter().filter(|it| it.severity > Severity::Info);
-        let cases = serious.map(|it| {
-            let log = self.log(&it.group.clone().unwrap_or_default()).or(self.logs.first());
-            log.map_or(Case::new(it), |log| Case::in_log(it, log))
-        });
-        let checkup = Checkup { description, cases: cases.collect(), findings, fs: None };
-        let effects = checkup.cases.iter().zip(server.ask().start(&checkup).effects);
-        effects.filter(|(_, it)| *it >= Effect::Loses).map(|(case, _)| case.finding.code).collect()
-    }
-
-    /// The first finding that keeps the server from starting on the log of `group`, or from leading;
-    /// `None` if there is none. `verify` reports the same finding.
-    pub fn obstacle(&self, group: &GroupId) -> Option<&Finding> {
-        // A damaged snapshot is the cause of the gap that it leaves.
-        self.obstacles(group).min_by_key(|it| (!it.is_error(), it.code != Rule::BROKEN_SNAPSHOT))
-    }
-
-    /// All such findings.
-    pub(crate) fn obstacles(&self, group: &GroupId) -> impl Iterator<Item = &Finding> {
-        let has_snapshot = self
-            .log(group)
-            .is_some_and(|log| log.snapshots_in_view && log.state.snapshot.is_some());
-        let is_obstacle = move |finding: &&Finding| {
-            let affects_group = finding.group.as_ref().is_none_or(|of| of == group);
-            let is_against_start =
-                finding.severity > Severity::Info && self.against_start.contains(&finding.code);
-            // Most servers ignore a damaged snapshot if another one is sound, and an entry below the
-            // first index that they use.
-            let is_ignored = (finding.code == Rule::BROKEN_SNAPSHOT && has_snapshot)
-                || finding.code == Rule::UNFIT_INDEX;
-            affects_group && (is_against_start || finding.is_error() && !is_ignored)
-        };
-        self.damage.iter().chain(self.broken.iter()).filter(is_obstacle)
     }
 }

@@ -374,6 +374,7 @@ impl<'s> Reader<'s> {
             damage,
             broken: self.rule_findings,
             against_start: BTreeSet::new(),
+            starts_despite: BTreeSet::new(),
         };
         let (recovery, contradictions) = contradictions::find(&node, snapshots);
         node.recovery = recovery;
@@ -391,7 +392,7 @@ impl<'s> Reader<'s> {
         let advisor = advisor(self.source, &node.logs);
         advisor.advise_all(&mut node.damage);
         advisor.advise_all(&mut node.broken);
-        node.against_start = node.ask_server(description);
+        node.record_start(self.source);
         node
     }
 }

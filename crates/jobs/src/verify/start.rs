@@ -1,7 +1,6 @@
 //! Answers the operator's question about a data directory: will the server start, and with all its
 //! data?
 
-use std::io::ErrorKind;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -12,10 +11,10 @@ use serde::Serialize;
 use crate::model::remedy::{Advice, Loss, Obstacle, Procedure, Remedy, RepairEffect};
 use crate::model::{AppendInstant, Finding, Findings, LogIndex, Rule, Severity};
 use crate::node::files::log_folder;
-use crate::node::{Log, NodeState};
+use crate::node::{LOST_ID, Log, NodeState};
 use crate::store::etcd_wal::rebuilds_without_backup;
+use crate::store::servers::is_uuid;
 use crate::store::servers::questions::{Case, Checkup, Effect};
-use crate::store::servers::{differ_in_one_byte, is_uuid};
 use crate::store::snapshots::{corrects_state, ends_mix_up, mixed_up_path};
 use crate::store::{Format, Level, OpenError, Owner, Recognised, Snapshots};
 use crate::verify::access;
@@ -177,19 +176,13 @@ impl Start {
                 ..Start::of_unknown()
             });
         };
-        let log_of = |finding: &Finding| {
-            node.log(&finding.group.clone().unwrap_or_default()).or(node.logs.first())
-        };
-        let serious = findings.iter().filter(|finding| finding.severity > Severity::Info);
-        let cases = serious.map(|it| log_of(it).map_or(Case::new(it), |log| Case::in_log(it, log)));
-        let checkup = Checkup { description, cases: cases.collect(), findings, fs: Some(fs) };
-        let outlook = server.ask().start(&checkup);
+        let (checkup, outlook) = node.predict_start(server, description, findings, Some(fs));
         let effects = checkup.cases.iter().zip(outlook.effects);
         let foreign = mixed_up_path(findings);
         let mut doubts: Vec<Doubt> = effects
             .filter_map(|(case, effect)| {
                 let mut doubt =
-                    doubt_of(server, description, case.finding, effect, log_of(case.finding))?;
+                    doubt_of(server, description, case.finding, effect, node.log_of(case.finding))?;
                 // A file of another cluster is replaced, and not mended.
                 if case.finding.file().zip(foreign).is_some_and(|(file, it)| file.starts_with(it)) {
                     doubt.advice.take_if(|it| !ends_mix_up(&it.remedy) && !is_chown(it));
@@ -716,26 +709,11 @@ fn lost_id(
     description: &Recognised,
     node: &NodeState,
 ) -> Option<Doubt> {
-    let (file, log) = (server.id_path(&description.store)?, node.logs.first()?);
-    let members = log.membership.as_ref()?;
-    let [only] = members.servers.as_slice() else { return None };
-    let mut earlier = log.earlier.iter().flat_map(|it| &it.servers);
-    let is_lost = match (&description.ownership.as_ref()?.node, fs.metadata(&file)) {
-        // A wholly different id may be that of a node that is joining, or was removed.
-        (Some(own), _) => differ_in_one_byte(own, &only.id) && earlier.all(|it| it.id != *own),
-        // A server with a configured id makes no such file.
-        (None, Ok(found)) => found.size_bytes == 0,
-        (None, Err(error)) => {
-            error.kind() == ErrorKind::NotFound && !server.members.id_file?.can_be_configured
-        }
-    };
-    let remedy = Remedy::WriteNodeId(file, vec![only.id.clone()]);
-    (is_lost && is_uuid(&only.id) && !log.is_damaged && node.recovery.is_none()).then(|| Doubt {
+    let remedy = node.remedy_for_lost_id(fs, server, description)?;
+    Some(Doubt {
         effect: Effect::Fails,
         cause: None,
-        reason: "node-id does not contain the id of the cluster's sole member, so the node is \
-            never elected"
-            .to_owned(),
+        reason: LOST_ID.to_owned(),
         advice: Some(Advice::usual(remedy, description.path.as_path().into())),
     })
 }

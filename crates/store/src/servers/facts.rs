@@ -204,6 +204,8 @@ pub struct OperationFacts {
     pub keys: Option<&'static super::keys::KeyReader>,
     /// Its own way to give a node another address, if raftlog has no steps for that.
     pub new_address: Option<&'static str>,
+    /// What replaces that way for a node that another program manages.
+    pub new_address_of_node: Option<fn(&Recognised) -> Option<String>>,
     /// The command that shows what fills the file `state.bin` of a snapshot.
     pub state_viewer: Option<&'static str>,
     /// What a node needs after its start, as a sentence.
@@ -403,6 +405,7 @@ impl Facts {
             state_machine: None,
             keys: None,
             new_address: None,
+            new_address_of_node: None,
             state_viewer: None,
             after_start: None,
             after_going_back: None,

@@ -8,7 +8,7 @@ use super::{
     uncertain_members,
 };
 use crate::compare::nodes::{
-    Comparison, ConflictKind, GroupVerdict, NodeView, Standing, WhyNotKind,
+    ClusterStatus, Comparison, Concern, ConflictKind, GroupVerdict, NodeView, Standing, WhyNotKind,
 };
 use crate::model::{Fault, Finding, Findings, Rule, Severity};
 use crate::ui::report::status::Status;
@@ -19,12 +19,19 @@ use crate::ui::report::{Paint, causes, words};
 const GROUPS_SHOWN: usize = 3;
 
 pub fn headline(comparison: &Comparison, paint: Paint) -> String {
-    let (status, meaning) = verdict(comparison);
-    status.line(meaning, paint)
+    let status = match comparison.status() {
+        ClusterStatus::Ok => Status::Ok,
+        ClusterStatus::Warning => Status::Warning,
+        ClusterStatus::NoQuorum => Status::NoQuorum,
+        ClusterStatus::Incomplete => Status::Incomplete,
+        ClusterStatus::AtRisk => Status::AtRisk,
+        ClusterStatus::Diverged => Status::Diverged,
+        _ => Status::Damaged,
+    };
+    status.line(meaning(comparison), paint)
 }
 
-fn verdict(comparison: &Comparison) -> (Status, String) {
-    let findings = &comparison.outcome.findings;
+fn meaning(comparison: &Comparison) -> String {
     let paths = |is_wanted: &dyn Fn(&NodeView) -> bool| {
         let nodes = comparison.outcome.cluster.nodes.iter().filter(|node| is_wanted(node));
         Vec::from_iter(nodes.map(|node| node.path.as_str()).collect::<BTreeSet<_>>())
@@ -34,67 +41,51 @@ fn verdict(comparison: &Comparison) -> (Status, String) {
     let (wrong, right): (Vec<&str>, Vec<&str>) =
         compared.iter().partition(|path| comparison.wrong_data.iter().any(|it| it == *path));
     let damaged = paths(&|node| error_of(comparison, node).is_some());
-    let election = election(comparison);
-    let then = election.map_or(String::new(), |it| format!("; {it}"));
-
-    if let Some(conflict) = comparison.serious_conflict() {
-        let (sides, index) = (list(&[&conflict.a.path, &conflict.b.path]), conflict.index);
-        return (Status::Diverged, format!("{sides} have conflicting logs at entry {index}"));
-    }
-    if comparison.lost_commit().is_some() {
-        let meaning = "committed entries will be lost unless the nodes start in the right order";
-        return (Status::AtRisk, meaning.to_owned());
-    }
-    if findings.with_code(Rule::STATES_DIFFER) > 0 {
-        let meaning = match (wrong.as_slice(), right.as_slice()) {
-            ([], _) | (_, []) => {
-                "the nodes have different data, and no majority of them agrees".to_owned()
-            }
-            _ => format!("the data of {} differs from that of {}", list(&wrong), list(&right)),
-        };
-        return (Status::Diverged, meaning);
-    }
-    match comparison.standing() {
-        Standing::Damaged if damaged.is_empty() => {
-            (Status::Damaged, format!("the comparison found an error{then}"))
+    let then = match comparison.can_elect() {
+        Some(true) => "; the nodes can elect a leader",
+        Some(false) => "; the nodes cannot elect a leader",
+        None => "",
+    };
+    let Some(concern) = comparison.concern() else { return agreement(comparison, compared.len()) };
+    match concern {
+        Concern::Conflict(conflict) => {
+            let sides = list(&[&conflict.a.path, &conflict.b.path]);
+            format!("{sides} have conflicting logs at entry {}", conflict.index)
         }
-        Standing::Damaged => {
+        Concern::SeparateQuorums => {
+            "the nodes disagree about the voters, and can split into two clusters".to_owned()
+        }
+        Concern::LostCommit => {
+            "committed entries will be lost unless the nodes start in the right order".to_owned()
+        }
+        Concern::DifferentData if wrong.is_empty() || right.is_empty() => {
+            "the nodes have different data, and no majority of them agrees".to_owned()
+        }
+        Concern::DifferentData => {
+            format!("the data of {} differs from that of {}", list(&wrong), list(&right))
+        }
+        Concern::Damage if damaged.is_empty() => format!("the comparison found an error{then}"),
+        Concern::Damage => {
             let verb = if damaged.len() == 1 { "is" } else { "are" };
-            (Status::Damaged, format!("{} {verb} damaged{then}", list(&damaged)))
+            format!("{} {verb} damaged{then}", list(&damaged))
         }
-        Standing::Partial => {
-            (Status::Incomplete, format!("{} could not be compared", list(&left_out)))
-        }
-        Standing::Doubtful if comparison.lacks_majority() && left_out.is_empty() => {
+        Concern::NodesLeftOut => format!("{} could not be compared", list(&left_out)),
+        Concern::TooFewVoters => {
             let may = if comparison.joint_groups.is_empty() { "are" } else { "may be" };
-            (Status::NoQuorum, format!("these nodes {may} too few to elect a leader"))
+            format!("these nodes {may} too few to elect a leader")
         }
-        Standing::Doubtful => {
+        Concern::DoubtfulNodes => {
             let odd = paths(&|node| {
                 relation(comparison, node) > Relation::Behind || node.why_not.is_some()
             });
             let what = if odd.is_empty() { "the cluster".to_owned() } else { list(&odd) };
             let verb = if odd.len() > 1 { "need" } else { "needs" };
-            (Status::Warning, format!("{what} {verb} attention{then}"))
+            format!("{what} {verb} attention{then}")
         }
-        _ if findings.iter().any(|it| it.advice.is_some() && it.code == Rule::UNCHECKED) => (
-            Status::Warning,
-            "the newest entries may be lost unless the nodes start in the right order".to_owned(),
-        ),
-        _ => (Status::Ok, agreement(comparison, compared.len())),
+        Concern::PossibleLoss => {
+            "the newest entries may be lost unless the nodes start in the right order".to_owned()
+        }
     }
-}
-
-/// Whether the nodes can elect a leader in every group. `None` if their files do not show that.
-fn election(comparison: &Comparison) -> Option<&'static str> {
-    let cluster = &comparison.outcome.cluster;
-    let mut compared = cluster.nodes.iter().filter(|node| node.left_out.is_none());
-    let is_known = compared.clone().all(|it| it.may_lead.is_some())
-        && compared.any(|it| it.last_index.is_some());
-    is_known.then(|| match cluster.groups.iter().all(|group| !group.may_lead.is_empty()) {
-        true => "the nodes can elect a leader",
-        false => "the nodes cannot elect a leader",
-    })
 }
 
 /// The verdict on `count` nodes without a problem.

@@ -40,6 +40,12 @@ pub struct Comparison {
     pub(super) has_outdated_voters: bool,
     /// How the server of the nodes recovers a quorum, if it has a way of its own.
     pub(super) own_recovery: Option<&'static str>,
+    /// Whether `recover` has steps for that server.
+    pub(super) is_recovered_by_steps: bool,
+    /// The paths of the nodes in whose directories no file records an id.
+    pub(super) without_id_file: Vec<String>,
+    /// How these nodes get new addresses, if not as other nodes of their server do.
+    pub(super) way_to_new_address: Option<String>,
     /// For each node that would crash on a `peers.json`: its path, why, and the ways around that.
     #[doc(hidden)]
     pub chunks: Vec<(String, Refusal, Vec<crate::model::remedy::ProcedureStep>)>,
@@ -132,6 +138,7 @@ impl Comparison {
     /// See [`Refusal`].
     pub fn node_to_keep(&self) -> Result<(&GroupVerdict, &NodeView), Refusal> {
         self.refuse_different_states()?;
+        self.refuse_separate_quorums()?;
         let verdict = self.outcome.cluster.groups.first();
         // Its members may be encrypted, and then raftlog can only say which log is the newest.
         let newest =

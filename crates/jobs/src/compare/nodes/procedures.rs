@@ -67,6 +67,37 @@ pub(super) fn recover_from(keeper: &str) -> Remedy {
         .into()
 }
 
+/// For `outdated` nodes that would elect a leader without the `others`. They can do so before any leader
+/// reaches them, so no order of starts is safe.
+pub(super) fn start_without(outdated: &str, others: &[&str]) -> Remedy {
+    let nodes = others.iter().flat_map(|path| [Word::shell(" "), Word::Node(path.into())]);
+    let command: Vec<Word> = [Word::shell("raftlog compare")].into_iter().chain(nodes).collect();
+    Procedure::new("start-without", Loss::OwnCopy)
+        .say(&format!("keep {outdated} stopped"))
+        .step("compare the other nodes, and start or recover them as that command advises", command)
+        .say(&format!("when they have a leader, {}", rejoin_empty(outdated)))
+        .into()
+}
+
+/// The same, if each side may have writes that the other lacks.
+pub(super) fn choose_side(one: &str, other: &str) -> Remedy {
+    Procedure::new("choose-side", Loss::LaterWrites)
+        .say("keep all nodes stopped, and back them up")
+        .say(&format!(
+            "choose either {one}, or {other}: writes that only the other side has are lost"
+        ))
+        .say("compare only the chosen nodes, and start or recover them as that command advises")
+        .say(&format!("when they have a leader, {}", rejoin_empty("the remaining nodes")))
+        .into()
+}
+
+fn rejoin_empty(nodes: &str) -> String {
+    format!(
+        "remove {nodes} from the cluster, and move the old data aside. A node can then rejoin with \
+         an empty directory, if it is configured to join the cluster rather than bootstrap one"
+    )
+}
+
 /// For a `keeper` that cannot start. The usual remedy of its error may be to discard its log.
 pub(super) fn mend_first(keeper: &str) -> Remedy {
     let mend = format!(

@@ -66,6 +66,13 @@ impl<'s> Origin<'s> {
         }
     }
 
+    pub fn description(self) -> &'s Recognised {
+        match self {
+            Origin::Store(source) => source.description,
+            Origin::Summary(_, read) => &read.description,
+        }
+    }
+
     pub fn traits(self) -> Traits {
         match self {
             Origin::Store(source) => Traits::of(source.store),
@@ -75,7 +82,10 @@ impl<'s> Origin<'s> {
 
     pub fn read(self, observer: &mut dyn Observer) -> Result<NodeState, StoreError> {
         match self {
-            Origin::Store(source) => NodeState::read(source, Level::Full, None, None, observer),
+            Origin::Store(source) => {
+                Ok(NodeState::read(source, Level::Full, None, None, observer)?
+                    .with_missing_id(source))
+            }
             Origin::Summary(_, read) => Ok(read.node.clone()),
         }
     }

@@ -68,6 +68,9 @@ pub struct SummaryFile {
     /// does not cover this field either.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     against_start: Vec<String>,
+    /// The codes of the errors in spite of which it starts. They are outside `checksum` too.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    starts_despite: Vec<String>,
 }
 
 impl Summary {
@@ -90,12 +93,15 @@ impl Summary {
             node: self.read.as_deref().ok().map(NodeNote::of),
             state: None,
             against_start: Vec::new(),
+            starts_despite: Vec::new(),
         };
         file.checksum = crc32fast::hash(file.compact().as_bytes());
         file.state = self.read.as_ref().ok().and_then(|read| read.node.state).map(StateNote::of);
         let codes = self.read.iter().flat_map(|read| &read.node.against_start);
         let unfinished = self.is_partly_changed.then_some(Rule::UNFINISHED_CHANGE);
         file.against_start = codes.chain(&unfinished).map(Rule::to_string).collect();
+        let harmless = self.read.iter().flat_map(|read| &read.node.starts_despite);
+        file.starts_despite = harmless.map(Rule::to_string).collect();
         file.compact() + "\n"
     }
 
@@ -122,12 +128,14 @@ impl Summary {
         let codes = codes.iter().filter_map(|code| Rule::parse(code));
         let is_partly_changed = codes.clone().any(|code| code == Rule::UNFINISHED_CHANGE);
         let codes = codes.collect();
+        let harmless = file.starts_despite.drain(..).filter_map(|it| Rule::parse(&it)).collect();
         let found = crc32fast::hash(file.compact().as_bytes());
         if expected != found {
             return Err(NoSummary::Damaged(format!("its checksum is {found}, not {expected}")));
         }
         let SummaryFile { host, path, made_unix_s, live: is_live, unreadable, node, .. } = file;
-        let read = node.map(|node| node.read(&host, state, codes).map(Box::new)).transpose()?;
+        let read =
+            node.map(|node| node.read(&host, state, codes, harmless).map(Box::new)).transpose()?;
         Ok(Summary {
             host,
             path,

@@ -146,7 +146,8 @@ impl Summary {
         wording: Wording,
         observer: &mut dyn Observer,
     ) -> Result<Summary, Error> {
-        let mut node = NodeState::read(source, Level::Full, None, None, observer)?;
+        let mut node =
+            NodeState::read(source, Level::Full, None, None, observer)?.with_missing_id(source);
         (node.damage, node.broken) = (node.damage.worded(wording), node.broken.worded(wording));
         let total = node.logs.iter().map(|log| log.entries).fold(0, u64::saturating_add);
         let mut meter = Meter::start(Phase::Reading, None, Some(EntryCount(total)), observer)?;

@@ -1,5 +1,5 @@
 //! etcd's key-value store, the BoltDB file `snap/db`. raftlog checks its pages and compares the
-//! last applied entry with the log. etcd reads the members from this file when it starts.
+//! last applied entry with the log.
 //!
 //! | bucket | key | value |
 //! |---|---|---|
@@ -12,6 +12,7 @@
 //! | `members_removed` | id | any value: this id was removed and can never be a member again |
 //! | `key` | revision, u64, big-endian, then `_` and more | a change to a key |
 
+use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -30,9 +31,9 @@ use crate::containers::etcd_snap as etcd;
 use crate::formats::etcd_wal::changed::Rows;
 use crate::formats::etcd_wal::gaps::Gaps;
 use crate::formats::etcd_wal::log::Log;
-use crate::formats::etcd_wal::old_members;
 use crate::formats::etcd_wal::saved::contradicts;
 use crate::formats::etcd_wal::values::{Change, Values, revision_of};
+use crate::formats::etcd_wal::voters;
 use crate::io::files::metadata;
 use raftlog_model::bytes::{Field, fields};
 use raftlog_model::{Code, EntryKind, Fault, LogIndex, Place, Server, Severity, Suffrage};
@@ -44,7 +45,7 @@ pub const NAME: &str = "db";
 /// members, because a cluster has fewer than ten.
 pub(super) const ROWS_MAX: usize = 4_096;
 /// Maximum number of members that a fault lists.
-const MEMBERS_LISTED_MAX: usize = 8;
+pub(super) const MEMBERS_LISTED_MAX: usize = 8;
 /// How many entries at the start of a log are searched for the changes that add the initial
 /// members.
 const FIRST_ENTRIES: u64 = 64;
@@ -80,8 +81,12 @@ pub struct Database {
     list: Vec<Bucket>,
     /// The last applied index, if the file records it.
     pub applied: Option<u64>,
-    /// The members after the last applied entry; empty if they cannot be read.
+    /// Raft's members after the last applied entry, as far as the files that were read show them.
     pub members: Vec<Server>,
+    /// The rows of the bucket `members`; empty if they cannot be read.
+    pub(super) member_rows: Vec<Server>,
+    /// See [`voters::stored_voters`].
+    stored_voters: BTreeSet<String>,
     pub(super) members_read: MembersRead,
     /// The ids of former members.
     removed: Vec<String>,
@@ -100,7 +105,7 @@ pub fn open(fs: &dyn Fs, snap: &Path) -> Result<Option<Result<Database, Box<Faul
         Some(found) if found.kind == FileKind::File && found.size_bytes > 0 => {
             let mut opened = open_file(fs, &path)?;
             if let Ok(database) = &mut opened {
-                old_members::drop_replaced(fs, snap, database)?;
+                voters::drop_replaced(fs, snap, database)?;
             }
             Ok(Some(opened))
         }
@@ -132,7 +137,13 @@ pub fn open_file(fs: &dyn Fs, path: &Path) -> Result<Result<Database, Box<Fault>
             let value = buckets.value(bucket, key)?.unwrap_or_default();
             release = release.max(parse_release(&value));
         }
-        let (members, removed) = buckets.members()?;
+        let (member_rows, removed) = buckets.members()?;
+        let conf_state = buckets.value("meta", "confState")?.unwrap_or_default();
+        let stored_voters = voters::stored_voters(&conf_state).unwrap_or_default();
+        let mut members = member_rows.clone();
+        for member in members.iter_mut().filter(|it| stored_voters.contains(&it.id)) {
+            member.suffrage = Suffrage::Voter;
+        }
         // The term is written from 3.5 on.
         let members_read = match buckets.value("meta", "term")? {
             _ if release >= Some(Release(3, 6, 0)) => MembersRead::Yes,
@@ -145,6 +156,8 @@ pub fn open_file(fs: &dyn Fs, path: &Path) -> Result<Result<Database, Box<Fault>
             list,
             applied,
             members,
+            member_rows,
+            stored_voters,
             members_read,
             removed,
             release,
@@ -566,12 +579,11 @@ impl Database {
         Ok(Some((found.used_bytes, mark)))
     }
 
-    /// The voters. Learners are left out only if the `own` member is known to be none.
-    pub fn voters_for(&self, own: Option<u64>) -> Vec<&Server> {
-        let votes = |member: &&Server| member.suffrage == Suffrage::Voter;
-        let own = own.map(|id| format!("{id:x}"));
-        let is_voter = self.members.iter().filter(votes).any(|it| Some(&it.id) == own.as_ref());
-        self.members.iter().filter(|member| !is_voter || votes(member)).collect()
+    /// Whether its members can be read, and nothing in it shows that the node ever was one.
+    pub(super) fn has_never_added(&self, node: u64) -> bool {
+        !self.member_rows.is_empty()
+            && !self.knows_member(node)
+            && !self.stored_voters.contains(&format!("{node:x}"))
     }
 
     pub fn has_removed(&self, node: u64) -> bool {
@@ -581,7 +593,7 @@ impl Database {
     /// Whether the node is or was a member.
     pub fn knows_member(&self, node: u64) -> bool {
         let id = format!("{node:x}");
-        self.removed.contains(&id) || self.members.iter().any(|one| one.id == id)
+        self.removed.contains(&id) || self.member_rows.iter().any(|one| one.id == id)
     }
 
     /// The fault (R110) for a key-value store that belongs to a different cluster than the log.
@@ -594,7 +606,7 @@ impl Database {
         if member == 0 || self.knows_member(member) || self.members.is_empty() {
             return Ok(None);
         }
-        if old_members::may_be_only_rows(self, log)? {
+        if voters::may_be_only_rows(self, log)? {
             return Ok(None);
         }
         // A store that has not yet applied the entry that added the member cannot list the member

@@ -17,7 +17,6 @@ use crate::formats::etcd_wal::db::{self, Database};
 use crate::formats::etcd_wal::format::{ENTRY, FIELD_1_VARINT, FIELD_2_VARINT};
 use crate::formats::etcd_wal::frames::{Frame, Frames, Stop};
 use crate::formats::etcd_wal::log::Log;
-use crate::formats::etcd_wal::old_members;
 use crate::formats::etcd_wal::outdated::{
     log_from_before_restore, log_of_unknown_restore, remedy_for_old_log, snapshots_beyond_log,
 };
@@ -27,6 +26,7 @@ use crate::formats::etcd_wal::saved::contradicts;
 use crate::formats::etcd_wal::segments::Segment;
 use crate::formats::etcd_wal::start::{self, Start};
 use crate::formats::etcd_wal::tail::has_zero_sector;
+use crate::formats::etcd_wal::voters::{Configurations, may_be_only_rows, voters_for};
 use crate::io::files::metadata;
 use raftlog_model::remedy::{Loss, LostFile, Obstacle, Remedy, RepairEffect, WithoutBackup};
 use raftlog_model::{FaultKind, Finding, IndexRange, LogIndex, Place, Rule, Severity, Term};
@@ -75,6 +75,8 @@ pub struct MemberFiles {
     pub applied_entries: Option<IndexRange>,
     /// Whether one of `findings` says that the store's applied index is damaged.
     pub has_wrong_index: bool,
+    /// The finding for a store that lists other members than Raft.
+    pub other_members: Option<Finding>,
 }
 
 impl MemberFiles {
@@ -93,9 +95,9 @@ impl MemberFiles {
             Some(Ok(database)) => log_from_before_restore(fs, database, log)?,
             _ => None,
         };
-        let (database, mut faults) = match opened {
+        let (mut database, mut faults) = match opened {
             Some(Ok(mut database)) => {
-                if old_members::may_be_only_rows(&database, log)? {
+                if may_be_only_rows(&database, log)? {
                     database.members.clear();
                 }
                 match database.fault_if_foreign(log)?.filter(|_| old_log.is_none()) {
@@ -192,6 +194,10 @@ impl MemberFiles {
         if applied_entries.is_some() {
             member.mark_replayable_commit(&mut faults)?;
         }
+        let configurations = Configurations::read(log, &start, database.as_ref())?;
+        let other_members = configurations
+            .zip(database.as_mut())
+            .and_then(|(lists, database)| lists.correct(database));
         Ok(MemberFiles {
             database,
             start,
@@ -199,6 +205,7 @@ impl MemberFiles {
             for_damaged_store,
             applied_entries,
             has_wrong_index,
+            other_members,
         })
     }
 }
@@ -583,13 +590,22 @@ impl Member<'_> {
 
     fn without_backup(&self, start: &Start) -> WithoutBackup {
         let own = self.log.replay.metadata.map(|metadata| metadata.node);
-        match self.database.map_or(0, |database| database.voters_for(own).len()) {
-            1 if self.has_restored_keys() && !self.has_store_of_unknown_log() => {
-                WithoutBackup::NewMember(
-                    etcd_restore(self.release.unwrap_or(db::OLDEST)),
-                    self.applied(),
-                )
-            }
+        let configurations = Configurations::read(self.log, start, self.database).ok().flatten();
+        // The changes after the recorded commit index may be committed too.
+        let lists = configurations
+            .iter()
+            .flat_map(|it| it.since(self.log.commit_index().max(self.applied())));
+        let of_log = lists.max_by_key(|members| voters_for(members, own).len());
+        let members = of_log.or(self.database.map(|it| &it.members));
+        let has_usable_store = self.database.is_some_and(|it| !it.members.is_empty())
+            && self.has_restored_keys()
+            && !self.has_store_of_unknown_log();
+        match members.map_or(0, |members| voters_for(members, own).len()) {
+            1 if has_usable_store => WithoutBackup::NewMember(
+                etcd_restore(self.release.unwrap_or(db::OLDEST)),
+                self.applied(),
+            ),
+            1 if of_log.is_some_and(|members| members.len() == 1) => WithoutBackup::Nothing,
             0 | 1 if self.is_alone(start) => WithoutBackup::Nothing,
             _ => WithoutBackup::Rejoin,
         }

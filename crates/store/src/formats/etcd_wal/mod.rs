@@ -19,7 +19,6 @@ mod gaps;
 mod log;
 mod member;
 mod misplaced;
-mod old_members;
 mod outdated;
 mod past;
 mod procedures;
@@ -39,6 +38,7 @@ mod tail;
 mod usage;
 pub(crate) mod v2;
 mod values;
+mod voters;
 #[doc(hidden)]
 pub mod write;
 

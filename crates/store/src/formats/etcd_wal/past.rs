@@ -16,6 +16,8 @@ const VERSION_ENTRY_BYTES_MAX: usize = 128;
 const VERSIONS_MAX: usize = 256;
 /// So many of the newest requests of the v2 API are kept, because a new leader may replace some.
 const V2_REQUESTS_MAX: usize = 256;
+/// So many changes of the members are kept. Real clusters see a few in a year.
+const MEMBER_CHANGES_MAX: usize = 1_024;
 const NORMAL_ENTRY: u64 = 0;
 
 /// Collected while the records are read.
@@ -25,6 +27,8 @@ pub struct Past {
     versions: Vec<(u64, Release)>,
     /// The last entries with a request of the v2 API, by ascending index.
     v2_requests: VecDeque<u64>,
+    /// The entries that change the members, by ascending index.
+    member_changes: Vec<u64>,
     /// The last entry that changes the members, or 0.
     pub members_changed_at: u64,
     /// If the member was restored from a saved snapshot: the entry up to which its store stands in
@@ -38,9 +42,13 @@ impl Past {
         // A new leader has replaced the entries from here on.
         while self.versions.pop_if(|(index, _)| *index >= entry.index).is_some() {}
         while self.v2_requests.pop_back_if(|index| *index >= entry.index).is_some() {}
+        while self.member_changes.pop_if(|index| *index >= entry.index).is_some() {}
         let payload = entry.payload.clone().and_then(|it| record.get(it)).unwrap_or_default();
         if entry.code != NORMAL_ENTRY {
             self.members_changed_at = entry.index;
+            if self.member_changes.len() < MEMBER_CHANGES_MAX {
+                self.member_changes.push(entry.index);
+            }
         } else if is_refused_request(payload) {
             self.v2_requests.drain(..self.v2_requests.len().saturating_sub(V2_REQUESTS_MAX));
             self.v2_requests.push_back(entry.index);
@@ -57,6 +65,11 @@ impl Past {
         if term == 1 && index > 0 {
             self.restored_at.get_or_insert(index);
         }
+    }
+
+    /// The entries that change the members. `None` if there are too many.
+    pub fn member_changes(&self) -> Option<&[u64]> {
+        (self.member_changes.len() < MEMBER_CHANGES_MAX).then_some(&self.member_changes)
     }
 
     /// The last entry with a request of the v2 API that is not one of etcd's own.

@@ -208,6 +208,24 @@ pub(super) fn new_cluster_from_store() -> Procedure {
         .local()
 }
 
+/// For wrong rows of members that etcd does not read yet.
+pub(super) fn correct_members_before_upgrade() -> Procedure {
+    Procedure::new(BEFORE_UPGRADE, Loss::Nothing).say(
+        "before you upgrade to 3.6, run every member on etcd 3.5.26 or a later 3.5 release, which \
+         corrects the list, and verify it again",
+    )
+}
+
+/// For wrong rows of members that etcd reads.
+pub(super) fn correct_members() -> Procedure {
+    Procedure::new("correct-members", Loss::Nothing)
+        .say("start etcd, and compare `etcdctl member list` with the members that `raftlog inspect` has shown")
+        .say(
+            "run `etcdctl member remove ID` for each id that is not a member, and `etcdctl member \
+             promote ID` for each voter that is listed as a learner",
+        )
+}
+
 /// For data of the v2 API.
 pub(super) fn remove_v2_data(has_keys: bool) -> Procedure {
     let first = match has_keys {

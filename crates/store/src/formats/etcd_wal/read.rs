@@ -70,6 +70,8 @@ pub struct EtcdWalStore {
     applied_entries: Option<IndexRange>,
     /// The puts of these entries, if they were collected while the log was opened.
     puts: Option<Puts>,
+    /// See [`MemberFiles::other_members`].
+    other_members: Option<Finding>,
     files: Vec<StoreFile>,
     /// Keeps the server from writing while the log is read.
     _lock: Option<Box<dyn Held>>,
@@ -178,6 +180,7 @@ impl EtcdWalStore {
             for_damaged_store,
             applied_entries,
             has_wrong_index,
+            other_members,
         } = MemberFiles::of(fs.as_ref(), dir, snap.as_deref(), &log, reads_all)?;
         let snapshot_index = start.index();
         let mut faults = std::mem::take(&mut log.replay.faults);
@@ -233,6 +236,7 @@ impl EtcdWalStore {
             for_damaged_store,
             applied_entries,
             puts: puts.zip(applied_entries).and_then(|(puts, applied)| puts.finish(applied)),
+            other_members,
             files,
             _lock: lock,
         };
@@ -304,6 +308,13 @@ impl EtcdWalStore {
             self.findings.iter().cloned().chain(later).chain(changed).collect();
         self.without_damaged_store(&mut findings);
         findings.extend(database.map(|it| removal(it, &self.log)).transpose()?.flatten());
+        // A store that is damaged, or does not belong to the log, explains any member list.
+        let store = database.map(Database::path);
+        let is_in_store =
+            |it: &Finding| it.severity > Severity::Info && it.file() == store.as_deref();
+        if !findings.iter().any(|it| it.is_error() || is_in_store(it)) {
+            findings.extend(self.other_members.clone());
+        }
         let fs = self.fs.as_ref();
         findings.extend(database.and_then(|it| v2::note(fs, it, &self.log, &self.start)));
         Ok(Examined {

@@ -6,15 +6,10 @@ use crate::formats::etcd_wal::frames::EntryFrames;
 use crate::formats::etcd_wal::log::Log;
 use crate::formats::etcd_wal::procedures::join_after_removal;
 use crate::formats::etcd_wal::request::number_in;
+use crate::formats::etcd_wal::voters::{MEMBER, REMOVE, TYPE};
 use crate::io::sparse_index::Walk;
 use raftlog_model::{Entry, EntryKind, Finding, LogIndex, Remedy, Rule, Severity};
 use raftlog_vfs::parent_of;
-
-// Fields of a `ConfChange`.
-const TYPE: u64 = 2;
-const MEMBER: u64 = 3;
-/// The type that removes a member.
-const REMOVE: u64 = 1;
 
 /// A removed member hears of no later change, so only the last one counts. The store does not: etcd often
 /// exits before it has written the removal there.

@@ -31,6 +31,7 @@ use crate::formats::etcd_wal::replay::{CHECKSUM_FRAME_BYTES, is_damage};
 use crate::formats::etcd_wal::salvage::correct::mend_records;
 use crate::formats::etcd_wal::segments::{member_of, open_segments};
 use crate::formats::etcd_wal::start;
+use crate::formats::etcd_wal::voters::voters_for;
 use crate::io::sparse_index::FilePosition;
 use crate::io::window::{Source, Window};
 use crate::salvage::{
@@ -503,7 +504,7 @@ pub(crate) fn lone_store(fs: &dyn Fs, path: &Path) -> Result<Option<LoneStore>, 
         Some(Ok(database)) if database.applied.is_some() => {
             let applied = LogIndex(database.applied.unwrap_or_default());
             let store = describe_database_ahead(&database, &mut Salvaged::default())?;
-            let voters = database.voters_for(member_of(fs, &member.join("wal")));
+            let voters = voters_for(&database.members, member_of(fs, &member.join("wal")));
             let only_voter = voters.first().filter(|_| voters.len() == 1).copied().cloned();
             Ok(Some(LoneStore { store, applied, release: database.release, only_voter }))
         }

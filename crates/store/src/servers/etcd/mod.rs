@@ -5,6 +5,7 @@ mod certificates;
 mod cluster;
 mod der;
 mod history;
+mod k3s;
 mod keys;
 mod kubernetes;
 mod new_member;
@@ -22,8 +23,8 @@ use crate::containers::bolt::is_overlooked;
 use crate::containers::btree::KEY_OF_PAGE;
 use crate::formats::etcd_wal::format::SEGMENT_BYTES;
 use crate::formats::etcd_wal::{
-    AFTER_GOING_BACK, Alarm, CLUSTER_ID_KEY, REFUSALS, RESTORE_FILE, START_FROM_COPY, alarms,
-    is_cut_segment, lone_store, misplaced_leaves, request, snap_dir,
+    AFTER_GOING_BACK, Alarm, BEFORE_UPGRADE, CLUSTER_ID_KEY, REFUSALS, RESTORE_FILE,
+    START_FROM_COPY, alarms, is_cut_segment, lone_store, misplaced_leaves, request, snap_dir,
 };
 use crate::servers::facts::{
     EntryFacts, Expected, FileFacts, LogFacts, MemberFacts, OperationFacts, Spot, StartupFacts,
@@ -93,8 +94,9 @@ static FACTS: Facts = Facts {
             "etcd has its own procedure. While the cluster has a quorum, run `etcdctl member \
              update ID --peer-urls=http://HOST:PORT`, and start that member on its new address. \
              Without a quorum, start one member with --force-new-cluster, update it in the same \
-             way, and add the other members again",
+             way, and add the other members again. For k3s and RKE2, use their --cluster-reset instead",
         ),
+        new_address_of_node: Some(k3s::new_address),
         without_voter: Some(
             "it is a learner, and etcd panics with \"removed all voters\" if a learner starts \
              with --force-new-cluster. Create a new cluster from its store instead, which loses \
@@ -207,6 +209,9 @@ impl Questions for Etcd {
     }
 
     fn recovery(&self, kept: &Kept<'_>) -> Option<RecoverySteps> {
+        if let Some(program) = k3s::program(kept.description) {
+            return Some(k3s::recovery(program, kept));
+        }
         let place = kept.place;
         // That flag would drop entries from the log whose effect stays in the store. New members, which
         // replay the log, would then have other data.
@@ -239,6 +244,8 @@ fn effect(case: Case<'_>) -> Effect {
     };
     let is_copy =
         matches!(case.finding.remedy(), Some(Remedy::Procedure(it)) if it.name == START_FROM_COPY);
+    let is_for_upgrade =
+        matches!(case.finding.remedy(), Some(Remedy::Procedure(it)) if it.name == BEFORE_UPGRADE);
     // The reader gives a damaged meta page an index only if the log has every entry from there on.
     let is_replayed = case.file_name() == "db" && case.finding.index.is_some();
     // An only voter begins its term with an empty entry, so the store then skips no write.
@@ -266,6 +273,7 @@ fn effect(case: Case<'_>) -> Effect {
             Effect::Fails
         }
         (Rule::DOUBTFUL_MEMBERS, true) if is_copy => Effect::Fails,
+        (Rule::MEMBER_LISTS_DIFFER, _) if is_for_upgrade => Effect::Harmless,
         (Rule::REMOVED_NODE, true) => Effect::Fails,
         // It ignores a snapshot that its log does not name.
         (Rule::STATE_MISMATCH, true) if case.file_name().ends_with(".snap") => Effect::Loses,

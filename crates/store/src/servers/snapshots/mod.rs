@@ -392,7 +392,8 @@ impl Snapshots {
         });
     }
 
-    pub(super) fn fs(&self) -> &dyn Fs {
+    #[doc(hidden)]
+    pub fn fs(&self) -> &dyn Fs {
         self.fs.as_ref()
     }
 

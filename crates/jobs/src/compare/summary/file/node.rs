@@ -82,6 +82,7 @@ impl NodeNote {
         host: &str,
         state: Option<StateMark>,
         against_start: BTreeSet<Rule>,
+        starts_despite: BTreeSet<Rule>,
     ) -> Result<Summarized, NoSummary> {
         let format = named(&Format::ALL, Format::as_str, &self.format)?;
         let keys = LogNote::keys(&self.logs);
@@ -97,6 +98,7 @@ impl NodeNote {
             keys,
             state,
             against_start,
+            starts_despite,
             identity: self.member.map(IdentityNote::read).transpose()?,
             cluster: self.cluster.as_deref().map(number_of).transpose()?,
             logs: logs.into_iter().map(|(log, _)| log).collect(),

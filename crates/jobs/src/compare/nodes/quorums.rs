@@ -1,0 +1,147 @@
+//! Finds nodes that can elect a leader of their own (R139).
+//!
+//! A candidate counts votes by the membership in its own files. A follower that merely lags may have an
+//! old membership too, but Raft ensures that a majority of those members have newer logs, and refuse it
+//! their votes. So only votes that the given nodes would grant are counted.
+
+use std::collections::BTreeSet;
+
+use crate::compare::nodes::procedures::{choose_side, start_without};
+use crate::compare::nodes::{
+    ComparedNode, ConflictKind, GroupVerdict, NodeView, WhyNot, WhyNotKind,
+};
+use crate::model::{Finding, LogIndex, Rule, Term};
+use crate::node::{Cluster, Log, Membership};
+use crate::store::snapshots::is_hashicorp_format;
+
+/// A node that can start, and whose files show how it would vote.
+struct Elector<'n> {
+    path: &'n str,
+    /// The members that it can be: one, if it is identified.
+    ids: BTreeSet<&'n str>,
+    membership: Option<&'n Membership>,
+    recency: Option<(Term, LogIndex)>,
+}
+
+impl<'n> Elector<'n> {
+    fn of(node: &ComparedNode<'n>, view: &'n NodeView, all: &[NodeView]) -> Option<Elector<'n>> {
+        let log = node.content.log(&view.group)?;
+        // hashicorp/raft leaves no trace in the log when it installs a snapshot. A sole voter gets none.
+        let may_be_newer = is_hashicorp_format(node.source.traits().format)
+            && !log.snapshots_in_view
+            && log.is_only_voter() != Some(true);
+        let has_peers_file =
+            node.content.recovery.as_ref().is_some_and(|it| !it.members.is_empty());
+        if may_be_newer || has_peers_file || node.content.obstacle(&view.group).is_some() {
+            return None;
+        }
+        let is_joining =
+            node.content.writes_own_first_entry() && last_index(log) <= Some(LogIndex(1));
+        let membership = if is_joining { None } else { log.membership.as_ref() };
+        let ids = match &view.member {
+            Some(id) => BTreeSet::from([id.as_str()]),
+            None => {
+                let listed = membership.iter().flat_map(|it| &it.servers).map(|it| it.id.as_str());
+                listed.filter(|id| all.iter().all(|it| it.member.as_deref() != Some(id))).collect()
+            }
+        };
+        Some(Elector { path: node.path, ids, membership, recency: log.recency() })
+    }
+
+    fn is_among(&self, voters: &BTreeSet<&str>) -> bool {
+        !self.ids.is_empty() && self.ids.is_subset(voters)
+    }
+
+    /// The nodes that would vote for it, if they are a quorum of its own membership.
+    fn quorum<'e>(&self, all: &'e [Elector<'n>]) -> Option<Vec<&'e Elector<'n>>> {
+        let sets = self.membership?.voter_sets();
+        let is_voter = |node: &Elector<'_>| sets.iter().any(|set| node.is_among(set));
+        let votes: Vec<_> =
+            all.iter().filter(|it| is_voter(it) && it.recency <= self.recency).collect();
+        let has_majority = |set: &BTreeSet<&str>| {
+            let nodes = votes.iter().filter(|it| it.is_among(set));
+            let ids: BTreeSet<_> = nodes.clone().flat_map(|it| &it.ids).collect();
+            nodes.count().min(ids.len()) >= majority(set)
+        };
+        (is_voter(self) && sets.iter().all(has_majority)).then_some(votes)
+    }
+
+    /// Whether its election would split the cluster, or lose committed entries. Otherwise it would only
+    /// undo a membership change that is not committed.
+    fn is_rival_of(&self, newest: &Membership, committed: Option<LogIndex>) -> bool {
+        let Some(own) = self.membership.map(Membership::voter_sets) else { return false };
+        let current = newest.voter_sets();
+        let last = self.recency.map(|(_, index)| index);
+        let are_disjoint = own.iter().all(|own| {
+            current.iter().all(|set| majority(own) + majority(set) <= own.union(set).count())
+        });
+        // A sole voter writes the next membership itself, so it cannot lag behind that entry.
+        let is_old_sole_voter =
+            own.iter().all(|set| set.len() == 1) && last < Some(newest.since.index);
+        are_disjoint || is_old_sole_voter || last < committed
+    }
+}
+
+fn majority(voters: &BTreeSet<&str>) -> usize {
+    voters.len() / 2 + 1
+}
+
+fn last_index(log: &Log) -> Option<LogIndex> {
+    log.recency().map(|(_, index)| index)
+}
+
+/// The finding for such nodes. If there are any, `views` and `verdict` no longer let them lead.
+pub(super) fn check(
+    nodes: &[ComparedNode<'_>],
+    views: &mut [NodeView],
+    verdict: &mut GroupVerdict,
+) -> Option<Finding> {
+    let group = &verdict.group;
+    let has_two_histories =
+        verdict.conflict.as_ref().is_some_and(|it| it.kind != ConflictKind::Diverged);
+    let cluster = Cluster::of_nodes(nodes.iter().map(|node| node.content), group);
+    if has_two_histories || cluster.is_replaced {
+        return None;
+    }
+    let newest = cluster.membership.as_ref()?;
+    let mut electors: Vec<_> = nodes
+        .iter()
+        .zip(&*views)
+        .filter_map(|(node, view)| Elector::of(node, view, views))
+        .collect();
+    // A quorum that needs a node with the newest membership is not separate.
+    electors.retain(|it| it.membership.is_none_or(|own| own.voter_sets() != newest.voter_sets()));
+    let rivals = electors.iter().filter(|it| it.is_rival_of(newest, verdict.committed_through));
+    let quorums = rivals.filter_map(|it| it.quorum(&electors));
+    let paths: BTreeSet<&str> = quorums.flatten().map(|it| it.path).collect();
+    let (apart, others): (Vec<_>, Vec<_>) = nodes.iter().partition(|it| paths.contains(it.path));
+    if apart.is_empty() || others.is_empty() {
+        return None;
+    }
+
+    // A log that is only an older copy ends before the newest membership.
+    let end = apart.iter().filter_map(|it| last_index(it.content.log(group)?)).max();
+    let has_own_entries = end >= Some(newest.since.index)
+        || views.iter().any(|it| paths.contains(&*it.path) && it.differs_from.is_some());
+    let apart: Vec<&str> = apart.iter().map(|it| it.path).collect();
+    let others: Vec<&str> = others.iter().map(|it| it.path).collect();
+    for view in views.iter_mut().filter(|it| apart.contains(&&*it.path)) {
+        let reason = "do not start it, because it could form a separate cluster".to_owned();
+        view.why_not = Some(WhyNot { kind: WhyNotKind::OtherMembers, reason });
+        view.may_lead = Some(false);
+    }
+    verdict.may_lead.retain(|path| !apart.contains(&path.as_str()));
+
+    let (names, other_names) = (apart.join(" and "), others.join(" and "));
+    let verb = if apart.len() == 1 { "has" } else { "have" };
+    let found = format!(
+        "{names} {verb} a different membership, and can elect a leader without {other_names}: \
+         acknowledged writes would be lost"
+    );
+    let remedy = if has_own_entries {
+        choose_side(&names, &other_names)
+    } else {
+        start_without(&names, &others)
+    };
+    Some(Finding::note(Rule::SEPARATE_QUORUMS, found).with_remedy(remedy).in_group(group))
+}

@@ -1,0 +1,169 @@
+//! The verdict of a comparison, and what the operator should do next.
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::compare::addresses::Address;
+use crate::compare::nodes::{
+    Comparison, Conflict, GroupVerdict, NodeView, START_IN_ORDER, Standing,
+};
+use crate::compare::recover::{Refusal, lone_copy, renamed_voter};
+use crate::model::remedy::{Advice, Remedy};
+use crate::model::{Finding, Rule};
+
+/// The verdict on a cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum ClusterStatus {
+    /// The nodes agree.
+    Ok,
+    /// A node needs attention.
+    Warning,
+    /// The nodes may be too few to elect a leader.
+    NoQuorum,
+    /// A node could not be compared.
+    Incomplete,
+    /// Starting the nodes as they are can lose acknowledged writes.
+    AtRisk,
+    /// The nodes differ in a way that Raft cannot resolve.
+    Diverged,
+    /// A node has an error.
+    Damaged,
+}
+
+/// What decides the verdict, from the most serious to the least.
+#[derive(Clone, Copy, Debug)]
+#[doc(hidden)]
+pub enum Concern<'c> {
+    Conflict(&'c Conflict),
+    SeparateQuorums,
+    LostCommit,
+    DifferentData,
+    Damage,
+    NodesLeftOut,
+    TooFewVoters,
+    DoubtfulNodes,
+    /// A majority lacks entries of which no file says whether they were committed.
+    PossibleLoss,
+}
+
+#[doc(hidden)]
+impl Comparison {
+    /// `None` if nothing is wrong.
+    pub fn concern(&self) -> Option<Concern<'_>> {
+        if let Some(conflict) = self.serious_conflict() {
+            return Some(Concern::Conflict(conflict));
+        }
+        if self.separate_quorums().is_some() {
+            return Some(Concern::SeparateQuorums);
+        }
+        if self.lost_commit().is_some() {
+            return Some(Concern::LostCommit);
+        }
+        let findings = &self.outcome.findings;
+        if findings.with_code(Rule::STATES_DIFFER) > 0 {
+            return Some(Concern::DifferentData);
+        }
+        let are_all_compared = self.outcome.cluster.nodes.iter().all(|it| it.left_out.is_none());
+        match self.standing() {
+            Standing::Damaged => Some(Concern::Damage),
+            Standing::Partial => Some(Concern::NodesLeftOut),
+            Standing::Doubtful if self.lacks_majority() && are_all_compared => {
+                Some(Concern::TooFewVoters)
+            }
+            Standing::Doubtful => Some(Concern::DoubtfulNodes),
+            Standing::Sound => {
+                let is_caution = |it: &Finding| it.advice.is_some() && it.code == Rule::UNCHECKED;
+                findings.iter().any(is_caution).then_some(Concern::PossibleLoss)
+            }
+        }
+    }
+
+    pub fn status(&self) -> ClusterStatus {
+        match self.concern() {
+            Some(Concern::Conflict(_) | Concern::DifferentData) => ClusterStatus::Diverged,
+            Some(Concern::SeparateQuorums | Concern::LostCommit) => ClusterStatus::AtRisk,
+            Some(Concern::Damage) => ClusterStatus::Damaged,
+            Some(Concern::NodesLeftOut) => ClusterStatus::Incomplete,
+            Some(Concern::TooFewVoters) => ClusterStatus::NoQuorum,
+            Some(Concern::DoubtfulNodes | Concern::PossibleLoss) => ClusterStatus::Warning,
+            None => ClusterStatus::Ok,
+        }
+    }
+
+    /// Whether the nodes can elect a leader in every group. `None` if their files do not show that.
+    pub fn can_elect(&self) -> Option<bool> {
+        let cluster = &self.outcome.cluster;
+        let mut compared = cluster.nodes.iter().filter(|node| node.left_out.is_none());
+        let is_known = compared.clone().all(|it| it.may_lead.is_some())
+            && compared.any(|it| it.last_index.is_some());
+        is_known.then(|| cluster.groups.iter().all(|group| !group.may_lead.is_empty()))
+    }
+
+    fn separate_quorums(&self) -> Option<&Finding> {
+        self.outcome.findings.iter().find(|it| it.code == Rule::SEPARATE_QUORUMS)
+    }
+
+    pub(crate) fn refuse_separate_quorums(&self) -> Result<(), Refusal> {
+        let Some(finding) = self.separate_quorums() else { return Ok(()) };
+        let paths: Vec<&str> = self.outcome.cluster.nodes.iter().map(|it| &*it.path).collect();
+        Err(Refusal::Doubtful { path: paths.join(", "), why: finding.facts.to_string() })
+    }
+
+    /// How to start a cluster that is at risk.
+    pub fn safe_start(&self) -> Option<&Advice> {
+        self.separate_quorums().or(self.lost_commit())?.advice.as_ref()
+    }
+
+    /// The order of starts that saves entries of which no file says whether they were committed.
+    pub fn cautious_start(&self) -> Option<&Advice> {
+        let cautions = self.outcome.findings.iter().filter(|it| !it.is_error());
+        let mut advice = cautions.filter_map(|it| it.advice.as_ref());
+        advice.find(|it| matches!(&it.remedy, Remedy::Procedure(it) if it.name == START_IN_ORDER))
+    }
+
+    /// Whether `recover` is the next step if the missing voters are permanently lost.
+    pub fn suggests_recovery(&self) -> bool {
+        self.is_recovered_by_steps
+            && self.lacks_majority()
+            && self.separate_quorums().is_none()
+            && !matches!(self.node_to_keep(), Err(Refusal::DoesNotStart { .. } | Refusal::NoLog))
+    }
+
+    /// Whether a recovery must be told the id of the node to keep. It does not trust an id that comes
+    /// from the name of a directory.
+    pub fn recovery_needs_member(&self) -> bool {
+        self.node_to_keep().is_ok_and(|(verdict, node)| {
+            let is_guess =
+                !node.is_etcds && verdict.servers > 1 && self.without_id_file.contains(&node.path);
+            node.member.is_none() || is_guess
+        })
+    }
+
+    /// The node from which a recovery starts, given the id and the addresses that the operator has stated.
+    ///
+    /// # Errors
+    /// See [`Refusal`].
+    pub fn survivor(
+        &self,
+        member: Option<&str>,
+        addresses: &[Address],
+    ) -> Result<(&GroupVerdict, &NodeView), Refusal> {
+        if !addresses.is_empty() {
+            let (verdict, best) = self.node_to_move()?;
+            return match self.way_to_new_address.clone() {
+                Some(why) => Err(Refusal::Doubtful { path: best.path.clone(), why }),
+                None => Ok((verdict, best)),
+            };
+        }
+        let cluster = &self.outcome.cluster;
+        // A `peers.json` makes the server read entries that a normal start may not need.
+        let renamed = match member {
+            Some(id) if self.obstacles.is_empty() => renamed_voter(cluster, id),
+            _ => None,
+        };
+        let alone = renamed.or_else(|| lone_copy(cluster, &self.outcome.findings));
+        alone.map_or_else(|| self.node_to_keep(), Ok)
+    }
+}
