@@ -3,6 +3,7 @@
 mod crashes;
 mod in_place;
 mod interrupted;
+mod placeholders;
 mod places;
 mod results;
 

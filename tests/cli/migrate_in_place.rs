@@ -24,7 +24,8 @@ fn json(code: i32, arguments: &[&str]) -> serde_json::Value {
 }
 
 fn logs_in(raft: &Path) -> Vec<String> {
-    names_in(raft).into_iter().filter(|name| name == "wal" || name.starts_with("raft.db")).collect()
+    let names = names_in(raft).into_iter().filter(|name| raft.join(name).exists());
+    names.filter(|name| name == "wal" || name.starts_with("raft.db")).collect()
 }
 
 fn format_of(path: &Path) -> String {

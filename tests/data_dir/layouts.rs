@@ -273,6 +273,7 @@ fn every_command_treats_a_migrated_log_next_to_the_old_one_as_a_leftover() {
     fs::create_dir_all(dir.join("raft/snapshots")).expect("directories");
     let log = dir.join("raft/raft.db");
     fs::copy(redb("redb-twins", "twin-dkron-3node-n1"), &log).expect("log");
+    crate::support::disguise_dkron(&dir.join("raft"));
     let new = dir.join("raft/raft.db.fastlog");
     let (code, _) = run_json(&["migrate", text(&dir), text(&new), "--to", "fastlog"]);
     assert_eq!(code, 0, "a data directory can be the source, and the target can be inside it");
@@ -284,8 +285,6 @@ fn every_command_treats_a_migrated_log_next_to_the_old_one_as_a_leftover() {
     let (code, report) = run_json(&["inspect", text(&dir)]);
     assert_eq!((code, problem_codes(&report)), (3, vec![LEFTOVER]), "{report:#}");
     assert_eq!(report["source"]["format"], "redb");
-    let opened = "by no released server: this path needs another format";
-    assert_eq!(report["source"]["layout"]["opened"], opened);
     let (code, _) = run_json(&["verify", "--strict", "--alone", text(&dir)]);
     assert_eq!(code, 0);
     let archive = temp.path().join("data.tar.gz");

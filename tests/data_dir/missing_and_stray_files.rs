@@ -222,27 +222,6 @@ fn a_log_in_a_format_that_its_server_does_not_open_is_an_error() {
     assert!(shown.contains("etcd needs the format etcd-wal here"), "{shown}");
 }
 
-/// A modified build of Dkron may open the log, so the finding only has severity `info`.
-#[test]
-fn a_log_that_no_released_dkron_opens_is_noted() {
-    for format in ["redb", "fastlog"] {
-        let (_temp, dir) = unpacked("dkron-single", "dkron-single");
-        let path = dir.join("raft/raft.db");
-        let (log, away) = (text(&path), format!("{}.old", text(&path)));
-        fs::rename(log, &away).expect("moved away");
-        let (code, _, err) = result_of(&raftlog(["migrate", &away, log, "--to", format]));
-        assert_eq!(code, 0, "{err}");
-        fs::remove_file(&away).expect("removed");
-        let (code, findings, shown) = verify(&dir);
-        assert_eq!((code, findings), (0, pairs(&[(LEFTOVER, "info")])), "{shown}");
-        assert!(shown.contains("used by no released Dkron: it needs the format boltdb"), "{shown}");
-        let command = format!("raftlog migrate {log} --to boltdb --in-place");
-        assert!(shown.contains(&command), "{shown}");
-        let (_, shown, _) = result_of(&raftlog(["inspect", text(&dir)]));
-        assert!(shown.contains("used by    no released server"), "{shown}");
-    }
-}
-
 /// Root can list every directory, so this test proves little when root runs it.
 #[test]
 fn an_unreadable_lost_and_found_does_not_stop_any_command() {

@@ -89,6 +89,7 @@ fn the_way_back_finishes_for_node_ids_that_raftlog_cannot_decode() {
         archive.unpack(temp.path()).expect("unpacked");
         let (data, backups) = (temp.path().join("data"), temp.path().join("backups"));
         fs::create_dir_all(data.join("raft")).expect("data directory");
+        support::disguise_dkron(&data.join("raft"));
         fs::create_dir_all(&backups).expect("backups");
         let log = data.join("raft/raft.db.fastlog");
         fs::rename(temp.path().join(name).join("log.fastlog"), &log).expect("log");
@@ -117,6 +118,7 @@ fn the_conversion_script_keeps_the_old_log_if_its_copy_cannot_be_synced() {
     let temp = tempfile::tempdir().expect("temporary directory");
     let (data, backups) = (temp.path().join("data"), temp.path().join("backups"));
     fs::create_dir_all(data.join("raft")).expect("data directory");
+    support::disguise_dkron(&data.join("raft"));
     fs::create_dir_all(&backups).expect("backups");
     let log = data.join("raft/raft.db");
     fs::copy(support::fixtures().join("dkron/raft.redb"), &log).expect("log");

@@ -65,7 +65,7 @@ fn wrong_arguments_stop_no_server() {
 
 #[test]
 fn a_log_is_not_put_where_its_server_does_not_look() {
-    let cluster = Cluster::dkron();
+    let cluster = Cluster::consul();
     refused(&cluster, "redb-to-fastlog", &["freeze"], &[], 10);
     let err = refused(&cluster, "consul-wal", &[], &[("NEW_LOG", "raft/wall")], 2);
     assert!(err.contains("NEW_LOG=raft/wal\n"), "{err}");
@@ -138,7 +138,7 @@ fn switch_refuses_a_log_that_changed_since_it_was_converted() {
 fn the_old_log_of_a_switch_is_no_warning() {
     let procedures: [(Create, &str); 3] = [
         (Cluster::redb, "redb-to-fastlog"),
-        (Cluster::dkron, "consul-wal"),
+        (Cluster::consul, "consul-wal"),
         (Cluster::dkron, "dkron-fastlog"),
     ];
     for (create, name) in procedures.into_iter().take(support::quick_or_ci(1, 3)) {

@@ -89,7 +89,7 @@ fn a_script_recovers_if_raftlog_is_killed_during_a_change() {
         return;
     }
     let procedures: [(Create, &str, &str); 3] = [
-        (Cluster::dkron, "consul-wal", "raft-wal"),
+        (Cluster::consul, "consul-wal", "raft-wal"),
         (Cluster::redb, "redb-to-fastlog", "fastlog"),
         (Cluster::dkron, "dkron-fastlog", "raft-fastlog"),
     ];

@@ -117,9 +117,20 @@ impl Cluster {
         Cluster::new(NODES.map(|node| fs::read(log(node)).expect("log")).to_vec())
     }
 
+    fn consul() -> Cluster {
+        Cluster::dkron().disguised()
+    }
+
+    fn disguised(self) -> Cluster {
+        for node in NODES {
+            support::disguise_dkron(&self.data(node).join(self.log_dir));
+        }
+        self
+    }
+
     fn redb() -> Cluster {
         let log = |node| redb("redb-twins", &format!("twin-dkron-3node-{node}"));
-        Cluster::new(NODES.map(|node| fs::read(log(node)).expect("log")).to_vec())
+        Cluster::new(NODES.map(|node| fs::read(log(node)).expect("log")).to_vec()).disguised()
     }
 
     fn nomad() -> Cluster {
@@ -268,9 +279,12 @@ impl Cluster {
         text.trim().parse().expect("a number")
     }
 
-    /// The sorted names in a node's log directory.
+    /// The sorted names in a node's log directory, without a placeholder link and the disguise.
     fn log_dir_names(&self, node: &str) -> Vec<String> {
-        support::names_in(&self.data(node).join(self.log_dir))
+        let dir = self.data(node).join(self.log_dir);
+        let mut names = support::names_in(&dir);
+        names.retain(|name| name != support::NOT_DKRONS_FILE && dir.join(name).exists());
+        names
     }
 
     /// Returns the format and the last index of each log. Also asserts that `verify` finds no error
@@ -385,7 +399,7 @@ fn write_snapshot(dir: &Path) {
 /// The servers that support raft-wal, each with the function that creates its cluster. They keep
 /// such a log in a `wal` directory next to `raft.db`. Dkron's logs stand in for Consul's.
 const ON_RAFT_WAL: [(Create, &str); 3] =
-    [(Cluster::dkron, "consul"), (Cluster::nomad, "nomad"), (Cluster::vault, "vault")];
+    [(Cluster::consul, "consul"), (Cluster::nomad, "nomad"), (Cluster::vault, "vault")];
 
 /// Simulates starting a server that is not configured for raft-wal. The server opens `raft.db`, and
 /// creates an empty one if there is none.

@@ -53,7 +53,7 @@ fn logs_are_converted_from_raft_wal_with_append_times_that_the_server_can_read()
         return;
     }
     let servers: [(Create, &str, &str); 3] = [
-        (Cluster::dkron, "consul", "raft"),
+        (Cluster::consul, "consul", "raft"),
         (Cluster::nomad, "nomad", "server/raft"),
         (Cluster::vault, "vault", "raft"),
     ];
@@ -151,7 +151,7 @@ fn switch_resumes_if_it_was_interrupted_between_its_two_renames() {
     let cluster = Cluster::redb();
     interrupt(&cluster, "redb-to-fastlog", ["raft.db", "raft.db.redb"]);
     cluster.assert_logs("fastlog", 474);
-    let cluster = Cluster::dkron();
+    let cluster = Cluster::consul();
     interrupt(&cluster, "consul-wal", ["raft.db", "raft.db.boltdb"]);
     cluster.assert_logs("raft-wal", 474);
     cluster.succeed("consul-wal", &["clean"]);
@@ -171,7 +171,7 @@ fn switch_asks_which_log_to_keep_if_a_server_was_started_between_its_two_renames
         (&["rollback"], "raft.db.boltdb"),
         (&["switch"], "wal"),
     ] {
-        let cluster = Cluster::dkron();
+        let cluster = Cluster::consul();
         cluster.succeed("consul-wal", &["convert"]);
         cluster.succeed_as_released("consul-wal", &["convert"]);
         let dir = cluster.data("n2").join(cluster.log_dir);
@@ -223,7 +223,7 @@ fn an_empty_file_or_directory_created_between_the_two_renames_is_moved_away() {
         return;
     }
     let to_fastlog = (Cluster::redb as Create, "redb-to-fastlog", "raft.db.redb", "fastlog");
-    let to_wal = (Cluster::dkron as Create, "consul-wal", "raft.db.boltdb", "raft-wal");
+    let to_wal = (Cluster::consul as Create, "consul-wal", "raft.db.boltdb", "raft-wal");
     for ((create, name, kept, format), steps) in [
         (to_fastlog, &[][..]),
         (to_fastlog, &["rollback"]),

@@ -7,7 +7,7 @@ use super::{Cluster, Create, NODES};
 use crate::support::{self, ci_or_deep, expect_exit, migrate, text};
 
 const PROCEDURES: [(Create, &str, &str); 3] = [
-    (Cluster::dkron, "consul-wal", "raft-wal"),
+    (Cluster::consul, "consul-wal", "raft-wal"),
     (Cluster::redb, "redb-to-fastlog", "fastlog"),
     (Cluster::dkron, "dkron-fastlog", "raft-fastlog"),
 ];
@@ -57,7 +57,7 @@ fn nodes_that_a_released_runbook_has_switched_are_rolled_back_and_cleaned() {
 /// The kept log may be the only one that has the node's entries.
 #[test]
 fn a_kept_log_stays_a_warning_if_the_log_in_use_does_not_continue_it() {
-    let cluster = Cluster::dkron();
+    let cluster = Cluster::consul();
     let (data, dir) = (cluster.data("n1"), cluster.data("n1").join("raft"));
     let other = cluster.temp.path().join("other.db");
     fs::rename(cluster.log("n1"), dir.join("raft.db.boltdb")).expect("renamed");

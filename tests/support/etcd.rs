@@ -90,9 +90,13 @@ pub fn contents(dir: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     let mut found = Vec::new();
     for entry in fs::read_dir(dir).expect("directory") {
         let path = entry.expect("entry").path();
-        match path.is_dir() {
-            true => found.extend(contents(&path)),
-            false => found.push((path.clone(), fs::read(&path).expect("file"))),
+        if path.is_dir() {
+            found.extend(contents(&path));
+        } else if path.exists() {
+            found.push((path.clone(), fs::read(&path).expect("file")));
+        } else {
+            let target = fs::read_link(&path).expect("a placeholder");
+            found.push((path, target.into_os_string().into_encoded_bytes()));
         }
     }
     found.sort();

@@ -462,3 +462,11 @@ pub fn apply_command(printed: &str) -> &str {
     let found = raftlog_commands(printed).into_iter().find(|it| it.starts_with("raftlog apply "));
     found.unwrap_or_else(|| panic!("no apply command: {printed}"))
 }
+
+/// Lets a log with Dkron's commands in the folder `raft` stand in for that of another application.
+pub fn disguise_dkron(raft: &Path) {
+    fs::write(raft.join(NOT_DKRONS_FILE), "").expect("written");
+}
+
+/// Dkron never writes a file with this name.
+pub const NOT_DKRONS_FILE: &str = "peers.info";

@@ -141,6 +141,8 @@ impl Fs for FullDisk {
         rename_new(from: &Path, to: &Path) -> io::Result<()>;
         move_to(from: &Path, to: &Path) -> io::Result<()>;
         link(from: &Path, to: &Path) -> io::Result<()>;
+        symlink(path: &Path, target: &Path, owner: Owner) -> io::Result<()>;
+        read_link(path: &Path) -> io::Result<PathBuf>;
         set_attributes(path: &Path, mode: u32, modified_unix_ns: i128) -> io::Result<()>;
         hand_over(path: &Path, owner: Owner, mode: u32) -> io::Result<()>;
         check_writable(dir: &Path) -> io::Result<()>;

@@ -98,6 +98,8 @@ impl Fs for Graft {
     with_real_path! {
         fn metadata() -> io::Result<Metadata>;
         fn canonicalize() -> io::Result<PathBuf>;
+        fn symlink(target: &Path, owner: Owner) -> io::Result<()>;
+        fn read_link() -> io::Result<PathBuf>;
         fn set_attributes(mode: u32, modified_unix_ns: i128) -> io::Result<()>;
         fn hand_over(owner: Owner, mode: u32) -> io::Result<()>;
         fn free_bytes() -> io::Result<Option<u64>>;

@@ -399,6 +399,16 @@ pub trait Fs: Vfs {
     fn link(&self, _from: &Path, _to: &Path) -> io::Result<()> {
         Err(io::ErrorKind::Unsupported.into())
     }
+    /// Creates a symbolic link to `target` at `path`. It gets this `owner` if that is permitted.
+    #[doc(hidden)]
+    fn symlink(&self, _path: &Path, _target: &Path, _owner: Owner) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+    /// The target that is written in the symbolic link at `path`.
+    #[doc(hidden)]
+    fn read_link(&self, _path: &Path) -> io::Result<PathBuf> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
     /// Sets permission bits and modification time.
     fn set_attributes(&self, path: &Path, mode: u32, modified_unix_ns: i128) -> io::Result<()>;
     /// Changes the owner of a file or directory, and then its permission bits. Refuses symbolic

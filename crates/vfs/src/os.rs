@@ -187,6 +187,16 @@ impl Fs for OsFs {
         fs::hard_link(from, to)
     }
 
+    fn symlink(&self, path: &Path, target: &Path, owner: Owner) -> io::Result<()> {
+        std::os::unix::fs::symlink(target, path)?;
+        let _needs_root = system::hand_over_link(path, owner);
+        Ok(())
+    }
+
+    fn read_link(&self, path: &Path) -> io::Result<PathBuf> {
+        fs::read_link(path)
+    }
+
     fn is_mount_point(&self, dir: &Path) -> io::Result<bool> {
         // A bind mount may be on the device of its parent.
         let found = fs::metadata(dir)?;

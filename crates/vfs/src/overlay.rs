@@ -396,6 +396,14 @@ impl Fs for Overlay {
         Ok(resolved)
     }
 
+    fn read_link(&self, path: &Path) -> io::Result<PathBuf> {
+        let resolved = self.resolve(path)?;
+        match self.state().find(&resolved)? {
+            Found::Below(below) => self.below.read_link(&below),
+            _ => Err(io::ErrorKind::InvalidInput.into()),
+        }
+    }
+
     fn rename_new(&self, from: &Path, to: &Path) -> io::Result<()> {
         let replace = false;
         self.rename_to(from, to, replace)

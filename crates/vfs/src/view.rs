@@ -205,6 +205,13 @@ impl Fs for View {
         self.own(path)?.map_or_else(|| self.below.canonicalize(path), |_| Ok(self.key(path)))
     }
 
+    fn read_link(&self, path: &Path) -> io::Result<PathBuf> {
+        match self.own(path)? {
+            Some(_) => Err(io::ErrorKind::InvalidInput.into()),
+            None => self.below.read_link(path),
+        }
+    }
+
     fn rename_new(&self, from: &Path, to: &Path) -> io::Result<()> {
         self.writable(from).and(self.writable(to))?.rename_new(from, to)
     }

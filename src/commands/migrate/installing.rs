@@ -126,10 +126,7 @@ fn conditions(own: &Recognised, to: Format) -> Vec<String> {
     let name = server.name;
     let release = (store.releases != Releases::All).then(|| {
         let releases = server.in_words(store.releases);
-        format!(
-            "check the release: only {releases} opens {to}, and any other release starts with an \
-             empty log"
-        )
+        format!("check the release: only {releases} opens {to}")
     });
     let configure =
         format!("before {name} starts on the new log, its configuration needs {}", store.configure);

@@ -11,7 +11,7 @@ use crate::backup::names::{MemberName, member_name};
 use crate::backup::state::belongs_to_server;
 use crate::backup::{Error, io_error, own_paths};
 use crate::model::IoError;
-use crate::store::target::CHANGES_FOLDER;
+use crate::store::target::{CHANGES_FOLDER, wal_placeholder};
 use crate::vfs::{FileKind, Fs, Metadata, parent_of};
 
 /// A file or directory of the source.
@@ -35,6 +35,8 @@ pub(super) struct FileList {
     pub files: Vec<ListedFile>,
     /// Links, sockets, pipes and devices. They are not packed.
     pub others: Vec<(PathBuf, FileKind)>,
+    /// The placeholders beside raft-wal. The manifest lists them, and `restore` creates them again.
+    pub placeholders: Vec<PathBuf>,
     /// The folders with the files that changes have replaced. They are not packed either.
     pub change_folders: Vec<PathBuf>,
 }
@@ -67,6 +69,10 @@ impl FileList {
                 }
                 if path.ends_with(CHANGES_FOLDER) {
                     list.change_folders.push(path);
+                    continue;
+                }
+                if wal_placeholder::is_at(fs, &path) {
+                    list.placeholders.push(path);
                     continue;
                 }
                 let is_link = metadata.kind == FileKind::Link;

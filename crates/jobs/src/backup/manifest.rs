@@ -118,8 +118,13 @@ pub struct LayoutNote {
 pub struct NotPacked {
     /// The path below the source, escaped if it is not UTF-8.
     pub path: String,
-    /// `link`; `other` for a socket, pipe or device.
+    /// `link`; `other` for a socket, pipe or device; `placeholder` for the link that takes the name
+    /// `raft.db` beside raft-wal.
     pub kind: String,
+}
+
+impl NotPacked {
+    pub(super) const PLACEHOLDER: &str = "placeholder";
 }
 
 /// The manifest's record for a directory.

@@ -536,7 +536,8 @@ fn not_packed(root: &Path, list: &FileList) -> Vec<NotPacked> {
         }
     };
     let word = |kind| if kind == FileKind::Link { "link" } else { "other" };
-    list.others.iter().map(|(path, kind)| line(path, word(*kind))).collect()
+    let placeholders = list.placeholders.iter().map(|path| line(path, NotPacked::PLACEHOLDER));
+    list.others.iter().map(|(path, kind)| line(path, word(*kind))).chain(placeholders).collect()
 }
 
 fn rfc3339(unix_s: u64) -> String {

@@ -1,7 +1,7 @@
 //! Restores an archive: verifies it completely, writes its files into a temporary directory (the
 //! "partial target"), reads them back and renames the directory.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use crate::archive::{BLOCK_BYTES, Content, ContentDigester, Digester, Piece, mem
 use crate::backup::check::file_input;
 use crate::backup::codec::Attributes;
 use crate::backup::content::read_parts;
-use crate::backup::manifest::{DATA_NAME, DirectoryLine, FileLine, Manifest};
+use crate::backup::manifest::{DATA_NAME, DirectoryLine, FileLine, Manifest, NotPacked};
 use crate::backup::own_paths::OwnPaths;
 use crate::backup::progress::Progress;
 use crate::backup::read::{
@@ -22,7 +22,7 @@ use crate::backup::{
 use crate::event::{Observer, Phase};
 use crate::model::remedy::Precaution;
 use crate::model::{Code, Fault, FaultKind, Finding, IoError, Rule, Severity};
-use crate::store::target::{Sealed, Target};
+use crate::store::target::{Sealed, Target, wal_placeholder};
 use crate::store::{Level, StoreError};
 use crate::vfs::{FileKind, Fs, OpenMode, Owner, VfsFile};
 
@@ -273,6 +273,7 @@ impl Job<'_> {
         if let Some(spool) = spool {
             fs.remove(spool).map_err(io_error("remove", spool))?;
         }
+        writer.create_placeholders(manifest)?;
         writer.finish_directories(manifest, default_mode)?;
         sealed.publish()?;
         Ok(())
@@ -305,6 +306,22 @@ impl FileWriter<'_> {
             let path = self.paths.below(self.root, &line.path);
             self.fs.create_dir(&path).map_err(io_error("create", &path))?;
             progress.advance(0)?;
+        }
+        Ok(())
+    }
+
+    /// The listed paths are not trusted, so a placeholder is created only beside a restored directory.
+    fn create_placeholders(&self, manifest: &Manifest) -> Result<(), Error> {
+        let listed = manifest.not_packed.iter().filter(|it| it.kind == NotPacked::PLACEHOLDER);
+        let listed: BTreeSet<PathBuf> = listed.map(|it| self.root.join(&it.path)).collect();
+        for line in manifest.directories.iter().filter(|line| line.path != DATA_NAME) {
+            let log = self.paths.below(self.root, &line.path);
+            if let Some(path) = wal_placeholder::beside(&log).filter(|it| listed.contains(it)) {
+                let own = self.fs.metadata(&log).map_err(io_error("access", &log))?.owner;
+                let owner = line.attributes().ok().and_then(|it| it.owner).unwrap_or(own);
+                wal_placeholder::create(self.fs, &path, owner)
+                    .map_err(io_error("create", &path))?;
+            }
         }
         Ok(())
     }

@@ -77,7 +77,7 @@ impl Lease<'_> {
             item.old == Some(FileKind::File)
                 && item.new.as_ref().is_some_and(|new| match new {
                     Content::Copy(source) => is_file(source),
-                    other => !matches!(other, Content::Renamed(_)),
+                    other => !matches!(other, Content::Renamed(_) | Content::Placeholder),
                 })
         };
         let only_replaces_files = plan.items.iter().all(is_file_copy) && plan.handovers.is_empty();

@@ -8,9 +8,9 @@ use crate::change::files::{children, exists, failed, kind_of, tree};
 use crate::change::node::Spot;
 use crate::change::{Change, Error, Log, Node};
 use crate::model::change::Action;
-use crate::store::Barrier;
 use crate::store::journal::{Access, Handover, JournalPath, resolved};
-use crate::store::target::CHANGES_FOLDER;
+use crate::store::target::{CHANGES_FOLDER, wal_placeholder};
+use crate::store::{Barrier, Format, Recognised};
 use crate::vfs::{FileKind, Fs, parent_of};
 
 /// The new contents of a path.
@@ -27,6 +27,8 @@ pub(super) enum Content {
     },
     Bytes(Vec<u8>),
     Decompressed(PathBuf),
+    /// See [`wal_placeholder`].
+    Placeholder,
 }
 
 /// A file or directory that is replaced, added or removed as a whole.
@@ -103,9 +105,7 @@ impl<'n> Plan<'n> {
         let source = |path: &Path| fs.canonicalize(path).map_err(failed("access", path));
         for action in &change.actions {
             match action {
-                Action::Install { new, at } => {
-                    self.replace(at, Some(Content::Copy(source(new)?)))?
-                }
+                Action::Install { new, at } => self.replace(at, Some(copy_of(fs, new)?))?,
                 Action::SetAside(path) => {
                     self.replace(path, None)?;
                     self.remove_link_to_old_log(path, change)?;
@@ -134,6 +134,7 @@ impl<'n> Plan<'n> {
         self.items.dedup_by(|later, first| {
             later.new.is_none() && later.spot.real.starts_with(&first.spot.real)
         });
+        self.leave_placeholder(change);
         match self
             .items
             .array_windows()
@@ -144,6 +145,23 @@ impl<'n> Plan<'n> {
                 "the change would replace this path twice",
             )),
             None => Ok(self),
+        }
+    }
+
+    /// Keeps the name of BoltDB's file from becoming free while the node's log is in raft-wal.
+    fn leave_placeholder(&mut self, change: &Change) {
+        let fs = self.node.fs.as_ref();
+        let log = change.new_log.as_ref().filter(|log| log.format == Format::RaftWal);
+        let Some(path) = log.and_then(|log| wal_placeholder::beside(&log.path)) else { return };
+        let real = self.node.locate(&path, false).real;
+        let frees_name = |item: &Item| item.spot.real == real && item.new.is_none();
+        let server = Recognised::around(fs, &path).server();
+        if wal_placeholder::is_at(fs, &path) {
+            self.items.retain(|item| !frees_name(item));
+        } else if server.is_some_and(|server| server.log.takes_wal_placeholder)
+            && let Some(item) = self.items.iter_mut().find(|item| frees_name(item))
+        {
+            item.new = Some(Content::Placeholder);
         }
     }
 
@@ -250,9 +268,7 @@ impl<'n> Plan<'n> {
         }
         for name in names {
             let content = match new.map(|new| new.join(&name)) {
-                Some(source) if exists(fs, &source)? => Some(Content::Copy(
-                    fs.canonicalize(&source).map_err(failed("access", &source))?,
-                )),
+                Some(source) if exists(fs, &source)? => Some(copy_of(fs, &source)?),
                 _ => None,
             };
             self.replace(&dir.join(name), content)?;
@@ -284,7 +300,9 @@ impl<'n> Plan<'n> {
                     exists(fs, &inside.join(CHANGES_FOLDER))?
                         || fs.is_mount_point(&inside).map_err(failed("access", path))?
                 }
-                FileKind::Link => self.leads_to_part(&inside),
+                FileKind::Link => {
+                    self.leads_to_part(&inside) && !wal_placeholder::is_at(fs, &inside)
+                }
                 FileKind::File | FileKind::Other => false,
             };
             if must_stay {
@@ -308,6 +326,14 @@ impl<'n> Plan<'n> {
         paths.dedup_by(|later, first| later.starts_with(first));
         paths
     }
+}
+
+/// The contents that a path gets from the file or directory `source`.
+fn copy_of(fs: &dyn Fs, source: &Path) -> Result<Content, Error> {
+    if wal_placeholder::is_at(fs, source) {
+        return Ok(Content::Placeholder);
+    }
+    Ok(Content::Copy(fs.canonicalize(source).map_err(failed("access", source))?))
 }
 
 /// The item for a move that needs no copy.

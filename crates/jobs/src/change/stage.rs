@@ -13,7 +13,7 @@ use crate::change::switch::marker;
 use crate::change::work_dirs::{BARRIERS, NEW, OLD, WorkDirs};
 use crate::change::{Change, Error, Node};
 use crate::store::journal::{Journal, JournalPath, Swap, resolved};
-use crate::store::target::Ownership;
+use crate::store::target::{Ownership, wal_placeholder};
 use crate::store::with_suffix;
 use crate::vfs::{FileKind, Fs, OpenMode, parent_of};
 
@@ -51,10 +51,25 @@ impl Stage<'_, '_> {
 
     fn item(&mut self, Item { spot, old, new }: &Item) -> Result<Swap, Error> {
         self.after.0.retain(|path, _| !path.starts_with(&spot.real));
-        let incoming = new.as_ref().map(|content| self.content(content, spot)).transpose()?;
+        let incoming = match new {
+            Some(Content::Placeholder) => {
+                let staged = self.work.place(NEW, &spot.anchor, &spot.real)?;
+                self.create_placeholder(&staged)?.then_some(staged)
+            }
+            Some(content) => Some(self.content(content, spot)?),
+            None => None,
+        };
         let outgoing = old.map(|_| self.place_for_old(spot)).transpose()?;
         let new_kind = incoming.as_deref().map(|path| kind_of(self.fs(), path)).transpose()?;
         Ok(swap(&spot.real, incoming.zip(new_kind.flatten()), outgoing.zip(*old)))
+    }
+
+    /// Returns false if the file system cannot store a placeholder.
+    fn create_placeholder(&mut self, staged: &Path) -> Result<bool, Error> {
+        let (fs, home) = (self.node.fs.as_ref(), &self.node.home);
+        let owner = fs.metadata(home).map_err(failed("access", home))?.owner;
+        self.work.unsynced.add(staged);
+        wal_placeholder::create(fs, staged, owner).map_err(failed("create", staged))
     }
 
     /// The directory below which the files for `spot` wait and are kept.
@@ -126,6 +141,9 @@ impl Stage<'_, '_> {
                     if self.known.0.get(&from) != Some(&digest_of_file(fs, &to, self.progress)?) {
                         return Err(Error::Mismatch(from));
                     }
+                }
+                FileKind::Link if wal_placeholder::is_at(fs, &from) => {
+                    self.create_placeholder(&to)?;
                 }
                 FileKind::Link | FileKind::Other => {
                     return Err(Error::Unfit(

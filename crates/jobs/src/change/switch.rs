@@ -313,7 +313,12 @@ impl Switch<'_> {
         if new == Some(None) || exists(fs, outgoing)? {
             return Ok(false);
         }
-        if (old, new) == (FileKind::File, Some(Some(FileKind::File))) {
+        let is_replaced_by_file = matches!(new, Some(Some(FileKind::File | FileKind::Link)));
+        if is_replaced_by_file && old == FileKind::Link && fs.link(path, outgoing).is_ok() {
+            self.unsynced.add(outgoing);
+            return Ok(true);
+        }
+        if is_replaced_by_file && old == FileKind::File {
             // Some file systems have no hard links, and the old files may be kept on another disk.
             if fs.link(path, outgoing).is_err() {
                 self.copy_over(path, outgoing)?;

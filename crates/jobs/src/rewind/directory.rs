@@ -11,7 +11,9 @@ use crate::copy::BatchWriter;
 use crate::decode::{CONFIGURATION_CODE, lone_configuration};
 use crate::event::{Meter, Observer, Phase};
 use crate::model::bytes::first_nonzero;
-use crate::model::{Entry, EntryKind, Findings, GroupId, IoError, LogState, Server, Suffrage};
+use crate::model::{
+    Entry, EntryKind, Findings, GroupId, IoError, LogState, Rule, Server, Suffrage,
+};
 use crate::node::{EntryVisitor, Evidence, NodeState, Reader, changed_values};
 use crate::rewind::indexes::next;
 use crate::rewind::input::{Files, Kind};
@@ -214,7 +216,12 @@ impl Directory {
         meter.finish(observer)?;
         // This is the check of the requests that `verify` makes. With a state file it compares values instead.
         if plan.server.files.state_file.is_none() {
-            reader.rule_findings.extend(changed_values((&opened).into(), &log, observer)?);
+            let mut found = changed_values((&opened).into(), &log, observer)?;
+            // A key file that the node lacks is no fault of the new log, and can be added later.
+            if let Some(lack) = found.as_mut().filter(|it| it.code == Rule::REFUSED_DATA) {
+                lack.severity = crate::model::Severity::Warning;
+            }
+            reader.rule_findings.extend(found);
         }
         let node: NodeState = reader.into_node(vec![log]);
         if let Some(index) = wrong.or(planned.next().transpose()?.map(|entry| entry.index)) {

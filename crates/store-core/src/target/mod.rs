@@ -11,6 +11,8 @@ mod ownership;
 pub mod placeholder;
 mod sink;
 mod space_estimate;
+#[doc(hidden)]
+pub mod wal_placeholder;
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -316,7 +318,7 @@ impl Target {
             && placeholder::read(self.fs.as_ref(), &self.path)?.is_some())
     }
 
-    /// Refuses to overwrite anything other than an empty file or directory.
+    /// Refuses to overwrite anything other than an empty file or directory, or a [`wal_placeholder`].
     fn refuse_unless_empty(&self) -> Result<(), StoreError> {
         let found = match self.fs.symlink_metadata(&self.path) {
             Ok(found) => found,
@@ -328,7 +330,8 @@ impl Target {
             FileKind::Dir => {
                 self.fs.list(&self.path).map_err(io_error("list", &self.path))?.is_empty()
             }
-            FileKind::Link | FileKind::Other => false,
+            FileKind::Link => wal_placeholder::is_at(self.fs.as_ref(), &self.path),
+            FileKind::Other => false,
         };
         if is_empty && found.kind == FileKind::Dir && self.is_mount_point(&found)? {
             return Err(StoreError::Refused {
@@ -361,6 +364,9 @@ impl Target {
         let removed = match self.fs.symlink_metadata(&self.path) {
             Ok(found) if found.kind == FileKind::Dir => self.fs.remove_dir(&self.path),
             Ok(found) if found.kind == FileKind::File && found.size_bytes == 0 => {
+                self.fs.remove(&self.path)
+            }
+            Ok(_) if wal_placeholder::is_at(self.fs.as_ref(), &self.path) => {
                 self.fs.remove(&self.path)
             }
             Ok(_) => return self.refuse_unless_empty(),

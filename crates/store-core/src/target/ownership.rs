@@ -80,7 +80,7 @@ impl Ownership {
         names.insert(0, (path.to_owned(), top));
         for (name, found) in names.iter().rev() {
             let OwnerAndMode { owner, mode } = self.for_kind(found.kind);
-            if (found.owner, found.mode) != (owner, mode) {
+            if found.kind != FileKind::Link && (found.owner, found.mode) != (owner, mode) {
                 set_owner_and_mode(fs, name, found, owner, mode)?;
             }
         }

@@ -48,6 +48,7 @@ static FACTS: Facts = Facts {
             },
         ],
         why_not_other_formats: "by no server: Consul has no backend for this format",
+        takes_wal_placeholder: true,
         with_two_logs: "Consul opens raft.db, regardless of raft_logstore",
         // A client has no `raft` directory, and no gossip between data centres. A server opens its log
         // before it starts that gossip.

@@ -54,6 +54,9 @@ pub struct LogFacts {
     /// The counterpart of [`LogStore::opened`] for all other formats: why they are not opened. The
     /// text begins with "by no server". Empty if that is not known.
     pub why_not_other_formats: &'static str,
+    /// Whether it opens raft-wal despite a [placeholder](crate::target::wal_placeholder), and does not
+    /// start if it is set up for BoltDB.
+    pub takes_wal_placeholder: bool,
     /// What operators should know who take FastLog for a format of this server.
     pub not_fastlog: Option<&'static str>,
     /// What it does if there are two logs in different formats. Empty if that is not known.
@@ -331,6 +334,7 @@ impl Facts {
         log: LogFacts {
             stores: &[],
             why_not_other_formats: "",
+            takes_wal_placeholder: false,
             not_fastlog: None,
             with_two_logs: "",
             beside_other: &[],

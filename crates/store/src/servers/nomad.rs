@@ -2,6 +2,7 @@
 
 mod files;
 mod keys;
+mod keystore;
 mod requests;
 mod root_keys;
 mod skip;
@@ -48,6 +49,7 @@ static FACTS: Facts = Facts {
             },
         ],
         why_not_other_formats: "by no server: Nomad has no backend for this format",
+        takes_wal_placeholder: true,
         with_two_logs: "Nomad opens raft.db, however old it is; with raft_logstore wal it does \
             not start while both logs exist",
         beside_other: &[WAL_BESIDE_OTHER],
@@ -82,7 +84,7 @@ static FACTS: Facts = Facts {
         unread: &[],
         harmless: &[
             "serf's list of members",
-            "whether its keys are complete and belong to the cluster",
+            "whether its keys can be unwrapped, and belong to the cluster",
         ],
         ..Facts::NONE.startup
     },
@@ -161,6 +163,8 @@ impl Questions for Nomad {
     }
 
     fn start(&self, node: &Checkup<'_>) -> Outlook {
-        applied_damage::outlook(node, on_serf)
+        applied_damage::outlook(node, |case| {
+            keystore::effect(case).unwrap_or_else(|| on_serf(case))
+        })
     }
 }

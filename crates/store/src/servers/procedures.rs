@@ -52,3 +52,12 @@ pub(super) fn save_copy(path: &Path) -> Remedy {
         .local()
         .into()
 }
+
+/// Puts back the log of `node` that `migrate --in-place` has replaced.
+pub(super) fn revert_conversion(node: &Path) -> Remedy {
+    let command = [Word::shell("raftlog revert "), Word::Node(node.to_owned())];
+    Procedure::new("revert", Loss::Nothing)
+        .ending(". Revert the conversion")
+        .step("revert the conversion", command)
+        .into()
+}

@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 use crate::api::{Format, StoreFile, leftover, place_of};
 use crate::formats::driver_of;
 use crate::io::shell::unused_name;
-use crate::servers::procedures::save_copy;
+use crate::journal::{self, Status};
+use crate::servers::procedures::{revert_conversion, save_copy};
 use crate::servers::questions::{Effect, Need, Observation, Problem};
 use crate::servers::{Commands, Log, Owner, Site, all, data_dir, has_usual_name};
 use raftlog_model::remedy::{FileChange, Remedy};
@@ -258,13 +259,21 @@ impl Recognised {
         }
         let user = match (ownership.format_needed_at(store), server.log.why_not_other_formats) {
             (Some(needed), _) => format!("by no server: {name} needs the format {needed} here"),
-            (None, _) if !has_usual_name(format, store) => return None,
+            (None, _) if *store == self.path && !has_usual_name(format, store) => return None,
             (None, "") => format!("by no server: {name} has no backend for this format"),
             (None, why) => why.to_owned(),
         };
         let finding = leftover(store, 0, &format!("a {format} log, used {user}"));
-        let remedy = self.conversion(fs).unwrap_or(Remedy::RestoreLog);
+        let remedy =
+            self.conversion(fs).or_else(|| self.reversal(fs)).unwrap_or(Remedy::RestoreLog);
         Some(finding.as_severity(Severity::Error).with_remedy(remedy))
+    }
+
+    /// How the log gets its old format back, if the last change to it was a conversion.
+    fn reversal(&self, fs: &dyn Fs) -> Option<Remedy> {
+        let last = journal::concerning(fs, &self.store).ok()?.pop()?;
+        let is_conversion = last.status == Status::Applied && last.journal.command == "migrate";
+        is_conversion.then(|| revert_conversion(&self.path))
     }
 
     /// The effect of `finding` on the start, if it is that of [`Recognised::unopened_log`].

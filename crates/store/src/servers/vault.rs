@@ -68,6 +68,7 @@ static FACTS: Facts = Facts {
             },
         ],
         why_not_other_formats: "by no server: Vault has no backend for this format",
+        takes_wal_placeholder: true,
         with_two_logs: "Vault opens raft.db, regardless of raft_wal",
         lock_wait_s: Some(1),
         // Only the commands in a log tell OpenBao from Vault, so these phrases cover both.

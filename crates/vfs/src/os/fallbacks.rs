@@ -45,6 +45,11 @@ pub(super) fn exchange(_one: &Path, _other: &Path) -> Result<(), Errno> {
     Err(Errno::NOSYS)
 }
 
+/// Any user can follow a link, so it may keep its owner.
+pub(super) fn hand_over_link(_path: &Path, _owner: crate::Owner) -> Result<(), Errno> {
+    Err(Errno::NOTSUP)
+}
+
 pub(super) fn is_mount_root(_dir: &Path) -> bool {
     false
 }

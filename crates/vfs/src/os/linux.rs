@@ -7,8 +7,9 @@ use std::ops::Range;
 use std::path::Path;
 
 use rustix::fs::{
-    Advice, AtFlags, CWD, FallocateFlags, OFlags, RenameFlags, SeekFrom, StatxAttributes,
-    StatxFlags, fadvise, fallocate, ioctl_ficlone, renameat_with, seek, statx,
+    Advice, AtFlags, CWD, FallocateFlags, FileType, Gid, Mode, OFlags, RenameFlags, SeekFrom,
+    StatxAttributes, StatxFlags, Uid, chownat, fadvise, fallocate, fstat, ioctl_ficlone, openat,
+    renameat_with, seek, statx,
 };
 use rustix::io::{Errno, pwritev};
 
@@ -27,6 +28,16 @@ pub(super) fn rename_new(from: &Path, to: &Path) -> Result<(), Errno> {
 
 pub(super) fn exchange(one: &Path, other: &Path) -> Result<(), Errno> {
     renameat_with(CWD, one, CWD, other, RenameFlags::EXCHANGE)
+}
+
+/// Uses a descriptor, because the directory's owner could replace the link with another user's file.
+pub(super) fn hand_over_link(path: &Path, owner: crate::Owner) -> Result<(), Errno> {
+    let link = openat(CWD, path, OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::empty())?;
+    if FileType::from_raw_mode(fstat(&link)?.st_mode) != FileType::Symlink {
+        return Err(Errno::INVAL);
+    }
+    let (uid, gid) = (Uid::from_raw_unchecked(owner.uid), Gid::from_raw_unchecked(owner.gid));
+    chownat(&link, "", Some(uid), Some(gid), AtFlags::EMPTY_PATH)
 }
 
 pub(super) fn is_mount_root(dir: &Path) -> bool {

@@ -13,7 +13,7 @@ use crate::model::change::Action;
 use crate::model::{self, Finding, Findings, IoError, Rule};
 use crate::node::files::is_text_log;
 use crate::store::StoreError;
-use crate::store::target::{CHANGES_FOLDER, LOST_AND_FOUND, Ownership};
+use crate::store::target::{CHANGES_FOLDER, LOST_AND_FOUND, Ownership, wal_placeholder};
 use crate::vfs::{FileKind, Fs, OpenMode, read_exact_at};
 
 #[derive(Default)]
@@ -69,6 +69,15 @@ impl Walk<'_> {
     fn restore(&mut self, new: &Path, at: &Path, is_in_state: bool) -> Result<(), StoreError> {
         let (fs, place) = (self.fs, self.place);
         let is_state = is_in_state || place.is_state(at);
+        if wal_placeholder::is_at(self.backup, new) {
+            if fs.symlink_metadata(at).is_ok() {
+                // The executor leaves a placeholder in the place of a log.
+                self.set_aside(at.to_owned());
+            } else {
+                self.actions.list.push(Action::Install { new: new.to_owned(), at: at.to_owned() });
+            }
+            return Ok(());
+        }
         // A task of Nomad can create links, which must not lead a write of root out of the node.
         let is_link = fs.symlink_metadata(at).is_ok_and(|it| it.kind == FileKind::Link);
         if is_link && !is_state && !place.log.starts_with(at) && !belongs_to_server(at, &place.log)
@@ -105,6 +114,9 @@ impl Walk<'_> {
     }
 
     fn set_aside(&mut self, path: PathBuf) {
+        if wal_placeholder::is_at(self.fs, &path) {
+            return;
+        }
         self.actions.replaces_state |= !self.fs.list(&path).is_ok_and(|names| names.is_empty())
             && !path.ends_with(crate::store::target::INSIDE);
         self.actions.list.push(Action::SetAside(path));

@@ -28,7 +28,7 @@ use crate::open::detect::{
 };
 use crate::open::{OpenError, reads};
 use crate::servers::questions::{Claim, Observation};
-use crate::servers::{self, Owner, Recognised, Site, is_in_copied_folder};
+use crate::servers::{self, Owner, Ownership, Recognised, Site, is_in_copied_folder};
 use raftlog_model::remedy::Remedy;
 use raftlog_model::{Finding, Severity};
 use raftlog_vfs::{Fs, parent_of};
@@ -122,7 +122,9 @@ pub(super) fn detect_directory(
         |server: &Owner| other_logs.iter().any(|one| server.store(one.format).is_some());
     let lost_log = lost_log.filter(|(server, _)| !options.alone && !is_elsewhere(server));
     let (mut faults, mut server_place, mut move_back) = (Vec::new(), None, None);
+    let mut deserted_server = None;
     if !options.alone {
+        deserted_server = missing_at.as_ref().and_then(|place| unable_to_read(fs, &log, place));
         let renamed = || place_before_rename(&log.path).filter(|place| place.starts_with(path));
         let site = Site { fs, root: path, store: &log.path, format: log.format };
         let has_own_layout = log.data_dir().is_none()
@@ -148,6 +150,9 @@ pub(super) fn detect_directory(
     }
     let mut description = describe(fs, path, log, faults, options)?;
     (description.server_place, description.move_back) = (server_place, move_back);
+    if deserted_server.is_some() && description.server_place.is_none() {
+        description.ownership = deserted_server;
+    }
     // Two kinds of server of one program may share a directory, and only one may have lost its log.
     let is_of_sibling = |(server, _): &(Owner, PathBuf)| {
         server.store(description.format).is_some()
@@ -156,6 +161,14 @@ pub(super) fn detect_directory(
     let lost = lost_log.filter(is_of_sibling).map(|(_, log)| missing_log_fault(shared, &log));
     description.findings.extend(lost.map(|finding| finding.as_severity(Severity::Warning)));
     Ok(description)
+}
+
+/// The server that finds nothing at `place`, if `log` is beside that path in a format that it cannot read.
+fn unable_to_read(fs: &dyn Fs, log: &Candidate, place: &Path) -> Option<Ownership> {
+    if log.path.parent() != place.parent() || fs.metadata(place).is_ok() {
+        return None;
+    }
+    Recognised::around(fs, place).ownership.filter(|it| it.server.reads(log.format) == Some(false))
 }
 
 /// The server that keeps its `data` in this database, and its log, if that is missing.

@@ -16,7 +16,7 @@ use crate::servers::content::content;
 use crate::servers::questions::Observation;
 use crate::servers::snapshots::{Snapshots, start_without_log};
 use crate::servers::{self, Owner, Recognised, has_usual_name, is_in_copied_folder};
-use crate::target::CHANGES_FOLDER;
+use crate::target::{CHANGES_FOLDER, wal_placeholder};
 use raftlog_model::remedy::{Disorder, FileChange, Obstacle, Precaution, Remedy, RepairEffect};
 use raftlog_model::{FaultKind, Finding, Place, Rule, Severity};
 use raftlog_vfs::{FileKind, Fs, parent_of};
@@ -45,7 +45,8 @@ pub(super) fn missing_log_fault(fs: &Arc<dyn Fs>, log: &Path) -> Finding {
     }
     // A server without a `raft.db` may have a `wal` directory instead.
     let wal = log.with_file_name("wal");
-    let has_only_wal = fs.metadata(log).is_err() && fs.metadata(&wal).is_ok();
+    let has_only_wal = fs.metadata(log).is_err()
+        && (fs.metadata(&wal).is_ok() || wal_placeholder::is_at(fs.as_ref(), log));
     let log = if has_only_wal { wal.as_path() } else { log };
     if let Some(format) = format_of_remains(fs, log) {
         let found = format!("the beginning of the file is damaged, but {format} entries follow");

@@ -29,6 +29,7 @@ use crate::open::detect::neighbours::{faults_for_interrupted_runs, other_logs_be
 use crate::open::detect::walk::{Candidate, directory_store, file_candidate};
 use crate::servers::content::{Content, content};
 use crate::servers::{self, Recognised, Site, has_usual_name, path_with_data_dir};
+use crate::target::wal_placeholder;
 use raftlog_model::Finding;
 use raftlog_model::remedy::{Remedy, RepairEffect};
 use raftlog_vfs::{FileKind, Fs};
@@ -78,6 +79,12 @@ fn find(fs: &Arc<dyn Fs>, path: &Path, options: &OpenOptions) -> Result<Found, O
     refuse_unfinished(journal::concerning(fs.as_ref(), path)?)?;
     let metadata = match fs.metadata(path) {
         Ok(metadata) => metadata,
+        Err(_) if wal_placeholder::is_at(fs.as_ref(), path) => {
+            let log = path.with_file_name(wal_placeholder::LOG_NAME);
+            let reason = "this log has been converted to raft-wal; specify the directory instead";
+            let error = not_found(path, reason, vec![log.display().to_string()]);
+            return Err(error.with_remedy(Remedy::NameDirectory(log)));
+        }
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             return Err(not_found(path, NO_SUCH_PATH, Vec::new()));
         }

@@ -11,7 +11,7 @@ use crate::open::reads;
 use crate::servers;
 use crate::servers::content::is_leftover;
 use crate::servers::content::{Content, content};
-use crate::target::CHANGES_FOLDER;
+use crate::target::{CHANGES_FOLDER, wal_placeholder};
 use raftlog_vfs::{FileKind, Fs, Metadata};
 
 /// Maximum directory depth of the search.
@@ -234,6 +234,9 @@ impl DirectoryContents {
                 Ok(found) => self.add_file(path, metadata.size_bytes, found),
                 Err(error) => self.add_unreadable(path, error),
             },
+            FileKind::Link if wal_placeholder::is_at(fs, &path) => {
+                self.expected_log_paths.push(path)
+            }
             FileKind::Link => self.unfollowed_links.push(path),
             FileKind::Other => self.note(format!("{}: not a regular file", path.display())),
         }

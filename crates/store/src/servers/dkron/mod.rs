@@ -113,11 +113,13 @@ impl Questions for Dkron {
                     .then(|| Claim::by("the keys in its snapshot"))
             }
             Observation::Contents(site, by_files, log) => {
-                // Under any other name, the shape of the commands is too little evidence.
+                let is_usual =
+                    site.store.ends_with("raft.db") && FACTS.store(site.format).is_some();
+                // A log that Dkron would not open may be that of an application with similar commands.
                 let is_proven = || decoders::DKRON.is_unmistakable.is_some_and(|it| log.any(it));
                 let is_own = by_files == UNKNOWN_PROGRAM
                     && lacks_peers_info(site)
-                    && (site.store.ends_with("raft.db") || raft_dir(site).is_some() && is_proven());
+                    && (is_usual || raft_dir(site).is_some() && is_proven());
                 (is_own && log.most(is_dkron_command)).then(by_commands)
             }
             // Other programs may have commands of this shape.

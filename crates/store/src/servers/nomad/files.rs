@@ -35,7 +35,7 @@ pub(super) fn refused_key(
 }
 
 /// The id in `ID.nks.json` or `ID.PROVIDER.nks.json`. Nomad skips other names.
-fn key_id(file: &Path) -> Option<&str> {
+pub(super) fn key_id(file: &Path) -> Option<&str> {
     let stem = file.file_name()?.to_str()?.strip_suffix(".nks.json")?;
     stem.split('.').next().filter(|id| is_uuid(id))
 }

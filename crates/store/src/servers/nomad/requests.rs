@@ -2,6 +2,7 @@
 
 use crate::api::{Store, StoreError};
 use crate::servers::Log;
+use crate::servers::nomad::keystore::Keyring;
 use crate::servers::nomad::root_keys::KeyUses;
 use crate::servers::replayed::{Progress, first_changed};
 use crate::servers::shapes::Shape::{Any, List, Number, OneOf, Optional, Struct, Text};
@@ -21,6 +22,7 @@ const SET_TOKENS: u8 = 21;
 const DELETE_TOKENS: u8 = 22;
 const BOOTSTRAP_ACL: u8 = 23;
 const VARIABLE: u8 = 50;
+const DELETE_KEY: u8 = 52;
 const SET_NAMESPACES: u8 = 64;
 /// The request that adds a root key before Nomad 1.9, and from then on.
 const NEW_KEY: [u8; 2] = [51, 62];
@@ -47,18 +49,27 @@ pub(super) fn changed(
     progress: &mut Progress<'_>,
 ) -> Result<Option<Finding>, StoreError> {
     let mut keys = KeyUses::default();
+    let mut keyring = Keyring::default();
     let changed = first_changed(&super::FACTS, (store, log), progress, |located, first, body| {
         let kind = first & !IGNORABLE;
         if NEW_KEY.contains(&kind) {
             keys.add_key(body);
+            keyring.upsert(body);
+        }
+        if kind == DELETE_KEY {
+            keyring.delete(body);
         }
         if kind == VARIABLE {
             keys.add_variable(located, body);
         }
         flaw_of(first, body)
     })?;
-    match changed {
-        None => keys.unknown(log, snapshots, &mut || progress(log.payload_bytes)),
+    if changed.as_ref().is_some_and(Finding::is_error) {
+        return Ok(changed);
+    }
+    let go_on = &mut || progress(log.payload_bytes);
+    match keyring.missing(log, snapshots, go_on)?.or(changed) {
+        None => keys.unknown(log, snapshots, go_on),
         found => Ok(found),
     }
 }

@@ -21,7 +21,7 @@ const ID_BYTES: usize = 36;
 const OVERLAP_BYTES: usize = 64;
 const PIECE_BYTES: usize = 1 << 16;
 /// With more keys than this, nothing is claimed.
-const KEYS_MAX: usize = 1024;
+pub(super) const KEYS_MAX: usize = 1024;
 
 type Id = [u8; ID_BYTES];
 
