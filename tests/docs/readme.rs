@@ -61,6 +61,7 @@ fn the_conversion_and_rollback_scripts_run_verbatim() {
     fs::create_dir_all(data.join("raft/snapshots")).expect("data directory");
     fs::create_dir_all(&backups).expect("backups");
     let original = fs::read(support::fixtures().join("dkron/raft.redb")).expect("fixture");
+    support::disguise_dkron(&data.join("raft"));
     fs::write(data.join("raft/raft.db"), &original).expect("log");
 
     let (code, out, err) = result_of(&run_script(convert, &data, &backups));
@@ -89,7 +90,6 @@ fn the_way_back_finishes_for_node_ids_that_raftlog_cannot_decode() {
         archive.unpack(temp.path()).expect("unpacked");
         let (data, backups) = (temp.path().join("data"), temp.path().join("backups"));
         fs::create_dir_all(data.join("raft")).expect("data directory");
-        support::disguise_dkron(&data.join("raft"));
         fs::create_dir_all(&backups).expect("backups");
         let log = data.join("raft/raft.db.fastlog");
         fs::rename(temp.path().join(name).join("log.fastlog"), &log).expect("log");

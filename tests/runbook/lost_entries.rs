@@ -112,6 +112,15 @@ fn a_rollback_does_not_replace_a_log_with_a_shorter_one() {
     }
 }
 
+/// A server can do this only if the node has lost its placeholder, or never had one.
+fn create_second_log(cluster: &Cluster, node: &str, empty: &std::path::Path) {
+    let log = cluster.log(node);
+    if log.is_symlink() {
+        fs::remove_file(&log).expect("removed");
+    }
+    fs::copy(empty, log).expect("a new log");
+}
+
 #[test]
 fn an_empty_log_created_by_a_misconfigured_server_is_noticed_and_never_used() {
     if support::skip_if_quick() {
@@ -144,7 +153,7 @@ fn an_empty_log_created_by_a_misconfigured_server_is_noticed_and_never_used() {
         cluster.assert_logs("raft-wal", last);
         assert_eq!(cluster.log_dir_names("n2"), ["snapshots", "wal"], "{server}");
         for node in NODES {
-            fs::copy(&empty, cluster.log(node)).expect("a new log");
+            create_second_log(&cluster, node, &empty);
         }
         cluster.succeed(&name, &["rollback"]);
         cluster.assert_as_before(server);
@@ -157,7 +166,7 @@ fn an_empty_log_created_by_a_misconfigured_server_is_noticed_and_never_used() {
         cluster.assert_as_before(server);
         cluster.succeed(&name, &[]);
         cluster.succeed(&name, &["clean"]);
-        fs::copy(&empty, cluster.log("n3")).expect("a new log");
+        create_second_log(&cluster, "n3", &empty);
         cluster.succeed(&name, &["rollback"]);
         cluster.assert_logs("boltdb", last);
     }

@@ -403,8 +403,9 @@ const ON_RAFT_WAL: [(Create, &str); 3] =
 
 /// Simulates starting a server that is not configured for raft-wal. The server opens `raft.db`, and
 /// creates an empty one if there is none.
+/// It replaces a placeholder, because the scripts must also protect a node that has none.
 const START_WITHOUT_SETTING: &str = "db=$(find \"$DATA\" -type d -name snapshots)/../raft.db\n\
-    [ -e \"$db\" ] || cp \"$EMPTY\" \"$db\"\n\
+    [ -e \"$db\" ] || cp --remove-destination \"$EMPTY\" \"$db\"\n\
     touch \"$DATA/up\"";
 
 /// The setting that enables raft-wal in each server.
