@@ -61,6 +61,7 @@ fn the_conversion_and_rollback_scripts_run_verbatim() {
     fs::create_dir_all(data.join("raft/snapshots")).expect("data directory");
     fs::create_dir_all(&backups).expect("backups");
     let original = fs::read(support::fixtures().join("dkron/raft.redb")).expect("fixture");
+    support::disguise_dkron(&data.join("raft"));
     fs::write(data.join("raft/raft.db"), &original).expect("log");
 
     let (code, out, err) = result_of(&run_script(convert, &data, &backups));
@@ -117,6 +118,7 @@ fn the_conversion_script_keeps_the_old_log_if_its_copy_cannot_be_synced() {
     let temp = tempfile::tempdir().expect("temporary directory");
     let (data, backups) = (temp.path().join("data"), temp.path().join("backups"));
     fs::create_dir_all(data.join("raft")).expect("data directory");
+    support::disguise_dkron(&data.join("raft"));
     fs::create_dir_all(&backups).expect("backups");
     let log = data.join("raft/raft.db");
     fs::copy(support::fixtures().join("dkron/raft.redb"), &log).expect("log");
