@@ -170,7 +170,7 @@ impl Walk<'_> {
 }
 
 /// The offset just past the last nonzero byte, or `from` if the rest of the file is all zeros.
-fn end_of_data(file: &NamedFile, from: u64) -> Result<u64, IoError> {
+pub(super) fn end_of_data(file: &NamedFile, from: u64) -> Result<u64, IoError> {
     let len = usize::try_from(file.size()?.saturating_sub(from)).unwrap_or(usize::MAX);
     let mut buffer = vec![0; len.clamp(1, READ_CHUNK_BYTES)];
     let (mut at, mut end) = (from, from);

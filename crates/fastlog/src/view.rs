@@ -9,6 +9,7 @@ use std::sync::Arc;
 use crate::Error;
 use crate::anchor::{AnchorSlots, missing_anchor_fault};
 use crate::archive;
+use crate::damage_search::end_of_data;
 use crate::fault::{refuse_newer, unreadable_words};
 use crate::format::{Anchor, ChainHead, GroupNo, LogUid, SegmentNo, Sequence, VERSION_WITH_GAPS};
 use crate::index::Chunk;
@@ -518,7 +519,16 @@ fn identify_log(
             Err(error) => refuse_newer(&file.path, &error)?,
         }
     }
-    let (Some(uid), Some(last)) = (uid, segments.last()) else {
+    // The log creates its next segments in advance, and fills them with zeros.
+    let mut in_use = segments;
+    while let [earlier @ .., last] = in_use {
+        let file = files.segment(*last)?;
+        if end_of_data(&file, 0)? > 0 {
+            break;
+        }
+        in_use = earlier;
+    }
+    let (Some(uid), Some(last)) = (uid, in_use.last()) else {
         let reason = "no FastLog anchor or segment files";
         return Err(Error::NotFound { path: files.dir.clone(), reason });
     };

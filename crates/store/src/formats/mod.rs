@@ -19,7 +19,7 @@ mod unread;
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::api::{Format, SinkOptions, unwatched};
+use crate::api::{Format, RedbSchema, SinkOptions, unwatched};
 use crate::formats::driver::Driver;
 use crate::salvage::Salvage;
 use raftlog_model::{LogState, SharedBytes};
@@ -74,7 +74,8 @@ pub(crate) fn format_of_remains(fs: &Arc<dyn Fs>, path: &Path) -> Option<Format>
     }
     // The pages of redb can pass for such records.
     if path.extension().is_some_and(|ending| ending == "redb") {
-        return None;
+        let salvage = redb::RedbSalvage::open(fs.as_ref(), path, &RedbSchema::default(), None);
+        return salvage.is_ok_and(|it| it.has_entries()).then_some(Format::Redb);
     }
     let salvage =
         raft_fastlog::RaftFastlogSalvage::open(fs, path, &Writers::Unknown, &mut unwatched);

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::api::{Format, leftover};
+use crate::formats::format_of_remains;
 use crate::io::files::has_bytes_at;
 use crate::open::detect::is_named_like_log;
 use crate::open::detect::missing::missing_log_fault;
@@ -39,9 +40,19 @@ pub(super) fn destroyed_original(
     let damage = missing_log_fault(fs, &original.path).and(&copy);
     let may_have_pages = original.size_bytes > 0
         && usual_format_at(&original.path) == Format::Redb
-        && matches!(damage.remedy(), Some(Remedy::KeepAndRejoin { .. }));
+        && matches!(damage.remedy(), Some(Remedy::KeepAndRejoin { .. } | Remedy::Repair(_)));
     let search = may_have_pages.then(|| search_as_redb(&original.path));
     Some(damage.with_precaution(Precaution::OldCopy).with_remedy(search))
+}
+
+/// The only one of `others` that is a redb log without its beginning.
+pub(super) fn headless_redb<'o>(fs: &Arc<dyn Fs>, others: &'o [OtherFile]) -> Option<&'o Path> {
+    let is_log = |path: &&Path| {
+        usual_format_at(path) == Format::Redb && format_of_remains(fs, path) == Some(Format::Redb)
+    };
+    let mut logs = others.iter().map(|file| file.path.as_path()).filter(is_log);
+    let first = logs.next()?;
+    logs.next().is_none().then_some(first)
 }
 
 fn is_copy_of(fs: &dyn Fs, dir: &Path, log: &Path, file: &OtherFile) -> bool {

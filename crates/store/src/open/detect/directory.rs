@@ -9,7 +9,7 @@ use crate::api::{Choice, Format, OpenOptions, RedbSchema, StoreError, StoreFile}
 use crate::formats::etcd_wal::{DERIVED_NAMES_MAX, needed_names};
 use crate::formats::format_of_remains;
 use crate::journal;
-use crate::open::detect::destroyed::{destroyed_original, doubts};
+use crate::open::detect::destroyed::{destroyed_original, doubts, headless_redb};
 use crate::open::detect::missing::{
     empty_raft_db_fault, misplaced_log_fault, missing_log_fault, nested_folder_fault,
     place_before_rename, unpacking,
@@ -63,15 +63,7 @@ pub(super) fn detect_directory(
     if let Some(requested) = options.format {
         let has_remains = |log: &mut PathBuf| format_of_remains(shared, log) == Some(requested);
         if let Some(log) = missing_at.take_if(has_remains) {
-            let size_bytes = fs.metadata(&log).map_or(0, |it| it.size_bytes);
-            contents.other_files.retain(|it| it.path != log);
-            candidates.push(Candidate {
-                files: vec![StoreFile { path: log.clone(), size_bytes }],
-                path: log,
-                format: requested,
-                evidence: vec![format!("entries of {requested} after a damaged beginning")],
-                unreadable: None,
-            });
+            candidates.push(take_remains(fs, log, requested, &mut contents));
         }
         let (matching, others): (Vec<_>, Vec<_>) =
             candidates.into_iter().partition(|one| one.format == requested);
@@ -106,7 +98,16 @@ pub(super) fn detect_directory(
     if let Some(damage) = destroyed_original(shared, path, &logs, &contents.other_files) {
         return Err(damage.into());
     }
-    let Chosen { log, mut other_logs, mut unrelated } = chosen?;
+    let Chosen { mut log, mut other_logs, mut unrelated } = chosen?;
+    if log.is_none()
+        && let Some(file) = headless_redb(shared, &contents.other_files).map(Path::to_owned)
+    {
+        if options.format == Some(Format::Redb) {
+            log = Some(take_remains(fs, file, Format::Redb, &mut contents));
+        } else {
+            missing_at = Some(file);
+        }
+    }
     // The program's own store may be one that raftlog cannot read.
     let may_be_fastlog = options.format.is_none_or(|format| format == Format::FastLog);
     let Some(mut log) = log.or_else(|| old_logs.exported.pop_if(|_| may_be_fastlog)) else {
@@ -156,6 +157,24 @@ pub(super) fn detect_directory(
     let lost = lost_log.filter(is_of_sibling).map(|(_, log)| missing_log_fault(shared, &log));
     description.findings.extend(lost.map(|finding| finding.as_severity(Severity::Warning)));
     Ok(description)
+}
+
+/// Makes a candidate of the file `log`, which has lost its beginning.
+fn take_remains(
+    fs: &dyn Fs,
+    log: PathBuf,
+    format: Format,
+    contents: &mut DirectoryContents,
+) -> Candidate {
+    let size_bytes = fs.metadata(&log).map_or(0, |it| it.size_bytes);
+    contents.other_files.retain(|it| it.path != log);
+    Candidate {
+        files: vec![StoreFile { path: log.clone(), size_bytes }],
+        path: log,
+        format,
+        evidence: vec![format!("entries of {format} after a damaged beginning")],
+        unreadable: None,
+    }
 }
 
 /// The server that keeps its `data` in this database, and its log, if that is missing.
