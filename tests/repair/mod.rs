@@ -14,4 +14,5 @@ mod real_cases;
 mod redb_files;
 mod redb_lost_tables;
 mod single_bytes;
+mod sole_voter;
 mod zeroed_sectors;

@@ -78,6 +78,16 @@ impl Surroundings {
 /// The stable keys from which hashicorp/raft reads term and vote when it starts.
 const SERVER_KEYS: [&str; 3] = ["CurrentTerm", "LastVoteTerm", "LastVoteCand"];
 
+/// Whether hashicorp/raft wrote `head` when it became the leader on its snapshot alone, in too low a term.
+#[doc(hidden)]
+pub fn is_start_without_log(state: &LogState, head: &EntryHead) -> bool {
+    let Some(snapshot) = state.snapshot_id() else { return false };
+    state.repeats_hard_state(b"CurrentTerm")
+        && head.kind == EntryKind::Noop
+        && snapshot.index.next() == Some(head.index)
+        && (Term(1)..snapshot.term).contains(&head.term)
+}
+
 /// Looks up the file range of an entry.
 type PlaceOf<'a> = dyn Fn(LogIndex) -> Option<Place> + 'a;
 
@@ -463,10 +473,16 @@ impl<'s> Checker<'s> {
         let values =
             (format!("term {} or above", before.term), Some(format!("term {}", head.term)));
         let fault = self.fault(Code::FALLING_TERM, message, values, Some(head));
-        findings.push(match self.surroundings.terms_may_fall {
-            true => fault.as_severity(Severity::Warning),
-            false => fault,
-        });
+        // Once the current term has reached the snapshot's, later snapshots are sorted correctly.
+        let is_term_raised = self.state.hard.term >= Some(before.term);
+        let follows_snapshot = self.previous.is_none_or(|previous| previous.index < before.index);
+        if is_term_raised && follows_snapshot && is_start_without_log(self.state, head) {
+            findings.push(fault.as_severity(Severity::Info));
+        } else if self.surroundings.terms_may_fall {
+            findings.push(fault.as_severity(Severity::Warning));
+        } else {
+            findings.push(fault);
+        }
     }
 
     /// Reports a log that ends before its snapshot, if the library accepts no holes. The server

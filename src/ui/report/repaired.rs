@@ -153,9 +153,10 @@ pub(crate) fn text_with_advice(
         line("snapshot", &snapshot_words(repair));
     }
     if let Some(advice) = advice {
-        let next = match account.is_settled() {
-            true => next_step(repair, advice),
-            false => do_not_start(advice),
+        let next = if account.is_settled() || advice.remedy == Remedy::RestoreOrContinue {
+            next_step(repair, advice)
+        } else {
+            do_not_start(advice)
         };
         let may_restore = match &advice.remedy {
             Remedy::Rejoin(rejoin) => rejoin.is_only_voter != Some(false),

@@ -9,6 +9,7 @@ mod outcome;
 mod request;
 mod rule_check;
 mod term;
+mod truncated;
 mod voters;
 mod zeros;
 
@@ -25,6 +26,7 @@ use crate::model::{
 use crate::node::{HeadVisitor, NodeState, check_snapshots};
 use crate::repair::outcome::state_word;
 use crate::repair::rule_check::RuleCheck;
+use crate::rules::is_start_without_log;
 use crate::store::open::{OpenOptions, SinkOptions, create_sink};
 use crate::store::redb::described::SCHEMA_NAME;
 use crate::store::salvage::{Salvage, StateOrigin};
@@ -306,7 +308,7 @@ impl Job<'_> {
             }
             let state = rule_check::state_with_snapshot(state, &group, snapshots);
             let mut checker = RuleCheck::new(self, (&group, &state), snapshots, &options);
-            let mut first = None;
+            let (mut first, mut last_term, mut began_without_log) = (None, None, false);
             for located in self.salvage.entries(&group)? {
                 let located = located?;
                 let is_zeroed =
@@ -319,7 +321,11 @@ impl Job<'_> {
                         zeroed.after_snapshot += 1;
                     }
                 }
-                first.get_or_insert(entry.index);
+                if first.is_none() {
+                    first = Some(entry.index);
+                    began_without_log = is_start_without_log(&state, &entry.head(None));
+                }
+                last_term = Some(entry.term);
                 checker.add(&entry);
                 meter.entry(repair.count(position, &entry), observer)?;
                 if let Some(writer) = &mut writer {
@@ -331,16 +337,18 @@ impl Job<'_> {
             }
             repair.covered_by_snapshot &= self.is_begin_covered(&group, first, snapshots);
             let lost = checker.finish(self.salvage.salvaged(&group), position, repair);
-            if raised.is_some() {
+            // A log that the server began after its snapshot has a low term, but is no older copy.
+            let is_current = began_without_log && self.salvage.state(&group).hard.term >= last_term;
+            if raised.is_some() && !is_current {
                 self.report_lost_vote(&group, repair);
             }
             let covered = self.covered_to(&group, snapshots);
             repair.covered_by_snapshot &= lost.is_none_or(|lost| covered >= Some(lost.last()));
-            // The new file keeps the commit index, and neither openraft nor raft-rs starts on it.
-            let commit = self.salvage.state(&group).hard.commit;
-            let last = repair.groups.get(position).and_then(|it| it.last_index).max(covered);
-            repair.rejoin |=
-                self.salvage.format() == Format::Redb && lost.is_some() && commit > last;
+            // No Raft library that stores a commit index starts on a log that ends before it.
+            let last = repair.groups.get(position).and_then(|it| it.last_index);
+            let end = last.max(covered).max(state.covered_id().map(|id| id.index));
+            let lacks_committed = state.hard.commit.unwrap_or_default() > end.unwrap_or_default();
+            repair.rejoin |= lacks_committed && !self.replaces_single_groups();
         }
         // `outrun` is set if etcd's key-value store is ahead of the new log.
         repair.rejoin |= self.salvage.outrun().is_some();
@@ -353,6 +361,11 @@ impl Job<'_> {
             None if is_empty || self.dry_run => Ok(None),
             None => Ok(self.salvage.copy(&self.target)?),
         }
+    }
+
+    /// Whether one region can be replaced while the node keeps the others.
+    fn replaces_single_groups(&self) -> bool {
+        self.salvage.format() == Format::RaftEngine
     }
 
     /// Whether a group may lack an entry before its last one that no snapshot covers. A leader sends
@@ -370,9 +383,8 @@ impl Job<'_> {
             let mut holes = group.holes.iter().chain(&self.salvage.salvaged(id).missing);
             begins_late || holes.any(stays_open)
         };
-        // There, one region can be replaced while the node keeps the others.
-        let replaces_single_groups = self.salvage.format() == Format::RaftEngine;
-        !replaces_single_groups && self.salvage.groups().iter().zip(&repair.groups).any(is_fatal)
+        !self.replaces_single_groups()
+            && self.salvage.groups().iter().zip(&repair.groups).any(is_fatal)
     }
 
     /// Whether a snapshot covers everything that may be missing before the `first` entry of a

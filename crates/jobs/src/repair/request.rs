@@ -6,12 +6,16 @@ use std::sync::Arc;
 use crate::event::Observer;
 use crate::model::change::Losses;
 use crate::model::remedy::{Advice, Loss, Lost, Procedure, Rejoin, Remedy};
-use crate::model::{Finding, Findings, IndexRange, LogIndex};
+use crate::model::{Finding, Findings, GroupId, IndexRange, LogIndex};
+use crate::node::check_snapshots;
 use crate::repair::account::is_placeholder;
+use crate::repair::truncated::Truncated;
 use crate::repair::{
     Account, Error, Job, Repair, Seen, Wholeness, findings_in_log, is_state_to_move_away,
     run_and_examine,
 };
+use crate::store::codec::ValueCodec;
+use crate::store::embedded::GroupLayout;
 use crate::store::salvage::Salvage;
 use crate::store::servers::questions::Need;
 use crate::store::servers::{Advisor, Membership, Voters};
@@ -98,11 +102,51 @@ impl<'d> Request<'d> {
         }
     }
 
-    /// Copies what can be proven into `target`.
+    /// Copies what can be proven into `target`. The redb log or FastLog of a sole voter ends before its
+    /// first hole, if the node can start only then.
     ///
     /// # Errors
     /// See [`Error`].
     pub fn run(
+        &self,
+        fs: &Arc<dyn Fs>,
+        clock: &dyn Clock,
+        target: Target,
+        observer: &mut dyn Observer,
+    ) -> Result<Repaired, Error> {
+        let Request { salvage, snapshots, redb, .. } = *self;
+        let is_damaged = |group: &GroupId| {
+            let (salvaged, state) = (salvage.salvaged(group), salvage.state(group));
+            let end = state.bounds.map(IndexRange::last);
+            salvaged.dropped_total > 0 || !salvaged.missing.is_empty() || state.hard.commit > end
+        };
+        if !self.is_embedded() || !salvage.groups().iter().any(is_damaged) {
+            return self.copy(fs, clock, target, observer);
+        }
+        let job =
+            Job { salvage, snapshots, target: target.clone(), dry_run: true, redb, fs, clock };
+        let proven = check_snapshots(snapshots, Level::Full, observer)?;
+        if let Some(truncated) = Truncated::of(&job, &proven, observer)? {
+            let mut plan = |request: Request<'_>| {
+                Request { dry_run: true, ..request }.copy(fs, clock, target.clone(), observer)
+            };
+            // The entries after the hole may show other voters, so the whole salvage decides.
+            let whole = plan(*self)?;
+            let shorter = Request { salvage: &truncated, is_sole_voter: true, ..*self };
+            if whole.voters == Voters::Sole && whole.repair.rejoin && plan(shorter)?.replaces_source
+            {
+                return shorter.copy(fs, clock, target, observer);
+            }
+        }
+        self.copy(fs, clock, target, observer)
+    }
+
+    /// Whether any application may own the log. No rewind can rebuild such a node.
+    fn is_embedded(&self) -> bool {
+        matches!(self.salvage.format(), Format::Redb | Format::FastLog)
+    }
+
+    fn copy(
         &self,
         fs: &Arc<dyn Fs>,
         clock: &dyn Clock,
@@ -140,12 +184,7 @@ impl<'d> Request<'d> {
         findings.extend(beside);
         findings.extend(description.state_copy(fs.as_ref()).filter(|_| repair.misses_entries()));
         Advisor::of(description).advise_all(&mut findings);
-        let problem = if account.is_settled() {
-            repair.problem_with(voters, fs.as_ref())
-        } else {
-            // No leader sends a node its own vote, or the rows that its state machine has applied.
-            Some((Need::Other, Remedy::Rejoin(Rejoin::new(voters.is_sole(), &repair.other_logs))))
-        };
+        let problem = self.problem(&repair, &account, voters, fs.as_ref())?;
         let advice = problem.clone().map(|(need, general)| self.advice(&repair, need, general));
         let lacks_only_vote = account.is_settled() && !repair.misses_entries();
         let gentler = in_source.iter().find(|it| lacks_only_vote && is_state_to_move_away(it));
@@ -175,6 +214,65 @@ impl<'d> Request<'d> {
         })
     }
 
+    /// What the node needs besides the new log. Adds the rules of its Raft library to [`Repair::problem`].
+    fn problem<'f>(
+        &self,
+        repair: &Repair,
+        account: &Account,
+        voters: Voters,
+        fs: &'f dyn Fs,
+    ) -> Result<Option<(Need<'f>, Remedy)>, Error> {
+        let rejoin =
+            Some((Need::Other, Remedy::Rejoin(Rejoin::new(voters.is_sole(), &repair.other_logs))));
+        // If the last readable list of tables has only one log, a sole voter may accept the doubt.
+        let accepts_doubt = voters == Voters::Sole
+            && self.salvage.groups() == [GroupId::Unnamed]
+            && repair.lost_files.is_empty()
+            && Account { unknown_groups: false, ..account.clone() }.is_settled();
+        // No leader sends a node its own vote, or the rows that its state machine has applied.
+        if !account.is_settled() && !accepts_doubt {
+            return Ok(rejoin);
+        }
+        let problem = repair.problem_with(voters, fs);
+        if !self.is_embedded() {
+            return Ok(problem);
+        }
+        let is_unusable = match &problem {
+            Some((_, Remedy::StartAfterLeader { .. })) => self.leader_remembers_position(),
+            Some((_, Remedy::RestoreOrContinue)) => {
+                // A state machine in the same file may have applied the missing entries.
+                let may_be_ahead = repair.misses_entries() && !account.kept_tables.is_empty();
+                may_be_ahead || (account.raised_term.is_none() && self.lacks_term(repair)?)
+            }
+            _ => false,
+        };
+        Ok(if is_unusable { rejoin } else { problem })
+    }
+
+    /// Whether the leader assumes that a follower keeps what it has acknowledged. raft-rs and openraft
+    /// panic if it does not.
+    fn leader_remembers_position(&self) -> bool {
+        let states = self.salvage.groups().into_iter().map(|group| self.salvage.state(&group));
+        let mut codecs = states.filter_map(|state| Some(GroupLayout::of(&state)?.codec()));
+        codecs.any(|it| {
+            it.is_of_openraft() || it.is_of_raft_rs() || matches!(it, ValueCodec::Protobuf(_))
+        })
+    }
+
+    /// Whether the saved term of a group is lost, or is below that of its last entry.
+    fn lacks_term(&self, repair: &Repair) -> Result<bool, Error> {
+        if repair.has_newest_state() {
+            return Ok(false);
+        }
+        for group in self.salvage.groups() {
+            let last = self.salvage.entries(&group)?.last().transpose()?;
+            if self.salvage.state(&group).hard.term < last.map(|it| it.entry.term) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// Whether a node that does not have to rejoin may continue with the new log.
     fn can_continue(&self, repair: &Repair, advice: Option<&Advice>, voters: Voters) -> bool {
         let remedy = advice.map(|it| &it.remedy);
@@ -184,10 +282,15 @@ impl<'d> Request<'d> {
             && matches!(remedy, None | Some(Remedy::RestoreOrContinue))
             && self.description.server_place.is_none()
             && !self.description.is_old_copy();
+        // A later leader may have replaced an unchecked entry, and no leader would notice that now.
+        // So a node with other voters rejoins instead, which loses nothing.
+        let lacks_only_proof = self.salvage.format() == Format::FastLog
+            && repair.wholeness() == Wholeness::Unproven
+            && (repair.unchecked == 0 || voters != Voters::Several);
         self.should_be_replaced(repair)
             || self.is_last_resort(repair)
             || leader_sends_rest
-            || (voters == Voters::Sole && server_starts)
+            || (server_starts && (voters == Voters::Sole || lacks_only_proof))
     }
 
     fn has_state_file(&self) -> bool {
@@ -202,7 +305,11 @@ impl<'d> Request<'d> {
         let general = is_alone.then(|| self.start_on_snapshot()).flatten().unwrap_or(general);
         let mut advice = Advisor::of(self.description).for_node(general, need);
         if advice.remedy == Remedy::RestoreOrContinue {
-            advice.lost = repair.lost(self.snapshot_of_only_voter());
+            let in_log = match &self.salvage.groups()[..] {
+                [group] if self.is_embedded() => self.salvage.state(group).covered_id(),
+                _ => None,
+            };
+            advice.lost = repair.lost(self.snapshot_of_only_voter().or(in_log.map(|id| id.index)));
         }
         advice
     }

@@ -12,7 +12,8 @@ use crate::repair::outcome::state_word;
 use crate::repair::{Error, Job, Repair};
 use crate::store::open::{SinkOptions, create_sink};
 use crate::store::salvage::StateOrigin;
-use crate::store::snapshots::{Proven, is_hashicorp_format};
+use crate::store::servers::is_hashicorp_log;
+use crate::store::snapshots::Proven;
 use crate::store::target::Target;
 use crate::store::{Format, Recognised};
 
@@ -32,8 +33,13 @@ pub(crate) fn write_empty_log(format: Format, term: Term, target: Target) -> Res
 }
 
 fn set_term(state: &mut LogState, term: Term) {
-    let bytes = SharedBytes::from(&term.0.to_be_bytes()[..]);
-    state.stable.insert(KEY.to_vec(), StableValue { bytes, integer: Some(ByteOrder::Big) });
+    let order = state.stable.get(KEY).and_then(|old| old.integer).unwrap_or(ByteOrder::Big);
+    let bytes = match order {
+        ByteOrder::Big => term.0.to_be_bytes(),
+        ByteOrder::Little => term.0.to_le_bytes(),
+    };
+    let bytes = SharedBytes::from(&bytes[..]);
+    state.stable.insert(KEY.to_vec(), StableValue { bytes, integer: Some(order) });
     state.hard.term = Some(term);
 }
 
@@ -46,7 +52,9 @@ impl Job<'_> {
         observer: &mut dyn Observer,
     ) -> Result<Option<Term>, Error> {
         let (format, group) = (self.salvage.format(), &GroupId::Unnamed);
-        if !is_hashicorp_format(format) || !self.salvage.groups().contains(group) {
+        if self.salvage.groups() != [GroupId::Unnamed]
+            || !is_hashicorp_log(format, &self.salvage.state(group))
+        {
             return Ok(None);
         }
         let LogState { hard, stable, .. } = self.salvage.state(group);

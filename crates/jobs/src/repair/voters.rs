@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 
 use crate::decode;
-use crate::model::{EntryKind, GroupId};
+use crate::model::{EntryKind, GroupId, LogId, LogIndex, LogState, Term};
 use crate::node::{Cluster, Membership, NodeState};
 use crate::repair::{Error, Job, Repair, rule_check};
+use crate::store::embedded::{GroupLayout, Record};
 use crate::store::open::{SinkOptions, memberships, profile};
 use crate::store::redb::described::RecordedLayout;
 use crate::store::servers::Voters;
-use crate::store::snapshots::Proven;
+use crate::store::snapshots::{Proven, etcd};
 
 impl Job<'_> {
     /// The voters of all groups together. `node` is the source as the usual reader sees it, if that
@@ -71,6 +72,13 @@ impl Job<'_> {
             GroupId::Unnamed => snapshots.newest.as_ref().and_then(Membership::of_snapshot),
             _ => None,
         };
+        if let Some(stored) = stored_members(&state) {
+            // Nothing records which changes a ConfState includes, so its other voters always count.
+            if stored.voter_count() > 1 {
+                return Ok(Some(stored));
+            }
+            newest = Some(stored);
+        }
         let mut changed = None;
         for located in self.salvage.entries(group)? {
             let entry = located?.entry;
@@ -92,4 +100,13 @@ impl Job<'_> {
         // A `ConfChange` entry holds a change, not the full membership, and is not applied here.
         Ok(newest.filter(|newest| changed <= Some(newest.since.index)))
     }
+}
+
+/// The ConfState that a program on raft-rs stores beside its entries.
+fn stored_members(state: &LogState) -> Option<Membership> {
+    let layout = GroupLayout::of(state).filter(|it| it.codec().is_of_raft_rs())?;
+    let in_snapshot = state.snapshot.as_ref().map(|it| &*it.note);
+    let servers = etcd::members(layout.whole_record(state, Record::Members).or(in_snapshot)?);
+    let since = state.covered_id().unwrap_or(LogId { index: LogIndex(0), term: Term(0) });
+    (!servers.is_empty()).then_some(Membership { since, servers, joint: Vec::new() })
 }

@@ -64,7 +64,9 @@ fn suspects(finding: &Finding) -> [Option<LogIndex>; 2] {
         | (Rule::DAMAGED_DATABASE, Severity::Info)
         | (Rule::CHANGED_VALUE, _) => [finding.index, None],
         // Either of the two terms may be wrong.
-        (Rule::FALLING_TERM, _) => [finding.index, finding.index.and_then(LogIndex::previous)],
+        (Rule::FALLING_TERM, Severity::Warning | Severity::Error) => {
+            [finding.index, finding.index.and_then(LogIndex::previous)]
+        }
         _ => [None, None],
     }
 }

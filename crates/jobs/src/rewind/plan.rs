@@ -153,8 +153,9 @@ impl<'p> Plan<'p> {
         let lacks_entries = self.last < node.last_known() || self.may_lack_end();
         let may_hide_voters = keeps_cluster && self.keeps_what_it_can && lacks_entries;
         let own_id = node.log.as_ref().and_then(|(_, it)| Some(it.identity.as_ref()?.id.as_str()));
-        let voters =
-            |it: &Membership| it.voters_for(own_id, may_hide_voters).with_statement(self.is_sole_voter);
+        let voters = |it: &Membership| {
+            it.voters_for(own_id, may_hide_voters).with_statement(self.is_sole_voter)
+        };
         let in_log = members.map(voters);
         let is_state_newer = members.is_none_or(|it| it.since.index <= self.state.index);
         let of_state = Membership {

@@ -6,8 +6,8 @@ use std::path::Path;
 use crate::api::Format;
 use crate::formats::raft_wal::losses::{LostTail, first_in_files};
 use crate::servers::questions::{Case, Effect, Need, Problem};
-use crate::servers::snapshots::{is_hashicorp_format, start_on_damaged_state};
-use crate::servers::{Log, Recognised};
+use crate::servers::snapshots::start_on_damaged_state;
+use crate::servers::{Log, Recognised, is_hashicorp_log};
 use raftlog_model::change::{Action, Losses};
 use raftlog_model::remedy::{
     Advice, Loss, Lost, Obstacle, Procedure, Rejoin, Remedy, RepairEffect,
@@ -142,7 +142,9 @@ impl<'a> Advisor<'a> {
         let is_alone = |log: &Log| log.is_only_voter() == Some(true) && log.last.is_some();
         finding.is_error()
             && matches!(finding.code, Rule::LOW_TERM | Rule::MISSING_TERM)
-            && is_hashicorp_format(*format)
+            && self.log_of(finding).is_some_and(|log| {
+                log.group.name().is_none() && is_hashicorp_log(*format, &log.state)
+            })
             && self.description.server().is_some_and(|it| it.stable_file(*format, store).is_none())
             && self.log_of(finding).is_some_and(is_alone)
     }

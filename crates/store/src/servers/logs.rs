@@ -2,7 +2,10 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use crate::servers::snapshots::Snapshot;
+use crate::api::Format;
+use crate::codec::ValueCodec;
+use crate::formats::embedded::GroupLayout;
+use crate::servers::snapshots::{Snapshot, is_hashicorp_format};
 use raftlog_model::{
     EntryKind, GroupId, IndexRange, LogId, LogIndex, LogState, Server, Suffrage, Term,
 };
@@ -105,6 +108,16 @@ impl Log {
         let is_missing = |hole: &&IndexRange| covered < Some(hole.last());
         let holes = self.holes.iter().filter(is_missing).copied();
         before_first.filter(|_| is_start_known).into_iter().chain(holes).collect()
+    }
+}
+
+/// Whether hashicorp/raft runs on this log, which may have been converted to redb or FastLog.
+#[doc(hidden)]
+pub fn is_hashicorp_log(format: Format, state: &LogState) -> bool {
+    match GroupLayout::of(state) {
+        _ if is_hashicorp_format(format) => true,
+        Some(layout) => layout.codec() == ValueCodec::RaftLog,
+        None => format == Format::FastLog && state.repeats_hard_state(b"CurrentTerm"),
     }
 }
 

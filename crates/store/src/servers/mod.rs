@@ -54,7 +54,7 @@ pub use facts::{Facts, IdFile, Recovers, Saved, SavedForm};
 #[doc(hidden)]
 pub use identity::MemberAndCluster;
 #[doc(hidden)]
-pub use logs::{Log, Membership, Voters, joint_majority, same_servers};
+pub use logs::{Log, Membership, Voters, is_hashicorp_log, joint_majority, same_servers};
 #[doc(hidden)]
 pub use node_id::{differ_in_one_byte, is_uuid};
 pub use owner::Owner;

@@ -26,7 +26,7 @@ pub use layout::{GroupLayout, Record, RedbTables};
 pub(crate) use records::current_candidate;
 pub use records::fold_records;
 #[doc(hidden)]
-pub use records::record_departure;
+pub use records::{record_departure, state_after_truncation};
 #[doc(hidden)]
 pub use restart::RestartVote;
 pub(crate) use rows::entry_at;

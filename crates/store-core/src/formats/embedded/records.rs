@@ -14,9 +14,9 @@ use crate::codec::raft_protobuf::write_hard_state;
 use crate::codec::{Encoding, ValueCodec};
 use crate::formats::embedded::rows::entry_at;
 use crate::formats::embedded::{GroupLayout, Record};
-use crate::formats::redb::described::RecordedLayout;
+use crate::formats::redb::described::{RecordedLayout, holds_number};
 use crate::formats::redb::note::RedbNote;
-use crate::formats::redb::other_tables::record_ends;
+use crate::formats::redb::other_tables::{applied, other_keys, record_ends};
 use raftlog_model::{
     Candidate, Entry, GroupId, HardState, IndexRange, LogId, LogIndex, LogState, SharedBytes,
     StableValue, Term,
@@ -399,6 +399,49 @@ impl GroupLayout {
             _ => Ok(whole.map(<[u8]>::to_vec)),
         }
     }
+}
+
+/// The state of a group whose log ended at `old_last`, and now ends with `last`. `None` if raftlog cannot
+/// write the program's records, or if another key may depend on the entries that are gone.
+#[doc(hidden)]
+pub fn state_after_truncation(
+    old: &LogState,
+    last: &Entry,
+    old_last: LogIndex,
+) -> Option<LogState> {
+    let is_ahead = applied(old).is_some_and(|it| it.index.is_none_or(|index| index > last.index));
+    let repeats_end =
+        |key: &[u8]| old.stable.get(key).is_some_and(|it| holds_number(&it.bytes, old_last.0));
+    if is_ahead || RecordedLayout::of(old).is_some() || other_keys(old).into_iter().any(repeats_end)
+    {
+        return None;
+    }
+    let mut state = old.clone();
+    state.bounds = old.bounds.and_then(|bounds| IndexRange::new(bounds.first(), last.index));
+    let lowers_commit = old.hard.commit > Some(last.index);
+    if lowers_commit {
+        state.hard.commit = Some(last.index);
+        state.committed_term = old.committed_term.and(Some(last.term));
+    }
+    let Some(layout) = GroupLayout::of(old).filter(|it| it.codec() != ValueCodec::RaftLog) else {
+        let has_commit_record = |key: &Vec<u8>| Record::of(key, &[]) == Some(Record::Committed);
+        return (!old.stable.keys().any(has_commit_record)).then_some(state);
+    };
+    if !layout.writes_records() || layout.has_foreign_records(old) {
+        return None;
+    }
+    // With a granted vote, openraft resumes in its old term, and gives new entries the ids of the lost ones.
+    if let Some(vote) = layout.ungranted_vote(old) {
+        state.stable.insert(layout.key(old, Record::Vote), StableValue::bytes(&vote));
+    }
+    let record = if layout.is_protobuf() { Record::Vote } else { Record::Committed };
+    if lowers_commit && let Some(whole) = layout.whole_record(old, record) {
+        let rest = layout.rest_of(record, whole)?;
+        let lookup = |index: LogIndex| (index == last.index).then(|| last.clone());
+        let bytes = layout.build(&state, record, &rest, &lookup)?;
+        state.stable.insert(layout.key(old, record), StableValue::bytes(&bytes));
+    }
+    Some(state)
 }
 
 /// Whether the redb file of a group may have rows that repeat the ends of its log.
